@@ -1,8 +1,8 @@
-import { noise } from "@chainsafe/libp2p-noise";
 import { keepGossiping, YAMUX_OPTIONS } from "@dekuper/protocol";
 import { type GossipSub, gossipsub } from "@libp2p/gossipsub";
 import { identify } from "@libp2p/identify";
 import type { Libp2p, Transport } from "@libp2p/interface";
+import { noise } from "@libp2p/noise";
 import { ping } from "@libp2p/ping";
 import { yamux } from "@libp2p/yamux";
 import { createLibp2p } from "libp2p";
