@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// Threads that Go code runs on at the same time, and threads to have in all: some wait in system calls.
+// Number of threads that run Go code at once, and the total number, which includes those blocked in system calls.
 const (
 	busyThreads = 4
 	warmThreads = 24

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { evmVersion, readSources, root, standardInput } from "./mutation/compiler.ts";
 import { pythonPrograms } from "./python-programs.ts";
 
-/** Slither's checks whose findings are no faults here, with the reason. */
+/** Slither's checks that give false positives here, with the reason. */
 const answered = {
   timestamp: "Pay follows the blocks' timestamps. A block producer can move them by seconds only.",
   "calls-loop": "An order calls the node registry once for each of its nodes, at most 64 times.",

@@ -24,8 +24,8 @@ var nothing = "0x" + strings.Repeat("0", 2*keyBytes)
 type Folder struct {
 	dir    string
 	steady bool
-	work   string       // Another folder, from which snapshots also have what commands wrote there. "": none.
-	filled atomic.Int64 // When that got its inputs, Unix nanoseconds.
+	work   string       // The working folder. Snapshots include what commands wrote there. "": none.
+	filled atomic.Int64 // When `work` got its inputs, in Unix nanoseconds.
 	lock   sync.Mutex   // One snapshot at a time.
 	parts  map[identity]sealedPart
 }

@@ -13,7 +13,7 @@ import (
 	"fmt"
 )
 
-// MaxPart is the most plain bytes of a part.
+// MaxPart is the maximum plain size of a part, in bytes.
 const MaxPart = 8 << 20
 
 const (

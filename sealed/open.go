@@ -73,7 +73,7 @@ func Open(ctx context.Context, key *Key, store *Store, roots []string, dir strin
 		store.remove(names[at])
 	}
 	for _, name := range want.parts {
-		store.remove(name) // Also what was sent for files that are there.
+		store.remove(name) // Also parts of files that were already in place.
 	}
 	return nil, nil
 }

@@ -41,7 +41,7 @@ func staysInside(link, target string) bool {
 	return true
 }
 
-// relativeTarget writes an absolute target that lies in dir as the link's folder sees it. Others stay as they are.
+// relativeTarget makes an absolute target within dir relative to the link's folder. It leaves other targets unchanged.
 func relativeTarget(dir, link, target string) string {
 	inside, err := filepath.Rel(dir, target)
 	if !path.IsAbs(target) || err != nil || !filepath.IsLocal(inside) {

@@ -184,7 +184,7 @@ func (s *snapshot) seal(pieces []piece) sealedPart {
 	return part
 }
 
-// hole seals as many zeros, once for all.
+// hole returns the sealed part for `length` zeros. It seals each length only once.
 func (s *snapshot) hole(length int64) sealedPart {
 	s.lock.Lock()
 	defer s.lock.Unlock()

@@ -50,7 +50,7 @@ func (u *union) clean(root *os.Root) error {
 			return err
 		}
 		if err != nil {
-			return nil // It was here before, as an entry of its folder.
+			return nil // The walk has already visited it as an entry of its parent.
 		}
 		if slices.Contains(u.keep, name) {
 			if entry.IsDir() {

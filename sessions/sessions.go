@@ -25,7 +25,7 @@ const (
 // Session is a command whose caller can reconnect without losing or repeating data. On each connection, both
 // sides first send a frame with the number of bytes received so far. Later the caller sends confirmations.
 type Session struct {
-	streams io.ReadWriteCloser // The command's, as frames.
+	streams io.ReadWriteCloser // The command's streams, as frames.
 	end     func()
 
 	input sync.Mutex // Held while a frame goes to the command. Guards heard.
@@ -35,7 +35,7 @@ type Session struct {
 	news      *sync.Cond
 	caller    int    // Number of the newest connection. Only that one counts.
 	confirmed int64  // Bytes of the answer that the caller has got.
-	answer    []byte // What follows.
+	answer    []byte // The unconfirmed bytes after those.
 	ended     bool   // True if the answer is complete.
 	left      bool   // True if the caller has ended the session.
 	away      *time.Timer
@@ -121,7 +121,7 @@ func (s *Session) Join(ctx context.Context, body io.Reader, answer io.Writer) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	context.AfterFunc(ctx, func() {
-		s.lock.Lock() // Or `next` could miss it.
+		s.lock.Lock() // Without the lock, `next` could miss the broadcast.
 		defer s.lock.Unlock()
 		s.news.Broadcast()
 	})
@@ -175,7 +175,7 @@ func (s *Session) next(ctx context.Context, number int, from int64) (part []byte
 	return nil, true
 }
 
-// listen passes the caller's frames on until he has ended or is gone. first gets what he had got before this connection.
+// listen forwards the caller's frames until it ends the session or disconnects. first receives the caller's initial byte count.
 func (s *Session) listen(body io.Reader, number int, first chan<- int64) {
 	for {
 		stream, text, err := frames.Read(body)

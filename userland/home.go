@@ -28,7 +28,7 @@ func MoveIn(root, files string) {
 	workspace := filepath.Join(root, "workspace")
 	syscall.Rmdir(workspace) // An image that has files there keeps them.
 	os.Symlink(files, workspace)
-	if folder, err := os.Getwd(); err != nil || folder == "/" { // err: it was /workspace.
+	if folder, err := os.Getwd(); err != nil || folder == "/" { // Getwd fails if we just removed the working folder.
 		os.Chdir(files)
 	}
 	home := os.Getenv("HOME")

@@ -53,7 +53,7 @@ func (o *Output) take(from uintptr, most int) (ended bool) {
 		}
 		o.to.Write(o.buffer[:length])
 		most -= length
-		o.lock.Unlock() // Lets `Settle` in beside a program that writes without end.
+		o.lock.Unlock() // Lets `Settle` take the lock even if a program never stops writing.
 		o.lock.Lock()
 	}
 	return false

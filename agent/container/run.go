@@ -25,7 +25,7 @@ var memoryEvents = []string{"/sys/fs/cgroup/memory.events", "/sys/fs/cgroup/memo
 // first is the first process of the container. It also reaps the orphans there.
 type first struct {
 	ends     chan struct{} // Closes when the kubelet ends the container.
-	log      *os.File      // The pipe for the output of the task's own commands. The helper holds its other end, so that no last words are lost.
+	log      *os.File      // The pipe for the output of the task's own commands. The helper holds its other end, so that the last output is not lost.
 	commands sync.WaitGroup
 	lock     sync.Mutex
 	running  map[int]chan syscall.WaitStatus // By process.
@@ -113,13 +113,13 @@ func (f *first) follow(socket string, commands chan<- command) error {
 			continue
 		}
 		if next.IsTask {
-			killEverything() // A new attempt begins. What is started beside it comes later.
+			killEverything() // Clears the container for the new attempt, before any other command of it starts.
 		}
 		commands <- next
 	}
 }
 
-// serve runs one command, and tells how it ended. If the kubelet ends the container, it does not.
+// serve runs one command, and reports how it ended, unless the kubelet ends the container.
 func (f *first) serve(c command) {
 	defer closeAll(c.orders, c.streams)
 	told := make(chan struct{})

@@ -18,12 +18,12 @@ import (
 const (
 	dialWithin  = 5 * time.Second
 	statsWithin = 10 * time.Second
-	// The task could speak in place of our program there, and without end.
+	// Maximum size of the stats, in bytes. The task could impersonate our program and write endlessly.
 	mostStats = 64 << 10
 )
 
-// exec joins frames of the body and of the answer to a command that runs beside the task's. With `session` the caller may come back
-// after his connection broke.
+// exec runs a command beside the task's. The request and the response carry its streams as frames. With
+// `session`, the caller can reconnect after the connection broke.
 func (s *server) exec(w http.ResponseWriter, r *http.Request) error {
 	query := r.URL.Query()
 	name := query.Get("session")
@@ -72,7 +72,7 @@ func (s *server) startBeside(r *http.Request) (*container.Command, error) {
 	return s.StartBeside(r.Context(), attempt, command, terminal, env)
 }
 
-// dial joins frames of the body and of the answer to a TCP port of this pod, which only the pod itself needs to reach.
+// dial forwards frames between the caller and a TCP port on this pod's loopback address.
 func dial(w http.ResponseWriter, r *http.Request) error {
 	port := r.URL.Query().Get("port")
 	found, err := net.DialTimeout("tcp", net.JoinHostPort("127.0.0.1", port), dialWithin)

@@ -43,7 +43,7 @@ type server struct {
 	partToken string // Lets the daemon move parts over TCP. "" before `PUT /direct`.
 	warned    int    // The attempt whose log says that its output is too large.
 
-	opened      openOrder // The last that was done. `Turn` guards it and the next field.
+	opened      openOrder // The last completed order. `Turn` guards it and the next field.
 	openedTrees []string  // Roots.
 }
 

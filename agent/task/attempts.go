@@ -154,7 +154,7 @@ func (a *Attempts) StartBeside(
 	})
 }
 
-// orderOf returns the order of an attempt. It waits for one that has begun at other workers only. 0 stands for the newest.
+// orderOf returns the order of an attempt, or of the newest for 0. It waits if the attempt has not begun at this worker yet.
 func (a *Attempts) orderOf(ctx context.Context, attempt int) (Order, error) {
 	ctx, cancel := context.WithTimeout(ctx, othersBeginWithin)
 	defer cancel()

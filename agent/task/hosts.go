@@ -8,8 +8,8 @@ import (
 	"dekuper.io/agent/paths"
 )
 
-// writeHosts writes the workers as worker-0 and so on: with their addresses into the task's /etc/hosts, as there is no other name
-// service, and with room for so many processes each into mpirun's hostfile.
+// writeHosts lists the workers as worker-0 and so on in two files: with their addresses in the task's
+// /etc/hosts, because there is no DNS, and with their slots in mpirun's hostfile.
 func writeHosts(root paths.Root, order Order) error {
 	hosts := "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n" + order.Hosts
 	var mpi strings.Builder

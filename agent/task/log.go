@@ -43,7 +43,7 @@ func (l *Log) Begin(offset int64) int64 {
 	return min(max(offset, 0), l.written)
 }
 
-// Read copies bytes from an offset on. inGap: they are no longer there. Nothing copied and not in the gap: that is all so far.
+// Read copies bytes from an offset on. inGap is true if the log has dropped them. Otherwise a length of 0 means its current end.
 func (l *Log) Read(offset int64, into []byte) (length int, inGap bool) {
 	l.lock.Lock()
 	defer l.lock.Unlock()

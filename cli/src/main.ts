@@ -15,7 +15,7 @@ export async function main(argv: readonly string[]): Promise<number> {
   const onSignal = () => {
     // One Ctrl-C can arrive twice: from the terminal, and from npm, which passes it on.
     const again = interrupt.signal.aborted && performance.now() - firstAt > SAME_SIGNAL_MS;
-    if (again) process.exit(exitCodes.interrupted); // asked twice: now
+    if (again) process.exit(exitCodes.interrupted); // a second Ctrl-C exits at once
     firstAt ||= performance.now();
     interrupt.abort(new DOMException("interrupted", "AbortError"));
   };
@@ -70,7 +70,7 @@ function usageError(error: CommanderError): DekuperError {
   );
 }
 
-/** `dekuper node` and no more. */
+/** Tells whether the user named a group without a command, such as `dekuper node`. */
 function isGroupAlone(thrown: unknown): boolean {
   return thrown instanceof CommanderError && thrown.code === "commander.help";
 }

@@ -8,7 +8,7 @@ import { stateFolder } from "./folders.ts";
 /** Where a network was found. */
 export interface FoundNetwork {
   readonly network: Network;
-  /** Where this machine keeps what it knows of it; a local network's own folder, so that `down` takes all of it. */
+  /** Folder for this machine's data about the network. A local network uses its own folder, so that `down` removes everything. */
   readonly stateDir: string;
   /** Pays for runs on a local network, which made it. */
   readonly burnerKey?: Hex | undefined;

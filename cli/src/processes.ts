@@ -6,7 +6,7 @@ import { DekuperError } from "@dekuper/protocol";
 /** Identifies a process permanently. The system reuses process ids, so the start time is part of it. */
 export interface ProcessIdentity {
   readonly pid: number;
-  /** When it started, in the system's own words. */
+  /** Start time, in the operating system's own format. */
   readonly startedAt: string;
 }
 

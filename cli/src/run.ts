@@ -44,9 +44,9 @@ export interface Entry {
   readonly about: string;
   /** Flags, description and default. */
   readonly options?: readonly (readonly [string, string, (string | typeof REPEATED)?])[];
-  /** Stands below the help. */
+  /** Text to print below the help. */
   readonly more?: string;
-  /** Runs where only the group is named. */
+  /** True if this command runs when the user names only its group. */
   readonly isDefault?: boolean;
   // Each command knows the type of its own options.
   readonly load: () => Promise<Handler<never>>;

@@ -76,7 +76,7 @@ export interface FoundOffers {
   readonly offers: readonly FoundOffer[];
   /** Number of providers that the run would hire together. */
   readonly hires: number;
-  /** The ways between them. */
+  /** The measured connections between them. */
   readonly ways: readonly Way[];
   readonly declined: readonly DeclinedOffer[];
 }
@@ -95,7 +95,7 @@ interface Search {
 /**
  * Asks the most suitable nodes for their price. Returns the offer with the cheapest workers first. The nodes
  * reserve nothing, and slow or dead ones do not delay the others. If a task needs several providers, they
- * measure the ways between each other.
+ * measure the connections between each other.
  */
 export async function findOffers(from: Search): Promise<FoundOffers> {
   let found: FoundOffers = { offers: [], hires: 0, ways: [], declined: [] };

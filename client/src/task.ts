@@ -69,9 +69,9 @@ export interface PreparedTask {
   readonly copyTo?: string | undefined;
   /** Makes links to inputs in buckets, which expire within an hour. Undefined: it has none. */
   readonly signInputs?: ((wanted: WantedLinks) => Promise<InputLinks>) | undefined;
-  /** Most that an hour may cost, token base units. */
+  /** Maximum price per hour, in token base units. */
   readonly rateCap?: bigint | undefined;
-  /** Most that the whole run may cost, token base units. */
+  /** Maximum price of the whole run, in token base units. */
   readonly budget?: bigint | undefined;
   /** Time that is paid ahead, seconds. */
   readonly prepaid: number;
@@ -268,7 +268,7 @@ function checked(unchecked: unknown): TaskSpec {
   throw invalid(fieldOfSpec[field] ?? field, "a value that nodes refuse", expected);
 }
 
-/** Checks that nothing else lies where data from elsewhere will be. */
+/** Checks that the paths in `places` overlap neither each other nor the local files. */
 function requireApart(places: readonly string[], files: SourceFolder["files"]): void {
   const isWithin = (path: string, folder: string) => path === folder || path.startsWith(`${folder}/`);
   for (const [number, place] of places.entries()) {

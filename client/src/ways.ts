@@ -3,7 +3,7 @@ import type { Address } from "viem";
 import type { FoundOffer } from "./find.ts";
 import type { Links } from "./links.ts";
 
-/** The measured way between two providers of a run. */
+/** The measured connection between two providers of a run. */
 export interface Way extends Measured {
   readonly between: readonly [Address, Address];
 }
@@ -17,7 +17,7 @@ export interface Connected {
   readonly apart: readonly { readonly offer: FoundOffer; readonly words: string }[];
 }
 
-/** Time limit for measuring one way, in milliseconds. */
+/** Time limit for measuring one connection, in milliseconds. */
 const MEASURE_MS = 20_000;
 /** Number of providers from which to begin. If the first one reaches no other, the next one may. */
 const BEGINNINGS = 3;
@@ -66,7 +66,7 @@ async function gather(
   return { chosen, ways, apart };
 }
 
-/** Measures the way between two nodes. It is enough if one of them can dial the other. Returns the reason if neither can. */
+/** Measures the connection between two nodes. It is enough if one of them can dial the other. Returns the reason if neither can. */
 async function measure(
   links: Pick<Links, "ask">,
   between: readonly [Address, Address],

@@ -4,7 +4,7 @@ import styles from "./button.module.css";
 type ButtonProps = ComponentProps<"button"> & {
   variant?: "primary" | "secondary" | "ghost" | "danger";
   size?: "small" | "medium" | "large";
-  /** Shows that it works and keeps the label for screen readers. */
+  /** Shows a busy indicator, and keeps the label for screen readers. */
   busy?: boolean;
 };
 

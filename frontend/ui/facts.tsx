@@ -17,7 +17,7 @@ export function Facts({ facts }: { facts: readonly Fact[] }) {
   );
 }
 
-/** Few large figures side by side. `long` ones stand in lines of their own on a phone. */
+/** Shows a few large figures side by side. With `long`, each has its own line on a phone. */
 export function Figures({ facts, long = false }: { facts: readonly Fact[]; long?: boolean }) {
   return (
     <dl className={styles.figures} data-long={long}>

@@ -1,4 +1,4 @@
-/** A sentence in which `commands` stand between backticks, as the SDK's hints write them. */
+/** Renders text between backticks as code, as in the SDK's hints. */
 export function InlineCode({ text }: { text: string }) {
   return text.split("`").map((part, index) =>
     index % 2 === 1 ? (

@@ -1,4 +1,4 @@
-/** The mark: three peers, no middle. */
+/** The logo: three connected peers. */
 export function Logo({ size = 26 }: { size?: number }) {
   return (
     <svg width={size} height={size} viewBox="0 0 32 32" aria-hidden="true" focusable="false">

@@ -28,7 +28,7 @@ export function Section(props: { title: string; aside?: ReactNode; children: Rea
   );
 }
 
-/** A surface. */
+/** A box that groups content. */
 export function Card(props: { children: ReactNode; padded?: boolean; className?: string | undefined }) {
   return (
     <div className={`${styles.card} ${props.className ?? ""}`} data-padded={props.padded ?? true}>
@@ -48,7 +48,7 @@ export function Empty(props: { title: string; children: ReactNode; action?: Reac
   );
 }
 
-/** A grey block in place of text that is being read. */
+/** A grey placeholder for text that is loading. */
 export function Skeleton({ width = "100%", height = "1em" }: { width?: string; height?: string }) {
   return <span className={styles.skeleton} style={{ width, height }} aria-hidden="true" />;
 }

@@ -1,4 +1,4 @@
-/** `0x1234…abcd`: enough to recognise, never enough to trust; the whole is a click away. */
+/** Shortens a value to `0x1234…abcd`, which is enough to recognise it but not to verify it. */
 export function shortHex(value: string): string {
   return `${value.slice(0, 6)}…${value.slice(-4)}`;
 }

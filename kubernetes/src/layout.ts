@@ -6,7 +6,7 @@ import { KubernetesError } from "./errors.ts";
 
 /** Paths of a cluster's files and names of its kernel objects. All follow from the state folder. */
 export interface ClusterLayout {
-  /** Eight hex digits of the state folder's path: `down` finds everything by them, whatever files are left. */
+  /** Eight hex digits derived from the state folder's path, so that `down` finds everything even without its files. */
   id: string;
   stateDir: string;
   /** Network namespace's name, and the path it is pinned at. */

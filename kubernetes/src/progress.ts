@@ -1,7 +1,7 @@
 /** Called with the progress of a long step, at least once a second. Each line replaces the previous one. */
 export type Progress = (line: string) => void;
 
-/** For callers that want to hear nothing. */
+/** Discards progress messages. */
 export const silent: Progress = () => undefined;
 
 /** Calls `onProgress` with the current line at once and then each second, until `work` has ended. */

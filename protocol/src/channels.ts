@@ -104,7 +104,7 @@ const partAccess = z.strictObject({
 
 interface ChannelDefinition {
   readonly caller: Caller;
-  /** Most bytes of a request. Default: `MAX_HEADER_BYTES`. */
+  /** Maximum size of a request, in bytes. Default: `MAX_HEADER_BYTES`. */
   readonly requestBytes?: number;
   readonly request: z.ZodType;
   /** The header of a successful answer. */
@@ -243,8 +243,8 @@ export const channels = {
     answer: partAccess,
   },
   /**
-   * Makes the node get parts of a run's inputs from another node, with the key that this one gave for them. Answers when they are
-   * there.
+   * Makes the node copy parts of a run's inputs from another node, with a key from that node. Answers when
+   * they have arrived.
    */
   copy: {
     caller: "consumer",
@@ -284,8 +284,8 @@ export const channels = {
   /** Reports how much processor time, memory, disk and GPU one worker uses now. */
   stats: { caller: "consumer", request: worker, answer: workerStatsSchema },
   /**
-   * Measures the direct way to another node of the market, which must be registered with a door. The node
-   * answers from memory if the last measurement is younger than 10 minutes.
+   * Measures the direct connection to another node of the market, which must be registered with a door. The
+   * node answers from memory if the last measurement is younger than 10 minutes.
    */
   measure: {
     caller: "consumer",
@@ -327,7 +327,7 @@ export const channels = {
 
 export type ChannelKind = keyof typeof channels;
 
-/** Most bytes of a request. */
+/** Returns the maximum size of a request, in bytes. */
 export function requestBytesOf(kind: ChannelKind): number {
   const { requestBytes = MAX_HEADER_BYTES }: ChannelDefinition = channels[kind];
   return requestBytes;

@@ -20,7 +20,7 @@ export const destinationSchema = z
   .max(253)
   .regex(/^(\*|[a-z][a-z0-9-]*|(\*\.)?([a-z0-9_-]+\.)+[a-z][a-z0-9-]*)$/, DESTINATIONS);
 
-/** Most destinations of a task. */
+/** Maximum number of destinations of a task. */
 export const MAX_DESTINATIONS = 32;
 
 /** What a task may reach on the Internet. Left out: nothing. */

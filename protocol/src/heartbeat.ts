@@ -3,7 +3,7 @@ import { z } from "zod";
 import { canonicalJson, parseJson } from "./canonical-json.ts";
 import { address, count } from "./codecs.ts";
 
-/** Most bytes of a heartbeat. */
+/** Maximum size of a heartbeat, in bytes. */
 export const MAX_HEARTBEAT_BYTES = 1024;
 /** Largest difference between `issuedAt` and the receiver's clock, milliseconds. */
 export const MAX_HEARTBEAT_SKEW_MS = 30_000;

@@ -4,7 +4,7 @@ export async function inParallel<Item>(
   most: number,
   work: (item: Item) => Promise<void>,
 ): Promise<void> {
-  const left = each(items); // a loop that fails ends it for the others
+  const left = each(items); // a failing loop closes this iterator, which ends the other loops
   const lane = async () => {
     for (const item of left) await work(item);
   };

@@ -35,7 +35,7 @@ export type RemoteInput = z.output<typeof remoteInputsSchema>[number];
 
 /** What the provider needs for a folder of a bucket: links to some of its files, which expire within an hour. */
 export const inputLinksSchema = z.strictObject({
-  /** The remote input's. A link begins with it, up to the `#`. */
+  /** Address of the remote input. A link begins with it, up to the `#`. */
   from: z.string().max(512),
   /** Number of the first of these files, from 0, and how many the input has. */
   first: count(2 ** 32),
@@ -45,7 +45,7 @@ export const inputLinksSchema = z.strictObject({
   files: z
     .array(
       z.strictObject({
-        /** As it stands in the link, such as `/train/a%20b.bin`. Empty: `from` is the file. */
+        /** The path in the link, such as `/train/a%20b.bin`. Empty: `from` is the file. */
         path: z.string().max(4_096),
         size: count(2 ** 50),
         /** Names the version. Buckets that do not encrypt with keys of their owner use the file's MD5. */

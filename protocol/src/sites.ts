@@ -80,7 +80,7 @@ export const siteLinkSchema = z.strictObject({
 });
 export type SiteLink = z.output<typeof siteLinkSchema>;
 
-/** The measured way between two nodes. */
+/** The measured connection between two nodes. */
 export const measuredSchema = z.strictObject({
   /** The slower of the two directions. */
   bytesPerSecond: count(2 ** 53 - 1),

@@ -1,4 +1,4 @@
-/** What a thread needs that only moves bytes. It imports no schemas: with a small heap, a thread starts fast and collects garbage fast. */
+/** Exports for threads that only move bytes. They import no schemas, because a small heap speeds up start and garbage collection. */
 export * from "./errors.ts";
 export { openPart } from "./open-part.ts";
 export { MAX_SEALED_BYTES } from "./part-format.ts";

@@ -43,7 +43,7 @@ const indexSchema = z.object({
 });
 export type TreeIndex = z.output<typeof indexSchema>;
 
-/** Most parts of an index: enough for a million files, and no more than fits into memory. */
+/** Maximum number of parts of an index: enough for a million files, and no more than fits into memory. */
 const MAX_INDEX_PARTS = 32;
 
 const rootSchema = z.object({
@@ -56,7 +56,7 @@ const rootSchema = z.object({
 });
 export type TreeRoot = z.output<typeof rootSchema>;
 
-/** Most parts of a worker's log: nodes keep 65 MiB of it. */
+/** Maximum number of parts of a worker's log: nodes keep 65 MiB of it. */
 const MAX_LOG_PARTS = 16;
 
 const bundleSchema = z.object({

@@ -87,7 +87,7 @@ export function offersJson(found: Offers): Record<string, unknown> {
 /** Size of the exchange that `waysWords` takes as an example. */
 const EXAMPLE_BYTES = 1e9;
 
-/** Describes the slowest way between several providers, with an example of what it means for a training. */
+/** Describes the slowest connection between several providers, and how long an example sync would take over it. */
 export function waysWords(ways: readonly Way[]): string | undefined {
   if (ways.length === 0) return undefined;
   const rate = Math.min(...ways.map(({ bytesPerSecond }) => bytesPerSecond));

@@ -55,7 +55,7 @@ export async function saveResult(
   }
   keep(session, run.taskId, {
     folder: sink.folder,
-    isSettled: fetched.results.some(({ statement }) => statement.outcome !== "CutOff"), // or it can go on
+    isSettled: fetched.results.some(({ statement }) => statement.outcome !== "CutOff"), // a cut-off run can resume
     outcome: fetched.statement.outcome,
   });
   progress.clear();

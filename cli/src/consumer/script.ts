@@ -30,9 +30,9 @@ export interface NamedTask {
 }
 
 /**
- * Finds the task file of what was named, which may be a script with arguments. That of `train.py` is `train.task.yaml`
- * beside it: the first run makes it, and later ones change in it only what the command line says. Throws `USAGE` if
- * such options stand behind a task file.
+ * Finds the task file for the arguments, which may name a script. For `train.py` it is `train.task.yaml`
+ * beside it. The first run creates it, and later runs change only what the command line sets. Throws `USAGE`
+ * if options for a script follow a task file.
  */
 export async function findTask(
   [named = "", ...args]: readonly string[],
@@ -67,14 +67,14 @@ export async function findTask(
   return text === before ? { path } : { path, text, file: parseTaskFile(text, basename(path)) };
 }
 
-/** The command that runs what was named. */
+/** Returns the `dekuper run` command line for these arguments. */
 export function runCommand(args: readonly string[], { gpu }: ScriptOptions): string {
   const [named = "", ...more] = args.map(quoted);
   const options = gpu === undefined ? [] : ["--gpu", quoted(gpu)];
   return ["dekuper run", named, ...options, ...(more.length === 0 ? [] : ["--", ...more])].join(" ");
 }
 
-/** Writes the task file if it is new or has changed. Call it after the hire: what no provider has is no setting to keep. */
+/** Writes the task file if it is new or has changed. Call it after the hire, to save only settings that a provider accepted. */
 export async function saveTask({ path, text }: NamedTask, note: (line: string) => void): Promise<void> {
   if (text === undefined) return;
   await writeFile(path, text);

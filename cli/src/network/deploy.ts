@@ -9,7 +9,7 @@ import type { Hex } from "viem";
 /** The repository's root: the local network runs from a checkout. */
 export const repositoryRoot = join(dirname(fileURLToPath(import.meta.url)), "..", "..", "..");
 
-/** Most output of a program that runs here, in characters. */
+/** Maximum output of a child process. */
 const MOST_OUTPUT = 2 ** 26;
 
 /** Deploys the market with a demo token, through the same Ignition module as in production. */

@@ -41,7 +41,7 @@ export async function untilReady(
   }
 }
 
-/** Ports that the system does not give to outgoing connections: one of those could take a port before its server does. */
+/** Ports below the ephemeral range, so that no outgoing connection takes a port before its server listens. */
 const PORTS = { first: 10_000, last: 32_000 } as const;
 let lastPort = randomInt(PORTS.first, PORTS.last);
 
@@ -49,7 +49,7 @@ let lastPort = randomInt(PORTS.first, PORTS.last);
 export async function freePort(): Promise<number> {
   for (;;) {
     lastPort = lastPort < PORTS.last ? lastPort + 1 : PORTS.first;
-    const port = lastPort; // others may ask meanwhile
+    const port = lastPort; // concurrent calls change `lastPort`
     if (await isFree(port)) return port;
   }
 }

@@ -21,7 +21,7 @@ export function freshAccount(): LocalAccount {
 /** One provider of the local network. */
 export interface LocalProvider {
   readonly name: string;
-  /** Is paid. */
+  /** Receives the pay. */
   readonly owner: LocalAccount;
   /** The node itself. */
   readonly operator: LocalAccount;

@@ -2,7 +2,7 @@ import { type OracleConfigInput, oracleConfigSchema } from "@dekuper/node";
 import { stringify } from "yaml";
 import { z } from "zod";
 
-/** A configuration with every setting explained: what is set as it is, the rest as comments with their defaults. */
+/** Renders a configuration with a description of each setting. Unset ones appear as comments with their defaults. */
 export function configText(config: OracleConfigInput): string {
   const { properties = {} } = z.toJSONSchema(oracleConfigSchema, { io: "input", unrepresentable: "any" });
   const blocks = Object.entries(properties).map(([key, about]) => {

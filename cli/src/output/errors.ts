@@ -3,7 +3,7 @@ import { toJson } from "./json.ts";
 import { brokenInto, LEAST_ROOM, padEnd } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** Exit codes: 1 for what went wrong, 2 for a command line that is not one, 130 after Ctrl-C. */
+/** Exit codes: 1 for a failure, 2 for an invalid command line, 130 after Ctrl-C. */
 export const exitCodes = { failed: 1, usage: 2, interrupted: 130 } as const;
 
 /** Turns any thrown value into a `DekuperError`. */
@@ -46,7 +46,7 @@ interface KubernetesError extends Error {
   readonly hint?: string;
 }
 
-/** By name: only the repository has the embedded cluster, the installed command has not. */
+/** Compares the name instead of the class, because the installed command lacks the embedded cluster's package. */
 function isKubernetesError(error: Error): error is KubernetesError {
   return error.name === "KubernetesError";
 }

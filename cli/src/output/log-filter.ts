@@ -15,8 +15,8 @@ const BEGUN = new RegExp(
 );
 
 /**
- * Leaves out of workers' logs what would do more to a terminal than show text: a provider can write anything there. Elsewhere than
- * on a terminal, logs stay as they are.
+ * Removes dangerous escape sequences from workers' logs, because a provider can write anything there. Leaves
+ * logs unchanged if stdout is not a terminal.
  */
 export function logFilter(out: Terminal): (rank: number, bytes: Uint8Array) => Uint8Array {
   if (out.columns === undefined) return (_, bytes) => bytes;

@@ -14,7 +14,7 @@ const entry = fileURLToPath(new URL("../../bin/dekuper.mjs", import.meta.url));
 /** Tells the background process which run is its own. */
 export const FOLLOWED_RUN = "DEKUPER_FOLLOWED_RUN";
 
-/** What the background process prints that `detach` started for a run. */
+/** Returns the path of the log of a run's background process: see `detach`. */
 export const logFileOf = (session: Session, taskId: Hex) => join(keepingFolder(session), `${taskId}.log`);
 
 /** Starts the same command as a background process, which follows the run, replaces a lost provider and downloads the result. */

@@ -10,7 +10,7 @@ import { followRun } from "./follow.ts";
 import { keepHere, keepingOf } from "./keeping.ts";
 import { goOnElsewhere } from "./replace.ts";
 
-/** What a run is made of here: its task file, and the folder of its result. */
+/** A run's task file, its prepared task, and the folder for its result. */
 interface Kept {
   readonly file: string;
   readonly task: PreparedTask;

@@ -50,7 +50,7 @@ interface Measured {
   readonly figures: ReadonlyMap<string, readonly MetricPoint[]>;
 }
 
-/** Compares trials by the last value of a metric, the best first: of the one that is named, or of the first that a trial measured. */
+/** Ranks trials by the last value of a metric, the best first. Without `wanted`, it uses the first metric that a trial reported. */
 export function compare<Trial extends Measured>(trials: readonly Trial[], wanted?: string) {
   const measured = trials.flatMap(({ figures, values }) => {
     const swept = new Set(Object.keys(values).map((name) => name.toLowerCase()));

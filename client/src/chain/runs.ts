@@ -33,7 +33,7 @@ export interface RunSummary extends RunRef {
   readonly consumer: Address;
   /** `runName` reads its label. */
   readonly order: Order;
-  /** That of the lease that is least far. */
+  /** State of the least advanced lease. */
   readonly state: RunState;
   /** Of all providers together. */
   readonly ratePerHour: bigint;

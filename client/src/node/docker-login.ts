@@ -60,7 +60,7 @@ function askHelper(
   });
 }
 
-/** Undefined: it is no JSON. */
+/** Returns undefined if the text is not JSON. */
 function jsonOf<Value>(text: string): Value | undefined {
   try {
     return JSON.parse(text) as Value;

@@ -90,7 +90,7 @@ function connected(): TLSSocket {
   };
   const options = { ...partServerTls(way), host: way.host, port: way.port, onread: { buffer, callback } };
   const opened = connect(options);
-  opened.on("error", () => undefined); // the request that waits hears of it
+  opened.on("error", () => undefined); // the pending request reports the error
   return opened.setTimeout(IDLE_MS, () =>
     opened.destroy(new DekuperError("TIMED_OUT", `The node was silent for ${IDLE_MS / 1000} s.`)),
   );

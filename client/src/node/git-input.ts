@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { DekuperError } from "@dekuper/protocol";
 import { invalid } from "../task.ts";
 
-/** The scheme and host must come first, because a user such as `git@` is no version. */
+/** Matches scheme and host first, so that the `@` in `git@host` is not read as a version. */
 const ADDRESS = /^(?:git\+(?=https?:|ssh:|file:)|(?=git:))([a-z]+:\/\/[^/\s]*\/[^\s@]+)(?:@([\w][\w./-]*))?$/;
 const COMMIT = /^[0-9a-f]{40}$/;
 /** How long an unused checkout is kept, in milliseconds. */
@@ -26,8 +26,8 @@ export interface Checkout {
 export const isRepository = (from: string): boolean => /^git(\+\w+)?:/.test(from);
 
 /**
- * Gets the files of one commit into the user's cache, with git and the user's own login. `@` names a commit, tag or branch; without
- * it, the newest commit of the default branch counts. Throws `INPUT_MISSING` with git's own words.
+ * Gets the files of one commit into the user's cache, with git and the user's own login. `@` names a commit, tag or
+ * branch; without it, the newest commit of the default branch counts. Throws `INPUT_MISSING` with git's error message.
  */
 export async function checkOut(from: string, signal?: AbortSignal): Promise<Checkout> {
   const [, url, version = "HEAD"] = ADDRESS.exec(from) ?? [];
@@ -73,7 +73,7 @@ export async function checkOut(from: string, signal?: AbortSignal): Promise<Chec
   }
 }
 
-/** Removes checkouts that no run has used since a time, Unix milliseconds, and what killed processes left. */
+/** Removes checkouts unused since `since` (Unix milliseconds), and leftovers of killed processes. */
 async function removeUnused(cache: string, since: number): Promise<void> {
   for (const name of await readdir(cache)) {
     const path = join(cache, name);

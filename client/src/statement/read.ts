@@ -4,7 +4,7 @@ import type { History } from "../chain/history.ts";
 import type { TopicFilter } from "../chain/logs.ts";
 import { makeStatement, type Period, type Statement } from "./statement.ts";
 
-/** Task ids that one filter names. */
+/** Maximum number of task ids in one filter. */
 const IDS = 500;
 
 /** Reads all events about an account's money, and creates its statement. */

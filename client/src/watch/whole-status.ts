@@ -1,6 +1,6 @@
 import { type Outcome, type ResultStatement, type RunStatus, runPhases } from "@dekuper/protocol";
 
-/** Outcomes, the one that decides how a run ended first. */
+/** Outcomes in order of precedence: the first one that any site has is the run's outcome. */
 const DECISIVE: readonly Outcome[] = [
   "NonZeroExit",
   "OutOfMemory",
@@ -12,9 +12,9 @@ const DECISIVE: readonly Outcome[] = [
 ];
 
 /**
- * Merges the states that the nodes of a run report, by site. The phase is that of the site that is least far.
+ * Merges the states that the nodes of a run report, by site. The phase is that of the least advanced site.
  * Workers of nodes that have not answered yet are `pending`. The result is that of the site that decides how the
- * run ended: the first one that failed. `isEnded`: all leases are over, also those of nodes that did not say so.
+ * run ended: see `decisive`. `isEnded`: all leases are over, also those of nodes that did not say so.
  */
 export function wholeStatus(
   statuses: readonly (RunStatus | undefined)[],
@@ -55,7 +55,7 @@ export function wholeStatus(
   };
 }
 
-/** Returns the result that decides how a run ended: that of the first site that failed. There must be one. */
+/** Returns the result that decides how a run ended: the first in the order of `DECISIVE`. `results` must not be empty. */
 export function decisive<Result extends { readonly statement: Pick<ResultStatement, "outcome"> }>(
   results: readonly Result[],
 ): Result {

@@ -40,7 +40,7 @@ export function nearestTo(x: number, points: readonly MetricPoint[], range: Rang
   return distances.indexOf(Math.min(...distances));
 }
 
-/** A number as people read it: four digits that count. */
+/** Formats a number with four significant digits. */
 export function formatFigure(value: number): string {
   return value.toLocaleString("en", { maximumSignificantDigits: 4 });
 }

@@ -16,7 +16,7 @@ export function AccountButton() {
   const { data: account } = useAccountInfo();
   const [open, setOpen] = useState(false);
   const hasMoney = token !== undefined && account !== undefined;
-  // The dialog stays while it goes on from signing in to adding money.
+  // The dialog stays open between signing in and adding money.
   return (
     <>
       {key === undefined ? (

@@ -4,7 +4,7 @@ import { keepText, readText } from "../storage/kept-text.ts";
 
 /** A spending key as this browser keeps it. */
 export interface KeptKey {
-  /** 32 secret bytes. They can lose what was added to the key's balance, nothing else. */
+  /** 32 secret bytes. A thief can take only what was deposited for this key. */
   readonly secret: Hex;
   /** True if the key can be restored: a second sign-in gave the same one, or its file was saved. */
   readonly isSafe: boolean;
@@ -13,7 +13,7 @@ export interface KeptKey {
 const slotOf = ({ chainId, taskRegistry }: Deployment) => `dekuper.key.${chainId}.${taskRegistry}`;
 const signedSlotOf = (deployment: Deployment, wallet: Address) => `${slotOf(deployment)}.${wallet}`;
 
-/** The key that this browser spends with; undefined: nobody has signed in. */
+/** Returns this browser's spending key, or undefined if the user has not signed in. */
 export function readKey(deployment: Deployment): KeptKey | undefined {
   try {
     const { secret, isSafe } = JSON.parse(readText(slotOf(deployment)) ?? "{}");
@@ -28,7 +28,7 @@ export function keepKey(deployment: Deployment, key: KeptKey | undefined): void 
   keepText(slotOf(deployment), key === undefined ? undefined : JSON.stringify(key));
 }
 
-/** The account that a wallet's last sign-in in this browser gave: another one now means that the wallet signs differently each time. */
+/** Returns the account from a wallet's last sign-in here. If the next one differs, the wallet's signatures are not deterministic. */
 export function readSignedAccount(deployment: Deployment, wallet: Address): string | undefined {
   return readText(signedSlotOf(deployment, wallet));
 }

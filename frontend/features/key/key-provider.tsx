@@ -7,7 +7,7 @@ import { useNetwork } from "../network/network-provider.tsx";
 import { keepKey, readKey } from "./kept-key.ts";
 
 interface KeyOfPage {
-  /** Orders, reads logs and files, and stops runs without asking a wallet. Undefined: nobody has signed in. */
+  /** Orders, reads logs and files, and stops runs without asking a wallet. Undefined before sign-in. */
   readonly key: SpendingKey | undefined;
   /** True if the key can be restored: a second sign-in gave the same one, or its file was saved. */
   readonly isSafe: boolean;

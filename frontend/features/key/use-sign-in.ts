@@ -9,7 +9,7 @@ import { walletOn } from "../wallet/wallet-on.ts";
 import { keepSignedAccount, readSignedAccount } from "./kept-key.ts";
 import { useKey } from "./key-provider.tsx";
 
-/** Connects a wallet and derives the spending key from one signature of it: two windows, then none for runs. */
+/** Connects a wallet and derives the spending key from its signature. The wallet asks twice now, and never for a run. */
 export function useSignIn() {
   const config = useConfig();
   const market = useMarket();
@@ -25,8 +25,8 @@ export function useSignIn() {
 }
 
 /**
- * A wallet that signs the same message differently each time cannot give a key back: it gets a random one, whose file is the
- * only copy. Whether a wallet does so shows at the second sign-in, in this browser or, by what the account has, in another.
+ * Replaces the derived key with a random one if the wallet's signatures are not deterministic. Only a key file can then restore
+ * it. The derived key counts as safe if the last sign-in here gave the same one, or if its account has funds.
  */
 async function checked(
   market: Market,

@@ -81,7 +81,7 @@ function Of({ part, all }: { part: number | undefined; all: number | undefined }
   );
 }
 
-/** By the GPU hour where any provider has GPUs. */
+/** Returns the lowest price of a GPU hour, or of a vCPU hour if no provider has GPUs. */
 function lowestRate(nodes: readonly MarketNode[] | undefined, token: Token | undefined): Fact {
   const offers = nodes?.flatMap(({ offer }) => offer ?? []) ?? [];
   const withGpus = offers.filter(({ machines }) => machines.some(({ gpus }) => gpus > 0));

@@ -17,7 +17,7 @@ export function NetworkCheck() {
     },
     staleTime: 60_000,
   });
-  // An RPC that does not answer is named where its data is missing.
+  // The components that need an RPC's data report its outage themselves.
   if (error === null || isDekuperError(error, "RPC_UNAVAILABLE")) return null;
   return (
     <div className={styles.check}>

@@ -12,7 +12,7 @@ export function wagmiConfigOf(network: SiteNetwork): Config {
     connectors: network.burnerKey === undefined ? [injected()] : [injected(), burner(network.burnerKey)],
     transports: { [chain.id]: transportOf(network) },
     pollingInterval: network.local ? 1_000 : 4_000,
-    // A task's page asks for the head and for its logs in one go: neither may be older than the other.
+    // No cache, so that the chain's head and the logs that a page reads together are equally fresh.
     cacheTime: 0,
     storage: createStorage({ key: `dekuper.${chain.id}`, storage: window.localStorage }),
     ssr: false,

@@ -1,6 +1,6 @@
 import type { Fact } from "../../ui/facts.tsx";
 
-/** Most bytes that are shown inline. */
+/** Maximum size of a file to show inline, in bytes. */
 const MAX_SHOWN_BYTES = 64 * 1024;
 
 /** The content as text (JSON indented), or undefined if it is large or not text. */

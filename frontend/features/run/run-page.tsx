@@ -110,7 +110,7 @@ function RunDetails({ run, token }: { run: RunSummary; token: Token }) {
   );
 }
 
-/** When workers were lost, and when all began again. */
+/** Lists the losses of workers and the restarts. */
 function Moments({ moments }: Pick<RunView, "moments">) {
   return (
     <ol className={styles.moments} aria-label="What happened">

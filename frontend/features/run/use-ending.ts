@@ -6,7 +6,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useLinks } from "../peers/links-provider.tsx";
 import { endings } from "../watch/run-view.ts";
 
-/** How a run has ended: this browser may know it, else its provider is asked. */
+/** Returns how a run ended, from this browser's storage or else from its provider. */
 export function useEnding({ taskId, leases, state }: RunSummary): ResultStatement | undefined {
   const links = useLinks();
   const { data } = useQuery({

@@ -33,17 +33,17 @@ export function useDraft(): [draft: Draft | undefined, setDraft: (draft: Draft) 
   return [draft, keep];
 }
 
-/** Keeps what a run was made of. */
+/** Saves the draft from which a run was ordered. */
 export async function keepDraftOf(taskId: string, draft: Draft): Promise<void> {
   await drafts.put(taskId, draft);
 }
 
-/** What an earlier run was made of; undefined if another browser ordered it. */
+/** Returns the draft of an earlier run, or undefined if another browser ordered it. */
 export function draftOf(taskId: string): Promise<Draft | undefined> {
   return drafts.get(taskId);
 }
 
-/** Makes a draft the next run's. */
+/** Saves a draft for the next run. */
 export async function keepNextDraft(draft: Draft): Promise<void> {
   keepText(TYPED, JSON.stringify({ template: draft.template, forms: draft.forms }));
   await drafts.put(NEXT, draft);

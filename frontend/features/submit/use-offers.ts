@@ -11,14 +11,14 @@ import { inputsOf } from "./inputs.ts";
 
 /** Time without typing before providers are asked, in milliseconds, because they limit the requests of one host. */
 const SETTLE_MS = 500;
-/** While the page is looked at, prices are asked again. */
+/** Interval between price requests while the page is visible, in milliseconds. */
 const AGAIN_MS = 20_000;
-/** While nobody has room. */
+/** The same while no provider has made an offer. */
 const SOON_MS = 5_000;
 
 export type LiveOffers = ReturnType<typeof useOffers>;
 
-/** Asks the providers that fit what the form's run would cost. Nothing is signed, and nothing is held. */
+/** Asks suitable providers for the price of the form's run. They sign and reserve nothing. */
 export function useOffers(form: TaskForm | undefined, file: TaskFile | undefined, files: readonly File[]) {
   const market = useMarket();
   const { links, number } = useLinksOfPage();
@@ -39,7 +39,7 @@ export function useOffers(form: TaskForm | undefined, file: TaskFile | undefined
     staleTime: AGAIN_MS,
     refetchInterval: ({ state }) => (state.data?.offers.length === 0 ? SOON_MS : AGAIN_MS),
     retry: false,
-    placeholderData: keepPreviousData, // while the same is asked again after signing in
+    placeholderData: keepPreviousData, // keeps the offers visible during sign-in
   });
   const found = query.data?.question === question ? query.data : undefined;
   return {

@@ -7,14 +7,14 @@ export interface Moment {
   readonly words: string;
 }
 
-/** What has happened to a run, and how it stood when this browser last heard of it. */
+/** A run's events, and the last state that this browser has seen. */
 export interface History {
   readonly attempt: number;
   readonly workers: readonly WorkerState[];
   readonly moments: readonly Moment[];
 }
 
-/** Goes on with a run's history: workers that are lost now and were not before, and commands that have begun again. */
+/** Adds newly lost workers and restarts to a run's history. */
 export function withStatus(
   before: History | undefined,
   { attempt, workers }: Pick<RunStatus, "attempt" | "workers">,

@@ -10,7 +10,7 @@ export interface RunLogs {
 }
 export const NO_LOGS: RunLogs = { byRank: new Map(), merged: "" };
 
-/** Most characters of a log that the page shows: the whole is in the result. */
+/** Maximum number of characters of a log to show. The result contains the whole log. */
 const MAX_CHARACTERS = 200_000;
 /** A line without an end is cut here, characters. */
 const MAX_LINE = 16_384;
@@ -42,7 +42,7 @@ export class LogBook {
     this.#add(rank, this.#writerOf(rank), [`[${formatBytes(bytes)} of this log are left out here]`]);
   }
 
-  /** No more comes: lines without an end have ended. */
+  /** Flushes unfinished lines at the end of the logs. */
   end(): void {
     for (const [rank, writer] of this.#writers) {
       const line = lastState(writer.open);

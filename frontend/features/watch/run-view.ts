@@ -29,12 +29,12 @@ export interface RunView {
   readonly logs: RunLogs;
   /** What the job has written to metrics.jsonl. */
   readonly figures: Figures;
-  /** When workers were lost, and when all began again. */
+  /** Losses of workers, and restarts. */
   readonly moments: readonly Moment[];
   readonly status?: RunStatus | undefined;
   /** What the node of each provider said last. */
   readonly sites?: readonly (RunStatus | undefined)[] | undefined;
-  /** The newest thing that a person should know. */
+  /** The latest message for the user. */
   readonly notice?: string | undefined;
   /** Why the run ended, once it is over. */
   readonly ending?: string | undefined;
@@ -46,5 +46,5 @@ export interface RunView {
   readonly error?: unknown;
 }
 
-/** What is known of a run that nobody has followed yet. */
+/** The initial view of a run. */
 export const UNKNOWN: RunView = { logs: NO_LOGS, figures: NO_FIGURES, moments: [] };

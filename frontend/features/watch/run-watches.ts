@@ -35,7 +35,7 @@ interface Watch {
   view: RunView;
   book: LogBook;
   readonly listeners: Set<() => void>;
-  /** The listeners are about to hear. */
+  /** True if a notification of the listeners is scheduled. */
   isTelling: boolean;
   isFollowing: boolean;
   /** Workers whose logs are read because the page shows them. */
@@ -74,7 +74,7 @@ export class RunWatches {
     });
   }
 
-  /** Follows the log of a worker that is not among the first ones, whose logs come by themselves. Safe to repeat. */
+  /** Follows the log of a worker beyond the first `FOLLOWED_LOGS`, which are followed anyway. Safe to repeat. */
   readLog(taskId: Hex, rank: number): void {
     const watch = this.#watch(taskId);
     if (rank < FOLLOWED_LOGS || watch.view.result !== undefined || watch.read.has(rank)) return;
@@ -86,7 +86,7 @@ export class RunWatches {
   async fetch(taskId: Hex): Promise<void> {
     const { market, links, key } = this.#from;
     const { status } = this.view(taskId);
-    if (status === undefined) return; // nothing is known to have ended
+    if (status === undefined) return; // the node has not reported a status yet
     const sink = memorySink();
     this.#update(taskId, { fetching: "Asking for the files", error: undefined });
     try {
@@ -135,12 +135,12 @@ export class RunWatches {
     if (ended === undefined) return;
     if (ended.deliveryBytes <= SMALL_RESULT) return this.fetch(taskId);
     await endings.put(taskId, ended.statement);
-    // Of a large result only the figures come by themselves, and a page can do without them.
+    // For a large result, fetch only the metrics. Ignore errors, because the page works without them.
     await fetchRun({ market, links, key, run, sink: output, signal }).catch(() => undefined);
     this.#update(taskId, { figures: figuresIn(output.files) });
   }
 
-  /** Notes when workers were lost and when all began again: the node tells only how it is now. */
+  /** Records losses of workers and restarts, because the node reports only the current state. */
   async #remember(taskId: Hex, status: RunStatus): Promise<void> {
     const before = await histories.get(taskId);
     const history = withStatus(before, status, Math.floor(Date.now() / 1000));

@@ -19,12 +19,12 @@ import { RunWatches } from "./run-watches.ts";
 
 const WatchesContext = createContext<RunWatches | undefined>(undefined);
 
-/** What is known of every run of this browser's key. Undefined: nobody has signed in. */
+/** Returns the watches of all runs of this browser's key, or undefined before sign-in. */
 export function useWatches(): RunWatches | undefined {
   return use(WatchesContext);
 }
 
-/** What is known of one run of this browser's key; it is followed from now on. Undefined: another account's run. */
+/** Follows a run of this browser's key, and returns its view. Pass undefined for another account's run. */
 export function useRunView(taskId: Hex | undefined): RunView {
   const watches = useWatches();
   useEffect(() => {
@@ -42,7 +42,7 @@ export function useRunView(taskId: Hex | undefined): RunView {
   );
 }
 
-/** Follows the runs that go on, whichever page is open: it stops a provider whose command does not run. */
+/** Follows current runs on every page, so that the app can stop a provider whose command does not run. */
 export function WatchesProvider({ children }: { children: ReactNode }) {
   const market = useMarket();
   const links = useLinks();

@@ -8,7 +8,7 @@ import { lastLines, type RunLogs } from "../watch/log-book.ts";
 import { workerWords } from "./worker-words.ts";
 import styles from "./workers.module.css";
 
-/** Up to so many workers have a row each; more stand in a grid. */
+/** Maximum number of workers to show as rows. With more, the page shows a grid. */
 const ROWS = 8;
 
 interface WorkersProps {
@@ -20,7 +20,7 @@ interface WorkersProps {
   readonly onChoose: (rank: number | undefined) => void;
 }
 
-/** How each worker is. Choosing one shows its log. */
+/** Shows the state of each worker. Choosing one shows its log. */
 export function Workers({ workers, logs, rank, onChoose }: WorkersProps) {
   const isGrid = workers.length > ROWS;
   const Worker = isGrid ? Cell : Row;

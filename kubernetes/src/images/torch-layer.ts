@@ -80,7 +80,7 @@ const fileOf = (name: string): string => fileURLToPath(new URL(`./torch/${name}`
 /** Names all that goes into the layer. Packages of a stable Debian keep their versions. */
 export function torchContents(): string {
   const files = ["requirements.txt", "sitecustomize.py"].map((name) => readFileSync(fileOf(name), "utf8"));
-  // The path of this checkout is no part of the image.
+  // Leave out this checkout's path, which does not affect the image.
   const args = torchArguments("", "").map((argument) => argument.replaceAll(fileOf(""), ""));
   return [...args, ...files].join("\n");
 }

@@ -41,7 +41,7 @@ export function readMachine(): MachineRecord {
   );
 }
 
-/** Enters a cluster; `choose` picks its address plan among those the others leave free. */
+/** Registers a cluster. `choose` picks an address plan that no other cluster uses. */
 export function registerCluster(
   id: string,
   stateDir: string,
@@ -69,7 +69,7 @@ export function unregisterCluster(id: string): Promise<void> {
     delete record.clusters[id];
     if (Object.keys(record.clusters).length > 0) return;
     for (const [name, value] of Object.entries(record.sysctls)) writeSysctl(name, value);
-    // Refused while another namespace is pinned there, which is right.
+    // Fails harmlessly while another namespace is pinned there.
     if (record.mountsNetns && isMounted(NETNS_DIR)) await succeeds("umount", [NETNS_DIR]);
     for (const folder of record.madeFolders.toReversed()) removeIfEmpty(folder);
   });

@@ -1,6 +1,6 @@
 import type { PodFacts } from "./ruleset.ts";
 
-/** As the API server shows it, as far as it matters here. */
+/** The fields of a Kubernetes NetworkPolicy that are used here. */
 export interface NetworkPolicy {
   metadata: { namespace: string };
   spec: {
@@ -21,8 +21,8 @@ export interface Exits {
 export const NO_EXITS: Exits = { pods: [], rules: [] };
 
 /**
- * Rules for pods that may leave the cluster. Of network policies, only blocks of addresses and ports count: who reaches whom
- * inside follows from the namespaces.
+ * Renders the rules for pods that may leave the cluster. It uses only the policies' address blocks and ports,
+ * because namespaces decide which pods reach each other.
  */
 export function renderExits(policies: readonly NetworkPolicy[], all: readonly PodFacts[]): Exits {
   const exits = policies.flatMap(({ metadata, spec }) => {

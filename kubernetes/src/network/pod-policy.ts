@@ -5,7 +5,7 @@ import { groupPods, type PodFacts, type PodsByNamespace, resolvingPods } from ".
 
 export interface PodPolicyOptions {
   api: ApiClient;
-  /** Puts a grouping in force, which of its pods may ask the cluster's DNS, and which may leave the cluster. */
+  /** Applies the rules: which pods reach each other, which may use the cluster's DNS, and which may leave the cluster. */
   apply: (pods: PodsByNamespace, resolving: readonly string[], exits: Exits) => Promise<void>;
   onError: (error: unknown) => void;
   signal: AbortSignal;
@@ -58,7 +58,7 @@ export async function followPods({ api, apply, onError, signal }: PodPolicyOptio
       });
     } catch (error) {
       if (signal.aborted) return;
-      // A watch says in several ways that it was ended.
+      // An aborted watch can throw several kinds of errors.
       if (endOfRound.aborted) continue;
       onError(error);
       await delay(500, undefined, { signal }).catch(() => undefined);

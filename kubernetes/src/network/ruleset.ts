@@ -43,8 +43,8 @@ export type PodsByNamespace = ReadonlyMap<string, readonly string[]>;
  * crosses these inet hooks: a pod reaches the pods of its own namespace, and the cluster's DNS if it is configured to ask
  * it. `exits` says which pods may leave the cluster: to addresses in its network namespace, and with `hasInternet` beyond. Whatever is not named here is dropped, which covers a pod whose address is not known yet.
  *
- * No rule asks for connection state: without conntrack, a pod that opens connections without end fills no table. How
- * many it may open a second, and ask of the cluster's DNS, is capped: the other pods share processor and DNS with it.
+ * Conntrack follows only pods that may leave the cluster, so the others cannot fill its table. Each pod's new
+ * connections and DNS queries are rate-limited, because all pods share the processor and the DNS server.
  */
 export function renderRuleset(
   addresses: ClusterAddresses,
@@ -121,7 +121,7 @@ export interface PodFacts {
   ip: string | undefined;
   phase: string | undefined;
   hostNetwork: boolean;
-  /** `None`: it has no use for the cluster's DNS, which knows the names of every namespace. */
+  /** `None` blocks the cluster's DNS, which would reveal names in other namespaces. */
   dnsPolicy?: string | undefined;
   labels?: Readonly<Record<string, string>> | undefined;
 }
@@ -145,7 +145,7 @@ export function groupPods(pods: readonly PodFacts[]): PodsByNamespace {
   return new Map([...groups].sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-/** Addresses of the grouped pods that may ask the cluster's DNS, sorted; one that any claimant does without may not. */
+/** Returns the sorted addresses that may use the cluster's DNS. Leaves out an address if any pod with it has `dnsPolicy: None`. */
 export function resolvingPods(pods: readonly PodFacts[], groups: PodsByNamespace): string[] {
   const without = new Set(pods.filter(({ dnsPolicy }) => dnsPolicy === "None").map(({ ip }) => ip));
   return [...groups.values()]

@@ -34,7 +34,7 @@ import { SupervisedProcess } from "./supervised-process.ts";
 const STEP_DEADLINE_MS = 120_000;
 const HOPELESS_RESTARTS = 5;
 const POLL_MS = 40;
-/** How often the node is looked at once all runs. */
+/** Interval between checks of the node after the start, in milliseconds. */
 const NODE_CHECK_MS = 3000;
 /** Time for components to end by themselves. It is short, because they keep no important data in memory. */
 const STOP_GRACE_MS = 2000;
@@ -122,7 +122,7 @@ export class Supervisor {
   }
 
   async #adoptImages(): Promise<void> {
-    // Of an earlier run of this state folder there are containers too, which containerd knows: keep its root.
+    // Keep containerd's root from an earlier run, because it also records that run's containers.
     if (existsSync(join(this.#layout.containerdDir, "io.containerd.metadata.v1.bolt"))) return;
     await adoptImageStore(this.#settings.imageStore, this.#layout.containerdDir);
   }

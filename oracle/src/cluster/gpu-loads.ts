@@ -7,7 +7,7 @@ export interface GpuLoad {
   /** The lease's namespace, and the worker's pod in it. */
   readonly namespace: string;
   readonly pod: string;
-  /** The GPU's number on its machine. A MIG instance has its own behind it, as in `0.3`. */
+  /** The GPU's number on its machine. For a MIG instance, the instance's number follows, as in `0.3`. */
   readonly gpu: string;
   /** Share of the time in which it works, 0 to 1. */
   readonly load?: number;

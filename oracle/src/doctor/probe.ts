@@ -135,7 +135,7 @@ async function runLease(
   }
 }
 
-/** Checks the clock of a machine: it dates the begin and end of runs. */
+/** Checks the clock of a machine, which gives runs their start and end times. */
 async function checkNodeClock(neighbour: Neighbour, signal: AbortSignal): Promise<DoctorCheck> {
   const before = Date.now();
   const told = Number((await neighbour.run([], signal)).get(DONE)?.[0]) * 1000;
@@ -143,7 +143,7 @@ async function checkNodeClock(neighbour: Neighbour, signal: AbortSignal): Promis
 }
 
 async function removeAll(made: readonly Removable[]): Promise<DoctorCheck> {
-  const signal = AbortSignal.timeout(REMOVE_MS); // not the caller's: an interrupted run is removed too
+  const signal = AbortSignal.timeout(REMOVE_MS); // not the caller's, so that cleanup survives Ctrl-C
   const results = await Promise.allSettled(made.map((one) => one.remove(signal)));
   const problems = results.flatMap((result) =>
     result.status === "rejected" ? [reasonOf(result.reason)] : [],

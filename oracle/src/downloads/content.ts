@@ -5,7 +5,7 @@ import type { RemoteFile } from "./listing.ts";
 
 const RETRY_MS = 200;
 const MAX_RETRY_MS = 60_000;
-/** Number of new links after which a file without a single byte is given up. */
+/** Maximum number of times to renew a file's link without receiving a byte. */
 const MOST_LINKS = 3;
 
 export interface Reading {

@@ -47,7 +47,7 @@ export interface Wanting {
   readonly envelope: Pick<Envelope, "remoteInputs" | "resources">;
 }
 
-/** How far a lease's inputs are. */
+/** The progress of a lease's downloads. */
 export type DownloadStanding =
   | { readonly kind: "ready"; readonly trees: readonly FetchedTree[] }
   | { readonly kind: "refused"; readonly refused: Refusal }
@@ -70,7 +70,7 @@ interface Job extends DownloadProgress {
   refused?: Refusal;
 }
 
-/** Time after which an input is given up that no client asks for, in seconds. */
+/** Time without a client's request after which the node cancels a download, in seconds. */
 const SILENT_SECONDS = 60;
 
 /** Downloads inputs from the Internet, each once for all leases, in a thread of its own. */
@@ -142,7 +142,7 @@ export class Downloads {
     const name = [owner, input.from, input.to].join(" ");
     const job = this.jobs.get(name) ?? this.begin(input, owner);
     this.jobs.set(name, job);
-    // Once an hour, because the store deletes parts that nobody touches, and a large file may take days.
+    // Touch the parts once an hour, because the store deletes unused ones, and a large file may take days.
     if (Math.floor(now() / 3600) > Math.floor(job.askedAt / 3600))
       blobs.touch([...job.loose.keys()]).catch(() => undefined);
     job.askedAt = now();
@@ -240,7 +240,7 @@ export class Downloads {
 }
 
 const PUBLIC = "public";
-/** Whose key seals an input. Data that only a consumer may read is never given to another one. */
+/** Returns the owner whose key seals an input, so that consumers never share private inputs. */
 const ownerOf = (input: RemoteInput, consumer: Address) => (needsLinks(input) ? consumer : PUBLIC);
 
 const mib = (bytes: number) => Math.ceil(bytes / 2 ** 20);

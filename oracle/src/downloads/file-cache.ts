@@ -84,7 +84,7 @@ export class FileCache {
     if (!isNeeded) await this.options.blobs.keepUntil([...parts.keys()], 0);
   }
 
-  /** Deletes files of at least so many bytes, or the oldest 256. Those of running tasks stay, and count as used now. */
+  /** Deletes the oldest files until `bytes` are freed, at most 256. Keeps those of running tasks, and marks them as used. */
   private async dropOldest(bytes: number, busySince: number): Promise<void> {
     const { blobs, maxBytes, now } = this.options;
     const oldest = "SELECT * FROM files WHERE usedAt < ? ORDER BY usedAt LIMIT 256";

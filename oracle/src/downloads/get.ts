@@ -10,7 +10,7 @@ const MAIL_PORT = "25";
 /** What a server may answer if it is busy or has a fault: try again. */
 const isPassing = (status: number) => status === 408 || status === 425 || status === 429 || status >= 500;
 
-/** An error that every further attempt would meet. */
+/** A permanent error: retrying would not help. */
 export class Unfit extends Error {}
 
 /** A link to a private file that is no longer valid. */

@@ -24,13 +24,13 @@ export interface WorkerOptions {
 
 export interface FetchOrder {
   readonly id: number;
-  /** The remote input's. */
+  /** Address of the remote input. */
   readonly from: string;
   readonly to: string;
   /** The key that seals it. */
   readonly seed: Hex;
   readonly salt: Hex;
-  /** Begins the names of its files in the cache. */
+  /** Prefix of its files' names in the cache. */
   readonly scope: string;
   /** The files' date, Unix milliseconds. */
   readonly mtime: number;

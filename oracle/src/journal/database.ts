@@ -105,7 +105,7 @@ export class Database {
   }
 }
 
-/** Returns `DISK_FULL` for SQLite's `SQLITE_FULL` (13) and the system's own words for it, and other errors as they are. */
+/** Turns `SQLITE_FULL` (13), `ENOSPC` and `EDQUOT` into `DISK_FULL`. Returns other errors unchanged. */
 export function diskError(error: unknown): unknown {
   const { code, errcode } = (error ?? {}) as { code?: unknown; errcode?: unknown };
   const isFull = code === "ENOSPC" || code === "EDQUOT" || errcode === 13;

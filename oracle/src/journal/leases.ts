@@ -127,8 +127,8 @@ export class LeaseJournal {
   }
 
   /**
-   * The attempt has begun at all workers. `startedAt`: Unix seconds by the node's clock; the first time stands. `attemptAt`: the
-   * same by the chain's.
+   * Records that the attempt has begun at all workers. `startedAt`: Unix seconds by the node's clock; only
+   * the first value is kept. `attemptAt`: the same moment by the chain's clock.
    */
   recordStart(lease: LeaseRef, startedAt: number, attemptAt: number = startedAt): void {
     this.change(lease, (facts) => ({

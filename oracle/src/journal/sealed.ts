@@ -16,7 +16,7 @@ export function seal(secret: Uint8Array, plain: Uint8Array, place = ""): Uint8Ar
   return Buffer.concat([nonce, cipher.getAuthTag(), ...sealed]);
 }
 
-/** Opens what `seal` sealed. Throws if secret or place are others. */
+/** Decrypts the output of `seal`. Throws if `secret` or `place` differs. */
 export function open(secret: Uint8Array, sealed: Uint8Array, place = ""): Buffer {
   const decipher = createDecipheriv("aes-256-gcm", secret, sealed.subarray(0, NONCE_BYTES))
     .setAAD(Buffer.from(place))

@@ -88,7 +88,7 @@ export class LogCapture {
     const either = AbortSignal.any([signal, stop.signal]);
     const done = this.copy(lease, worker, true, { signal: either })
       .catch((error: unknown) => {
-        if (!either.aborted) this.deps.onFailure?.(log, error); // the next look at the lease follows again
+        if (!either.aborted) this.deps.onFailure?.(log, error); // the next round resumes the copy
       })
       .finally(() => this.following.delete(name));
     this.following.set(name, { stop, done });

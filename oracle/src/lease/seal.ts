@@ -33,7 +33,7 @@ export async function sealResult(
   journal.recordResult(record, result, delivery);
 }
 
-/** `now`, Unix seconds: a run that was stopped while a worker was missing has no end of its own. */
+/** Describes how a run ended. `now` (Unix seconds) is its end if it was stopped while a worker was missing. */
 function runOf(
   { startedAt, envelope, stopCause }: LeaseRecord,
   seen: LeaseObservation,

@@ -134,7 +134,7 @@ export class Snapshots {
     const { taskId, index, key, envelope } = lease;
     if (key === undefined) return undefined;
     const before = journal.find(lease)?.[folder];
-    if (places.length === 0) return before; // no agent was heard
+    if (places.length === 0) return before; // no agent has reported yet
     const maxBytes = folder === "output" ? envelope.outputBytes : envelope.resources.storageMiB * 2 ** 20;
     const arrived = this.arrived.get(nameOf(lease, folder)) ?? new Set<Digest>();
     this.arrived.set(nameOf(lease, folder), arrived);

@@ -22,7 +22,7 @@ export interface DoorOptions {
 const MEASURE_MS = 60_000;
 const FIRST_PAUSE_MS = 250;
 const LAST_PAUSE_MS = 15_000;
-/** Maximum length of the program's last words, in characters. */
+/** Maximum length of the program's last error output, in characters. */
 const MOST_WORDS = 500;
 
 /**
@@ -52,7 +52,7 @@ export class Door {
     return this.process?.pid;
   }
 
-  /** Resolves when the door listens. Throws `PORT_TAKEN`, with the reason in the program's own words. */
+  /** Resolves when the door listens. Throws `PORT_TAKEN` with the program's error message. */
   async start(): Promise<void> {
     const { promise: listening, resolve, reject } = Promise.withResolvers<void>();
     const first = this.run(resolve);
@@ -81,7 +81,7 @@ export class Door {
     if (this.leases.delete(name)) this.write({ lease: name, pods: {} });
   }
 
-  /** Measures the way to another door. Throws `PEER_UNREACHABLE` with the reason, or `TIMED_OUT`. */
+  /** Measures the connection to another door. Throws `PEER_UNREACHABLE` with the reason, or `TIMED_OUT`. */
   async measure(door: readonly string[]): Promise<DoorMeasured> {
     const id = ++this.lastId;
     const waiter = Promise.withResolvers<DoorMeasured>();
@@ -112,7 +112,7 @@ export class Door {
     }
   }
 
-  /** Runs the process until it ends. Returns its last words. */
+  /** Runs the process until it ends. Returns its last error output. */
   private async run(onListening: () => void): Promise<string> {
     const { program, host = "", isLocalNetwork } = this.options;
     const address = host.includes(":") ? `[${host}]` : host;

@@ -5,7 +5,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, type Hex } from "viem";
 import { leaseName } from "../chain/leases.ts";
 
-/** What stands before the 32 secret bytes of an Ed25519 key in DER (PKCS #8, RFC 8410). */
+/** The prefix of the 32 secret bytes of an Ed25519 key in DER (PKCS #8, RFC 8410). */
 const DER_HEAD = Buffer.from("302e020100300506032b657004220420", "hex");
 
 /**
@@ -37,7 +37,7 @@ export class LinkKeys {
     return this.derive(`door for ${leaseName(other)}`, lease);
   }
 
-  /** With this token the own door connects to the agents in a lease's pods. */
+  /** Returns the token with which this node's door connects to the agents in a lease's pods. */
   podTokenOf(lease: LeaseRef): Hex {
     return this.derive("pods", lease);
   }

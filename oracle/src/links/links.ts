@@ -20,7 +20,7 @@ import type { Door } from "./door.ts";
 import type { LinkKeys } from "./keys.ts";
 import type { LinkBook } from "./link-book.ts";
 
-/** Asks another node for the way to its lease. */
+/** Asks another node how to reach the workers of its lease. */
 export type AskNode = (
   node: Address,
   request: RequestOf<"link">,
@@ -45,7 +45,7 @@ export interface LinksDeps {
   readonly log: OracleLog;
 }
 
-/** Time between two looks at a member, whose lease may have ended and whose door may have moved. In seconds. */
+/** Interval between checks of a member, whose lease may have ended and whose door may have moved. In seconds. */
 const ASK_AGAIN_SECONDS = 30;
 const ASK_MS = 15_000;
 /** Pause after a failure, in seconds. */
@@ -229,7 +229,7 @@ export class Links {
     if (failed !== undefined) throw failed.reason;
   }
 
-  /** Reads whether a member is still paid. If its link is down, asks its node for the way, and whether it has finished. */
+  /** Reads whether a member is still paid. If its link is down, asks its node how to reach it, and whether it has finished. */
   private async meet(record: LeaseRecord, neighbour: Neighbour, signal: AbortSignal): Promise<void> {
     const { ask, now } = this.deps;
     const { site, node, taskId, index } = neighbour.member;

@@ -17,7 +17,7 @@ export interface MeasuresDeps {
   readonly clock: Clock;
 }
 
-/** How long a result counts, and one without a way. In milliseconds. */
+/** How long to cache a successful measurement, and a failed one, in milliseconds. */
 const FRESH_MS = 10 * 60_000;
 const FAILED_MS = 30_000;
 /** Measurements that may wait for their turn. Each takes some seconds, one at a time. */
@@ -28,7 +28,7 @@ const TRY_MS = 5 * 60_000;
 /** How long the highest upload rate counts, in milliseconds. */
 const UPLOAD_MS = 24 * 3_600_000;
 
-/** Measures the ways to other nodes' doors. It never dials addresses from consumers, only those in the registry. */
+/** Measures the connections to other nodes' doors. It never dials addresses from consumers, only those in the registry. */
 export class Measures {
   private readonly deps: MeasuresDeps;
   private readonly known = new Map<Address, { readonly until: number; readonly answer: Promise<Answer> }>();
@@ -47,7 +47,7 @@ export class Measures {
     return rates.length === 0 ? undefined : Math.round(Math.max(...rates));
   }
 
-  /** Measures the way to a node, or returns what was measured in the last 10 minutes. */
+  /** Measures the connection to a node, or returns what was measured in the last 10 minutes. */
   to(node: Address): Promise<Answer> {
     const { clock, nodes } = this.deps;
     const now = clock.now();
@@ -63,7 +63,7 @@ export class Measures {
     return answer;
   }
 
-  /** Measures the way to some other node from time to time, so that the node knows its own upload rate. */
+  /** Measures the connection to a random node from time to time, so that the node knows its own upload rate. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, nodes, node: self } = this.deps;
     while (!signal.aborted) {

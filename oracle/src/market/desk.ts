@@ -41,7 +41,7 @@ export interface DeskDeps {
   /** Returns why the node accepts no orders now, as a reason for `refusalWords`, or undefined if it accepts them. */
   readonly problem: () => string | undefined;
   readonly onRefusal: (reason: string) => void;
-  /** The daemon's life. */
+  /** Fires when the daemon stops. */
   readonly signal: AbortSignal;
 }
 

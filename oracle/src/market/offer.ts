@@ -57,12 +57,12 @@ export function offerOf(
   };
   if (links === undefined) return encodeNodeOffer(offer);
   const { door, uploadBytesPerSecond: rate } = links;
-  // Each change costs gas, so say it roughly.
+  // Round the rate to one digit, because each change of the offer costs gas.
   const rough = rate === undefined ? {} : { uploadBytesPerSecond: Number(rate.toPrecision(1)) };
   try {
     return encodeNodeOffer({ ...offer, links: { door, ...rough } });
   } catch {
-    return encodeNodeOffer(offer); // it is too long, and only the node itself tells of its links
+    return encodeNodeOffer(offer); // too long with `links`: clients get them from the node instead
   }
 }
 

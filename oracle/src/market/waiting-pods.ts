@@ -152,14 +152,14 @@ export class WaitingPods {
       if (seen !== undefined) this.tearDown(record, signal);
     } else if (seen === undefined) this.make(record, entry, signal);
     else if (seen.stage === "gone")
-      this.tearDown(record, signal); // and made again
+      this.tearDown(record, signal); // a later round creates the pods again
     else if (seen.stage === "ready") this.load(seen, entry, signal);
   }
 
   /** Gives up pods that the cluster cannot start. */
   private watch(entry: Entry, seen: LeaseObservation | undefined): void {
     const now = this.deps.now();
-    // Nothing was started yet: a container that has ended could not begin.
+    // No command has started yet, so a container that has ended has failed to start.
     const problem =
       seen?.stage === "ended" ? "StartError" : seen?.stage === "pending" ? seen.reason : undefined;
     entry.problemSince = problem === undefined ? undefined : (entry.problemSince ?? now);

@@ -84,7 +84,7 @@ export async function startPartServer(options: PartServerOptions): Promise<PartS
     isMissing: encodeAnswer("put", { isThere: false }),
   };
   const workerData: WorkerOptions = { secret, inbox: store.inbox, host, port: wanted, answers };
-  // The worker's file has this one's ending: the sources run as they are, and packages hold JavaScript.
+  // Use this file's extension: .ts in the repository, .js in packages.
   const file = new URL(`./worker${extname(import.meta.url)}`, import.meta.url);
   const worker = new Worker(file, { workerData });
   const failed = new Promise<never>((_, reject) => worker.once("error", reject));

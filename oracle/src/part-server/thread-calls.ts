@@ -8,7 +8,7 @@ export type ThreadWork = {
   readonly [Name in string]: (request: any, signal: AbortSignal) => Promise<unknown>;
 };
 
-/** A worker, or a worker's way to the thread that started it. */
+/** A `Worker`, or its `parentPort`. */
 interface ThreadPort {
   on(event: "message", listener: (message: Message) => void): unknown;
   postMessage(message: Message): void;

@@ -54,7 +54,7 @@ export type PartRequests = {
   sent(request: { readonly bytes: number }): Promise<void>;
 };
 
-/** Who is at the other end of a connection: a consumer, or a node that may read one output of the consumer's. */
+/** The client of a connection: a consumer, or a node that may read one output of the consumer's. */
 interface Reader {
   readonly consumer: Address;
   /** Root of the output. */
@@ -146,7 +146,7 @@ async function serve(request: IncomingMessage, response: ServerResponse): Promis
       const { code } = error instanceof DekuperError ? error : {};
       const failure = await daemon.failure({ code, message: (error as Error).message });
       response.statusCode = 400;
-      response.end(failure); // not writeHead: the length goes with it
+      response.end(failure); // without writeHead, Node sets Content-Length
     }
   }
 }

@@ -5,10 +5,10 @@ import type { LogId, LogSource } from "./peer.ts";
 
 /** What is kept of a long log, in bytes. */
 export interface LogBounds {
-  /** At least so much of its beginning, and of its end. */
+  /** Minimum number of bytes to keep from its beginning, and from its end. */
   readonly first: number;
   readonly last: number;
-  /** Most bytes of a record. Records are kept or deleted as a whole. */
+  /** Maximum size of a record. Records are kept or deleted as a whole. */
   readonly record: number;
 }
 

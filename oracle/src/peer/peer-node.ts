@@ -150,7 +150,7 @@ export class PeerNode {
     throw unreachable(node, "can only be reached through a relay");
   }
 
-  /** Calls `listener` when another daemon sends heartbeats under this node's own key. Returns the way to unsubscribe. */
+  /** Calls `listener` when another daemon sends heartbeats under this node's own key. Returns a function that unsubscribes. */
   onTwin(listener: (heartbeat: Heartbeat) => void): () => void {
     return this.gossip.onTwin(listener);
   }

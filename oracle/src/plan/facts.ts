@@ -9,7 +9,7 @@ export type Seconds = number;
 export interface LeaseFacts {
   /** The current answer of the RPCs. */
   readonly chain: ChainLease;
-  /** The newest terms that the chain ever showed, while it cannot be read too. */
+  /** The last terms read from the chain. They stay available while no RPC answers. */
   readonly terms: HiredLease | undefined;
   readonly record: RecordFacts;
   readonly cluster: ClusterFacts;

@@ -21,7 +21,7 @@ export function planLease(facts: LeaseFacts, now: Seconds): Plan {
   return record.steps.has("started") ? planRun(facts, now) : planStart(facts, now);
 }
 
-/** The lease is over, or a reorg took the order and nothing can bring it back. */
+/** Tells whether the lease is over, or a reorg has removed its order for good. */
 function isGone(chain: ChainLease, { quote }: Pick<RecordFacts, "quote">): boolean {
   if (chain.kind === "over") return true;
   return chain.kind === "absent" && chain.at > (quote?.expiry ?? 0) + REORG_SECONDS;
@@ -76,5 +76,5 @@ function planWorkers({ record, node }: LeaseFacts, lease: SeenLease | undefined,
   // Some workers have started this attempt, but others are new. Only another attempt can start on all of them together.
   if ((stage === "ready" || stage === "pending") && attempt >= record.attempt)
     return record.strikes < MAX_STRIKES ? act("restart") : leave("not-started");
-  return act("run"); // also if it began before the journal knew
+  return act("run"); // also if the attempt began before the journal recorded it
 }

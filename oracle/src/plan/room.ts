@@ -1,6 +1,6 @@
 import { type Envelope, type Machine, type Resources, roomFor } from "@dekuper/protocol";
 
-/** The room of a lease: so many workers, each with these resources. */
+/** What a lease needs: the number of workers, and the resources of each. */
 export type Need = Pick<Envelope, "resources" | "workers">;
 
 /**

@@ -64,8 +64,8 @@ export function causeOf({ record, terms, node }: LeaseFacts, now: Seconds): Stop
 }
 
 /**
- * The commands are to end while a worker is missing. The result is what the others have written, and what was last taken from the
- * missing one.
+ * Decides how to stop a run while a worker is missing. The result contains the others' output and the last
+ * snapshot of the missing worker.
  */
 export function planStopped(
   { record, cluster, node }: LeaseFacts,
@@ -110,7 +110,7 @@ function planLost(record: RecordFacts, lease: SeenLease | undefined): Plan {
   return mayRestart(record) ? act("restart") : lost(lease?.reason);
 }
 
-/** All commands have ended. Those that failed after they had made progress go on from there. */
+/** Decides the next step after all commands have ended. Restarts them if they failed after a new checkpoint. */
 function planEnded(
   { record, cluster, node }: LeaseFacts,
   { end }: SeenLease,

@@ -31,8 +31,8 @@ export interface WaitingLease extends Need {
 export type Fate = "hold" | "yield" | "drop" | "forget";
 
 /**
- * Decides which waiting leases have pods. Waiting pods keep their room only from other waiting pods: those that are there go
- * first, then the oldest; those that have waited for half an hour go last. `isStuck`: a hired lease's pods find no machine.
+ * Decides which waiting leases have pods. Hired leases take precedence. Among waiting ones, those with pods go first,
+ * then the oldest; those that have waited for half an hour go last. `isStuck`: a hired lease's pods find no machine.
  */
 export function planWaiting<Lease extends WaitingLease>(
   leases: readonly Lease[],

@@ -12,7 +12,7 @@ export function errorFields(error: unknown): object {
   return error instanceof Error ? { message: error.message, stack: error.stack } : { message: String(error) };
 }
 
-/** Makes text of others fit for a refusal or a log: short, and without control characters. */
+/** Shortens untrusted text and removes its control characters, for a refusal or a log. */
 export function printable(text: string, most = 128): string {
   const cut = text.length <= most ? text : `${text.slice(0, most - 1)}…`;
   return cut.replace(/\p{C}+/gu, " ");

@@ -49,9 +49,9 @@ export async function openInThread(
     const { kind } = await threads.do({ dataKey: await key.dataKey(), sealed });
     if (kind === "opened") return openedIn(sealed);
   }
-  return key.open(sealed, memory); // it also says what is wrong
+  return key.open(sealed, memory); // also throws the precise error if the thread failed
 }
 
-// The thread's file has this one's ending: the sources run as they are, and packages hold JavaScript.
+// Use this file's extension: .ts in the repository, .js in packages.
 const file = new URL(`./seal-thread${extname(import.meta.url)}`, import.meta.url);
 const threads = new Threads<SealWork | OpenWork, Sealed>(file);

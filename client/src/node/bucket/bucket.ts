@@ -148,7 +148,7 @@ export class Bucket {
     });
   }
 
-  /** Throws `BUCKET_REFUSED` with the bucket's own words. */
+  /** Sends a request. Throws `BUCKET_REFUSED` with the bucket's error message. */
   private async ask(
     key: string,
     {
@@ -184,7 +184,7 @@ export async function placeOf(
   signal?.throwIfAborted();
   const region = answer?.headers.get("x-amz-bucket-region") ?? usual;
   const host = `s3.${region}.amazonaws.com`;
-  // Certificates hold for one name below the host, without a dot.
+  // The wildcard certificate does not cover bucket names with a dot.
   return { base: name.includes(".") ? `https://${host}/${name}` : `https://${name}.${host}`, region };
 }
 

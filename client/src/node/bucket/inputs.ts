@@ -66,7 +66,7 @@ async function findInput(
   const bucket = await Bucket.open(name, env, signal);
   const folder = path === "" ? "" : `${path}/`;
   let files = await bucket.list(folder, MOST_FILES + 1);
-  // In order, the file of that very name comes first.
+  // The list is sorted, so an exact match comes first.
   if (files.length === 0) files = (await bucket.list(path, 1)).filter(({ key }) => key === path);
   if (files.length === 0)
     throw new DekuperError("INPUT_MISSING", `inputs: there is nothing at ${address}.`, {

@@ -45,7 +45,7 @@ const signedHeartbeat = z
     }),
   );
 
-/** "Which nodes do you know, and what did you hear under my key? This is my own last heartbeat." */
+/** Asks a node for its peers, and for heartbeats with the caller's key. Contains the caller's own last heartbeat. */
 const requestSchema = z.strictObject({ heartbeat: signedHeartbeat.optional() });
 const answerSchema = z.strictObject({
   peers: z

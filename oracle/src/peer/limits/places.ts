@@ -30,7 +30,7 @@ export class Places {
     const own = this.owners.get(owner)?.size ?? 0;
     if (own >= this.mostOfOne) this.evictFrom(owner);
     else if (this.count >= this.most) this.evictFrom(this.greediest(owner, own));
-    const taken = () => evict(); // one place, one function: `evict` may hold several
+    const taken = () => evict(); // unique for each place, because several may share one `evict`
     this.add(owner, taken);
     return {
       touch: () => {

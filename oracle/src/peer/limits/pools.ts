@@ -9,7 +9,7 @@ import { TokenBuckets } from "./token-buckets.ts";
  */
 export type Standing = "stranger" | "customer" | "node";
 
-/** What the peers of one standing share. */
+/** The limits that peers of one standing share. */
 export interface Allowance {
   /** Connections, and channel streams, of all and of one owner. */
   readonly connections: { readonly most: number; readonly mostOfOne: number };
