@@ -10,6 +10,7 @@ import {
 } from "@dekuper/protocol";
 import { type Address, isAddressEqual } from "viem";
 import type { FoundOffer } from "./find.ts";
+import { rateOfAll, tooDear } from "./limits.ts";
 import type { StartOptions } from "./order.ts";
 import { isCut } from "./peer/retries.ts";
 import { keepReady, prepareNode, unready } from "./prepare.ts";
@@ -60,7 +61,8 @@ class ProviderFailed extends Error {
  * before the order, the next best one takes its place. Throws `NO_NODE_FITS` if too few are left.
  */
 export async function agree(options: AgreeOptions): Promise<Run> {
-  const { links, key, members, signal, onProgress } = options;
+  const { market, key, signal, onProgress, confirmRate } = options;
+  const token = await market.token();
   const accepted = new Map<Address, bigint>();
   let offers = options.offers;
   let before: readonly FoundOffer[] = [];
@@ -68,9 +70,16 @@ export async function agree(options: AgreeOptions): Promise<Run> {
   for (;;) {
     const each = offers[0]?.workers ?? 0;
     const { fewest = 1, most = 1 } = shapesOf(options.task.spec).find((shape) => shape.each === each) ?? {};
-    const { chosen } = await connect({ links, offers, most: Math.min(most, offers.length), members, signal });
-    if (chosen.length < fewest) throw tooFew(options.offers, fewest, last);
+    const { chosen } = await connect({ ...options, token, offers, most });
+    if (chosen.length < fewest) throw tooFew(options.offers, offers, fewest, last);
     const seats = seated(chosen, before);
+    // A consumer who was asked has agreed to the price of the provider that failed, and to no higher one.
+    for (const [at, { node, ratePerHour }] of confirmRate ? seats.entries() : []) {
+      const old = before[at];
+      const rate = old && (accepted.get(old.node) ?? old.ratePerHour);
+      if (rate !== undefined && rate < ratePerHour && !before.some((one) => one.node === node))
+        accepted.set(node, rate);
+    }
     const task = await fitted(key, options.task, seats.length, each);
     try {
       const agreed = await quotesOf({ ...options, task }, seats, accepted);
@@ -119,13 +128,19 @@ async function quotesOf(
       offer,
       quote: await quoteOf(options, offer, { taskId, index }, signal),
     }));
+    const raised = agreed.find(({ offer, quote }) => quote.ratePerHour > offer.ratePerHour)?.offer;
+    const dear = raised && tooDear(task, rateOfAll(agreed.map(({ quote }) => quote)), await market.token());
+    if (raised && dear) throw new ProviderFailed(raised, unready(raised, `at its new price the run ${dear}`));
     const dearer = agreed.find(
       ({ offer, quote }) => quote.ratePerHour > (accepted.get(offer.node) ?? offer.ratePerHour),
     );
     if (dearer === undefined) return agreed;
     const { offer, quote } = dearer;
     if (!(await confirmRate?.(offer, quote.ratePerHour)))
-      throw new ProviderFailed(offer, unready(offer, "it asks more than it offered"));
+      throw new ProviderFailed(
+        offer,
+        unready(offer, confirmRate ? "you declined its price" : "it asks more than it offered"),
+      );
     accepted.set(offer.node, quote.ratePerHour); // the quotes may have expired while the consumer decided
   }
 }
@@ -180,14 +195,21 @@ function blamed(error: unknown, agreed: readonly Agreed[]): unknown {
   return culprit === undefined ? error : new ProviderFailed(culprit.offer, error);
 }
 
-function tooFew(offers: readonly FoundOffer[], fewest: number, cause: unknown): DekuperError {
+function tooFew(
+  offers: readonly FoundOffer[],
+  left: readonly FoundOffer[],
+  fewest: number,
+  cause: unknown,
+): DekuperError {
   const [first] = offers;
   if (first === undefined) return new DekuperError("NO_NODE_FITS", "No node offers to run the task.");
   const tried = offers.length === 1 ? `${first.provider} did not get` : `None of ${offers.length} nodes got`;
   const words =
-    fewest === 1
-      ? `${tried} the task ready`
-      : `Fewer than ${fewest} of ${offers.length} nodes got the task ready`;
+    left.length >= fewest
+      ? "The providers that are left cost more than the task allows, or cannot connect"
+      : fewest === 1
+        ? `${tried} the task ready`
+        : `Fewer than ${fewest} of ${offers.length} nodes got the task ready`;
   return new DekuperError("NO_NODE_FITS", `${words}. Nothing was ordered.`, {
     cause,
     hint: cause instanceof Error ? cause.message : "Try again later.",

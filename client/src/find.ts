@@ -1,11 +1,9 @@
 import {
   closedTo,
-  costOf,
   destinationsOf,
   type Envelope,
   envelopeOf,
   fewestOf,
-  formatAmount,
   isDekuperError,
   isPassing,
   leaseSeconds,
@@ -14,13 +12,12 @@ import {
   refusalWords,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
-import type { TokenInfo } from "./chain/account.ts";
 import type { MarketNode } from "./chain/nodes.ts";
+import { type Limits, payable, rateOfAll, tooDear } from "./limits.ts";
 import type { Links } from "./links.ts";
 import type { Market } from "./market.ts";
 import { isCut, pause } from "./peer/retries.ts";
 import { type Shape, shapesOf, spreadOver } from "./spread.ts";
-import type { PreparedTask } from "./task.ts";
 import { connect, type Way } from "./ways.ts";
 
 /** An offer of a node that can run the task now. */
@@ -62,7 +59,6 @@ const TICK_MS = 20;
 /** How long to search without any offer, in milliseconds. */
 const SEARCH_MS = 12_000;
 
-type Limits = Pick<PreparedTask, "spec" | "rateCap" | "budget">;
 interface Candidate extends MarketNode {
   readonly provider: string;
   /** Maximum number of workers that the task can pay for at this node. */
@@ -113,11 +109,7 @@ async function choose(
   { offers, declined }: Pick<FoundOffers, "offers" | "declined">,
 ): Promise<FoundOffers> {
   const token = await market.token();
-  const affordable = offers.filter(
-    (_, index) => tooDear(task, rateOfAll(offers.slice(0, index + 1)), token) === undefined,
-  );
-  const count = Math.min(most, affordable.length);
-  const { chosen, ways, apart } = await connect({ links, offers, most: count, members, signal });
+  const { chosen, ways, apart } = await connect({ links, task, token, offers, most, members, signal });
   const refused = apart.map(({ offer, words }) => ({ ...nameOf(offer), words, isForNow: false }));
   if (chosen.length >= Math.max(1, fewest)) {
     const others = offers.filter(
@@ -131,7 +123,7 @@ async function choose(
     };
   }
   const words =
-    affordable.length < Math.min(fewest, offers.length)
+    payable(task, offers, token).length < Math.min(fewest, offers.length)
       ? tooDear(task, rateOfAll(offers.slice(0, fewest)), token)
       : undefined;
   const free = offers
@@ -148,10 +140,6 @@ async function choose(
 }
 
 const nameOf = ({ node, provider }: FoundOffer) => ({ node, provider });
-
-/** Returns the hourly price of several providers together, in token base units. */
-export const rateOfAll = (offers: readonly Pick<FoundOffer, "ratePerHour">[]): bigint =>
-  offers.reduce((sum, { ratePerHour }) => sum + ratePerHour, 0n);
 
 async function askForOffers(from: Search, shape: Shape): Promise<Pick<FoundOffers, "offers" | "declined">> {
   const { market, links, without = [], signal } = from;
@@ -267,16 +255,6 @@ function affordable({ spec, rateCap, budget }: Limits, envelope: Envelope, rateO
   const limits = [rateCap, budget && (budget * 3600n) / BigInt(leaseSeconds(spec))];
   const counts = limits.flatMap((most) => (most === undefined ? [] : [most / rateOfOne]));
   return Math.max(fewestOf(envelope), Math.min(envelope.workers, ...counts.map(Number)));
-}
-
-function tooDear({ spec, rateCap, budget }: Limits, rate: bigint, token: TokenInfo): string | undefined {
-  const money = (amount: bigint) => formatAmount(amount, token);
-  if (rateCap !== undefined && rate > rateCap)
-    return `costs ${money(rate)} an hour, the task allows ${money(rateCap)}`;
-  const most = costOf(rate, leaseSeconds(spec));
-  if (budget !== undefined && most > budget)
-    return `may cost ${money(most)} in all, the budget is ${money(budget)}`;
-  return undefined;
 }
 
 const compare = (left: bigint, right: bigint) => (left < right ? -1 : left > right ? 1 : 0);

@@ -12,7 +12,7 @@ export { type ByteSink, type MemorySink, memorySink, type ResultFile, type Resul
 export { blobFile, bytesFile } from "./data/sources.ts";
 export { type FetchedRun, fetchRun, type SignedResult } from "./fetch.ts";
 export { fetchCheckpoint } from "./fetch-checkpoint.ts";
-export { type DeclinedOffer, type FoundOffer, type FoundOffers, findOffers, rateOfAll } from "./find.ts";
+export { type DeclinedOffer, type FoundOffer, type FoundOffers, findOffers } from "./find.ts";
 export { readKeyFile, writeKeyFile } from "./key-file.ts";
 export {
   deriveSpendingKey,
@@ -22,6 +22,7 @@ export {
   spendingKeyOf,
   taskKeyOf,
 } from "./keys.ts";
+export { rateOfAll } from "./limits.ts";
 export {
   type AskedKind,
   createLinks,

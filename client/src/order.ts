@@ -8,9 +8,10 @@ import {
 } from "@dekuper/protocol";
 import { type Address, formatEther, type Hex } from "viem";
 import { type Agreed, type AgreeOptions, agree } from "./agree.ts";
-import { type FoundOffer, rateOfAll } from "./find.ts";
+import type { FoundOffer } from "./find.ts";
 import { handOver } from "./hand-over.ts";
 import type { SpendingKey } from "./keys.ts";
+import { payable, rateOfAll } from "./limits.ts";
 import type { Links } from "./links.ts";
 import type { Market } from "./market.ts";
 import { pause } from "./peer/retries.ts";
@@ -47,7 +48,10 @@ export interface StartOptions {
   /** Offers from `findOffers`, the preferred ones first. */
   readonly offers: readonly FoundOffer[];
   readonly onProgress?: ((progress: StartProgress) => void) | undefined;
-  /** Called if a node asks for more than it offered. Returns whether to accept. Default: skip the node. */
+  /**
+   * Called if a node asks for more than it offered, or than the failed node whose place it takes. Returns whether to
+   * accept. Default: accept each node's own offer, and no more. The task's `rate` and `budget` always hold.
+   */
   readonly confirmRate?: ((offer: FoundOffer, ratePerHour: bigint) => Promise<boolean>) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -87,7 +91,8 @@ export async function orderLeases(
   const { market, key, task, offers, store, onProgress, signal } = options;
   const { deployment } = market.network;
   const { most = 1 } = shapesOf(task.spec).find(({ each }) => each === offers[0]?.workers) ?? {};
-  await requireFunds(market, key.account.address, task, rateOfAll(offers.slice(0, most)));
+  const hires = payable(task, offers.slice(0, most), await market.token());
+  await requireFunds(market, key.account.address, task, rateOfAll(hires));
   return agree({
     ...options,
     order: async (task, agreed) => {

@@ -1,7 +1,9 @@
 import { costOf, DekuperError, needsLinks } from "@dekuper/protocol";
+import type { RunSummary } from "./chain/runs.ts";
 import { type Checkpoints, partsToSend } from "./data/checkpoint.ts";
 import { findOffers, split } from "./find.ts";
 import { handOver } from "./hand-over.ts";
+import { rateOfAll } from "./limits.ts";
 import { orderLeases, type StartOptions } from "./order.ts";
 import type { Run } from "./run.ts";
 import { type PreparedTask, sealedWork } from "./task.ts";
@@ -46,19 +48,21 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
     duration,
     after: lost.taskId,
   };
-  const [paid, first] = await Promise.all([paidFor(options, run), market.run(run.taskId)]);
-  if (task.budget === undefined && paid >= costOf(first.ratePerHour, run.order.duration - 1))
+  const orders = await Promise.all(run.orders.map((taskId) => market.run(taskId)));
+  const planned = costOf(rateOfAll(orders.slice(0, 1)), run.order.duration - 1);
+  if (task.budget === undefined && sum(orders.map(({ paid }) => paid)) >= planned)
     throw new DekuperError(
       "WRONG_STATE",
       "The run has cost as much as was planned. With a `budget`, it can go on.",
     );
-  const budget = task.budget && task.budget - paid;
-  const next = { ...task, ...(await sealedWork(key, spec, task.prepaid)), budget };
   const rest = run.leases.toSpliced(site, 1);
   const without = rest.map(({ node }) => node);
   // Others may be lost too. The new provider must reach only those that go on.
   const ended = await Promise.all(rest.map((lease) => isClockStopped(market, lease)));
   const members = without.filter((_, at) => !ended[at]);
+  const budget = restOf(task.budget, sum(orders.map(mostCostOf)));
+  const rateCap = restOf(task.rateCap, rateOfAll(rest.filter((_, at) => !ended[at])));
+  const next = { ...task, ...(await sealedWork(key, spec, task.prepaid)), budget, rateCap };
   const { offers, declined } = await findOffers({ market, links, task: next, members, without, signal });
   const [old, others] = split(offers, ({ node }) => node === lost.node);
   // The old provider may have lost only one machine, and still have room for a run with fewer workers.
@@ -89,8 +93,13 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
 const listingsOf = ({ spec }: Pick<Run, "spec">): readonly string[] =>
   (spec.remoteInputs ?? []).filter(needsLinks).map(({ from }) => from);
 
-/** Returns what a run has cost so far, with all providers that were replaced, in token base units. */
-async function paidFor({ market }: Pick<ReplaceOptions, "market">, { orders }: Run): Promise<bigint> {
-  const paid = await Promise.all(orders.map(async (taskId) => (await market.run(taskId)).paid));
-  return paid.reduce((sum, amount) => sum + amount, 0n);
+/** Returns what the providers of an order have got and may still claim, in token base units. */
+function mostCostOf({ leases, orderedAt, order }: RunSummary): bigint {
+  const costs = leases.map(({ state, paid, ratePerHour, endedAt = orderedAt + order.duration }) =>
+    state === "completed" || state === "left" ? paid : costOf(ratePerHour, endedAt - orderedAt),
+  );
+  return sum(costs);
 }
+
+const sum = (amounts: readonly bigint[]) => amounts.reduce((all, amount) => all + amount, 0n);
+const restOf = (limit: bigint | undefined, used: bigint) => limit && (limit > used ? limit - used : 0n);

@@ -1,6 +1,8 @@
 import { isDekuperError, type Measured, refusalWords } from "@dekuper/protocol";
 import type { Address } from "viem";
+import type { TokenInfo } from "./chain/account.ts";
 import type { FoundOffer } from "./find.ts";
+import { type Limits, payable, rateOfAll, tooDear } from "./limits.ts";
 import type { Links } from "./links.ts";
 
 /** The measured connection between two providers of a run. */
@@ -24,20 +26,23 @@ const BEGINNINGS = 3;
 
 /**
  * Chooses the first `most` offers whose nodes reach each other, and the nodes `members` that the run has already.
- * Returns fewer if there are no more. Nodes remember what they measured for 10 minutes, so asking again is quick.
+ * Returns fewer if there are no more, or if the task cannot pay for more. Nodes remember what they measured for
+ * 10 minutes, so asking again is quick.
  */
 export async function connect(from: {
   readonly links: Pick<Links, "ask">;
+  readonly task: Limits;
+  readonly token: TokenInfo;
   readonly offers: readonly FoundOffer[];
   readonly most: number;
   readonly members?: readonly Address[] | undefined;
   readonly signal?: AbortSignal | undefined;
 }): Promise<Connected> {
-  const { offers, most, members = [] } = from;
-  if (most + members.length === 1) return { chosen: offers.slice(0, 1), ways: [], apart: [] };
+  const { task, token, offers } = from;
+  const most = Math.min(from.most, payable(task, offers, token).length);
   let best: Connected = { chosen: [], ways: [], apart: [] };
   for (let first = 0; first < Math.min(BEGINNINGS, offers.length); first++) {
-    const found = await gather(from, offers.slice(first));
+    const found = await gather({ ...from, most }, offers.slice(first));
     if (found.chosen.length > best.chosen.length || first === 0) best = found;
     if (best.chosen.length === Math.min(most, offers.length - first)) break;
   }
@@ -45,7 +50,7 @@ export async function connect(from: {
 }
 
 async function gather(
-  { links, most, members = [], signal }: Parameters<typeof connect>[0],
+  { links, task, token, most, members = [], signal }: Parameters<typeof connect>[0],
   offers: readonly FoundOffer[],
 ): Promise<Connected> {
   const chosen: FoundOffer[] = [];
@@ -53,6 +58,11 @@ async function gather(
   const apart: { offer: FoundOffer; words: string }[] = [];
   for (const offer of offers) {
     if (chosen.length === most) break;
+    const dear = tooDear(task, rateOfAll([...chosen, offer]), token);
+    if (dear !== undefined) {
+      apart.push({ offer, words: `together with others, ${dear}` });
+      continue;
+    }
     const others = [...members, ...chosen.map(({ node }) => node)];
     const found = await Promise.all(others.map((node) => measure(links, [offer.node, node], signal)));
     const problem = found.find((way) => typeof way === "string");

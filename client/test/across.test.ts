@@ -14,12 +14,13 @@ import {
   type RunEvent,
   replaceRun,
   runInputsOf,
+  type StartOptions,
   startRun,
   stopRun,
   watchRun,
 } from "@dekuper/client";
 import { createNodeLinks } from "@dekuper/client/node";
-import { isDekuperError, parseTaskFile, type RunStatus } from "@dekuper/protocol";
+import { isDekuperError, type LeaseRef, parseTaskFile, type RunStatus } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
 import { startTestChain, type TestAccount, type TestChain } from "./chain.ts";
 import { type FakeProvider, startProvider } from "./fake-provider.ts";
@@ -64,11 +65,15 @@ describe("a run at several providers", () => {
   const find = async (more: string): Promise<FoundOffers> =>
     findOffers({ market: consumer.market, links, task: await prepare(more) });
   const hired = ({ offers, hires }: FoundOffers) => offers.slice(0, hires).map(({ provider }) => provider);
-  const start = async (more: string, store = memoryRuns()): Promise<Run> => {
+  const start = async (
+    more: string,
+    store = memoryRuns(),
+    confirmRate?: StartOptions["confirmRate"],
+  ): Promise<Run> => {
     const { market, key } = consumer;
     const task = await prepare(more);
     const { offers } = await findOffers({ market, links, task });
-    return startRun({ market, links, key, store, task, offers });
+    return startRun({ market, links, key, store, task, offers, confirmRate });
   };
   const stop = (run: Run) => stopRun({ market: consumer.market, links, run, now: true });
 
@@ -104,6 +109,7 @@ describe("a run at several providers", () => {
       found.declined.map(({ words }) => words),
       ["the node cannot connect to Bea: no answer"],
     );
+    deepEqual(hired(await find("workers: 2\nproviders: 2\nrate: 3.5\n")), [], "Ada and Cleo cost 4");
     for (const { node } of providers) Object.assign(node.answers, { measure });
   });
 
@@ -135,8 +141,49 @@ describe("a run at several providers", () => {
     const fewer = await start("workers: 6\nproviders: 2-3\n");
     deepEqual([providersOf(fewer), fewer.spec.workers], ["Cleo and Bea", 4]);
     await stop(fewer);
+    await rejects(start("providers: 2\nrate: 4\n"), /cost more than the task allows/);
+    const asked: string[] = [];
+    await stop(await start("providers: 2\n", undefined, async ({ provider }) => asked.push(provider) > 0));
+    deepEqual(asked, ["Cleo"], "it is dearer than Ada");
     Object.assign(providers[0].node.answers, { quote });
   });
+
+  it("hires only as many providers as the limits pay for, also if one raises its price", async (t) => {
+    for (const limit of ["rate: 4", "budget: 4"]) {
+      const run = await start(`providers: 2-3\n${limit}\n`);
+      equal(providersOf(run), "Ada and Bea");
+      await stop(run);
+    }
+    const { node, operator } = providers[1];
+    t.mock.method(
+      node.answers as Required<typeof node.answers>,
+      "quote",
+      async ({ taskId, index }: LeaseRef) => ({
+        quote: await operator.quote(taskId, 3_500_000n, { index }),
+      }),
+    );
+    const run = await start("providers: 2\nrate: 4\n", undefined, async () => true);
+    equal(providersOf(run), "Ada and Cleo");
+    await stop(run);
+  });
+
+  // Ada may cost 1.17, Bea has earned 1 and not claimed it, and Cleo may cost 3.5.
+  for (const [limit, fits] of [
+    ["budget: 5.5", false],
+    ["budget: 6", true],
+    ["rate: 3.5", false],
+    ["rate: 4", true],
+  ] as const)
+    it(`hires ${fits ? "a" : "no"} replacement with what the others leave of ${limit}`, async () => {
+      const { market, key } = consumer;
+      const run = await start(`providers: 2\n${limit}\n`);
+      await chain.pass(1_800);
+      await market.stopLeases(run.taskId, [1]);
+      const task = await prepare(`providers: 2\n${limit}\n`, run.spec.salt);
+      const replaced = replaceRun({ market, links, key, store: memoryRuns(), run, site: 1, task });
+      if (!fits) await rejects(replaced, /Cleo: (may cost 3.5|costs 3 )/);
+      await stop(fits ? await replaced : run);
+    });
 
   it("goes on with another provider for a lost one, and has one log, one result and one bill", async () => {
     const { market, key } = consumer;

@@ -1,5 +1,5 @@
 import { formatSeconds } from "@dekuper/protocol";
-import { rateOfAll } from "../find.ts";
+import { rateOfAll } from "../limits.ts";
 import type { Market } from "../market.ts";
 import type { RunRef } from "../run.ts";
 

@@ -1,0 +1,35 @@
+import { costOf, formatAmount, leaseSeconds } from "@dekuper/protocol";
+import type { TokenInfo } from "./chain/account.ts";
+import type { PreparedTask } from "./task.ts";
+
+/** A task's `rate` and `budget`. Both count for all its providers together. */
+export type Limits = Pick<PreparedTask, "spec" | "rateCap" | "budget">;
+type Priced = { readonly ratePerHour: bigint };
+
+/** Returns the hourly price of several providers together, in token base units. */
+export const rateOfAll = (offers: readonly Priced[]): bigint =>
+  offers.reduce((sum, { ratePerHour }) => sum + ratePerHour, 0n);
+
+/** Says which limit an hourly price breaks, if any. The price is in token base units. */
+export function tooDear(
+  { spec, rateCap, budget }: Limits,
+  rate: bigint,
+  token: TokenInfo,
+): string | undefined {
+  const money = (amount: bigint) => formatAmount(amount, token);
+  if (rateCap !== undefined && rate > rateCap)
+    return `costs ${money(rate)} an hour, the task allows ${money(rateCap)}`;
+  const most = costOf(rate, leaseSeconds(spec));
+  if (budget !== undefined && most > budget)
+    return `may cost ${money(most)} in all, the budget is ${money(budget)}`;
+  return undefined;
+}
+
+/** Returns as many of the first offers as the task can pay for together. */
+export function payable<Offer extends Priced>(
+  task: Limits,
+  offers: readonly Offer[],
+  token: TokenInfo,
+): Offer[] {
+  return offers.filter((_, at) => tooDear(task, rateOfAll(offers.slice(0, at + 1)), token) === undefined);
+}
