@@ -5,28 +5,23 @@ export type Fact = readonly [label: string, value: ReactNode];
 
 /** Label and value, line by line. */
 export function Facts({ facts }: { facts: readonly Fact[] }) {
-  return (
-    <dl className={styles.facts}>
-      {facts.map(([label, value]) => (
-        <div key={label} className={styles.fact}>
-          <dt>{label}</dt>
-          <dd>{value}</dd>
-        </div>
-      ))}
-    </dl>
-  );
+  return <dl className={styles.facts}>{entriesOf(facts, styles.fact)}</dl>;
 }
 
 /** Few large figures side by side. `long` ones stand in lines of their own on a phone. */
 export function Figures({ facts, long = false }: { facts: readonly Fact[]; long?: boolean }) {
   return (
     <dl className={styles.figures} data-long={long}>
-      {facts.map(([label, value]) => (
-        <div key={label} className={styles.figure}>
-          <dt>{label}</dt>
-          <dd>{value}</dd>
-        </div>
-      ))}
+      {entriesOf(facts, styles.figure)}
     </dl>
   );
+}
+
+function entriesOf(facts: readonly Fact[], className: string | undefined) {
+  return facts.map(([label, value]) => (
+    <div key={label} className={className}>
+      <dt>{label}</dt>
+      <dd>{value}</dd>
+    </div>
+  ));
 }

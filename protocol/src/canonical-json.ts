@@ -16,3 +16,12 @@ export function parseJson(bytes: Uint8Array, what: string): unknown {
     throw new DekuperError("MESSAGE_INVALID", `The ${what} is not JSON in UTF-8.`, { cause });
   }
 }
+
+/** Parses JSON without checking its shape. Returns undefined if the text is not JSON. */
+export function tryParseJson<Value>(text: string): Value | undefined {
+  try {
+    return JSON.parse(text) as Value;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,10 +1,11 @@
-import { globSync, readFileSync } from "node:fs";
+import { globSync } from "node:fs";
 import { join } from "node:path";
 import type { Outcome } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { identify, isAlive, type ProcessIdentity } from "../processes.ts";
 import type { Session } from "../session.ts";
 import { writeWhole } from "../write-whole.ts";
+import { readRecord } from "./read-record.ts";
 
 /** This machine's record of following a run. */
 export interface Keeping {
@@ -29,21 +30,13 @@ export function keep(session: Session, taskId: Hex, keeping: Keeping): void {
 
 /** Undefined: this machine never followed the run. */
 export function keepingOf(session: Session, taskId: Hex): Keeping | undefined {
-  return readKeeping(join(keepingFolder(session), `${taskId}.json`));
-}
-
-function readKeeping(file: string): Keeping | undefined {
-  try {
-    return JSON.parse(readFileSync(file, "utf8")) as Keeping;
-  } catch {
-    return undefined;
-  }
+  return readRecord<Keeping>(join(keepingFolder(session), `${taskId}.json`));
 }
 
 /** The background processes that follow runs of one deployment: see `runsFolder`. */
 export function backgroundIn(folder: string): readonly ProcessIdentity[] {
   return globSync("kept/*.json", { cwd: folder }).flatMap((file) => {
-    const { follower, logFile } = readKeeping(join(folder, file)) ?? {};
+    const { follower, logFile } = readRecord<Keeping>(join(folder, file)) ?? {};
     return follower === undefined || logFile === undefined ? [] : [follower];
   });
 }

@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { bytesToHex, type Hex } from "viem";
 import { identify, isAlive, type ProcessIdentity } from "../processes.ts";
 import type { Session } from "../session.ts";
 import { writeWhole } from "../write-whole.ts";
+import { readRecord } from "./read-record.ts";
 
 interface Begun {
   readonly salt: Hex;
@@ -18,7 +18,7 @@ interface Begun {
 export async function saltOf(session: Pick<Session, "folder" | "runs">, taskFile: string): Promise<Hex> {
   const name = createHash("sha256").update(resolve(taskFile)).digest("hex").slice(0, 32);
   const record = join(session.folder, "begun", `${name}.json`);
-  const begun = readBegun(record);
+  const begun = readRecord<Begun>(record);
   const isFree =
     begun !== undefined &&
     (begun.process === undefined || begun.process.pid === process.pid || !isAlive(begun.process)) &&
@@ -26,12 +26,4 @@ export async function saltOf(session: Pick<Session, "folder" | "runs">, taskFile
   const salt = isFree ? begun.salt : bytesToHex(crypto.getRandomValues(new Uint8Array(32)));
   writeWhole(record, JSON.stringify({ salt, process: identify(process.pid) } satisfies Begun));
   return salt;
-}
-
-function readBegun(file: string): Begun | undefined {
-  try {
-    return JSON.parse(readFileSync(file, "utf8")) as Begun;
-  } catch {
-    return undefined;
-  }
 }

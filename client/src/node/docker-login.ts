@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { DekuperError, type RegistryLogin } from "@dekuper/protocol";
+import { DekuperError, type RegistryLogin, tryParseJson } from "@dekuper/protocol";
 
 /** The name of Docker Hub in Docker's configuration. */
 const DOCKER_HUB = "https://index.docker.io/v1/";
@@ -24,7 +24,7 @@ export async function dockerLogin(
   env: Readonly<Record<string, string | undefined>> = process.env,
 ): Promise<RegistryLogin> {
   const path = join(env.DOCKER_CONFIG || join(homedir(), ".docker"), "config.json");
-  const config = jsonOf<DockerConfig>(await readFile(path, "utf8").catch(() => ""));
+  const config = tryParseJson<DockerConfig>(await readFile(path, "utf8").catch(() => ""));
   const { auths = {}, credHelpers = {}, credsStore } = config ?? {};
   const server = host === "docker.io" ? DOCKER_HUB : host;
   const helper = credHelpers[server] ?? credsStore;
@@ -52,19 +52,10 @@ function askHelper(
   return new Promise((resolve) => {
     const options = { env: { ...process.env, ...env }, timeout: HELPER_MS };
     const helper = execFile(`docker-credential-${name}`, ["get"], options, (_, answer) => {
-      const { Username: username, Secret: password } = jsonOf<Record<string, string>>(answer) ?? {};
+      const { Username: username, Secret: password } = tryParseJson<Record<string, string>>(answer) ?? {};
       // `<token>` marks a login that has to be renewed, which kubelets cannot do.
       resolve(username && password && username !== "<token>" ? { username, password } : undefined);
     });
     helper.stdin?.on("error", () => undefined).end(server);
   });
-}
-
-/** Undefined: it is no JSON. */
-function jsonOf<Value>(text: string): Value | undefined {
-  try {
-    return JSON.parse(text) as Value;
-  } catch {
-    return undefined;
-  }
 }

@@ -1,21 +1,18 @@
+const MAX_EVENTS = 64;
+
 /** Passes events from several producers to one reader. `push` resolves when the reader has room for more. */
 export class EventQueue<Event> {
   private readonly events: Event[] = [];
-  private readonly most: number;
   private isEnded = false;
   private failure: { readonly error: unknown } | undefined;
   private wakeReader: (() => void) | undefined;
   private wakeProducers: (() => void)[] = [];
 
-  constructor(most = 64) {
-    this.most = most;
-  }
-
   async push(event: Event): Promise<void> {
     if (this.isEnded) return;
     this.events.push(event);
     this.wakeReader?.();
-    if (this.events.length > this.most)
+    if (this.events.length > MAX_EVENTS)
       await new Promise<void>((resolve) => this.wakeProducers.push(resolve));
   }
 
@@ -31,7 +28,7 @@ export class EventQueue<Event> {
     for (;;) {
       const event = this.events.shift();
       if (event !== undefined) {
-        if (this.events.length <= this.most / 2) this.release();
+        if (this.events.length <= MAX_EVENTS / 2) this.release();
         yield event;
       } else if (this.isEnded) {
         if (this.failure !== undefined) throw this.failure.error;

@@ -1,4 +1,4 @@
-import type { Deployment } from "@dekuper/protocol";
+import { type Deployment, tryParseJson } from "@dekuper/protocol";
 import { type Address, type Hex, isHex, size } from "viem";
 import { keepText, readText } from "../storage/kept-text.ts";
 
@@ -15,12 +15,8 @@ const signedSlotOf = (deployment: Deployment, wallet: Address) => `${slotOf(depl
 
 /** The key that this browser spends with; undefined: nobody has signed in. */
 export function readKey(deployment: Deployment): KeptKey | undefined {
-  try {
-    const { secret, isSafe } = JSON.parse(readText(slotOf(deployment)) ?? "{}");
-    return isHex(secret) && size(secret) === 32 ? { secret, isSafe: isSafe === true } : undefined;
-  } catch {
-    return undefined;
-  }
+  const { secret, isSafe } = tryParseJson<Partial<KeptKey>>(readText(slotOf(deployment)) ?? "") ?? {};
+  return isHex(secret) && size(secret) === 32 ? { secret, isSafe: isSafe === true } : undefined;
 }
 
 /** Replaces the key; undefined forgets it. */

@@ -2,7 +2,7 @@ import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, tryParseJson } from "@dekuper/protocol";
 import { type DoorLease, type DoorLink, type DoorMeasured, doorLineSchema } from "./door-lines.ts";
 
 export interface DoorOptions {
@@ -133,7 +133,7 @@ export class Door {
   }
 
   private hear(text: string, onListening: () => void): void {
-    const { data: line } = doorLineSchema.safeParse(parsed(text));
+    const { data: line } = doorLineSchema.safeParse(tryParseJson(text));
     if (line === undefined) this.options.onProblem({ unreadable: text.slice(0, MOST_WORDS) });
     else if ("port" in line) {
       this.port = line.port;
@@ -148,13 +148,5 @@ export class Door {
 
   private write(line: object): void {
     this.process?.stdin.write(`${JSON.stringify(line)}\n`);
-  }
-}
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
   }
 }

@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, tryParseJson } from "@dekuper/protocol";
 
 /** Names and values of the environment. */
 export type Env = Readonly<Record<string, string | undefined>>;
@@ -75,12 +75,9 @@ function askCommand(profile: string, env: Env): Promise<Keys | undefined> {
     const args = ["configure", "export-credentials", "--format", "process", "--profile", profile];
     execFile("aws", args, { env: { ...process.env, ...env }, timeout: COMMAND_MS }, (error, answer) => {
       if (error) return resolve(undefined);
-      try {
-        const { AccessKeyId, SecretAccessKey, SessionToken } = JSON.parse(answer);
-        resolve(keysOf(AccessKeyId, SecretAccessKey, SessionToken));
-      } catch {
-        resolve(undefined);
-      }
+      const { AccessKeyId, SecretAccessKey, SessionToken } =
+        tryParseJson<Record<string, string>>(answer) ?? {};
+      resolve(keysOf(AccessKeyId, SecretAccessKey, SessionToken));
     });
   });
 }

@@ -9,6 +9,7 @@ import {
 import { createInterface } from "node:readline";
 import { type Duplex, pipeline, type Readable, Transform } from "node:stream";
 import { text } from "node:stream/consumers";
+import { tryParseJson } from "@dekuper/protocol";
 import { systemClock } from "../../chain/clock.ts";
 import { type AgentState, agentStateSchema } from "./agent-state.ts";
 import type { DirectWay } from "./direct-way.ts";
@@ -251,10 +252,4 @@ function isChange(before: AgentState | undefined, now: AgentState): boolean {
   return steady(before) !== steady(now);
 }
 
-function messageOf(body: string): string | undefined {
-  try {
-    return (JSON.parse(body) as { error?: string }).error;
-  } catch {
-    return undefined;
-  }
-}
+const messageOf = (body: string) => tryParseJson<{ error?: string }>(body)?.error;

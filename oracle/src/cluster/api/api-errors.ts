@@ -1,4 +1,4 @@
-import { DekuperError, type ErrorDetails } from "@dekuper/protocol";
+import { DekuperError, tryParseJson } from "@dekuper/protocol";
 
 /** The fields of Kubernetes' `Status` that are used here. */
 export interface ApiStatus {
@@ -38,12 +38,8 @@ export function unlessGone(error: unknown): undefined {
 
 /** Turns a response's body into an error. It is Kubernetes' `Status` or a proxy's text. */
 export function apiError(status: number, body: string): ApiError {
-  try {
-    const parsed = JSON.parse(body) as ApiStatus;
-    return new ApiError(status, parsed.reason ?? "", parsed.message ?? body.slice(0, 500));
-  } catch {
-    return new ApiError(status, "", body.slice(0, 500));
-  }
+  const parsed = tryParseJson<ApiStatus>(body) ?? {};
+  return new ApiError(status, parsed.reason ?? "", parsed.message ?? body.slice(0, 500));
 }
 
 /** HTTP status codes after which the same call may succeed later: time-out, expired list, too many requests. */
@@ -54,17 +50,16 @@ const PASSING: ReadonlySet<number> = new Set([408, 410, 429]);
  * become `CLUSTER_UNREACHABLE`: the caller knows nothing about the cluster's state. Definite refusals become
  * `CLUSTER_REFUSED`.
  */
-export function asDekuperError(error: unknown, doing: string, details: ErrorDetails = {}): DekuperError {
+export function asDekuperError(error: unknown, doing: string): DekuperError {
   if (error instanceof DekuperError) return error;
   if (error instanceof ApiError && error.status < 500 && !PASSING.has(error.status)) {
     return new DekuperError("CLUSTER_REFUSED", `The cluster refused to ${doing}: ${error.message}`, {
-      details: { ...details, status: error.status, reason: error.reason },
+      details: { status: error.status, reason: error.reason },
       cause: error,
     });
   }
   const why = error instanceof Error ? error.message : String(error);
   return new DekuperError("CLUSTER_UNREACHABLE", `The Kubernetes API could not ${doing}: ${why}`, {
-    details,
     cause: error,
   });
 }

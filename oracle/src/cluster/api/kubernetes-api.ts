@@ -70,8 +70,8 @@ export class KubernetesApi {
     return options;
   }
 
-  get<T>(path: string, signal: AbortSignal, query: Query = {}): Promise<T> {
-    return this.call<T>("GET", path, { query, signal });
+  get<T>(path: string, signal: AbortSignal): Promise<T> {
+    return this.call<T>("GET", path, { signal });
   }
 
   /** Lists all objects of a kind under a path, page by page, from one consistent snapshot. */
