@@ -81,16 +81,10 @@ func TestDaemonMovesPartsOverTCPWithItsTokenAlone(t *testing.T) {
 		return answer.StatusCode
 	}
 	p.call("GET", "/alive", nil) // It answers once it listens to both.
-	if status := ask("POST", "/snapshot", ""); status != http.StatusForbidden {
-		t.Errorf("without a token: %d", status)
-	}
+	equal(t, "without a token", ask("POST", "/snapshot", ""), http.StatusForbidden)
 	p.call("PUT", "/direct", fields{"token": "secret"})
 	for path, want := range map[string]int{"/snapshot": http.StatusBadRequest, "/open": http.StatusForbidden, "/exec?argv=true": http.StatusForbidden} {
-		if status := ask("POST", path, "secret"); status != want {
-			t.Errorf("%s: got %d, want %d", path, status, want)
-		}
+		equal(t, path, ask("POST", path, "secret"), want)
 	}
-	if status := ask("POST", "/snapshot", "other"); status != http.StatusForbidden {
-		t.Errorf("with another token: %d", status)
-	}
+	equal(t, "with another token", ask("POST", "/snapshot", "other"), http.StatusForbidden)
 }

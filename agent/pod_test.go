@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -156,9 +157,7 @@ func (p *pod) start(attempt int, script string, more fields) {
 		"attempt": attempt, "command": []string{"/bin/sh", "-c", script}, "env": fields{"ATTEMPT": fmt.Sprint(attempt)},
 		"workers": []string{p.address}, "runSeconds": 60, "graceSeconds": 10,
 	}
-	for name, value := range more {
-		order[name] = value
-	}
+	maps.Copy(order, more)
 	if status, text := p.call("POST", "/start", order); status != 200 {
 		p.t.Fatalf("start answered %d %s", status, text)
 	}

@@ -57,7 +57,6 @@ type sent struct {
 	root  string
 	tree  []string // All parts.
 	names []string // Those that travelled.
-	bytes int
 }
 
 func (b *box) snapshot(folder *Folder, maxBytes int64, have ...string) sent {
@@ -85,7 +84,6 @@ func (b *box) receive(out io.Reader, have ...string) (got sent) {
 		}
 		must(b.t, b.store.Put(name, io.LimitReader(out, int64(length))))
 		got.names = append(got.names, name)
-		got.bytes += int(length)
 	}
 }
 
@@ -104,6 +102,13 @@ func (b *box) open(roots ...string) []string {
 	missing, err := Open(b.t.Context(), b.key, b.store, roots, b.to)
 	must(b.t, err)
 	return missing
+}
+
+func (b *box) openWhole(root string) {
+	b.t.Helper()
+	if missing := b.open(root); len(missing) > 0 {
+		b.t.Fatalf("missing %v", missing)
+	}
 }
 
 // contents describes all that a folder holds.

@@ -24,16 +24,12 @@ func TestATreeOpensAsTheFolderThatItWas(t *testing.T) {
 	must(t, os.Chmod(b.path("a/b"), 0o750))
 	root := b.snapshot(NewFolder(b.dir, false), 1<<30).root
 	parts := b.index(root).Parts
-	if missing := b.open(root); len(missing) > 0 {
-		t.Fatalf("missing %v", missing)
-	}
+	b.openWhole(root)
 	sameFolders(t, b.dir, b.to)
 	if len(b.store.lacks(parts)) < len(parts) {
 		t.Error("the contents lie on the disk twice")
 	}
-	if missing := b.open(root); len(missing) > 0 {
-		t.Errorf("a second call misses %v", missing)
-	}
+	b.openWhole(root)
 }
 
 func TestHolesNeitherTravelNorFillTheDisk(t *testing.T) {
@@ -46,9 +42,7 @@ func TestHolesNeitherTravelNorFillTheDisk(t *testing.T) {
 	if len(got.names) != 4 {
 		t.Errorf("sent %d parts, expected the beginning, the hole, index and root", len(got.names))
 	}
-	if missing := b.open(got.root); len(missing) > 0 {
-		t.Fatalf("missing %v", missing)
-	}
+	b.openWhole(got.root)
 	opened, err := os.Stat(filepath.Join(b.to, "disk"))
 	must(t, err)
 	if taken := opened.Sys().(*syscall.Stat_t).Blocks * 512; opened.Size() != size || taken > 1<<20 {
@@ -72,9 +66,7 @@ func TestOnlyWhatChangedIsAskedForAgain(t *testing.T) {
 		t.Fatalf("missing %v", missing)
 	}
 	b.snapshot(folder, 1<<30)
-	if missing := b.open(got.root); len(missing) > 0 {
-		t.Fatalf("missing %v", missing)
-	}
+	b.openWhole(got.root)
 	sameFolders(t, b.dir, b.to)
 }
 
@@ -93,9 +85,7 @@ func TestMissingPartsAreNamedRootFirst(t *testing.T) {
 		}
 		must(t, b.store.Put(name, strings.NewReader(string(parts[name]))))
 	}
-	if missing := b.open(got.root); len(missing) > 0 {
-		t.Errorf("missing %v", missing)
-	}
+	b.openWhole(got.root)
 }
 
 func TestAUnionTakesTheNewestFileOrElseTheFirstRoots(t *testing.T) {

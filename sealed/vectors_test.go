@@ -39,9 +39,7 @@ type treeVector struct {
 
 func unhex(t testing.TB, text string) []byte {
 	plain, err := hex.DecodeString(text[len("0x"):])
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return plain
 }
 
@@ -57,9 +55,7 @@ func TestPartsAndTreesAreThoseOfTheSharedVectors(t *testing.T) {
 		},
 	}
 	key, err := NewKey(unhex(t, want.Seed), unhex(t, want.Salt))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for number := range want.Parts {
 		vector := &want.Parts[number]
 		pattern := unhex(t, vector.Plain)
@@ -76,18 +72,12 @@ func TestPartsAndTreesAreThoseOfTheSharedVectors(t *testing.T) {
 	want.Tree = treeOfVectors(t, key)
 	if *update {
 		text, _ := json.MarshalIndent(want, "", "  ")
-		if err := os.WriteFile(vectorsFile, append(text, '\n'), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(vectorsFile, append(text, '\n'), 0o644))
 	}
 	text, err := os.ReadFile(vectorsFile)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var got vectors
-	if err := json.Unmarshal(text, &got); err != nil {
-		t.Fatal(err)
-	}
+	must(t, json.Unmarshal(text, &got))
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("the vectors are\n%+v\nbut this code makes\n%+v", got, want)
 	}
@@ -103,14 +93,10 @@ func treeOfVectors(t *testing.T, key *Key) treeVector {
 	b.link("outside", "../x")
 	root := b.snapshot(NewFolder(b.dir, false), 1<<30).root
 	plain, err := b.store.open(key, root)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var decoded treeRoot
 	must(t, decode(plain, &decoded))
 	index, err := b.store.open(key, decoded.Index[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return treeVector{Index: string(index), Root: string(plain), Name: root}
 }

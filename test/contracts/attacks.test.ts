@@ -1,4 +1,5 @@
 /** Attacks on the protocol that the contracts prevent. Nodes and clients prevent the others, with their own tests. */
+
 import { expect } from "chai";
 import hre from "hardhat";
 import {
@@ -13,7 +14,7 @@ import {
   owner,
   stranger,
 } from "./chain.ts";
-import { busyMarket } from "./market.ts";
+import { busyMarket, marketWithRun } from "./market.ts";
 
 /** The instructions of a contract, without the data of its pushes and without the metadata at its end. */
 function opcodesOf(code: Uint8Array): ReadonlySet<number> {
@@ -30,8 +31,7 @@ function opcodesOf(code: Uint8Array): ReadonlySet<number> {
 
 describe("Attack:", () => {
   it("a gang member that never starts costs its consumer only the time until the stop", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire({ nodes: [node, otherNode] });
+    const { market, run } = await marketWithRun({ nodes: [node, otherNode] });
     await run.stop({ at: 180, indexes: [1] });
     expect(await market.dollars()).to.include({ consumer: 6220, prepaid: 3780 });
     await run.stop({ at: 181 + DAY, indexes: [1] });
@@ -39,16 +39,14 @@ describe("Attack:", () => {
   });
 
   it("a gang member that stops at the worst moment is paid up to that moment, and the others go on", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire({ nodes: [node, otherNode] });
+    const { market, run } = await marketWithRun({ nodes: [node, otherNode] });
     await run.complete({ at: 3000, index: 1, result: NO_DIGEST });
     expect((await market.dollars()).owner).to.equal(2970);
     await run.claim({ at: 3100 });
   });
 
   it("a consumer that withdraws everything after the start has paid for the prepaid time", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     const { escrow } = market;
     await escrow.connect(consumer).withdraw(consumer, await escrow.balanceOf(consumer));
     await expect(escrow.connect(consumer).withdraw(consumer, 1)).to.be.revertedWithCustomError(
@@ -80,8 +78,7 @@ describe("Attack:", () => {
   });
 
   it("a stolen operator key moves no money, and is worthless once the owner retires the node", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     await run.complete({ at: HOUR });
     const { escrow } = market;
     await expect(escrow.connect(node).withdraw(node, 1)).to.be.revertedWithCustomError(
@@ -93,8 +90,7 @@ describe("Attack:", () => {
   });
 
   it("a chain that stands still for 12 hours costs the node what was not prepaid, and the lease goes on", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire({ order: { duration: 2 * DAY } });
+    const { market, run } = await marketWithRun({ order: { duration: 2 * DAY } });
     await run.claim({ at: 12 * HOUR });
     expect(await run.lease()).to.include({ paidUntil: 12 * HOUR, fundedUntil: 13 * HOUR });
     expect((await market.dollars()).owner).to.equal(3564);

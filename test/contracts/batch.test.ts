@@ -1,12 +1,11 @@
 import { expect } from "chai";
-import { consumer, ethers, HOUR, loadFixture, NO_DIGEST, nextBlockAt, node, otherNode } from "./chain.ts";
-import { busyMarket } from "./market.ts";
+import { consumer, ethers, HOUR, NO_DIGEST, nextBlockAt, node, otherNode } from "./chain.ts";
+import { marketWithRun } from "./market.ts";
 
 /* TaskRegistry has OpenZeppelin's Multicall: several calls in one transaction or one read. */
 describe("One call", () => {
   it("stops a lost node and hires another one with the freed money, while the others go on", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire({ nodes: [node, otherNode], order: { prepaid: 4800 } });
+    const { market, run } = await marketWithRun({ nodes: [node, otherNode], order: { prepaid: 4800 } });
     const next = await market.offer({ nodes: [node], order: { prepaid: 4800 } });
     const calls = [
       market.tasks.interface.encodeFunctionData("stop", [run.taskId, [1]]),
@@ -20,8 +19,7 @@ describe("One call", () => {
   });
 
   it("claims the pay of all leases of a node", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire({ nodes: [node, node], order: { duration: HOUR } });
+    const { market, run } = await marketWithRun({ nodes: [node, node], order: { duration: HOUR } });
     const calls = [0, 1].map((index) =>
       market.tasks.interface.encodeFunctionData("claim", [run.taskId, index, NO_DIGEST]),
     );
@@ -31,8 +29,7 @@ describe("One call", () => {
   });
 
   it("reads 100 leases", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     const reads = Array.from({ length: 100 }, (_, index) =>
       market.tasks.interface.encodeFunctionData("leases", [run.taskId, index]),
     );

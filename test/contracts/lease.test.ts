@@ -11,7 +11,7 @@ import {
   otherNode,
   owner,
 } from "./chain.ts";
-import { busyMarket, RATE } from "./market.ts";
+import { busyMarket, marketWithRun, RATE } from "./market.ts";
 import { RESULT } from "./run.ts";
 
 const CHECKPOINT = ethers.id("checkpoint");
@@ -34,8 +34,7 @@ describe("The life of a lease", () => {
   });
 
   it("shows its consumer, its node and its times from the order's block on", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     const times = { paidUntil: 0, fundedUntil: HOUR, endsAt: 4 * HOUR };
     expect(await run.lease()).to.deep.equal({ node: node.address, ...times });
     expect(await market.tasks.tasks(run.taskId)).to.deep.equal([consumer.address, run.startedAt, HOUR]);
@@ -44,8 +43,7 @@ describe("The life of a lease", () => {
   });
 
   it("pays the owner at each claim, and prepays again", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     const claim = run.claim({ at: 1000, checkpoint: CHECKPOINT });
     const [from, until] = [run.startedAt, run.startedAt + 1000];
     await expect(claim)
@@ -58,8 +56,7 @@ describe("The life of a lease", () => {
   });
 
   it("ends when the node completes, which returns what was prepaid to the consumer", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     await run.claim({ at: 1000 });
     await expect(run.complete({ at: 3000 }))
       .to.emit(market.tasks, "LeaseCompleted")
@@ -70,8 +67,7 @@ describe("The life of a lease", () => {
   });
 
   it("ends with its longest duration, however late the node claims", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire({ order: { duration: 2 * HOUR } });
+    const { market, run } = await marketWithRun({ order: { duration: 2 * HOUR } });
     await run.claim({ at: HOUR });
     await run.claim({ at: HOUR + 1800 });
     expect((await run.lease()).fundedUntil).to.equal(2 * HOUR);
@@ -87,23 +83,20 @@ describe("The life of a lease", () => {
   });
 
   it("costs at least a minute if the node delivers a result", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     await run.complete({ at: 20 });
     expect(await market.dollars()).to.deep.equal({ consumer: 9940, prepaid: 0, owner: 59.4, fees: 0.6 });
   });
 
   it("is paid to the second if the node leaves without a result", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     await run.complete({ at: 20, result: NO_DIGEST });
     expect(await market.dollars()).to.deep.equal({ consumer: 9980, prepaid: 0, owner: 19.8, fees: 0.2 });
   });
 
   it("pays as much in parts as at once, at rates that no second divides", async () => {
-    const market = await loadFixture(busyMarket);
     const ratePerHour = 15_999_983n;
-    const run = await market.hire({ ratePerHour });
+    const { market, run } = await marketWithRun({ ratePerHour });
     for (const at of [1, 2, 5, 1234, 1235, 3599]) await run.claim({ at });
     await run.complete({ at: 4001 });
     const paid = (await market.escrow.balanceOf(owner)) + (await market.escrow.balanceOf(feeRecipient));
@@ -112,8 +105,7 @@ describe("The life of a lease", () => {
   });
 
   it("takes calls only from its own node", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     for (const caller of [consumer, owner, otherNode]) {
       const calls = market.tasks.connect(caller);
       for (const call of [calls.claim, calls.complete]) {

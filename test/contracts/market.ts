@@ -1,4 +1,5 @@
 /** Builders for the contracts' tests: a market on a simulated chain, its people, and the runs that they hire. */
+
 import {
   type Deployment,
   type Order,
@@ -19,6 +20,7 @@ import {
   feeRecipient,
   HOUR,
   ignition,
+  loadFixture,
   nextBlockAt,
   node,
   now,
@@ -162,4 +164,10 @@ export async function busyMarket(): Promise<Market> {
   await market.register(otherNode);
   await market.fund(consumer, 10_000n * DOLLAR);
   return market;
+}
+
+/** Loads the busy market and hires on it. */
+export async function marketWithRun(terms?: Terms): Promise<{ market: Market; run: Run }> {
+  const market = await loadFixture(busyMarket);
+  return { market, run: await market.hire(terms) };
 }

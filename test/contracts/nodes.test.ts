@@ -2,7 +2,7 @@ import { registryPublicKey } from "@dekuper/protocol";
 import { expect } from "chai";
 import type { Hex } from "viem";
 import { ethers, loadFixture, node, now, otherNode, owner, stranger } from "./chain.ts";
-import { busyMarket, openMarket } from "./market.ts";
+import { busyMarket, marketWithRun, openMarket } from "./market.ts";
 
 const publicKey = registryPublicKey(node.signingKey.publicKey as Hex);
 
@@ -59,8 +59,7 @@ describe("A node", () => {
   });
 
   it("is retired by its owner only, and its leases go on", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     for (const caller of [node, stranger]) {
       await expect(market.nodes.connect(caller).retire(node))
         .to.be.revertedWithCustomError(market.nodes, "NotOwner")
@@ -76,8 +75,7 @@ describe("A node", () => {
 
 describe("The list of nodes", () => {
   it("has a row for each node, in the order of registration, and no sign of life of retired ones", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire({ nodes: [otherNode] });
+    const { market, run } = await marketWithRun({ nodes: [otherNode] });
     await run.claim({ at: 100 });
     await market.nodes.connect(owner).retire(node);
     await market.nodes.connect(otherNode).announce("0x");

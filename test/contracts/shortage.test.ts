@@ -1,7 +1,7 @@
 import { worth } from "@dekuper/protocol";
 import { expect } from "chai";
 import { consumer, DAY, DOLLAR, HOUR, loadFixture } from "./chain.ts";
-import { busyMarket, type Market, RATE } from "./market.ts";
+import { busyMarket, type Market, marketWithRun, RATE } from "./market.ts";
 
 /** Leaves the consumer this many dollars. */
 async function keepOnly(market: Market, dollars: number): Promise<void> {
@@ -12,8 +12,7 @@ async function keepOnly(market: Market, dollars: number): Promise<void> {
 /* Each node costs a dollar a second, and an hour is prepaid. */
 describe("When the consumer's money runs short", () => {
   it("a claim prepays as many seconds as the free balance pays for", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     await keepOnly(market, 500);
     await run.claim({ at: 1000 });
     expect(await run.lease()).to.include({ paidUntil: 1000, fundedUntil: 4100, endsAt: 4 * HOUR });
@@ -23,9 +22,8 @@ describe("When the consumer's money runs short", () => {
   });
 
   it("a claim takes no more than the free balance, at rates that no second divides", async () => {
-    const market = await loadFixture(busyMarket);
     const ratePerHour = 3_599_999_999n;
-    const run = await market.hire({ ratePerHour });
+    const { market, run } = await marketWithRun({ ratePerHour });
     await keepOnly(market, 500);
     await run.claim({ at: 1000 });
     const { fundedUntil } = await run.lease();
@@ -35,10 +33,9 @@ describe("When the consumer's money runs short", () => {
   });
 
   it("a claim prepays in full if the free balance is just enough", async () => {
-    const market = await loadFixture(busyMarket);
     // At this rate, so many seconds cost a whole amount and a tiny part of a base unit, which no account pays.
     const [ratePerHour, seconds] = [15_999_983n, 2447];
-    const run = await market.hire({ ratePerHour });
+    const { market, run } = await marketWithRun({ ratePerHour });
     const free = await market.escrow.balanceOf(consumer);
     const needed = worth(ratePerHour, run.startedAt + HOUR, run.startedAt + HOUR + seconds);
     await market.escrow.connect(consumer).withdraw(consumer, free - needed);
@@ -48,16 +45,14 @@ describe("When the consumer's money runs short", () => {
   });
 
   it("the node is paid up to the last funded second, and not for the time after it", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     await keepOnly(market, 0);
     await run.complete({ at: 2 * HOUR });
     expect(await market.dollars()).to.deep.equal({ consumer: 0, prepaid: 0, owner: 3564, fees: 36 });
   });
 
   it("the lease goes on after a deposit within a day, and the time without money stays unpaid", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire({ order: { duration: 10 * DAY } });
+    const { market, run } = await marketWithRun({ order: { duration: 10 * DAY } });
     await keepOnly(market, 0);
     await market.fund(consumer, 5000n * DOLLAR);
     await run.claim({ at: HOUR + DAY });
@@ -66,8 +61,7 @@ describe("When the consumer's money runs short", () => {
   });
 
   it("the lease is over after a day without money, and draws nothing from a later deposit", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire({ order: { duration: 10 * DAY } });
+    const { market, run } = await marketWithRun({ order: { duration: 10 * DAY } });
     await keepOnly(market, 0);
     await market.fund(consumer, 5000n * DOLLAR);
     await run.claim({ at: HOUR + DAY + 1 });
@@ -77,8 +71,7 @@ describe("When the consumer's money runs short", () => {
   });
 
   it("the lease is over when a claim finds neither prepaid time nor free balance", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     await keepOnly(market, 0);
     await run.claim({ at: HOUR });
     expect((await run.lease()).endsAt).to.equal(HOUR);
@@ -98,8 +91,7 @@ describe("When the consumer's money runs short", () => {
   });
 
   it("a node that works for nothing needs no balance", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire({ ratePerHour: 0n });
+    const { market, run } = await marketWithRun({ ratePerHour: 0n });
     await keepOnly(market, 0);
     await run.claim({ at: 2 * HOUR });
     expect((await run.lease()).fundedUntil).to.equal(3 * HOUR);

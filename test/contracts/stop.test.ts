@@ -1,23 +1,11 @@
 import { expect } from "chai";
-import {
-  consumer,
-  DAY,
-  ethers,
-  HOUR,
-  loadFixture,
-  MINUTE,
-  NO_DIGEST,
-  node,
-  otherNode,
-  stranger,
-} from "./chain.ts";
-import { busyMarket } from "./market.ts";
+import { consumer, DAY, ethers, HOUR, MINUTE, NO_DIGEST, node, otherNode, stranger } from "./chain.ts";
+import { marketWithRun } from "./market.ts";
 
 /* Each node costs a dollar a second. The consumer begins with 10,000 dollars, and the fee is 1 %. */
 describe("When the consumer stops a lease", () => {
   it("the money that is prepaid beyond now is free at once, and the rest stays for the node", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     await expect(run.stop({ at: 1000 }))
       .to.emit(market.tasks, "LeaseStopped")
       .withArgs(run.taskId, node, 0, run.startedAt + 1000);
@@ -31,8 +19,7 @@ describe("When the consumer stops a lease", () => {
     ["leaves without a result", NO_DIGEST],
   ] as const) {
     it(`the first minute is paid in full, even if the node ${words} before its end`, async () => {
-      const market = await loadFixture(busyMarket);
-      const run = await market.hire();
+      const { market, run } = await marketWithRun();
       await run.stop({ at: 10 });
       expect(await market.dollars()).to.deep.equal({ consumer: 9940, prepaid: 60, owner: 0, fees: 0 });
       await run.complete({ at: 20, result });
@@ -41,8 +28,7 @@ describe("When the consumer stops a lease", () => {
   }
 
   it("later claims of the node lock no more money", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     await run.stop({ at: 10 });
     await run.claim({ at: 30 });
     await run.claim({ at: 1000 });
@@ -51,8 +37,7 @@ describe("When the consumer stops a lease", () => {
   });
 
   it("a second stop changes nothing for a day", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     await run.stop({ at: 1000, indexes: [0, 0] });
     await run.stop({ at: 1000 + DAY });
     expect(await run.lease()).to.include({ paidUntil: 0, fundedUntil: 1000, endsAt: 1000 });
@@ -62,8 +47,7 @@ describe("When the consumer stops a lease", () => {
   });
 
   it("a second stop after a day returns what the node never claimed", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     await run.claim({ at: 400 });
     await run.stop({ at: 1000 });
     await expect(run.stop({ at: 1000 + DAY + 1, indexes: [0, 0] }))
@@ -74,15 +58,13 @@ describe("When the consumer stops a lease", () => {
   });
 
   it("the first stop returns everything if the node did not claim for a day after its last funded second", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     await run.stop({ at: HOUR + DAY + 1 });
     expect(await market.dollars()).to.deep.equal({ consumer: 10_000, prepaid: 0, owner: 0, fees: 0 });
   });
 
   it("only the named leases end, and those that are over are left out", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire({ nodes: [node, otherNode, node], order: { prepaid: 3000 } });
+    const { market, run } = await marketWithRun({ nodes: [node, otherNode, node], order: { prepaid: 3000 } });
     await run.complete({ at: MINUTE, index: 0 });
     const stopped = await (await run.stop({ at: 1000, indexes: [0, 2, 7] })).wait();
     expect(stopped?.logs.length).to.equal(1);
@@ -92,8 +74,7 @@ describe("When the consumer stops a lease", () => {
   });
 
   it("the call comes from the consumer and from no other account", async () => {
-    const market = await loadFixture(busyMarket);
-    const run = await market.hire();
+    const { market, run } = await marketWithRun();
     for (const caller of [node, stranger]) {
       await expect(market.tasks.connect(caller).stop(run.taskId, [0]))
         .to.be.revertedWithCustomError(market.tasks, "NotConsumer")
