@@ -133,7 +133,7 @@ const tests: readonly Suite[] = [
     "units",
     "set-up and test run",
     ["test/setup/*.test.ts"],
-    ["scripts/setup.mjs", "scripts/gpu-check", "test/setup", ...agent],
+    ["scripts/setup.mjs", "scripts/gpu-check", "test/setup", "protocol/test/scratch.ts", ...kubernetes],
   ),
   check("lint", "Biome", [bin("biome"), "check", "--error-on-warnings", "."], everything),
   check(

@@ -1,9 +1,9 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after } from "node:test";
-import { scratchFolder } from "../../client/test/scratch.ts";
 import { startLocalMarket } from "../../frontend/test/local-market.ts";
 import { type SimulatedNode, startSimulatedNode } from "../../frontend/test/simulated-node.ts";
+import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { runHere, startHere } from "./run-command.ts";
 
 /**

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { it } from "node:test";
-import { scratchFolder } from "../../client/test/scratch.ts";
+import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { identify } from "../src/processes.ts";
 import { runHere } from "./run-command.ts";
 

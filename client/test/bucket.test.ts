@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { inputLinksSchema, MAX_LINK_BYTES, parseTaskFile, remoteInputsSchema } from "@dekuper/protocol";
+import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { Bucket, placeOf } from "../src/node/bucket/bucket.ts";
 import { bucketInputsOf } from "../src/node/bucket/inputs.ts";
 import { checkTarget, copyResult } from "../src/node/results.ts";
 import { type S3Server, startS3 } from "./s3-server.ts";
-import { scratchFolder } from "./scratch.ts";
 
 const s3 = await startS3();
 after(() => s3.close());

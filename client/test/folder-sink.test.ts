@@ -6,9 +6,9 @@ import { bytesFile, newSpendingKey, taskKeyOf } from "@dekuper/client";
 import { type FolderSink, folderSink } from "@dekuper/client/node";
 import { type Digest, MAX_PART_BYTES, type SourceFolder, type TaskSpec } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
+import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { download } from "../src/data/download.ts";
 import { aBundle, type Written } from "./bundle-builder.ts";
-import { scratchFolder } from "./scratch.ts";
 
 const key = newSpendingKey();
 const salt: Hex = `0x${"5a".repeat(32)}`;

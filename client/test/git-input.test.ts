@@ -4,8 +4,8 @@ import { mkdir, readdir, rm, symlink, utimes, writeFile } from "node:fs/promises
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { parseTaskFile } from "@dekuper/protocol";
+import { scratchFolder, writeFiles } from "../../protocol/test/scratch.ts";
 import { factsOf, readInputs } from "../src/node/inputs.ts";
-import { scratchFolder, writeFiles } from "./scratch.ts";
 
 describe("a git repository as an input", () => {
   const dir = scratchFolder();

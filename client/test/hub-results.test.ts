@@ -5,8 +5,8 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { after, before, describe, it } from "node:test";
+import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { checkTarget, copyResult } from "../src/node/results.ts";
-import { scratchFolder } from "./scratch.ts";
 
 /** Files from this size on go to the hub's large-file store. */
 const LARGE_BYTES = 1_000;

@@ -5,8 +5,8 @@ import { afterEach, describe, it } from "node:test";
 import { newSpendingKey } from "@dekuper/client";
 import { loadTask, readInputs } from "@dekuper/client/node";
 import { parseTaskFile } from "@dekuper/protocol";
+import { scratchFolder, writeFiles } from "../../protocol/test/scratch.ts";
 import { aNetwork } from "./builders.ts";
-import { scratchFolder, writeFiles } from "./scratch.ts";
 
 describe("the inputs of a task", () => {
   process.umask(0o022); // folders with other modes than 755 are sent as such

@@ -5,8 +5,8 @@ import { describe, it } from "node:test";
 import { checkpointFolder, runFolder } from "@dekuper/client/node";
 import { digestOf } from "@dekuper/protocol";
 import { stringToBytes } from "viem";
+import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { aRun } from "./builders.ts";
-import { scratchFolder } from "./scratch.ts";
 
 const folder = scratchFolder();
 

@@ -5,8 +5,8 @@ import { describe, it } from "node:test";
 import { isSameWork, newSpendingKey } from "@dekuper/client";
 import { loadTask } from "@dekuper/client/node";
 import { envelopeOf } from "@dekuper/protocol";
+import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { aNetwork } from "./builders.ts";
-import { scratchFolder } from "./scratch.ts";
 
 const image = `ghcr.io/me/private@sha256:${"ab".repeat(32)}`;
 const config = (content: object) => JSON.stringify(content);

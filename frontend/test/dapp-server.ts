@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { buildDapp, launchDapp } from "../../cli/src/network/dapp.ts";
 import { stopProcess } from "../../cli/src/network/processes.ts";
 import { noProgress } from "../../cli/src/network/progress.ts";
-import { scratchFolder } from "../../client/test/scratch.ts";
+import { scratchFolder } from "../../protocol/test/scratch.ts";
 
 /** Serves the dApp with this network file. Builds it first if its sources have changed. */
 export async function serveDapp(network: unknown): Promise<{ url: string; stop(): Promise<void> }> {

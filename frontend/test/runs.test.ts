@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { after, before, describe, it } from "node:test";
 import type { Browser, BrowserContext, Page } from "playwright-core";
-import { scratchFolder } from "../../client/test/scratch.ts";
+import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { launchBrowser, looksRight } from "./browser.ts";
 import { serveDapp } from "./dapp-server.ts";
 import { type LocalMarket, startLocalMarket } from "./local-market.ts";

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtemp, rm, stat } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import {
@@ -11,15 +10,14 @@ import {
   writeKeystore,
 } from "../src/node/keystore.ts";
 import { Secret } from "../src/node/secret.ts";
+import { scratchFolder } from "./scratch.ts";
 
 const key = new Secret(`0x${"7a".repeat(32)}`);
 const password = new Secret("correct horse");
 
 describe("keystore", () => {
-  it("opens what it wrote, and only its owner may read the file", async (test) => {
-    const folder = await mkdtemp(join(tmpdir(), "dekuper-keystore-"));
-    test.after(() => rm(folder, { recursive: true }));
-    const path = join(folder, "key.json");
+  it("opens what it wrote, and only its owner may read the file", async () => {
+    const path = join(scratchFolder(), "key.json");
     await writeKeystore(path, await encryptKeystore(key, password, LIGHT_SCRYPT));
     assert.equal((await readKeystore(path, password)).reveal(), key.reveal());
     assert.equal((await stat(path)).mode & 0o777, 0o600);

@@ -1,20 +1,16 @@
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { after, before, describe, it } from "node:test";
+import { describe, it } from "node:test";
 import { MAX_PART_BYTES, MAX_SEALED_BYTES, type SourceFile, sealTree, TaskKey } from "../src/index.ts";
 import { openInThread, threadSealer } from "../src/node/index.ts";
+import { scratchFolder } from "./scratch.ts";
 
 const key = new TaskKey(new Uint8Array(32).fill(1), `0x${"02".repeat(32)}`);
 
 describe("sealing in threads", () => {
-  let dir: string;
-  before(async () => {
-    dir = await mkdtemp(join(tmpdir(), "dekuper-seal-"));
-  });
-  after(() => rm(dir, { recursive: true }));
+  const dir = scratchFolder();
 
   const fileOf = async (path: string, bytes: Uint8Array): Promise<SourceFile> => {
     const onDisk = join(dir, path);

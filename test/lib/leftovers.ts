@@ -1,9 +1,9 @@
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stopCluster } from "@dekuper/kubernetes";
-import { allProcesses, signalProcess } from "@dekuper/kubernetes/processes";
+import { allProcesses, readOfProcess, signalProcess } from "@dekuper/kubernetes/processes";
 import { readMachine } from "../../kubernetes/src/machine/machine-registry.ts";
 
 /** How long killed processes may take to end, milliseconds. */
@@ -11,13 +11,13 @@ const KILL_MS = 15_000;
 
 /** What still runs or lies in a local network's state folder, in words; found by /proc alone. */
 export async function leftOf(stateDir: string): Promise<string[]> {
-  const processes = readdirSync("/proc")
-    .filter((name) => /^\d+$/.test(name) && Number(name) !== process.pid)
+  const processes = allProcesses()
+    .filter((pid) => pid !== process.pid)
     .flatMap((pid) => {
-      const command = read(`/proc/${pid}/cmdline`).replaceAll("\0", " ");
+      const command = readOfProcess(pid, "cmdline").replaceAll("\0", " ");
       return command.includes(stateDir) ? [`process ${pid}: ${command.slice(0, 200)}`] : [];
     });
-  const mounts = read("/proc/self/mountinfo")
+  const mounts = readOfProcess(process.pid, "mountinfo")
     .split("\n")
     .filter((line) => line.includes(stateDir));
   const files = existsSync(stateDir) ? readdirSync(stateDir).map((name) => `${stateDir}/${name}`) : [];
@@ -27,7 +27,7 @@ export async function leftOf(stateDir: string): Promise<string[]> {
 /** Kills the processes that have this folder as their temporary folder, and removes the clusters below it. */
 export async function endAllOf(folder: string): Promise<void> {
   const processes = () =>
-    allProcesses().filter((pid) => read(`/proc/${pid}/environ`).split("\0").includes(`TMPDIR=${folder}`));
+    allProcesses().filter((pid) => readOfProcess(pid, "environ").split("\0").includes(`TMPDIR=${folder}`));
   const end = Date.now() + KILL_MS;
   for (let running = processes(); running.length > 0 && Date.now() < end; running = processes()) {
     for (const pid of running) signalProcess(pid, "SIGKILL");
@@ -45,12 +45,4 @@ export async function filesWith(folder: string, text: string): Promise<string[]>
     files.map(async (path) => (await readFile(path).catch(() => "")).includes(text)),
   );
   return files.filter((_, index) => found[index]);
-}
-
-function read(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return ""; // it ended meanwhile
-  }
 }

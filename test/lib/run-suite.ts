@@ -3,6 +3,7 @@ import { readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { defaultCacheDir } from "@dekuper/kubernetes";
+import { signalProcess } from "@dekuper/kubernetes/processes";
 import { TemporaryFolder } from "./temporary-folder.ts";
 
 export const root = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
@@ -102,11 +103,7 @@ async function runCommand(
     detached: true,
   });
   const sendToGroup = (name: NodeJS.Signals) => {
-    try {
-      if (child.pid !== undefined) process.kill(-child.pid, name);
-    } catch {
-      // The whole group has ended.
-    }
+    if (child.pid !== undefined) signalProcess(-child.pid, name);
   };
   let killTimer: NodeJS.Timeout | undefined;
   const end = () => {

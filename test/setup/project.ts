@@ -13,6 +13,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { signalProcess } from "@dekuper/kubernetes/processes";
 import { root } from "../lib/run-suite.ts";
 
 /** How set-up ended. One of the two is null. */
@@ -172,11 +173,7 @@ export class Project {
   }
 
   #killGroup(child: ChildProcess): void {
-    try {
-      if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
-    } catch {
-      // the group has ended
-    }
+    if (child.pid !== undefined) signalProcess(-child.pid, "SIGKILL");
   }
 
   #write(name: string, script: string): void {

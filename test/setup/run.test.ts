@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, it, type TestContext } from "node:test";
+import { describe, it } from "node:test";
+import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { leftOf } from "../lib/leftovers.ts";
 import { Passes } from "../lib/passes.ts";
 import { runSuite, type Suite } from "../lib/run-suite.ts";
@@ -15,12 +15,6 @@ const never = new AbortController().signal;
 /** A suite that runs a line of JavaScript. */
 function suiteOf(script: string): Suite {
   return { group: "units", name: "tiny", command: ["node", "-e", script], counts: "command" };
-}
-
-function folderFor(t: TestContext): string {
-  const folder = mkdtempSync(join(tmpdir(), "dekuper-run-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
 }
 
 describe("a suite", { concurrency: true }, () => {
@@ -82,8 +76,8 @@ it("a test run ends what a killed one left running", async () => {
 describe("the passes that this machine remembers", () => {
   const suite = { command: ["node", "test.js"], inputs: ["part"] } as const;
 
-  function checkout(t: TestContext): { root: string; write(file: string, text: string): void } {
-    const root = folderFor(t);
+  function checkout(): { root: string; write(file: string, text: string): void } {
+    const root = scratchFolder();
     execFileSync("git", ["init", "--quiet", root]);
     const write = (file: string, text: string) => {
       mkdirSync(join(root, "part"), { recursive: true });
@@ -94,9 +88,9 @@ describe("the passes that this machine remembers", () => {
     return { root, write };
   }
 
-  it("hold for every checkout with the same files, and for no other content", async (t) => {
-    const folder = folderFor(t);
-    const [first, second] = [checkout(t), checkout(t)];
+  it("hold for every checkout with the same files, and for no other content", async () => {
+    const folder = scratchFolder();
+    const [first, second] = [checkout(), checkout()];
     const [here, there] = [new Passes(folder, first.root), new Passes(folder, second.root)];
     const digest = await here.digestOf(suite);
     assert.ok(digest);
@@ -112,9 +106,9 @@ describe("the passes that this machine remembers", () => {
     assert.notEqual(await there.digestOf(suite), digest);
   });
 
-  it("are not used for a suite that names no files, or outside of a git repository", async (t) => {
-    const folder = folderFor(t);
-    assert.equal(await new Passes(folder, checkout(t).root).digestOf({ command: ["node"] }), undefined);
+  it("are not used for a suite that names no files, or outside of a git repository", async () => {
+    const folder = scratchFolder();
+    assert.equal(await new Passes(folder, checkout().root).digestOf({ command: ["node"] }), undefined);
     assert.equal(await new Passes(folder, folder).digestOf(suite), undefined);
   });
 });

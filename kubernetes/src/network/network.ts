@@ -82,7 +82,12 @@ export function networkLeftovers(layout: ClusterLayout): string[] {
   return [...paths, ...mounts.filter((line) => line.includes(`${layout.stateDir}/`))];
 }
 
-function inNamespace(path: string, command: string[], options: { input: string }): Promise<string> {
+/** Runs a command in the network namespace pinned at `path`. */
+export function inNamespace(
+  path: string,
+  command: string[],
+  options: { input?: string } = {},
+): Promise<string> {
   const [program = "", ...args] = inNetworkNamespace(path, command);
   return runCommand(program, args, options);
 }

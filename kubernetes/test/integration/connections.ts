@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { before, describe, it } from "node:test";
 import type { RunningCluster } from "../../src/index.ts";
 import { clusterLayout } from "../../src/layout.ts";
-import { runCommand } from "../../src/machine/command.ts";
-import { inNetworkNamespace } from "../../src/network/network.ts";
+import { inNamespace } from "../../src/network/network.ts";
 import { POD_CONNECTION_RATE } from "../../src/network/ruleset.ts";
 import { execute, kubectl } from "./cluster-fixture.ts";
 import type { ClusterPair } from "./cluster-pair.ts";
@@ -42,8 +41,7 @@ socket.bind(0, "${from}", () => socket.send("${text}", ${PORT}, "${to}", () => s
 
 async function inClusterNetwork(cluster: RunningCluster, script: string): Promise<string> {
   const { netnsPath } = clusterLayout(cluster.stateDir);
-  const [program = "", ...args] = inNetworkNamespace(netnsPath, ["sh", "-c", script]);
-  return (await runCommand(program, args)).trim();
+  return (await inNamespace(netnsPath, ["sh", "-c", script])).trim();
 }
 
 /** Even with every capability in its own network, a pod cannot forge addresses or flood others. */

@@ -3,7 +3,7 @@ import { after, before, describe, it } from "node:test";
 import type { RunningCluster } from "../../src/index.ts";
 import { clusterLayout } from "../../src/layout.ts";
 import { runCommand } from "../../src/machine/command.ts";
-import { inNetworkNamespace } from "../../src/network/network.ts";
+import { inNamespace } from "../../src/network/network.ts";
 import { eventually } from "../processes.ts";
 import { execute } from "./cluster-fixture.ts";
 import { addressesOf, type ClusterPair } from "./cluster-pair.ts";
@@ -38,12 +38,10 @@ function hostEnd(cluster: RunningCluster): string {
 }
 
 async function nft(cluster: RunningCluster, args: string[], input = ""): Promise<string> {
-  const { netnsPath } = clusterLayout(cluster.stateDir);
-  const [program = "", ...rest] = inNetworkNamespace(netnsPath, ["nft", ...args]);
-  return runCommand(program, rest, { input });
+  return inNamespace(clusterLayout(cluster.stateDir).netnsPath, ["nft", ...args], { input });
 }
 
-async function withoutFilter<T>(cluster: RunningCluster, use: () => Promise<T>): Promise<T> {
+export async function withoutFilter<T>(cluster: RunningCluster, use: () => Promise<T>): Promise<T> {
   const table = await nft(cluster, ["--stateless", "list", "table", "inet", "dekuper"]);
   await nft(cluster, ["delete", "table", "inet", "dekuper"]);
   try {

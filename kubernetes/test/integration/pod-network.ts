@@ -1,8 +1,7 @@
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { RunningCluster } from "../../src/index.ts";
-import { runCommand } from "../../src/machine/command.ts";
-import { inNetworkNamespace } from "../../src/network/network.ts";
+import { inNamespace, inNetworkNamespace } from "../../src/network/network.ts";
 import { getPod } from "./cluster-fixture.ts";
 import { podProcesses } from "./pod-cgroup.ts";
 
@@ -23,8 +22,7 @@ export class PodNetwork {
   }
 
   run(...command: string[]): Promise<string> {
-    const [program = "", ...args] = inNetworkNamespace(this.#path, command);
-    return runCommand(program, args);
+    return inNamespace(this.#path, command);
   }
 
   runScript(code: string): Promise<string> {

@@ -11,17 +11,16 @@ const signal = () => AbortSignal.timeout(180_000);
 const links: AgentLink[] = [];
 after(() => Promise.all(links.map((link) => link.stop())));
 
-function linkTo(agent: FakeAgent) {
+function connect(agent = new FakeAgent()) {
   const heard: (string | undefined)[] = [];
   const link: AgentLink = new AgentLink(agent.open, () => heard.push(link.state?.phase));
   links.push(link);
-  return { link, heard };
+  return { agent, link, heard };
 }
 
 describe("the connection to a pod's agent", () => {
   it("knows the agent's last state, and tells of each change once", async () => {
-    const agent = new FakeAgent();
-    const { link, heard } = linkTo(agent);
+    const { agent, link, heard } = connect();
     await link.firstTry;
     assert.equal(link.state?.phase, "waiting");
     agent.say({ phase: "running", attempt: 1 });
@@ -32,8 +31,7 @@ describe("the connection to a pod's agent", () => {
   });
 
   it("sends bytes and JSON, and returns what the agent answers", async () => {
-    const agent = new FakeAgent();
-    const { link } = linkTo(agent);
+    const { agent, link } = connect();
     const part = randomBytes(8 * 2 ** 20);
     agent.answer = ({ path, body }) =>
       path === "/parts/0x1" ? { status: 204 } : { json: { got: JSON.parse(body.toString()) } };
@@ -47,7 +45,7 @@ describe("the connection to a pod's agent", () => {
   it("throws the agent's own words if that refuses", async () => {
     const agent = new FakeAgent();
     agent.answer = () => ({ status: 409, json: { error: "The command runs." } });
-    const { link } = linkTo(agent);
+    const { link } = connect(agent);
     await assert.rejects(link.ask({ method: "POST", path: "/open", body: {} }, signal()), {
       name: "AgentRefusal",
       status: 409,
@@ -56,8 +54,7 @@ describe("the connection to a pod's agent", () => {
   });
 
   it("is renewed after it broke, and keeps the last state in the meantime", async () => {
-    const agent = new FakeAgent();
-    const { link } = linkTo(agent);
+    const { agent, link } = connect();
     await link.firstTry;
     agent.refusal = new Error("no such pod");
     agent.cut();
@@ -73,7 +70,7 @@ describe("the connection to a pod's agent", () => {
   it("lets requests wait for it, and reports why it cannot be made", async () => {
     const agent = new FakeAgent();
     agent.refusal = new Error("no such pod");
-    const { link } = linkTo(agent);
+    const { link } = connect(agent);
     const asked = link.ask({ method: "GET", path: "/peer" }, signal());
     await link.firstTry;
     assert.equal(link.state, undefined);
@@ -85,8 +82,7 @@ describe("the connection to a pod's agent", () => {
   });
 
   it("counts the bytes of an answer as a sign of life", async () => {
-    const agent = new FakeAgent();
-    const { link } = linkTo(agent);
+    const { agent, link } = connect();
     agent.answer = () => (stream) => {
       stream.respond();
       setTimeout(() => stream.end("late"), 50);
@@ -98,8 +94,7 @@ describe("the connection to a pod's agent", () => {
   });
 
   it("fails an answer that breaks off, by the agent's reset or with the connection", async () => {
-    const agent = new FakeAgent();
-    const { link } = linkTo(agent);
+    const { agent, link } = connect();
     for (const breakOff of [
       (stream: ServerHttp2Stream) => stream.destroy(new Error("the disk failed")),
       () => agent.cut(),

@@ -8,8 +8,8 @@ import { Secret } from "@dekuper/protocol/node";
 import { pino } from "pino";
 import { stringify } from "yaml";
 import { deployment } from "../../../protocol/test/builders.ts";
+import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { loadConfig, networkOf, parseConfig } from "../../src/config/load.ts";
-import { aFolder } from "../folder.ts";
 
 const minimal = {
   network: "network.json",
@@ -21,7 +21,7 @@ const minimal = {
   rates: { gpuHour: "2.00", vCpuHour: 0.01 },
 };
 const network = { name: "test", local: true, rpcUrls: ["http://127.0.0.1:8545"], deployment, images: {} };
-const folder = aFolder();
+const folder = scratchFolder();
 
 function problemOf(change: object): DekuperError {
   try {

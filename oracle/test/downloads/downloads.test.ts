@@ -1,28 +1,24 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { after, before, describe, it } from "node:test";
+import { before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import type { Findings } from "./in-own-internet.ts";
 
 const SITE = "93.184.215.14";
 const program = fileURLToPath(new URL("./in-own-internet.ts", import.meta.url));
 
 describe("a node's downloads", () => {
-  let dir: string;
   let found: Findings;
   before(async () => {
-    dir = await mkdtemp(join(tmpdir(), "dekuper-downloads-"));
+    const dir = scratchFolder();
     // A network of its own, in which a public address leads to a server of the test.
     const script = `ip link set lo up && ip address add ${SITE}/32 dev lo && exec "$0" "$@"`;
     const shell = ["--user", "--map-root-user", "--net", "sh", "-c", script];
     const { stdout } = await promisify(execFile)("unshare", [...shell, process.execPath, program, SITE, dir]);
     found = JSON.parse(stdout) as Findings;
   });
-  after(() => rm(dir, { recursive: true, force: true }));
 
   it("come once for all leases that want them, and stay for later ones", () => {
     assert.deepEqual(found.shared, { text: "/weights", requests: 1 });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { before, describe, it } from "node:test";
 import type { V1Pod } from "@kubernetes/client-node";
+import { type Facts, parseFacts } from "../../src/doctor/look-around.ts";
 import { core, imageOf, kubectl, see } from "./embedded-cluster.ts";
 import { aLease, driver, inPod, logOf, prepare, runToEnd, sh, start } from "./leases.ts";
 
@@ -51,21 +52,15 @@ wait
 `;
 
 /** Runs `lookAround` and returns its facts by name. */
-async function factsOf(targets: readonly string[], dns: string): Promise<Map<string, string[]>> {
+async function factsOf(targets: readonly string[], dns: string): Promise<Facts> {
   const command = [...sh(lookAround), "look", ...targets];
   await using lease = await aLease({ command, env: { DNS: dns }, resources: { memoryMiB: 256, shmMiB: 48 } });
   await runToEnd(driver, lease);
-  const text = await logOf(driver, lease);
-  const facts = new Map<string, string[]>();
-  for (const line of text.split("\n").filter(Boolean)) {
-    const [, name = "", value = ""] = /^(\S+) ?(.*)$/.exec(line) ?? [];
-    facts.set(name, [...(facts.get(name) ?? []), value]);
-  }
-  return facts;
+  return parseFacts(await logOf(driver, lease));
 }
 
 describe("what a task can see and do in its pod", { concurrency: true }, () => {
-  let facts: Map<string, string[]>;
+  let facts: Facts;
   let neighbour = "";
   let dns = "";
 

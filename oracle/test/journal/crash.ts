@@ -1,6 +1,6 @@
 import { cpSync } from "node:fs";
+import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { Database } from "../../src/journal/database.ts";
-import { aFolder } from "../folder.ts";
 
 /** A test, or the whole file. */
 interface Ends {
@@ -8,7 +8,7 @@ interface Ends {
 }
 
 /** Opens a database, by default in a new folder, and closes it after the test. */
-export function openDatabase(t: Ends, dir = aFolder()): { db: Database; dir: string } {
+export function openDatabase(t: Ends, dir = scratchFolder()): { db: Database; dir: string } {
   const db = new Database(dir);
   t.after(() => db.close());
   return { db, dir };
@@ -16,7 +16,7 @@ export function openDatabase(t: Ends, dir = aFolder()): { db: Database; dir: str
 
 /** Opens a copy of the files as they are now, as a process would find them after this one was killed. */
 export function reopenAfterCrash(t: Ends, dir: string): { db: Database; dir: string } {
-  const copy = aFolder();
+  const copy = scratchFolder();
   cpSync(dir, copy, { recursive: true });
   return openDatabase(t, copy);
 }

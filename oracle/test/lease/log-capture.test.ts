@@ -3,10 +3,10 @@ import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { DekuperError, type LeaseRef } from "@dekuper/protocol";
+import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import type { ClusterDriver, LogWish } from "../../src/cluster/driver.ts";
 import { LogCapture } from "../../src/lease/log-capture.ts";
 import { createLogStore } from "../../src/peer/log-store.ts";
-import { aFolder } from "../folder.ts";
 import { bytes32 } from "../journal/builders.ts";
 import { until } from "../until.ts";
 
@@ -48,7 +48,7 @@ class Pod implements Pick<ClusterDriver, "readLog"> {
 }
 
 function aCapture() {
-  const store = createLogStore({ dir: aFolder(), secret: new Uint8Array(32) });
+  const store = createLogStore({ dir: scratchFolder(), secret: new Uint8Array(32) });
   const pod = new Pod();
   const failures: unknown[] = [];
   const start = () =>

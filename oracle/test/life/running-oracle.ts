@@ -9,11 +9,11 @@ import { encryptKeystore, LIGHT_SCRYPT, Secret, writeKeystore } from "@dekuper/p
 import { parseEther } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
 import { freePort } from "../../../cli/src/network/processes.ts";
+import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import type { ClusterDriver } from "../../src/cluster/driver.ts";
 import { type OracleConfigInput, oracleConfigSchema } from "../../src/config/schema.ts";
 import { type OracleHandle, runOracle } from "../../src/oracle.ts";
 import { RpcServer } from "../chain/rpc-server.ts";
-import { aFolder } from "../folder.ts";
 import { chain } from "./chain.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
 
@@ -39,7 +39,7 @@ export interface OracleChange {
 
 /** A whole daemon on a real chain, with a cluster in memory, and RPCs in between that the test may spoil. */
 export async function startOracle(t: Pick<TestContext, "after">, change: OracleChange = {}) {
-  const dir = aFolder();
+  const dir = scratchFolder();
   const running: OracleHandle[] = [];
   t.after(() => Promise.allSettled(running.map((oracle) => oracle.stop())));
   const operator = generatePrivateKey();

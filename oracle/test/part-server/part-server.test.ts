@@ -10,10 +10,10 @@ import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { openPartLine } from "@dekuper/client/node";
 import { type AnswerOf, MAX_SEALED_BYTES } from "@dekuper/protocol";
 import { type Address, getAddress, type Hex } from "viem";
+import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { type PartServer, startPartServer } from "../../src/part-server/server.ts";
 import { createBlobStore } from "../../src/peer/blob-store.ts";
 import type { ReadPolicy } from "../../src/peer/peer.ts";
-import { aFolder } from "../folder.ts";
 import { aPart, type TestPart, taskIdOf } from "../peer/network.ts";
 
 const owner = getAddress(`0x${"11".repeat(20)}`);
@@ -37,7 +37,7 @@ const servers: PartServer[] = [];
 after(() => Promise.all(servers.map((server) => server.stop())));
 
 async function aServer(change: Partial<ReadPolicy>, port = 0) {
-  const store = await createBlobStore({ dir: aFolder(), quotas: { minFreeBytes: 0, ownerParts: 4 } });
+  const store = await createBlobStore({ dir: scratchFolder(), quotas: { minFreeBytes: 0, ownerParts: 4 } });
   const options = { host: "127.0.0.1", port, store, count, log, policy: { ...policy, ...change } };
   const server = await startPartServer(options);
   servers.push(server);

@@ -7,14 +7,14 @@ import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { type Digest, MAX_SEALED_BYTES } from "@dekuper/protocol";
+import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { type BlobQuotas, createBlobStore } from "../../src/peer/blob-store.ts";
 import { createLogStore } from "../../src/peer/log-store.ts";
 import type { BlobStore } from "../../src/peer/peer.ts";
-import { aFolder } from "../folder.ts";
 import { aPart, type TestPart, taskIdOf } from "./network.ts";
 
 let now = 1_000_000;
-async function aStore(quotas: Partial<BlobQuotas> = {}, dir = aFolder()): Promise<BlobStore> {
+async function aStore(quotas: Partial<BlobQuotas> = {}, dir = scratchFolder()): Promise<BlobStore> {
   return createBlobStore({ dir, clock: { now: () => now * 1000 }, quotas: { minFreeBytes: 0, ...quotas } });
 }
 async function restarted(store: BlobStore, dir: string): Promise<BlobStore> {
@@ -41,7 +41,7 @@ describe("a part", () => {
   });
 
   it("is refused if its name is wrong, or if it is too long", async () => {
-    const dir = aFolder();
+    const dir = scratchFolder();
     const store = await aStore({}, dir);
     const wrong = { name: aPart("one").name, bytes: aPart("two").bytes };
     await assert.rejects(put(store, wrong), { code: "BLOB_CORRUPT" });
@@ -163,7 +163,7 @@ describe("expiry", () => {
 
 describe("after a crash", () => {
   it("every part that was put is there, and the log goes on after its last line", async () => {
-    const dir = aFolder();
+    const dir = scratchFolder();
     const program = fileURLToPath(new URL("./write-until-killed.ts", import.meta.url));
     const child = spawn(process.execPath, [program, dir], { stdio: ["ignore", "pipe", "inherit"] });
     const exited = new Promise((resolve) => child.once("exit", resolve));
@@ -187,7 +187,7 @@ describe("after a crash", () => {
   });
 
   it("a file without a row counts, and a row without its file does not", async () => {
-    const dir = aFolder();
+    const dir = scratchFolder();
     const store = await aStore({}, dir);
     const [lost, found] = [aPart("lost"), aPart("found")];
     await put(store, lost);
@@ -201,7 +201,7 @@ describe("after a crash", () => {
   });
 
   it("what a lease retains is still retained", async () => {
-    const dir = aFolder();
+    const dir = scratchFolder();
     const store = await aStore({}, dir);
     const input = aPart("kept");
     await put(store, input);

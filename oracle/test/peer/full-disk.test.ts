@@ -4,15 +4,15 @@ import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { after, before, describe, it } from "node:test";
+import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { createBlobStore } from "../../src/peer/blob-store.ts";
 import { createLogStore } from "../../src/peer/log-store.ts";
 import type { BlobStore } from "../../src/peer/peer.ts";
-import { aFolder } from "../folder.ts";
 import { aPart, type TestPart, taskIdOf } from "./network.ts";
 
 // A small disk is a mount: that takes root, as the embedded cluster does.
 describe("a full disk", { skip: process.getuid?.() !== 0 }, () => {
-  const disk = aFolder();
+  const disk = scratchFolder();
   const stores: BlobStore[] = [];
   before(() => execFileSync("mount", ["-t", "tmpfs", "-o", "size=2m,nr_inodes=1000", "tmpfs", disk]));
   after(async () => {

@@ -3,9 +3,9 @@ import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { describe, it } from "node:test";
+import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { createLogStore } from "../../src/peer/log-store.ts";
 import type { LogId, LogStore } from "../../src/peer/peer.ts";
-import { aFolder } from "../folder.ts";
 import { taskIdOf } from "./network.ts";
 
 const DAY = 86_400;
@@ -13,7 +13,7 @@ const secret = Buffer.alloc(32, 7);
 const bounds = { first: 30, last: 30, record: 10 };
 const never = new AbortController().signal;
 
-const root = aFolder();
+const root = scratchFolder();
 let logsMade = 0;
 
 const aLog = (): LogId => ({ taskId: taskIdOf(++logsMade), index: 0, rank: 3 });

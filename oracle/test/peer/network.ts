@@ -14,12 +14,12 @@ import {
 import { type Address, getAddress, type Hex } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
 import { deployment } from "../../../protocol/test/builders.ts";
+import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { type BlobQuotas, createBlobStore } from "../../src/peer/blob-store.ts";
 import { createLogStore } from "../../src/peer/log-store.ts";
 import type { CountPeer, PeerCounter, PeerLimits } from "../../src/peer/options.ts";
 import type { Answers, Sessions } from "../../src/peer/peer.ts";
 import { createPeerNode } from "../../src/peer/peer-node.ts";
-import { aFolder } from "../folder.ts";
 import { until } from "../until.ts";
 
 export { deployment };
@@ -74,7 +74,7 @@ export interface TestNodeOptions {
 /** Starts a real peer node on loopback with stores of its own, and registers it. */
 export async function startTestNode(options: TestNodeOptions) {
   const { registry, key = generatePrivateKey(), instanceId = randomBytes(16).toString("hex") } = options;
-  const dir = aFolder();
+  const dir = scratchFolder();
   const clock = { skewMs: 0, now: () => Date.now() + clock.skewMs };
   const quotas = { minFreeBytes: 0, ...options.quotas };
   const blobs = await createBlobStore({ dir: join(dir, "blobs"), clock, quotas });

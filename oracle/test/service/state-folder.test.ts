@@ -4,8 +4,8 @@ import { readdirSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { after, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
+import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { openStateFolder } from "../../src/service/state-folder.ts";
-import { aFolder } from "../folder.ts";
 
 const program = fileURLToPath(new URL("./hold-state-folder.ts", import.meta.url));
 const children: ChildProcess[] = [];
@@ -34,7 +34,7 @@ async function otherProcess(
 
 describe("a state folder", () => {
   it("is one process's: a second one is told who holds it", async () => {
-    const folder = aFolder();
+    const folder = scratchFolder();
     const holder = await otherProcess(folder);
     const message = new RegExp(`^Process ${holder.pid} on \\S+ uses the state folder`);
     assert.throws(() => openStateFolder(folder), { code: "STATE_LOCKED", message });
@@ -42,7 +42,7 @@ describe("a state folder", () => {
   });
 
   it("is taken over from a process that was killed, at once and with its instance id", async () => {
-    const folder = aFolder();
+    const folder = scratchFolder();
     const holder = await otherProcess(folder);
     await holder.kill();
     const taken = openStateFolder(folder);
@@ -53,7 +53,7 @@ describe("a state folder", () => {
   });
 
   it("goes to exactly one of those who want it together", async () => {
-    const folder = aFolder();
+    const folder = scratchFolder();
     const all = await Promise.all(Array.from({ length: 4 }, () => otherProcess(folder)));
     assert.equal(all.filter(({ said }) => said.instanceId !== undefined).length, 1);
     assert.equal(all.filter(({ said }) => said.code === "STATE_LOCKED").length, 3);
@@ -62,7 +62,7 @@ describe("a state folder", () => {
   });
 
   it("has an instance id of its own that stays", () => {
-    const [one, two] = [aFolder(), aFolder()];
+    const [one, two] = [scratchFolder(), scratchFolder()];
     const idOf = (folder: string) => {
       const { instanceId, release } = openStateFolder(folder);
       release();
