@@ -167,14 +167,11 @@ describe("a run, from the search for a node to its result", () => {
     const failed: string[] = [];
     const run = await start(task, {
       offers,
-      confirmRate: async (_, rate) => {
-        asked.push(rate);
-        return false;
-      },
+      confirmRate: async (_, rate) => asked.push(rate) > 1,
       onProgress: (step) => step.step === "failed" && failed.push(step.words),
     });
-    deepEqual([asked, providersOf(run)], [[1_500_000n], "Dear"]);
-    deepEqual(failed, ["it asks more than it offered."]);
+    deepEqual([asked, providersOf(run)], [[1_500_000n, run.leases[0]?.ratePerHour], "Dear"]);
+    deepEqual(failed, ["you declined its price."]);
     const accepted = await start(await prepare(), { offers, confirmRate: async () => true });
     deepEqual([providersOf(accepted), accepted.leases[0]?.ratePerHour], ["Cheap", 1_500_000n]);
     delete cheap.ratePerHour;

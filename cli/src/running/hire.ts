@@ -54,7 +54,7 @@ async function hireFrom(context: CommandContext, found: Offers): Promise<Run> {
   if (!out.isInteractive && task.inputFacts?.leftOut.length)
     out.note(`Stays here: ${leftOutWords(task.inputFacts)}.`);
   const confirmRate = async ({ provider }: { provider: string }, rate: bigint) => {
-    await context.confirm(`${provider} now asks ${amount(rate)} an hour. Hire it anyway?`);
+    await context.confirm(`${provider} asks ${amount(rate)} an hour, more than you agreed to. Hire it?`);
     return true;
   };
   return startRun({

@@ -6,15 +6,15 @@ import { Dialog } from "../../ui/dialog.tsx";
 import styles from "./submit.module.css";
 import type { RateQuestion } from "./use-start.ts";
 
-/** Asks for confirmation if a provider has raised its price since it was shown. */
+/** Asks for confirmation if the price has risen since it was shown. */
 export function RateDialog({ question, token }: { question: RateQuestion | undefined; token: Token }) {
   return (
     <Dialog open={question !== undefined} title="The price has risen" onClose={() => question?.answer(false)}>
       {question !== undefined && (
         <div className={styles.question}>
           <p>
-            {question.offer.provider} asks {formatCost(question.ratePerHour, token)} an hour now, not{" "}
-            {formatCost(question.offer.ratePerHour, token)}.
+            {question.offer.provider} asks {formatCost(question.ratePerHour, token)} an hour. That is more
+            than you agreed to.
           </p>
           <Button variant="primary" onClick={() => question.answer(true)}>
             Run at this price

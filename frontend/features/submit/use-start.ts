@@ -12,7 +12,7 @@ import { useRunStore } from "../watch/run-store.ts";
 import { inputsOf } from "./inputs.ts";
 import { type Draft, keepDraftOf } from "./use-draft.ts";
 
-/** A provider asks for more than it offered. The run waits for the user's decision. */
+/** A provider asks for more than the user agreed to. The run waits for the user's decision. */
 export interface RateQuestion {
   readonly offer: FoundOffer;
   /** Token base units per hour. */
