@@ -123,6 +123,8 @@ export function kubeletConfig(layout: ClusterLayout, { addresses }: ClusterSetti
       enableControllerAttachDetach: false,
       localStorageCapacityIsolation: true,
       syncFrequency: "10s",
+      // Without it, the kubelet notices the end of an init container up to a second late.
+      featureGates: { EventedPLEG: true },
     },
     undefined,
     2,
