@@ -4,7 +4,6 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { startMarket } from "./market-fixture.ts";
-import { runOnTerminal } from "./run-command.ts";
 
 const market = await startMarket({ slots: 1 });
 
@@ -39,15 +38,6 @@ describe("a busy market", () => {
     assert.equal(await second.code, 0);
   });
 
-  it("says before a sweep what all of its trials can cost", async () => {
-    const file = await market.task("three", "true");
-    const { seen } = await runOnTerminal(["run", file, "--sweep", "lr=1,2,3"], {
-      stateDir: market.stateDir,
-      answers: [[/Run 3 trials like this one\? \[y\/N\] $/, "n\r"]],
-    });
-    assert.match(seen, /^All 3 trials cost 0\.03 dUSD at most\.$/m);
-  });
-
   it("runs the trials of a sweep as there is room, and names the best", async () => {
     const script = `echo "{\\"step\\": 1, \\"loss\\": $LR}" > /output/metrics.jsonl`;
     const file = await market.task("tune", script, { env: ["LR"] });
@@ -64,5 +54,8 @@ describe("a busy market", () => {
     const again = await market.run(["run", file, "--sweep", "lr=0.3,0.1", "--to", to, "--yes", "--json"]);
     assert.deepEqual(again.json<{ best: { values: object } }>().best.values, { lr: "0.1" });
     assert.equal(await runs(), before, "a trial that has ended is not paid again");
+    const other = await market.run(["run", file, "--sweep", "lr=0.5", "--to", to, "--yes"]);
+    assert.match(other.stderr, /exists\s+already/);
+    assert.equal(await runs(), before, "nor is one whose folder is taken");
   });
 });

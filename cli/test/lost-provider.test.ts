@@ -1,15 +1,18 @@
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
+import { globSync } from "node:fs";
+import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { until } from "../../oracle/test/until.ts";
 import { startMarket } from "./market-fixture.ts";
+import { runOnTerminal } from "./run-command.ts";
 
 const market = await startMarket();
 await market.addNode("Cheap GPUs", 10_000n, { isBroken: true });
 
 describe("dekuper run, when a provider is lost", () => {
   it("goes on at another one, and brings the result into the same folder", async () => {
-    const file = await market.task("x", "echo 42 > /output/answer");
+    const file = await market.task("x", "echo 42 > /output/answer", { budget: 1 });
     const to = join(market.stateDir, "result");
     const { code, stderr, stdout } = await market.run(["run", file, "--to", to]);
     assert.equal(code, 0, stderr);
@@ -26,4 +29,43 @@ describe("dekuper run, when a provider is lost", () => {
       ["completed"], // it is one run
     );
   });
+
+  it("hires none at five times the price, and stops looking after `dekuper stop`", async () => {
+    const args = [
+      "run",
+      await market.task("y", "true"),
+      "--to",
+      join(market.stateDir, "y"),
+      "--detach",
+      "--json",
+    ];
+    const { log } = (await market.run(args)).json<{ log: string }>();
+    await until(async () => (await readFile(log, "utf8")).includes("looking for another provider"));
+    assert.match((await market.run(["stop"])).stdout, /^y is stopped/);
+    await until(async () => (await readFile(log, "utf8")).includes("The run was stopped."));
+  });
+
+  it("goes on later if it cannot hire one now, and keeps the files that it has", async () => {
+    const [go, to] = [join(market.stateDir, "go"), join(market.stateDir, "saves")];
+    const script = `[ -e ${go} ] && exec touch /output/b; touch /output/a; until [ -e ${go} ]; do sleep 0.1; done`;
+    const args = ["run", await market.task("saves", script, { budget: 1 }), "--to", to];
+    await using first = market.start(args);
+    await until(
+      () => globSync(["saves/output/a", "**/checkpoints/*/0/*.json"], { cwd: market.stateDir }).length > 1,
+    );
+    assert.equal((await market.run(["account", "withdraw", "all", "--yes"])).code, 0);
+    await market.write("go", "");
+    assert.equal(await first.code, 1);
+    await market.run(["account", "deposit", "1", "--yes"]);
+    assert.match((await market.run(args)).stderr, /continues from the last checkpoint/);
+    assert.deepEqual(await readdir(join(to, "output")), ["a", "b"]);
+  });
+});
+
+it("prices a sweep at the dearest provider that its trials may need", async () => {
+  const { seen } = await runOnTerminal(["run", await market.task("three", "true"), "--sweep", "lr=1,2,3"], {
+    stateDir: market.stateDir,
+    answers: [[/Run 3 trials like this one\? \[y\/N\] $/, "n\r"]],
+  });
+  assert.match(seen, /^All 3 trials cost 0\.03 dUSD at most\.$/m);
 });

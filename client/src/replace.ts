@@ -11,6 +11,8 @@ import { isClockStopped } from "./watch/stop.ts";
 
 /** Minimum time limit of the new lease, in seconds. */
 const LEAST_SECONDS = 60;
+/** Nobody is asked about a replacement. Without `rate` and `budget`, it may raise the hourly price by this factor. */
+const MOST_RISE = 2n;
 
 export interface ReplaceOptions extends Omit<StartOptions, "offers"> {
   readonly run: Run;
@@ -40,7 +42,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
     });
   const checkpoints = options.checkpoints?.(site);
   const [checkpoint, before] = await Promise.all([checkpoints?.newest(), market.task(lost.taskId)]);
-  const done = Math.max(0, (checkpoint?.takenAt ?? 0) - (before?.startedAt ?? 0));
+  const done = checkpoint && before ? Math.max(0, checkpoint.takenAt - before.startedAt) : 0;
   const duration = Math.max(Math.min(LEAST_SECONDS, lost.duration), lost.duration - done);
   const { minProviders: _, ...same } = run.spec;
   const spec = {
@@ -48,8 +50,11 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
     duration,
     after: lost.taskId,
   };
-  const orders = await Promise.all(run.orders.map((taskId) => market.run(taskId)));
-  const planned = costOf(rateOfAll(orders.slice(0, 1)), run.order.duration - 1);
+  // A run is saved before each order, which may never have been mined.
+  const mined = await Promise.all(run.orders.map(async (id) => (await market.task(id)) && market.run(id)));
+  const orders = mined.filter((order) => order !== undefined);
+  const firstRate = rateOfAll(orders.slice(0, 1));
+  const planned = costOf(firstRate, run.order.duration - 1);
   if (task.budget === undefined && sum(orders.map(({ paid }) => paid)) >= planned)
     throw new DekuperError(
       "WRONG_STATE",
@@ -61,18 +66,20 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const ended = await Promise.all(rest.map((lease) => isClockStopped(market, lease)));
   const members = without.filter((_, at) => !ended[at]);
   const budget = restOf(task.budget, sum(orders.map(mostCostOf)));
-  const rateCap = restOf(task.rateCap, rateOfAll(rest.filter((_, at) => !ended[at])));
+  const mostRate = task.rateCap ?? (task.budget === undefined ? MOST_RISE * firstRate : undefined);
+  const rateCap = restOf(mostRate, rateOfAll(rest.filter((_, at) => !ended[at])));
   const next = { ...task, ...(await sealedWork(key, spec, task.prepaid)), budget, rateCap };
   const { offers, declined } = await findOffers({ market, links, task: next, members, without, signal });
   const [old, others] = split(offers, ({ node }) => node === lost.node);
   // The old provider may have lost only one machine, and still have room for a run with fewer workers.
   // One that has delivered a result was only cut off from the others.
-  const hasDelivered = (await market.run(lost.taskId)).leases[lost.index]?.state === "completed";
-  if (spec.minWorkers !== undefined || hasDelivered) others.push(...old);
+  const state = orders.find(({ taskId }) => taskId === lost.taskId)?.leases[lost.index]?.state;
+  if (spec.minWorkers !== undefined || state === "completed" || before === undefined) others.push(...old);
   if (others.length === 0) {
     const why = declined.map(({ provider, words }) => `${provider}: ${words}`).join("; ");
     throw new DekuperError("NO_NODE_FITS", `No other provider can go on with the run. ${why}`.trim(), {
       details: { taskId: run.taskId },
+      hint: "A higher `rate` or `budget` admits dearer providers. `dekuper run --new` starts anew.",
       retryable: true,
     });
   }

@@ -20,7 +20,13 @@ import {
   watchRun,
 } from "@dekuper/client";
 import { createNodeLinks } from "@dekuper/client/node";
-import { isDekuperError, type LeaseRef, parseTaskFile, type RunStatus } from "@dekuper/protocol";
+import {
+  DekuperError,
+  isDekuperError,
+  type LeaseRef,
+  parseTaskFile,
+  type RunStatus,
+} from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
 import { startTestChain, type TestAccount, type TestChain } from "./chain.ts";
 import { type FakeProvider, startProvider } from "./fake-provider.ts";
@@ -184,6 +190,19 @@ describe("a run at several providers", () => {
       if (!fits) await rejects(replaced, /Cleo: (may cost 3.5|costs 3 )/);
       await stop(fits ? await replaced : run);
     });
+
+  it("orders a replacement again, with all its time, if its first order was saved and never mined", async () => {
+    const { market, key } = consumer;
+    const store = memoryRuns();
+    const run = await start("", store);
+    const options = { market, links, key, store, run, task: await prepare("", run.spec.salt) };
+    await providers[0].operator.complete(run.taskId);
+    const createTask = () => Promise.reject(new DekuperError("INSUFFICIENT_GAS", "No coin."));
+    await rejects(replaceRun({ ...options, market: { ...market, createTask } }), /No coin/);
+    const next = await replaceRun({ ...options, run: (await store.load(run.taskId)) as Run });
+    deepEqual([next.orders.length, next.leases[0]?.duration], [3, 3_600]);
+    await stop(next);
+  });
 
   it("goes on with another provider for a lost one, and has one log, one result and one bill", async () => {
     const { market, key } = consumer;

@@ -187,4 +187,25 @@ describe("runs in a browser, against a node's real peer", { timeout: 600_000 }, 
   it("throws nothing on any page", () => {
     assert.deepEqual(errors, []);
   });
+
+  it("orders nothing if the price rises while the user signs in", async (t) => {
+    const rates = { gpuHour: 0n, vCpuHour: 10_000n };
+    const cheap = await startSimulatedNode(market, { name: "cheap", rates });
+    t.after(() => cheap.stop());
+    const fresh = await browser.newContext();
+    await injectWallet(fresh, {
+      network: market.network,
+      key: await market.newAccount(TOKENS),
+      batches: true,
+    });
+    const page = await fresh.newPage();
+    page.setDefaultTimeout(180_000);
+    await page.goto(`${dapp.url}/submit`);
+    await page.getByRole("button", { name: /^Run for 0\.01/ }).click();
+    rates.vCpuHour = 30_000n;
+    await page.getByRole("dialog").getByRole("button", { name: "Browser wallet" }).click();
+    await page.getByText(/^Run for 0\.03/).waitFor();
+    await page.getByRole("button", { name: /^Add 20/ }).click();
+    await page.getByText("The price has risen meanwhile. Nothing was ordered.").waitFor();
+  });
 });

@@ -59,7 +59,7 @@ const standardOffer = anOffer({
   rates: { gpuHour: 2_000_000n, vCpuHour: 50_000n },
 });
 
-/** A node with the oracle's real peer, stores and results, whose cluster is child processes. */
+/** A node with the oracle's real peer, stores and results, whose cluster is child processes. A run named `saves` has a checkpoint. */
 export async function startSimulatedNode(
   chain: LocalMarket,
   offer: Partial<NodeOffer> = {},
@@ -188,8 +188,9 @@ export async function startSimulatedNode(
       const ended = Promise.all(workers.map(({ exitCode }) => exitCode));
       while ((await Promise.race([ended, pause(OUTPUT_MS)])) === undefined) {
         const output = await seal(false).catch(() => undefined); // a file changed under it
-        if (output !== undefined)
-          lease.status = { ...lease.status, output: { ...bundleOf(output), takenAt: await now(market) } };
+        const bundle = output && { ...bundleOf(output), takenAt: await now(market) };
+        if (bundle) lease.status = { ...lease.status, output: bundle };
+        if (bundle && spec.name === "saves") lease.status = { checkpoint: bundle, ...lease.status };
       }
       const exitCodes = await ended;
       const exitCode = exitCodes.find((code) => code !== 0) ?? 0;

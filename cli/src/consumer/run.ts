@@ -53,7 +53,8 @@ export const run: Handler<Options> = async (context, args, options) => {
   const node = leases[0]?.node;
   const name = nameOf(named(last));
   if (over.status?.result === undefined) {
-    keep(session, taskId, { folder: kept.folder, isSettled: true });
+    // A lost run can go on later, from its checkpoint.
+    if (!over.isLost) keep(session, taskId, { folder: kept.folder, isSettled: true });
     throw new DekuperError("WRONG_STATE", over.words, {
       details: { taskId, node, folder: kept.folder },
       hint: `\`dekuper show ${name}\` says what was paid; \`dekuper run\` tries another provider.`,

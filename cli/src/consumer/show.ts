@@ -84,7 +84,7 @@ export const show: Handler = async (context, [text = ""]) => {
         ["internet", trafficWords(status)],
         ["followed by", follower === undefined ? undefined : `process ${follower}`],
         ["its log", follower === undefined ? undefined : keeping?.logFile?.replace(homedir(), "~")],
-        [keeping?.isSettled === true ? "result" : "files so far", folder],
+        [keeping?.isSettled === true && keeping.outcome ? "result" : "files so far", folder],
       ]);
       printWorkers(out, status);
       printFigures(out, figures);
@@ -209,7 +209,7 @@ function detailOf(run: NamedRun, status: RunStatus | undefined): string {
 function nextOf(run: NamedRun, keeping: Keeping | undefined): string[] {
   const name = nameOf(run);
   if (run.state === "running") return [`dekuper logs ${name} -f`, `dekuper stop ${name}`];
-  const isHere = keeping?.isSettled === true && keeping.folder !== "";
+  const isHere = keeping?.isSettled === true && keeping.outcome !== undefined;
   if (run.state === "completed" && !isHere) return [`dekuper fetch ${name}`];
   return [`dekuper logs ${name}`, "dekuper list"];
 }

@@ -1,6 +1,6 @@
 import { join, resolve } from "node:path";
 import { endWords, isSameWork, type PreparedTask, providersOf } from "@dekuper/client";
-import { readTaskFile } from "@dekuper/client/node";
+import { folderSink, readTaskFile } from "@dekuper/client/node";
 import { isDekuperError, type TaskFile } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatCost } from "../output/format.ts";
@@ -41,22 +41,21 @@ export async function sweep(
   const file = parsed ?? (await readTaskFile(path));
   const to = resolve(options.to ?? `${file.name}-sweep`);
   const { out, progress, signal } = context;
-  if (out.isInteractive) {
-    const first = await readTask(context, path, { file: taskOfTrial(file, 1, trials[0] ?? {}) });
-    const found = await askProviders(context, first);
-    const hired = hiredOf(found);
-    printOffers(out, found);
-    out.line();
-    const cost = hired && formatCost(costWith(hired, found).atMost * BigInt(trials.length), found.token);
-    if (cost !== undefined) out.line(`All ${trials.length} trials cost ${cost} at most.`);
-    await context.confirm(`Run ${trials.length} trials like this one?`);
-  }
+  const first = taskOfTrial(file, 1, trials[0] ?? {});
+  const rateCap = out.isInteractive
+    ? await confirmAll(context, await readTask(context, path, { file: first }), trials.length)
+    : undefined;
   const done: Promise<Trial>[] = [];
   let ended = 0;
   try {
     for (const [index, values] of trials.entries()) {
       progress.step(`${index} of ${trials.length} trials have begun`, `next is ${wordsOf(values)}`);
-      const trial = await begin(context, path, { to, values, file: taskOfTrial(file, index + 1, values) });
+      const trial = await begin(context, path, {
+        to,
+        values,
+        rateCap,
+        file: taskOfTrial(file, index + 1, values),
+      });
       if (index === 0) await save();
       const told = trial.ended.finally(() =>
         progress.step(`${++ended} of ${trials.length} trials have ended`),
@@ -73,18 +72,40 @@ export async function sweep(
   }
 }
 
+/** Asks the user. Returns the highest hourly price of a trial that they agreed to, if a provider is free now. */
+async function confirmAll(context: CommandContext, task: PreparedTask, trials: number) {
+  const { out } = context;
+  const found = await askProviders(context, task);
+  printOffers(out, found);
+  out.line();
+  // Each trial may fill its providers, so that the next one takes dearer ones.
+  const offers = found.offers
+    .slice(0, trials * found.hires)
+    .sort((a, b) => Number(b.ratePerHour - a.ratePerHour));
+  const dearest = hiredOf({ ...found, offers });
+  const cost = dearest && costWith(dearest, found);
+  if (cost)
+    out.line(`All ${trials} trials cost ${formatCost(cost.atMost * BigInt(trials), found.token)} at most.`);
+  await context.confirm(`Run ${trials} trials like this one?`);
+  return cost && task.rateCap !== undefined && task.rateCap < cost.ratePerHour
+    ? task.rateCap
+    : cost?.ratePerHour;
+}
+
 /** Hires a provider for a trial as soon as one is free. */
 async function begin(
   context: CommandContext,
   path: string,
-  { file, values, to }: { readonly file: TaskFile; readonly values: Values; readonly to: string },
+  { file, values, to, rateCap }: { file: TaskFile; values: Values; to: string; rateCap: bigint | undefined },
 ): Promise<{ readonly ended: Promise<Trial> }> {
   const quiet = context.quietly();
-  const task = await readTask(quiet, path, { file });
+  const task = { ...(await readTask(quiet, path, { file })), ...(rateCap && { rateCap }) };
   const trial = { name: file.name, values, folder: join(to, file.name), figures: new Map() };
   const known = await figuresOf(await context.session(), task, trial.folder);
   if (known.size > 0) return { ended: Promise.resolve({ ...trial, figures: known }) };
-  const run = (await goOn(quiet, task, path)) ?? (await hire(quiet, task, true));
+  const found = await goOn(quiet, task, path);
+  await folderSink(trial.folder, { salt: (found ?? task).spec.salt }); // check the folder before anything is paid
+  const run = found ?? (await hire(quiet, task, true));
   context.progress.clear();
   context.out.note(`${file.name}: ${wordsOf(values)} at ${providersOf(run)}`);
   const follow = async (): Promise<Trial> => {

@@ -1,13 +1,12 @@
 import { relative } from "node:path";
 import type { PreparedTask, Run, RunEvent } from "@dekuper/client";
 import { folderSink } from "@dekuper/client/node";
-import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { named, nameOf } from "../consumer/find-run.ts";
 import type { CommandContext } from "../context.ts";
 import { FOLLOWED_RUN, logFileOf } from "./detach.ts";
 import { followRun } from "./follow.ts";
-import { keepHere, keepingOf } from "./keeping.ts";
+import { keepHere } from "./keeping.ts";
 import { goOnElsewhere } from "./replace.ts";
 
 /** A run's task file, its prepared task, and the folder for its result. */
@@ -30,11 +29,7 @@ export async function followAll(
   const sink = await folderSink(folder, { salt: started.spec.salt });
   const { taskId } = started;
   keepHere(session, taskId, { folder, logFile });
-  const replace = async (run: Run, site: number) => {
-    if (keepingOf(session, taskId)?.isSettled === true)
-      throw new DekuperError("WRONG_STATE", "The run was stopped.");
-    return goOnElsewhere(context, { run, site, task, file });
-  };
+  const replace = (run: Run, site: number) => goOnElsewhere(context, { run, site, task, file });
   try {
     return await followRun(context, session, started, sink, replace);
   } catch (error) {

@@ -5,6 +5,7 @@ import {
   providersOf,
   type Run,
 } from "@dekuper/client";
+import { folderSink } from "@dekuper/client/node";
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { findRun, named, nameOf } from "../consumer/find-run.ts";
@@ -47,17 +48,20 @@ async function findEnded(
 ): Promise<Run | undefined> {
   const session = await context.session();
   for (const run of await session.runs.all()) {
-    if (keepingOf(session, run.taskId)?.isSettled !== false) continue;
+    const keeping = keepingOf(session, run.taskId);
+    if (keeping?.isSettled !== false) continue;
     if (!(await isSameWork(run, task, context.signal))) continue;
     // It may never have been ordered.
     const ended = await findRun(session, run.taskId).catch(() => undefined);
-    if (ended?.state === "completed") return run;
+    if (ended?.state === "completed" || followerOf(keeping) !== undefined) return run;
     const lost = ended?.leases.findIndex(({ state }) => state !== "completed") ?? 0;
     if (ended === undefined || (await checkpointsOf(session, run)(lost).newest()) === undefined) continue;
     if (context.out.isInteractive)
       await context.confirm(
         `${nameOf(named(run))} lost its provider. Continue at another one from the last checkpoint?`,
       );
+    // The new provider begins with an empty /output.
+    await (await folderSink(keeping.folder, { salt: run.spec.salt })).preserve();
     return goOnElsewhere(context, { run, site: lost, task, file });
   }
   return undefined;

@@ -11,7 +11,7 @@ import { readRecord } from "./read-record.ts";
 export interface Keeping {
   /** Absolute path for the result. Empty if this machine does not want it. */
   readonly folder: string;
-  /** True if the result has been downloaded or is not wanted. */
+  /** True if the run is not to go on: its result has been downloaded, or the user has stopped it. */
   readonly isSettled: boolean;
   /** How the command ended, if this machine has the result. */
   readonly outcome?: Outcome | undefined;

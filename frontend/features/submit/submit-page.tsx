@@ -37,8 +37,8 @@ function Order({ draft, onChange }: { draft: Draft; onChange: (draft: Draft) => 
   const { data: account } = useAccountInfo();
   const form = draft.forms[draft.template];
   const [tried, setTried] = useState(false);
-  /** True after the user has pressed the button. The run starts when there is a key and enough money. */
-  const [isWanted, setIsWanted] = useState(false);
+  /** The price on the button when the user pressed it. The run starts when there is a key and enough money. */
+  const [agreed, setAgreed] = useState<bigint>();
   const { file, problems } = useMemo(() => readForm(form), [form]);
   const live = useOffers(form, file, draft.files);
   const missing = useMissingNetwork(form, file, draft.files);
@@ -51,17 +51,19 @@ function Order({ draft, onChange }: { draft: Draft; onChange: (draft: Draft) => 
       ? undefined
       : costOf(rate, Math.min(seconds, parseSeconds(file?.prepaid ?? "1h")));
   const isPaid = key !== undefined && account !== undefined && needed !== undefined && account.free >= needed;
+  const [hasRisen, setHasRisen] = useState(false);
   const { mutate: run } = start;
   useEffect(() => {
-    if (!isWanted || !isPaid || file === undefined || offers === undefined) return;
-    setIsWanted(false);
-    run({ draft, file, offers });
-  }, [isWanted, isPaid, file, offers, draft, run]);
+    if (agreed === undefined || rate === undefined || !isPaid || !file || !offers) return;
+    setAgreed(undefined);
+    setHasRisen(rate > agreed);
+    if (rate <= agreed) run({ draft, file, offers });
+  }, [agreed, rate, isPaid, file, offers, draft, run]);
   const submit = (event: FormEvent<HTMLFormElement>) => {
     event.preventDefault();
     setTried(true);
     if (file === undefined) focusFirstProblem(event.currentTarget, problems);
-    else if (rate !== undefined) setIsWanted(true);
+    else setAgreed(rate);
   };
   return (
     <>
@@ -98,18 +100,18 @@ function Order({ draft, onChange }: { draft: Draft; onChange: (draft: Draft) => 
           >
             {rate === undefined || token === undefined ? "Run" : `Run for ${formatCost(rate, token)} an hour`}
           </Button>
-          {start.isPending && (
+          {(start.isPending || hasRisen) && (
             <p className={styles.doing} role="status">
-              {start.doing}
+              {hasRisen ? "The price has risen meanwhile. Nothing was ordered." : start.doing}
             </p>
           )}
           {start.error !== null && <ErrorNotice error={start.error} />}
         </aside>
       </form>
       <SignInDialog
-        open={isWanted && !isPaid}
+        open={agreed !== undefined && !isPaid}
         missing={needed === undefined ? undefined : needed - (account?.free ?? 0n)}
-        onClose={() => setIsWanted(false)}
+        onClose={() => setAgreed(undefined)}
       />
       {token !== undefined && <RateDialog question={start.question} token={token} />}
     </>
