@@ -30,7 +30,11 @@ export class HeartbeatCrowd {
         operatorPrivateKey: key,
         listen: ["/ip4/127.0.0.1/tcp/0"],
         deployment: network.deployment,
-        directory: { find: (node) => known.get(node), all: () => [...known.values()] },
+        directory: {
+          find: (node) => known.get(node),
+          lookUp: async () => undefined,
+          all: () => [...known.values()],
+        },
         log: { debug: silent, info: silent, warn: silent },
         // Nobody asks these nodes for anything.
         answers: {} as never,

@@ -258,7 +258,11 @@ export async function startSimulatedNode(
     operatorPrivateKey: operatorKey,
     listen: ["/ip4/127.0.0.1/tcp/0/ws"],
     deployment,
-    directory: { find: (node) => (node === self.node ? self : undefined), all: () => [self] },
+    directory: {
+      find: (node) => (node === self.node ? self : undefined),
+      lookUp: async () => undefined,
+      all: () => [self],
+    },
     answers,
     sessions: simulatedSessions,
     blobStore,

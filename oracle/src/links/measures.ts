@@ -1,6 +1,7 @@
-import { type AnswerOf, type DirectoryNode, isDekuperError } from "@dekuper/protocol";
+import { type AnswerOf, isDekuperError } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { Clock } from "../chain/clock.ts";
+import type { NodeDirectory } from "../market/directory.ts";
 import { printable } from "../service/log.ts";
 import type { Door } from "./door.ts";
 
@@ -9,10 +10,7 @@ type Answer = AnswerOf<"measure">;
 export interface MeasuresDeps {
   readonly door: Pick<Door, "measure">;
   /** The other nodes of the market. */
-  readonly nodes: {
-    find(node: Address): DirectoryNode | undefined;
-    all(): readonly DirectoryNode[];
-  };
+  readonly nodes: Pick<NodeDirectory, "lookUp" | "all">;
   readonly node: Address;
   readonly clock: Clock;
 }
@@ -48,16 +46,16 @@ export class Measures {
   }
 
   /** Measures the connection to a node, or returns what was measured in the last 10 minutes. */
-  to(node: Address): Promise<Answer> {
+  async to(node: Address): Promise<Answer> {
     const { clock, nodes } = this.deps;
+    const { links } = (await nodes.lookUp(node)) ?? {};
     const now = clock.now();
     for (const [other, { until }] of this.known) if (until <= now) this.known.delete(other);
     const known = this.known.get(node);
     if (known !== undefined) return known.answer;
-    const { links } = nodes.find(node) ?? {};
-    if (links === undefined) return Promise.resolve(noWay(node, "it has announced no door"));
-    if (links.door.length === 0) return Promise.resolve(noWay(node, "it can only dial others"));
-    if (this.waiting >= MOST_WAITING) return Promise.resolve({ refused: { reason: "busy-measuring" } });
+    if (links === undefined) return noWay(node, "it has announced no door");
+    if (links.door.length === 0) return noWay(node, "it can only dial others");
+    if (this.waiting >= MOST_WAITING) return { refused: { reason: "busy-measuring" } };
     const answer = this.queue(() => this.measure(node, links.door));
     this.known.set(node, { until: now + FRESH_MS, answer });
     return answer;

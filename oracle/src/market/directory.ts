@@ -63,6 +63,12 @@ export class NodeDirectory implements PeerDirectory {
     return [...this.nodes.values()];
   }
 
+  /** Reads a node from the registry now, because it may be new or have moved. If the RPC fails, returns what is known. */
+  async lookUp(node: Address): Promise<DirectoryNode | undefined> {
+    await this.readInFull([getAddress(node)]).catch((error: unknown) => this.warn(error));
+    return this.find(node);
+  }
+
   /** Keeps the directory up to date until `signal` fires. */
   async run(signal: AbortSignal): Promise<void> {
     let lookAt = 0;
@@ -72,9 +78,9 @@ export class NodeDirectory implements PeerDirectory {
           await this.look();
           lookAt = this.isAlone ? 0 : this.deps.clock.now() + LOOK_MS;
         }
-        await this.lookUp();
+        await this.lookUpAsked();
       } catch (error) {
-        if (!signal.aborted) this.deps.log.warn({ error: errorFields(error) }, "registry-not-read");
+        if (!signal.aborted) this.warn(error);
       }
       await this.deps.clock.sleep(this.isAlone ? ALONE_MS : LOOKUP_MS, signal);
     }
@@ -98,9 +104,13 @@ export class NodeDirectory implements PeerDirectory {
   }
 
   /** Looks up the addresses that `find` did not know. */
-  async lookUp(): Promise<void> {
+  async lookUpAsked(): Promise<void> {
     await this.readInFull([...this.asked]);
     this.asked.clear();
+  }
+
+  private warn(error: unknown): void {
+    this.deps.log.warn({ error: errorFields(error) }, "registry-not-read");
   }
 
   private async rows() {
@@ -132,14 +142,14 @@ export class NodeDirectory implements PeerDirectory {
           args: [batch],
         }),
       );
-      batch.forEach((node, index) => {
+      for (const [index, node] of batch.entries()) {
         const found = details[index];
-        if (found === undefined || found.owner === zeroAddress || found.isRetired || found.seenAt <= since)
-          return;
-        const { publicKey, seenAt, offer } = found;
+        if (found === undefined || found.owner === zeroAddress) continue; // the RPC may be behind
+        const { publicKey, seenAt, offer, isRetired } = found;
         const { addresses: multiaddrs = [], links } = decodeNodeOffer(offer) ?? {};
-        this.nodes.set(node, { node, publicKey, seenAt, multiaddrs, links });
-      });
+        if (isRetired || seenAt <= since) this.nodes.delete(node);
+        else this.nodes.set(node, { node, publicKey, seenAt, multiaddrs, links });
+      }
     }
   }
 }

@@ -1,4 +1,4 @@
-import type { Address, Deployment, PeerDirectory } from "@dekuper/protocol";
+import type { Address, Deployment, DirectoryNode, PeerDirectory } from "@dekuper/protocol";
 import type { PrivateKey } from "@libp2p/interface";
 import type { Hex } from "viem";
 import type { Allowance, Standing } from "./limits/pools.ts";
@@ -77,7 +77,10 @@ export interface PeerNodeOptions {
   /** Multiaddrs to announce besides those listened on, such as a public address behind NAT. */
   readonly announce?: readonly string[];
   readonly deployment: Deployment;
-  readonly directory: PeerDirectory;
+  /** `lookUp` reads the registry now. */
+  readonly directory: PeerDirectory & {
+    readonly lookUp: (node: Address) => Promise<DirectoryNode | undefined>;
+  };
   readonly answers: Answers;
   readonly sessions: Sessions;
   readonly blobStore: BlobStore;

@@ -158,8 +158,9 @@ export class PeerNode {
   /** Connects to a registered node unless it is connected. Throws `PEER_UNREACHABLE`. */
   private async reach(node: Address, signal: AbortSignal) {
     const { running: libp2p, context } = this;
-    const entry = context.directory.find(node);
-    if (entry === undefined || libp2p === undefined) throw unreachable(node, "is not known yet");
+    const { directory } = context;
+    const entry = this.connectedNodes().includes(node) ? directory.find(node) : await directory.lookUp(node);
+    if (entry === undefined || libp2p === undefined) throw unreachable(node, "is not registered");
     const peer = peerIdOfNode(entry);
     if (libp2p.getConnections(peer).length === 0)
       await this.dialer.dial(libp2p, entry, signal).catch((cause: unknown) => {

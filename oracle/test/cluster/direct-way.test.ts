@@ -63,4 +63,13 @@ describe("the direct way to a pod's agent", () => {
     assert.equal(await new DirectWay(POD, network).request(link, part, signal), undefined);
     assert.equal(link.asked, before);
   });
+
+  it("goes on after one pod has vanished, if others have answered", async () => {
+    const network = {};
+    for (const address of [POD, NOBODY, POD]) {
+      const way = new DirectWay(address, network);
+      assert.equal((await way.request(link, part, signal)) !== undefined, address === POD);
+      way.stop();
+    }
+  });
 });

@@ -73,11 +73,11 @@ describe("a door", () => {
       [far, [`127.0.0.1:${other.door.port}`]],
       [mute, ["127.0.0.1:1"]],
     ]);
-    const find = (node: typeof far): DirectoryNode | undefined => {
+    const lookUp = async (node: typeof far): Promise<DirectoryNode | undefined> => {
       const door = doors.get(node);
       return door && { node, publicKey: "0x", multiaddrs: [], links: { door } };
     };
-    const nodes = { find, all: () => [] };
+    const nodes = { lookUp, all: () => [] };
     const measures = new Measures({ door: one.door, nodes, node: address(9), clock: systemClock });
     const answers = await Promise.all([measures.to(far), measures.to(far), measures.to(mute)]);
     assert.ok("bytesPerSecond" in answers[0] && answers[0].bytesPerSecond > 1_000_000);

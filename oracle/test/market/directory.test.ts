@@ -104,17 +104,27 @@ describe("the directory of nodes", () => {
     assert.equal(directory.all().length, 2);
   });
 
+  it("finds a node at once that registered after the last look, and notices its retirement", async () => {
+    const rows: Row[] = [];
+    const { directory } = aDirectory(rows);
+    await directory.look();
+    rows[0] = row(0);
+    assert.equal((await directory.lookUp(addressOf(0)))?.node, addressOf(0));
+    rows[0] = row(0, 0);
+    assert.equal(await directory.lookUp(addressOf(0)), undefined);
+  });
+
   it("looks up a node that turns up by itself", async () => {
     const rows: Row[] = [];
     const { directory, calls } = aDirectory(rows);
     await directory.look();
     rows.push(row(0));
     for (const index of [0, 1]) assert.equal(directory.find(addressOf(index)), undefined);
-    await directory.lookUp();
+    await directory.lookUpAsked();
     assert.deepEqual(directory.find(addressOf(0))?.multiaddrs, ["/ip4/192.0.2.1/tcp/1"]);
     assert.equal(directory.find(addressOf(1)), undefined);
-    await directory.lookUp();
-    await directory.lookUp();
+    await directory.lookUpAsked();
+    await directory.lookUpAsked();
     assert.deepEqual(calls, ["list", "read", "read"], "nothing is looked up without need");
   });
 });

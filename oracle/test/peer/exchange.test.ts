@@ -27,6 +27,13 @@ describe("finding nodes", () => {
     for (const { node } of moved) assert.deepEqual(registry.find(node)?.multiaddrs, nowhere);
   });
 
+  it("reaches a node that registered after the last look at the registry", async () => {
+    const [seen, chain] = [new Registry(), new Registry()];
+    seen.lookUp = (node) => chain.lookUp(node);
+    const [one, late] = [await startTestNode({ registry: seen }), await startTestNode({ registry: chain })];
+    assert.equal(await one.peer.hostOf(late.node, AbortSignal.timeout(30_000)), "127.0.0.1");
+  });
+
   it("never brings in a peer that is not registered", async () => {
     const registry = new Registry();
     const one = await startTestNode({ registry });

@@ -36,6 +36,10 @@ export class Registry implements PeerDirectory {
     return this.nodes.get(getAddress(node));
   }
 
+  async lookUp(node: Address): Promise<DirectoryNode | undefined> {
+    return this.find(node);
+  }
+
   all(): readonly DirectoryNode[] {
     return [...this.nodes.values()];
   }

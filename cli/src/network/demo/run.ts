@@ -91,8 +91,8 @@ async function order(
   const found = await findOffers({ market, links, task, signal });
   const account = await market.account(key.account.address);
   const problem = problemOf({ ...found, task, account, token });
-  if (problem !== undefined) throw problem;
   for (const { provider, words } of found.declined) progress.detail(`${provider}: ${words}`);
+  if (problem !== undefined) throw problem;
   progress.done(`${plural(found.offers.length, "provider")} can run ${task.spec.name}`);
   let ordered = { transaction: "0x" as Hex, createdAt: 0 };
   const run = await startRun({

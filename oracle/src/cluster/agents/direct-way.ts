@@ -24,6 +24,8 @@ const FORBIDDEN = 403;
 export interface PodNetwork {
   /** When a pod last did not answer, by `performance.now()`. */
   silentAt?: number;
+  /** True once a pod has answered. A silent pod then says nothing about the others: it may just have been deleted. */
+  hasAnswered?: boolean;
 }
 
 /** Tells whether a pod has not answered lately. */
@@ -76,9 +78,10 @@ export class DirectWay {
       const alive = await this.send({ method: "GET", path: "/alive" }, "", AbortSignal.timeout(REACH_MS));
       alive.resume();
     } catch {
-      this.network.silentAt = performance.now();
+      if (!this.network.hasAnswered) this.network.silentAt = performance.now();
       return undefined;
     }
+    this.network.hasAnswered = true;
     const token = randomBytes(32).toString("hex");
     await link.ask({ method: "PUT", path: "/direct", body: { token } }, AbortSignal.timeout(ANSWER_MS));
     return token;
