@@ -95,10 +95,13 @@ export class ChainReader {
       else this.resting.failed(url, this.clock.now());
     const answers = asked.filter((result) => result.status === "fulfilled").map(({ value }) => value);
     this.current = this.upToDate(answers).toSorted((a, b) => b.head.number - a.head.number);
-    const head = this.current.at(-1)?.head;
-    if (head !== undefined && head.hash !== this.lowest?.head.hash)
+    const lowest = this.current.at(-1)?.head;
+    if (lowest === undefined) return false;
+    // Honest RPCs show the earliest time in the lowest head. One that lies must not end the leases early.
+    const head = { ...lowest, timestamp: Math.min(...this.current.map(({ head }) => head.timestamp)) };
+    if (head.hash !== this.lowest?.head.hash || head.timestamp !== this.lowest.head.timestamp)
       this.lowest = { head, seenAt: this.seenAt(head) };
-    return head !== undefined;
+    return true;
   }
 
   /**
@@ -123,13 +126,13 @@ export class ChainReader {
   private upToDate(answers: readonly Answer[]): readonly Answer[] {
     const now = this.clock.now();
     const isNew = ({ rpc, head }: Answer) => this.seen.get(rpc.url)?.hash !== head.hash;
-    const hasMoved = answers.some(isNew);
-    for (const answer of answers)
-      if (isNew(answer)) this.seen.set(answer.rpc.url, { hash: answer.head.hash, behindSince: undefined });
-      else if (hasMoved) {
-        const behindSince = this.seen.get(answer.rpc.url)?.behindSince ?? now;
-        this.seen.set(answer.rpc.url, { hash: answer.head.hash, behindSince });
-      }
+    const moved = answers.filter(isNew).map(({ head }) => head.hash);
+    for (const { rpc, head } of moved.length > 0 ? answers : []) {
+      const behindSince = moved.includes(head.hash)
+        ? undefined
+        : (this.seen.get(rpc.url)?.behindSince ?? now);
+      this.seen.set(rpc.url, { hash: head.hash, behindSince });
+    }
     return answers.filter(({ rpc }) => now - (this.seen.get(rpc.url)?.behindSince ?? now) < BEHIND_MS);
   }
 

@@ -52,6 +52,15 @@ describe("the chain's time", () => {
       [29, 19],
     );
   });
+
+  it("is the earliest one if an RPC with a lower head lies about it", async (t) => {
+    const [honest, liar] = [new FakeChain(30), new FakeChain(20)];
+    Object.assign(liar.head, { timestamp: honest.head.timestamp + 30 * 86_400 });
+    const { reader, clock } = await readerOf(t, [honest, liar]);
+    clock.ms = honest.head.timestamp * 1000;
+    await reader.look();
+    assert.equal(reader.now(), honest.head.timestamp);
+  });
 });
 
 describe("an RPC", () => {
@@ -86,6 +95,8 @@ describe("an RPC", () => {
     assert.equal(reader.head?.number, 9);
     stuck.mine();
     assert.equal(await heads(), 2);
+    clock.ms += 130_000;
+    assert.equal(await heads(), 2, "the one that was ahead is not behind because the other caught up");
   });
 
   it("that fails is left alone for some seconds while others answer", async (t) => {
