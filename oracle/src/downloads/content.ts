@@ -46,14 +46,16 @@ export async function* contentOf(file: RemoteFile, reading: Reading): AsyncGener
   const { get, renew, onProblem, signal } = reading;
   const { hash: expected, size, etag } = file;
   const hash = expected && createHash(expected.kind).update(expected.head ?? "");
-  let isHashed = hash !== undefined;
+  const isETag = expected?.kind === "md5";
+  let isHashed = hash !== undefined && !(isETag && size === 0);
   let at = 0;
   let links = 0;
   for (let wait = RETRY_MS; at !== size; ) {
     try {
       const answer = await get({ url: file.url, offset: at, etag, signal });
       // The ETag of an object that its owner's key encrypts looks like an MD5 but is not one.
-      if (String(answer.headers["x-amz-server-side-encryption"]).startsWith("aws:kms")) isHashed = false;
+      if (isETag && String(answer.headers["x-amz-server-side-encryption"]).startsWith("aws:kms"))
+        isHashed = false;
       let skip = answer.statusCode === 206 ? 0 : at; // this server always begins at the beginning
       for await (const bytes of answer as AsyncIterable<Buffer>) {
         const fresh = bytes.subarray(skip);

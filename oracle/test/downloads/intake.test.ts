@@ -35,7 +35,7 @@ function site(files: Readonly<Record<string, string | Buffer>>, headers: Record<
     };
     return Object.assign(Readable.from(body()), {
       statusCode: offset > 0 ? 206 : 200,
-      headers: url.endsWith("?recursive=true") ? headers : {},
+      headers: url.includes("&cursor") ? {} : headers,
     }) as unknown as IncomingMessage;
   };
   return { get, asked };
@@ -105,12 +105,14 @@ describe("downloads", { concurrency: true }, () => {
 
   it("refuse a file with another hash or size than it should have", async () => {
     const url = "https://example.org/a";
-    const { get } = site({ [url]: "other" });
+    const { get } = site({ [url]: "other" }, { "x-amz-server-side-encryption": "aws:kms" });
     const links = async () => assert.fail("it is public");
     const [file] = await filesOf(`${url}#sha256=${"ab".repeat(32)}`, { get, links, signal });
     assert.ok(file);
     await assert.rejects(taken([file], get), /example.org\/a has the hash d9298a10/);
     await assert.rejects(taken([{ ...file, size: 3 }], get), /it has more than 3 bytes/);
+    // Only an ETag may differ, if the bucket encrypts with its owner's key. An empty file is never asked for.
+    for (const size of [5, 0]) await taken([{ ...file, size, hash: { kind: "md5", hex: "00" } }], get);
   });
 
   it("ask for links page by page, and again when they have expired", async () => {
