@@ -33,6 +33,9 @@ describe("a git repository as an input", () => {
     writeFiles(join(dir, "code.git"), { ".gitignore": "*.bin\n", "kept.bin": "x", "node_modules/a.js": "x" });
     git("init", "--quiet", "--initial-branch=main");
     await symlink("train.py", join(dir, "code.git/link"));
+    await symlink(join(dir, "code.git/.git"), join(dir, "code.git/outside"));
+    git("update-index", "--add", "--cacheinfo", `160000,${"1".repeat(40)},submodule`);
+    await mkdir(join(dir, "code.git/submodule"));
     first = await commit("one");
     git("tag", "--annotate", "--message=v1", "v1");
     await commit("two");
@@ -45,6 +48,7 @@ describe("a git repository as an input", () => {
       ["code/.gitignore", "code/kept.bin", "code/node_modules/a.js", "code/train.py"],
     );
     assert.deepEqual(found.links, [{ path: "code/link", target: "train.py" }]);
+    assert.deepEqual(found.leftOut, ["code/outside", "code/submodule"]);
     assert.deepEqual(factsOf(found)?.commits, [`${address}@${first}`]);
     assert.equal(await textOf(found), "one");
     assert.equal(await textOf(await read(`${address}@${first}`)), "one");

@@ -105,6 +105,34 @@ describe("the inputs of a task", () => {
     deepEqual(await paths("[., train.py]"), [".gitignore", "train.py"]);
   });
 
+  it("follow the project's rules in a folder that the task file names", async () => {
+    write({
+      ".gitignore": "*.pem\nsrc/raw/\ndata/*\n",
+      "src/k.pem": "",
+      "src/raw/a": "",
+      "src/a": "",
+      "data/b": "",
+    });
+    deepEqual(await paths("[src, data]"), ["src/a", "data/b"]);
+  });
+
+  it("contain no secret that a rule lets in, or that a link leads to", async () => {
+    write({
+      "code/.gitignore": "*\n!*.*\n!*/\n",
+      "code/.env": "",
+      "home/.ssh/id": "",
+      "home/.config/dekuper/key": "",
+    });
+    for (const [name, target] of Object.entries({ a: ".ssh", b: ".ssh/id", c: ".config" }))
+      await link(`code/${name}.link`, join(folder, "home", target));
+    const { files, leftOut } = await read("code");
+    deepEqual(
+      files.map(({ path }) => path),
+      ["code/.gitignore"],
+    );
+    deepEqual(leftOut, ["code/.env", "code/a.link", "code/b.link", "code/c.link/dekuper"]);
+  });
+
   it("contain the files behind links that lead outside, such as those of a model cache", async () => {
     write({ "cache/blobs/f00d": "{}", "cache/blobs/beef/part": "1" });
     await link("cache/snapshots/abc/config.json", "../../blobs/f00d");

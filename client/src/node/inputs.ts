@@ -13,7 +13,7 @@ import {
 } from "@dekuper/protocol";
 import type { InputFacts } from "../task.ts";
 import { checkOut, isRepository } from "./git-input.ts";
-import { isMadeHere, Rules } from "./left-out.ts";
+import { isMadeHere, isPrivate, isSecret, Rules } from "./left-out.ts";
 import { fileOn, scriptMode } from "./source-file.ts";
 
 /** The inputs of a task, and the files that are not sent. */
@@ -35,17 +35,16 @@ interface Named {
   readonly place: string;
   /** Sends every file, whatever the rules say. */
   readonly isWhole?: boolean;
+  /** Rules of the project's folders above it. */
+  readonly around?: Rules | undefined;
 }
 
 /** Position in the folder tree. */
-interface Way {
-  /** Root of the input. */
-  readonly root: string;
+interface Way extends Omit<Named, "place"> {
   /** Folders that were entered through links on the way here. */
   readonly above: readonly string[];
   /** Rules for files to leave out. Undefined for the input itself, which is always sent. */
   readonly rules?: Rules | undefined;
-  readonly isWhole?: boolean | undefined;
 }
 
 /**
@@ -66,8 +65,10 @@ export async function readInputs(
     .join(" ")
     .split(/[\s/"'=;&|()]+/);
   const walk = new Walk(found, new Set(words), own === undefined ? undefined : resolve(own));
+  const project = await realpath(folder).catch(() => folder);
   for (const { from, to } of (file.inputs ?? []).filter((input) => !isRemote(input.from)))
-    for (const named of await namedBy(from, to, folder)) await walk.input(named);
+    for (const named of await namedBy(from, to, folder))
+      await walk.input({ ...named, around: await Rules.around(named.root, project) });
   const commits: string[] = [];
   for (const { from, to } of (file.inputs ?? []).filter((input) => isRepository(input.from))) {
     const { folder, name, commit } = await checkOut(from, signal);
@@ -138,14 +139,19 @@ class Walk {
     this.own = own;
   }
 
-  async input({ root, place, isWhole }: Named): Promise<void> {
-    await this.entry(root, place, await lstat(root), { root, above: [], isWhole });
+  async input(input: Named): Promise<void> {
+    await this.entry(input.root, input.place, await lstat(input.root), { ...input, above: [] });
   }
 
   /** Adds the file or folder at `absolute`. Returns false if it is left out. */
   private async entry(absolute: string, path: string, facts: Stats, way: Way): Promise<boolean> {
-    const { rules } = way;
-    const isOut = rules && (absolute === this.own || rules.leavesOut(absolute, facts.isDirectory()));
+    const { rules, root } = way;
+    const isFolder = facts.isDirectory();
+    const isOut =
+      rules &&
+      (absolute === this.own ||
+        isPrivate(relative(root, absolute), isFolder) ||
+        rules.ignores(absolute, isFolder));
     if (isOut || !(facts.isFile() || facts.isDirectory() || facts.isSymbolicLink())) {
       this.found.leftOut.push(path);
       return false;
@@ -154,7 +160,7 @@ class Walk {
     if (problem !== undefined) throw refused(JSON.stringify(absolute), `cannot be sent: ${problem}`, RENAME);
     if (this.seen.get(path) === absolute) return true;
     this.seen.set(path, absolute);
-    if (facts.isDirectory()) return this.folder(absolute, path, facts, way);
+    if (isFolder) return this.folder(absolute, path, facts, way);
     if (facts.isFile()) this.found.files.push(await this.file(absolute, path, facts));
     else await this.link(absolute, path, way);
     return true;
@@ -178,7 +184,8 @@ class Walk {
       );
     });
     if (way.rules !== undefined && isMadeHere(names)) return this.leave(absolute, path);
-    const rules = way.isWhole ? undefined : await Rules.of(absolute, names, way.rules);
+    if (way.isWhole && names.length === 0) return this.leave(absolute, path); // git's only empty folders are submodules
+    const rules = way.isWhole ? undefined : await Rules.of(absolute, names, way.rules ?? way.around);
     const facts = await Promise.all(names.map((name) => lstat(join(absolute, name))));
     const entries = names.map((name, index) => ({ name, facts: facts[index] as Stats }));
     let isEmpty = true;
@@ -201,29 +208,25 @@ class Walk {
 
   /**
    * Adds a link that stays within its input. Otherwise adds the content behind the link, for example from the
-   * blobs of a model cache.
+   * blobs of a model cache. Leaves out links to secrets, and those out of a repository, whose author may be a stranger.
    */
-  private async link(absolute: string, path: string, { root, above, rules }: Way): Promise<void> {
+  private async link(absolute: string, path: string, { root, above, isWhole }: Way): Promise<unknown> {
     const target = await readlink(absolute);
-    if (above.length === 0 && staysInside(relative(root, absolute).split(sep).join("/"), target)) {
-      this.found.links.push({ path, target });
-      return;
-    }
+    if (above.length === 0 && staysInside(relative(root, absolute).split(sep).join("/"), target))
+      return this.found.links.push({ path, target });
+    if (isWhole) return this.leave(absolute, path);
     const real = await realpath(absolute).catch((cause) => {
       const hint = "Restore what it points at, or name the link in .dekuperignore.";
       throw refused(absolute, `is a link to ${target}, which does not exist`, hint, cause);
     });
     const facts = await stat(real);
     const holders = [dirname(absolute), ...above];
-    if (facts.isFile()) this.found.files.push(await this.file(real, path, facts));
-    else if (holders.some((holder) => `${holder}${sep}`.startsWith(`${real}${sep}`)))
+    if (isSecret(relative(root, real), facts.isDirectory())) return this.leave(absolute, path);
+    if (facts.isFile()) return this.found.files.push(await this.file(real, path, facts));
+    if (holders.some((holder) => `${holder}${sep}`.startsWith(`${real}${sep}`)))
       throw refused(absolute, `is a link to ${target}, which holds it`, "Name the link in .dekuperignore.");
-    else if (facts.isDirectory())
-      await this.folder(real, path, facts, {
-        root,
-        above: holders,
-        rules: rules && (await Rules.of(real, [])),
-      });
+    if (!facts.isDirectory()) return this.leave(absolute, path);
+    return this.folder(real, path, facts, { root, above: holders, rules: await Rules.of(real, []) });
   }
 }
 

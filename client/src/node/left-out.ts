@@ -1,15 +1,17 @@
-import { readFile } from "node:fs/promises";
-import { join, relative, sep } from "node:path";
+import { readdir, readFile } from "node:fs/promises";
+import { basename, dirname, join, relative, sep } from "node:path";
 import ignore, { type Ignore } from "ignore";
 import { OWN_FOLDER } from "./folder-state.ts";
 
 /** Names of files with rules in the syntax of .gitignore. Within a folder, the later one takes precedence. */
 const RULE_FILES = [".gitignore", ".dekuperignore"];
-/** Secrets, version control data and installed packages, which are sent only if the task file names them. */
-const PRIVATE = [
-  ...[".env", ".env.*", "!.env.example", ".git", ".netrc", ".ssh/", ".aws/"],
-  ...["node_modules/", `${OWN_FOLDER}/`],
-];
+/** Secrets, which are sent only if the task file names them. No rule and no link brings them in. */
+const SECRETS = ignore().add([
+  ...[".env", ".env.*", "!.env.example", ".netrc", ".ssh/", ".aws/", ".gnupg/", ".kube/"],
+  ...["**/.docker/config.json", "**/.config/dekuper/", "**/huggingface/*token*"],
+]);
+/** Version control data and installed packages, which are sent only if the task file names them. */
+const TOOLS = [".git", "node_modules", OWN_FOLDER];
 /** Files that identify a virtual environment or the result of an earlier run. */
 const MADE_HERE = ["pyvenv.cfg", "conda-meta", OWN_FOLDER];
 
@@ -29,18 +31,44 @@ export class Rules {
   static async of(folder: string, names: readonly string[], above?: Rules): Promise<Rules> {
     const files = RULE_FILES.filter((name) => names.includes(name));
     if (above !== undefined && files.length === 0) return above;
-    const rules = ignore().add(above === undefined ? PRIVATE : []);
+    const rules = ignore();
     for (const name of files) rules.add(await readFile(join(folder, name), "utf8"));
     return new Rules(folder, rules, above);
   }
 
-  /** Tells whether an entry is left out. */
-  leavesOut(absolute: string, isFolder: boolean): boolean {
-    const path = relative(this.folder, absolute).split(sep).join("/");
-    const { ignored, unignored } = this.rules.test(isFolder ? `${path}/` : path);
-    return ignored || (!unignored && this.above?.leavesOut(absolute, isFolder) === true);
+  /**
+   * Returns the rules of the folders from `project` down to an input. Returns none if they leave out all of the input, such as
+   * `data/` or `data/*`, because the task file names it.
+   */
+  static async around(input: string, project: string): Promise<Rules | undefined> {
+    const holders: string[] = [];
+    for (let path = input; path.startsWith(project + sep); path = dirname(path))
+      holders.unshift(dirname(path));
+    let rules: Rules | undefined;
+    for (const holder of holders) rules = await Rules.of(holder, await readdir(holder), rules);
+    return rules?.ignores(join(input, "any name"), false) ? undefined : rules;
+  }
+
+  /** Tells whether a rule leaves an entry out. */
+  ignores(absolute: string, isFolder: boolean): boolean {
+    const { ignored, unignored } = this.rules.test(asRule(relative(this.folder, absolute), isFolder));
+    return ignored || (!unignored && this.above?.ignores(absolute, isFolder) === true);
   }
 }
+
+/** Tells whether a path is a usual place of secrets, or lies in one. */
+export const isSecret = (path: string, isFolder: boolean): boolean =>
+  SECRETS.ignores(asRule(`input${sep}${path}`, isFolder));
+
+/** Tells whether an entry is sent only if the task file names it. `path` begins at the input. */
+export const isPrivate = (path: string, isFolder: boolean): boolean =>
+  TOOLS.includes(basename(path)) || isSecret(path, isFolder);
+
+const asRule = (path: string, isFolder: boolean) =>
+  path
+    .split(sep)
+    .filter((name) => !/^(|\.\.|\w:)$/.test(name))
+    .join("/") + (isFolder ? "/" : "");
 
 /** Tells whether a folder with these entries is a virtual environment or the result of an earlier run. */
 export function isMadeHere(names: readonly string[]): boolean {
