@@ -58,4 +58,13 @@ describe("a busy market", () => {
     assert.match(other.stderr, /exists\s+already/);
     assert.equal(await runs(), before, "nor is one whose folder is taken");
   });
+
+  it("reports a failed trial as failed when the sweep is repeated", async () => {
+    const file = await market.task("crash", `echo '{"step": 1, "loss": 1}' > /output/metrics.jsonl; exit 3`);
+    const sweep = () => market.run(["run", file, "--sweep", "lr=1", "--to", join(market.stateDir, "crash")]);
+    assert.match((await sweep()).stdout, /failed with exit code 3/);
+    const { code, stdout } = await sweep();
+    assert.equal(code, 1);
+    assert.match(stdout, /It did not succeed last time/);
+  });
 });

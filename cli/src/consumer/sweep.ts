@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { endWords, isSameWork, type PreparedTask, providersOf } from "@dekuper/client";
 import { folderSink, readTaskFile } from "@dekuper/client/node";
@@ -13,7 +14,7 @@ import { keepingOf } from "../running/keeping.ts";
 import { compare, taskOfTrial, trialsOf, type Values, wordsOf } from "../running/trials.ts";
 import type { Session } from "../session.ts";
 import { type Figures, readFigures } from "./figures.ts";
-import { askProviders, readTask } from "./find-offers.ts";
+import { askProviders, problemOf, readTask, waitForProvider } from "./find-offers.ts";
 import { costWith, hiredOf, printOffers } from "./offers.ts";
 import { saveResult } from "./result.ts";
 import type { NamedTask } from "./script.ts";
@@ -72,10 +73,10 @@ export async function sweep(
   }
 }
 
-/** Asks the user. Returns the highest hourly price of a trial that they agreed to, if a provider is free now. */
+/** Waits for a price and asks the user. Returns the highest hourly price of a trial that they agreed to. */
 async function confirmAll(context: CommandContext, task: PreparedTask, trials: number) {
   const { out } = context;
-  const found = await askProviders(context, task);
+  const found = await waitForProvider(context, await askProviders(context, task));
   printOffers(out, found);
   out.line();
   // Each trial may fill its providers, so that the next one takes dearer ones.
@@ -83,13 +84,11 @@ async function confirmAll(context: CommandContext, task: PreparedTask, trials: n
     .slice(0, trials * found.hires)
     .sort((a, b) => Number(b.ratePerHour - a.ratePerHour));
   const dearest = hiredOf({ ...found, offers });
-  const cost = dearest && costWith(dearest, found);
-  if (cost)
-    out.line(`All ${trials} trials cost ${formatCost(cost.atMost * BigInt(trials), found.token)} at most.`);
+  if (dearest === undefined) throw problemOf(found);
+  const cost = costWith(dearest, found);
+  out.line(`All ${trials} trials cost ${formatCost(cost.atMost * BigInt(trials), found.token)} at most.`);
   await context.confirm(`Run ${trials} trials like this one?`);
-  return cost && task.rateCap !== undefined && task.rateCap < cost.ratePerHour
-    ? task.rateCap
-    : cost?.ratePerHour;
+  return task.rateCap !== undefined && task.rateCap < cost.ratePerHour ? task.rateCap : cost.ratePerHour;
 }
 
 /** Hires a provider for a trial as soon as one is free. */
@@ -101,8 +100,8 @@ async function begin(
   const quiet = context.quietly();
   const task = { ...(await readTask(quiet, path, { file })), ...(rateCap && { rateCap }) };
   const trial = { name: file.name, values, folder: join(to, file.name), figures: new Map() };
-  const known = await figuresOf(await context.session(), task, trial.folder);
-  if (known.size > 0) return { ended: Promise.resolve({ ...trial, figures: known }) };
+  const known = await earlierOf(await context.session(), task, trial.folder);
+  if (known !== undefined) return { ended: Promise.resolve({ ...trial, ...known }) };
   const found = await goOn(quiet, task, path);
   await folderSink(trial.folder, { salt: (found ?? task).spec.salt }); // check the folder before anything is paid
   const run = found ?? (await hire(quiet, task, true));
@@ -130,14 +129,15 @@ async function begin(
   return { ended: follow() };
 }
 
-/** Returns the metrics of an earlier run of the same trial, if its result is still in the folder. */
-async function figuresOf(session: Session, task: PreparedTask, folder: string): Promise<Figures> {
-  for (const run of await session.runs.all()) {
-    const { isSettled, folder: kept } = keepingOf(session, run.taskId) ?? {};
-    const isDone = isSettled === true && kept === folder && (await isSameWork(run, task));
-    if (isDone) return readFigures(join(folder, "output"));
+/** Returns how an earlier run of the same trial ended, if its result is still in the folder. */
+async function earlierOf(session: Session, task: PreparedTask, folder: string) {
+  for (const run of existsSync(folder) ? await session.runs.all() : []) {
+    const { isSettled, outcome, folder: kept } = keepingOf(session, run.taskId) ?? {};
+    if (!isSettled || outcome === undefined || kept !== folder || !(await isSameWork(run, task))) continue;
+    const problem = "It did not succeed last time. Delete its folder to try again.";
+    return { figures: await readFigures(join(folder, "output")), ...(outcome !== "Success" && { problem }) };
   }
-  return new Map();
+  return undefined;
 }
 
 function answerOf(trials: readonly Trial[], wanted: string | undefined): Answer {
