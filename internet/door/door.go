@@ -71,7 +71,7 @@ func Run(listen string, isPrivate bool, orders io.Reader, reports io.Writer) err
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	var writing sync.Mutex
-	d := &door{dialer: dialer{isPrivate}, leases: map[string]*lease{}, tell: func(line any) {
+	d := &door{dialer: dialer{isPrivate}, leases: map[string]*lease{}, gauge: gauge{turn: make(chan struct{}, 1)}, tell: func(line any) {
 		writing.Lock()
 		defer writing.Unlock()
 		json.NewEncoder(reports).Encode(line)

@@ -137,6 +137,9 @@ func TestStrangersDoNotQueueForMeasurementsWithoutEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	if got := (dialer{isPrivate: true}).measure(t.Context(), []string{address}, 1); got != (measured{ID: 1}) {
+		t.Errorf("a busy door counts as reached, without a rate; got %+v", got)
+	}
 }
 
 func TestSilentStrangersDoNotKeepDoorsOut(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"sync"
+	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -23,12 +23,13 @@ const (
 	creditShare = 20
 	patience    = 20 * time.Second
 	mostWaiting = 16 // Callers that wait for their turn. Anyone can call, and each takes an open file.
+	turnWithin  = answerSoon / 2
 )
 
 // gauge lets others measure the way to this door, one after the other.
 type gauge struct {
 	waiting atomic.Int32
-	turn    sync.Mutex
+	turn    chan struct{} // Has room for one.
 	spent   time.Duration
 	paid    time.Time // Until when `spent` was reduced.
 }
@@ -37,11 +38,11 @@ var errBusy = errors.New("too many measurements, try again later")
 
 type measured struct {
 	ID int `json:"id"`
-	// BytesPerSecond is that of the slower direction.
-	BytesPerSecond int64 `json:"bytesPerSecond,omitempty"`
+	// BytesPerSecond is that of the slower direction. 0: the other door answers, but is too busy to be measured.
+	BytesPerSecond int64 `json:"bytesPerSecond"`
 	// Upload is that of the direction from here.
 	Upload    int64   `json:"uploadBytesPerSecond,omitempty"`
-	RoundTrip float64 `json:"roundTripMs,omitempty"`
+	RoundTrip float64 `json:"roundTripMs"`
 	Error     string  `json:"error,omitempty"`
 }
 
@@ -50,7 +51,8 @@ func (d dialer) measure(ctx context.Context, addresses []string, id int) measure
 	var problems error
 	for _, address := range addresses {
 		delay, up, down, err := d.measureOne(ctx, address)
-		if err == nil {
+		// Strangers can keep a door busy. That must not keep runs from it.
+		if err == nil || strings.HasSuffix(err.Error(), errBusy.Error()) {
 			return measured{ID: id, BytesPerSecond: min(up, down), Upload: up, RoundTrip: float64(delay.Microseconds()) / 1000}
 		}
 		problems = errors.Join(problems, fmt.Errorf("%s: %w", address, err))
@@ -95,8 +97,12 @@ func (g *gauge) answer(far *net.TCPConn) error {
 	if g.waiting.Add(1) > mostWaiting {
 		return errBusy
 	}
-	g.turn.Lock()
-	defer g.turn.Unlock()
+	select {
+	case g.turn <- struct{}{}:
+		defer func() { <-g.turn }()
+	case <-time.After(turnWithin):
+		return errBusy
+	}
 	begun := time.Now()
 	g.spent = max(0, g.spent-begun.Sub(g.paid)/creditShare)
 	g.paid = begun

@@ -82,7 +82,7 @@ export type SiteLink = z.output<typeof siteLinkSchema>;
 
 /** The measured connection between two nodes. */
 export const measuredSchema = z.strictObject({
-  /** The slower of the two directions. */
+  /** The slower of the two directions. 0: the nodes reach each other, but one was too busy to be measured. */
   bytesPerSecond: count(2 ** 53 - 1),
   roundTripMs: count(2 ** 31),
 });

@@ -42,7 +42,7 @@ export class Measures {
   get upload(): number | undefined {
     const since = this.deps.clock.now() - UPLOAD_MS;
     const rates = this.uploads.filter(({ at }) => at > since).map(({ bytesPerSecond }) => bytesPerSecond);
-    return rates.length === 0 ? undefined : Math.round(Math.max(...rates));
+    return Math.round(Math.max(0, ...rates)) || undefined;
   }
 
   /** Measures the connection to a node, or returns what was measured in the last 10 minutes. */
@@ -68,7 +68,10 @@ export class Measures {
       const others = nodes.all().filter(({ node, links }) => node !== self && links?.door.length);
       const other = others[Math.floor(Math.random() * others.length)];
       const answer = other && (await this.to(other.node));
-      await clock.sleep(answer !== undefined && "bytesPerSecond" in answer ? OWN_MS : TRY_MS, signal);
+      await clock.sleep(
+        answer !== undefined && "bytesPerSecond" in answer && answer.bytesPerSecond > 0 ? OWN_MS : TRY_MS,
+        signal,
+      );
     }
   }
 
@@ -88,6 +91,7 @@ export class Measures {
       const since = clock.now() - UPLOAD_MS;
       const now = { at: clock.now(), bytesPerSecond: uploadBytesPerSecond ?? bytesPerSecond };
       this.uploads = [...this.uploads.filter(({ at }) => at > since), now];
+      if (bytesPerSecond === 0) this.known.delete(node);
       return { bytesPerSecond: Math.round(bytesPerSecond), roundTripMs: Math.ceil(roundTripMs) };
     } catch (error) {
       if (!isDekuperError(error)) throw error;
