@@ -1,6 +1,6 @@
+import { toJson } from "@dekuper/protocol";
 import type { Command } from "commander";
 import { CommandContext, type GlobalOptions } from "./context.ts";
-import { toJson } from "./output/json.ts";
 import type { Streams, Terminal } from "./output/terminal.ts";
 
 /** A command's result: one JSON value, and the same for people. */

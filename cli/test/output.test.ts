@@ -3,7 +3,7 @@ import { PassThrough } from "node:stream";
 import { describe, it } from "node:test";
 import { stripVTControlCharacters } from "node:util";
 import type { DoctorReport } from "@dekuper/node";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, toJson } from "@dekuper/protocol";
 import { type Invocation, invocationOf, quoted } from "../src/invocation.ts";
 import { printReport } from "../src/node/doctor.ts";
 import { exitCodeOf, printError, toDekuperError } from "../src/output/errors.ts";
@@ -17,7 +17,6 @@ import {
   shortAddress,
   shortId,
 } from "../src/output/format.ts";
-import { toJson } from "../src/output/json.ts";
 import { createProgress } from "../src/output/progress.ts";
 import { printFields, printTable, widthOf } from "../src/output/table.ts";
 import { type Streams, Terminal } from "../src/output/terminal.ts";

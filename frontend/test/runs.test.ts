@@ -3,6 +3,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { after, before, describe, it } from "node:test";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
+import { start } from "../../test/lib/command-line.ts";
 import { launchBrowser, looksRight } from "./browser.ts";
 import { serveDapp } from "./dapp-server.ts";
 import { type LocalMarket, startLocalMarket } from "./local-market.ts";
@@ -144,16 +145,18 @@ describe("runs in a browser, against a node's real peer", { timeout: 600_000 }, 
     await looksRight(page, "runs");
   });
 
-  it("explains every payment in the statement, and gives it as CSV", async () => {
+  it("explains every payment in the statement, and gives it as CSV and JSON", async () => {
     await page.goto(`${dapp.url}/account`);
     await page.getByRole("listitem").filter({ hasText: "Paid" }).first().waitFor();
     await looksRight(page, "account");
-    const [download] = await Promise.all([
-      page.waitForEvent("download"),
-      page.getByRole("button", { name: "Download CSV" }).click(),
-    ]);
-    const csv = await readFile(await download.path(), "utf8");
-    assert.equal(csv.match(/spent/g)?.length, 4);
+    for (const [format, spent] of [
+      ["CSV", /,spent,/g],
+      ["JSON", /"kind": "spent"/g],
+    ] as const) {
+      const download = page.waitForEvent("download");
+      await page.getByRole("button", { name: `Download ${format}` }).click();
+      assert.equal((await readFile(await (await download).path(), "utf8")).match(spent)?.length, 4);
+    }
   });
 
   it("withdraws the balance and opens no other wallet window after the first run", async () => {
@@ -163,8 +166,29 @@ describe("runs in a browser, against a node's real peer", { timeout: 600_000 }, 
     assert.deepEqual(windows, ["connect", "sign", "batch"]);
   });
 
-  it("gives the same key at the second sign-in, with the same runs", async () => {
+  it("shows the map of a run at two providers, which the command has ordered with the saved key", async (t) => {
+    const other = await startSimulatedNode(market, { name: "Halle 4" });
+    t.after(() => other.stop());
+    const stateDir = scratchFolder({
+      "network.json": JSON.stringify(market.network),
+      "pair.yaml":
+        "template: batch\ncommand: echo begun; sleep 600\nproviders: 2\nworkers: 4\nduration: 10m\n",
+    });
+    const download = page.waitForEvent("download");
     await page.getByRole("button", { name: "Save key as a file" }).click();
+    const env = { DEKUPER_KEY: await (await download).path(), DEKUPER_STATE: stateDir };
+    const run = start("dekuper", ["run", `${stateDir}/pair.yaml`, "--to", `${stateDir}/to`], env);
+    t.after(() => run.child.kill("SIGKILL"));
+    await run.until(/begun/);
+    await page.goto(`${dapp.url}/runs`);
+    await page.getByText("pair").click();
+    await page.getByText(/MiB\/s, 50 ms round trip$/).waitFor();
+    await page.getByText(/^Last exchange .* ago$/).waitFor();
+    await looksRight(page, "map");
+    await page.goto(`${dapp.url}/account`);
+  });
+
+  it("gives the same key at the second sign-in, with the same runs", async () => {
     await page.getByRole("button", { name: "Sign out" }).click();
     await page.getByRole("main").getByRole("button", { name: "Sign in" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Browser wallet" }).click();

@@ -170,7 +170,17 @@ export async function startSimulatedNode(
         }),
       ),
     );
-    lease.status = { phase: "running", startedAt, attempt: 1, workers: ranks.map(() => "running") };
+    const link = {
+      isUp: true,
+      since: startedAt,
+      sent: 1,
+      received: 1,
+      bytesPerSecond: 2 ** 20,
+      roundTripMs: 50,
+    };
+    const links =
+      spec.providers === 2 ? [{ ...link, site: 1 - siteOf(spec, index), movedAt: startedAt }] : undefined;
+    lease.status = { phase: "running", startedAt, attempt: 1, workers: ranks.map(() => "running"), links };
     const seal = async (withLogs: boolean) => {
       const sealed = await sealDelivery(
         key,

@@ -25,3 +25,10 @@ export function tryParseJson<Value>(text: string): Value | undefined {
     return undefined;
   }
 }
+
+/** Returns JSON for people and scripts. Amounts and block numbers are decimal strings, since JSON's numbers lose their last digits. */
+export function toJson(value: unknown): string {
+  const plain = (_: string, inner: unknown) =>
+    typeof inner === "bigint" ? inner.toString() : inner instanceof Map ? Object.fromEntries(inner) : inner;
+  return JSON.stringify(value, plain, 2);
+}

@@ -1,5 +1,4 @@
-import { DekuperError, type ErrorDetails, isDekuperError } from "@dekuper/protocol";
-import { toJson } from "./json.ts";
+import { DekuperError, type ErrorDetails, isDekuperError, toJson } from "@dekuper/protocol";
 import { brokenInto, LEAST_ROOM, padEnd } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
 

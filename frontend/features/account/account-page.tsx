@@ -13,7 +13,7 @@ import { useAccountInfo, useStatement, useToken } from "../market/market-queries
 import styles from "./account.module.css";
 import { AddMoney } from "./add-money.tsx";
 import { KeyCard } from "./key-card.tsx";
-import { DownloadCsv, StatementLines } from "./statement.tsx";
+import { Downloads, StatementLines } from "./statement.tsx";
 import { Withdraw } from "./withdraw.tsx";
 
 /** Balance, deposits, withdrawals, the spending key, and the statement. */
@@ -78,7 +78,7 @@ function Account({ spendingKey }: { spendingKey: SpendingKey }) {
         aside={
           data !== undefined &&
           token !== undefined &&
-          data.lines.length > 0 && <DownloadCsv statement={data} token={token} />
+          data.lines.length > 0 && <Downloads statement={data} token={token} />
         }
       >
         <StatementLines query={statement} token={token} />

@@ -1,7 +1,7 @@
 "use client";
 
 import { lineWords, type Statement, type StatementLine, statementCsv } from "@dekuper/client";
-import { formatMoney, type Token } from "@dekuper/protocol";
+import { formatMoney, type Token, toJson } from "@dekuper/protocol";
 import Link from "next/link";
 import { stringToBytes } from "viem";
 import { Button } from "../../ui/button.tsx";
@@ -49,12 +49,18 @@ function Line({ line, token }: { line: StatementLine; token: Token }) {
   );
 }
 
-/** The same lines as a file for a spreadsheet. */
-export function DownloadCsv({ statement, token }: { statement: Statement; token: Token }) {
-  const name = `dekuper-statement-${statement.account.slice(0, 10)}.csv`;
+/** The same lines as files, for spreadsheets and for programs. */
+export function Downloads({ statement, token }: { statement: Statement; token: Token }) {
+  const save = (ending: string, text: string) =>
+    saveAs(`dekuper-statement-${statement.account.slice(0, 10)}.${ending}`, stringToBytes(text));
   return (
-    <Button size="small" onClick={() => saveAs(name, stringToBytes(statementCsv(statement, token)))}>
-      Download CSV
-    </Button>
+    <span className={styles.downloads}>
+      <Button size="small" onClick={() => save("csv", statementCsv(statement, token))}>
+        Download CSV
+      </Button>
+      <Button size="small" onClick={() => save("json", toJson({ ...statement, token }))}>
+        Download JSON
+      </Button>
+    </span>
   );
 }
