@@ -11,7 +11,8 @@ import (
 func TestStopEndsAForkBombAtThePodsProcessLimit(t *testing.T) {
 	p := startPod(t)
 	group := limitPod(t, p, 120)
-	p.start(1, `trap '' TERM; bomb() { bomb | bomb & }; bomb 2>/dev/null; while :; do sleep 0.1; bomb; done`, fields{"graceSeconds": 1})
+	// A shell ends when it cannot fork, so the command itself forks only once.
+	p.start(1, `trap '' TERM; bomb() { bomb | bomb & }; while bomb; do sleep 0.1; done 2>/dev/null & exec sleep 600`, fields{"graceSeconds": 1})
 	for refused := "max 0\n"; refused == "max 0\n"; time.Sleep(50 * time.Millisecond) {
 		text, err := os.ReadFile(filepath.Join(group, "pids.events"))
 		must(t, err)

@@ -89,7 +89,7 @@ const tests: readonly Suite[] = [
     ...clusterTests(
       "demo and command",
       ["test/end-to-end/*.test.ts"],
-      [...network, ...frontend, "test/end-to-end"],
+      [...network, ...frontend, "test/end-to-end", "docs/guides"],
     ),
     group: "end-to-end",
   },
@@ -106,7 +106,12 @@ const tests: readonly Suite[] = [
   clusterTests("embedded Kubernetes", ["kubernetes/test/integration/*.test.ts"], kubernetes),
   nodeTests("units", "oracle", ["oracle/test/!(integration)/*.test.ts"], [...oracle, ...contracts]),
   nodeTests("browser", "dApp", ["frontend/test/*.test.ts"], [...network, ...frontend]),
-  nodeTests("units", "command", ["cli/test/**/*.test.ts"], network),
+  nodeTests(
+    "units",
+    "command",
+    ["cli/test/**/*.test.ts"],
+    [...network, "frontend/test", "docs", "README.md"],
+  ),
   nodeTests(
     "packages",
     "npm packages",

@@ -6,8 +6,11 @@ import { after, before, describe, it } from "node:test";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
 import { rpc } from "../../cli/src/network/chain.ts";
+import { startDaemon } from "../../cli/src/network/provider.ts";
 import { NetworkState } from "../../cli/src/network/state.ts";
 import { isAlive } from "../../cli/src/processes.ts";
+import { loadConfig } from "../../oracle/src/config/load.ts";
+import { until } from "../../oracle/test/until.ts";
 import { runJson, start } from "../lib/command-line.ts";
 import { leftOf } from "../lib/leftovers.ts";
 import { checkDemo, type DemoJson } from "./demo-result.ts";
@@ -69,6 +72,27 @@ describe("dekuper up, run, down", () => {
     const second = start("dekuper", ["node", "start", "--config", config], { ...env, ...elsewhere });
     assert.equal(await second.ended, 1);
     assert.match(second.stderr(), /LEADER_LOCK_HELD/);
+  });
+
+  it("sets up a provider's node, but not one that gives its GPUs away", async () => {
+    const { network, providers } = state().require();
+    const { kubeconfig = "", owner } = providers[0] ?? {};
+    const init = [
+      ...["node", "init", "--dir", join(folder, "node"), "--name", "mine", "--owner", `${owner?.address}`],
+      ...["--kubeconfig", kubeconfig, "--agent-image", `${network.images.agent}`, "--address", "127.0.0.1"],
+    ];
+    const free = await json([...init, "--cpu-rate", "0.05", "--gpu-rate", "0"], 1);
+    assert.match(JSON.stringify(free), /has GPUs, but --gpu-rate is 0/);
+    const { config } = await json<{ config: string }>([...init, "--cpu-rate", "0.05", "--gpu-rate", "2"]);
+    assert.equal(loadConfig(config, {}).rates.gpuHour, 2_000_000n);
+  });
+
+  it("ends a daemon at SIGTERM", async () => {
+    const { providers, processes } = state().require();
+    const daemon = processes.find(({ name }) => name.endsWith("daemon")) ?? assert.fail();
+    signalProcess(daemon.identity.pid, "SIGTERM");
+    await until(() => !isAlive(daemon.identity));
+    await startDaemon(state(), providers[0] ?? assert.fail());
   });
 
   it("runs the demo on a chain and a cluster that exist already, and leaves both as they were", async () => {
