@@ -20,18 +20,7 @@ func TestOutputOfOneWorkerOpensAsInputOfAnother(t *testing.T) {
 	root, parts := first.snapshot()
 
 	wanted := fields{"seed": seed, "salt": salt, "inputs": root}
-	for range 4 { // Root, index and contents name each other.
-		_, text := second.call("POST", "/open", wanted)
-		if strings.TrimSpace(text) == `{"missing":[]}` {
-			break
-		}
-		for name, part := range parts {
-			if strings.Contains(text, name) {
-				status, _ := second.call("PUT", "/parts/"+name, bytes.NewReader(part))
-				equal(t, "status", status, 200)
-			}
-		}
-	}
+	second.openFrom(parts, wanted)
 	text, err := os.ReadFile(filepath.Join(second.root.Input(), "answer"))
 	must(t, err)
 	equal(t, "input", string(text), "42\n")
@@ -41,6 +30,44 @@ func TestOutputOfOneWorkerOpensAsInputOfAnother(t *testing.T) {
 	equal(t, "status when nothing changes", status, 200)
 	status, _ = second.call("POST", "/open", fields{"seed": seed, "salt": salt})
 	equal(t, "status when the files of a command would change", status, 409)
+}
+
+func TestOutputFollowsItsPlaceIntoAnotherPod(t *testing.T) {
+	lost, next, reader := startPod(t), startWorker(t), startWorker(t)
+	lost.openKey()
+	lost.start(1, "echo 1 >output/log; echo 1 >input/best", nil)
+	lost.end()
+	root, parts := lost.snapshot()
+
+	at := func(place int, roots ...string) fields {
+		return fields{"seed": seed, "salt": salt, "place": place, "output": append([]string{}, roots...)}
+	}
+	next.openFrom(parts, at(0, root))
+	next.start(2, "echo 2 >>output/log; echo 2 >input/best", nil)
+	next.end()
+	next.openFrom(parts, at(0, root)) // It keeps its place, and so its newer files.
+	root, parts = next.snapshot()
+	reader.openFrom(parts, at(0, root))
+	for name, want := range map[string]string{"log": "1\n2\n", "best": "2\n"} {
+		text, _ := os.ReadFile(filepath.Join(reader.root.Output(), name))
+		equal(t, name, string(text), want)
+	}
+	reader.openFrom(parts, at(1))
+	left, _ := os.ReadDir(reader.root.Output())
+	equal(t, "files at another place", len(left), 0)
+}
+
+// openFrom opens trees, and sends the parts that the agent asks for.
+func (p *pod) openFrom(parts map[string][]byte, order fields) {
+	for range 4 { // Root, index and contents name each other.
+		_, text := p.call("POST", "/open", order)
+		for name, part := range parts {
+			if strings.Contains(text, name) {
+				status, _ := p.call("PUT", "/parts/"+name, bytes.NewReader(part))
+				equal(p.t, "status", status, 200)
+			}
+		}
+	}
 }
 
 func TestPartWithOtherBytesThanItsNameSaysIsRefused(t *testing.T) {

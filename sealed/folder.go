@@ -22,12 +22,13 @@ var nothing = "0x" + strings.Repeat("0", 2*keyBytes)
 
 // Folder creates snapshots of a folder as trees. It remembers the last snapshot, and reads only files that have changed since.
 type Folder struct {
-	dir    string
-	steady bool
-	work   string       // The working folder. Snapshots include what commands wrote there. "": none.
-	filled atomic.Int64 // When `work` got its inputs, in Unix nanoseconds.
-	lock   sync.Mutex   // One snapshot at a time.
-	parts  map[identity]sealedPart
+	dir      string
+	steady   bool
+	work     string       // The working folder. Snapshots include what commands wrote there. "": none.
+	filled   atomic.Int64 // When `work` got its inputs, in Unix nanoseconds.
+	lock     sync.Mutex   // One snapshot at a time.
+	restored time.Time    // When `dir` got the files of an earlier snapshot.
+	parts    map[identity]sealedPart
 }
 
 // NewFolder makes a Folder. If a steady folder changes while it is read, the snapshot is discarded, because
@@ -45,6 +46,27 @@ func NewOutput(dir, work string) *Folder {
 func (f *Folder) WorkIsFilled() {
 	f.filled.Store(time.Now().UnixNano())
 	time.Sleep(clockTick)
+}
+
+// Restore makes the folder hold earlier snapshots, as Open does.
+func (f *Folder) Restore(ctx context.Context, key *Key, store *Store, roots []string) (missing []string, err error) {
+	f.lock.Lock()
+	defer f.lock.Unlock()
+	missing, err = Open(ctx, key, store, roots, f.dir)
+	if len(roots) > 0 {
+		f.restored = time.Now()
+		time.Sleep(clockTick)
+	}
+	return missing, err
+}
+
+// isOutdated tells whether a file was only restored, and a command has since written one of that name into the working folder.
+func (f *Folder) isOutdated(name string, info os.FileInfo) bool {
+	if info.IsDir() || changedAt(info).After(f.restored) {
+		return false
+	}
+	newer, err := os.Lstat(path.Join(f.work, name))
+	return err == nil && changedAt(newer).After(time.Unix(0, f.filled.Load()))
 }
 
 // Wish contains the options of a snapshot.
@@ -98,7 +120,7 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 func (f *Folder) list(wish Wish) (*listing, error) {
 	l := &listing{
 		tree: tree{Version: version, Parts: []string{}, Files: []*treeFile{}, Links: []treeLink{}, Folders: []treeFolder{}, Skipped: []treeSkip{}},
-		room: wish.MaxBytes, opens: wish.Ended, places: places{}, filled: map[string]bool{},
+		room: wish.MaxBytes, opens: wish.Ended, places: places{}, filled: map[string]bool{}, isOutdated: f.isOutdated,
 	}
 	err := l.add(f.dir, time.Time{})
 	if err == nil && f.work != "" {
@@ -121,12 +143,13 @@ func (f *Folder) list(wish Wish) (*listing, error) {
 // listing is a tree that is being made of folders. Its files have no parts yet.
 type listing struct {
 	tree
-	roots   []*os.Root
-	room    int64 // Bytes that still fit.
-	leftOut int64
-	opens   bool // Makes unreadable files readable, such as those with mode 000.
-	places  places
-	filled  map[string]bool // Folders that hold something.
+	roots      []*os.Root
+	room       int64 // Bytes that still fit.
+	leftOut    int64
+	opens      bool // Makes unreadable files readable, such as those with mode 000.
+	places     places
+	filled     map[string]bool // Folders that hold something.
+	isOutdated func(name string, info os.FileInfo) bool
 }
 
 // parents returns the folders of all files and links.

@@ -69,7 +69,7 @@ func (l *listing) add(dir string, since time.Time) error {
 			reason = badName
 		case len(files)+len(l.Files)+len(l.Links)+len(l.Folders) >= maxEntries:
 			reason = tooLarge
-		case !isNew:
+		case !isNew || since.IsZero() && l.isOutdated(name, info):
 		case kind == fs.ModeDir:
 			if l.places.take(name, false) {
 				l.Folders = append(l.Folders, treeFolder{name, mode})

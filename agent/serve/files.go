@@ -24,6 +24,9 @@ type openOrder struct {
 	Trees      []keyedTree // In the inputs' folder, beside the tree `Inputs`.
 	Inputs     string      // Root of a tree, "" for none.
 	Checkpoint []string    // Roots by rank.
+	// Output has the root of what earlier attempts wrote at this Place, the command's NODE_RANK. nil: /output stays as it is.
+	Output []string
+	Place  int
 	// Attempt is the attempt that needs the files. If it has started already, the files are not changed.
 	Attempt int
 }
@@ -114,10 +117,17 @@ func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (mi
 	if err != nil {
 		return nil, err
 	}
-	if missing = append(missing, lacking...); len(missing) == 0 {
-		s.opened = order
+	if missing = append(missing, lacking...); len(missing) > 0 {
+		return missing, nil
 	}
-	return missing, nil
+	// A pod that keeps its place has newer files than any snapshot.
+	if order.Output != nil && (s.opened.Output == nil || order.Place != s.opened.Place) {
+		if missing, err = s.folders["output"].Restore(ctx, key, s.store, order.Output); err != nil || len(missing) > 0 {
+			return missing, err
+		}
+	}
+	s.opened = order
+	return nil, nil
 }
 
 func placesOf(trees []keyedTree) (places []string) {

@@ -61,7 +61,14 @@ export {
 export { type EarlierRuns, type RunInputs, runInputsOf } from "./run-inputs.ts";
 export { lineWords, statementCsv } from "./statement/render.ts";
 export type { PayLine, Period, Statement, StatementLine, TransferLine } from "./statement/statement.ts";
-export { type InputFacts, imageNameOf, imageOf, type PreparedTask, prepareTask } from "./task.ts";
+export {
+  type InputFacts,
+  imageNameOf,
+  imageOf,
+  type PreparedTask,
+  prepareTask,
+  privateBytesOf,
+} from "./task.ts";
 export { endWords } from "./watch/end-words.ts";
 export { FOLLOWED_LOGS } from "./watch/logs.ts";
 export { stopRun } from "./watch/stop.ts";

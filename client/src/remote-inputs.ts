@@ -1,4 +1,4 @@
-import { DekuperError, isRemote, type RemoteInput, type TaskFile } from "@dekuper/protocol";
+import { DekuperError, environmentOf, isRemote, type RemoteInput, type TaskFile } from "@dekuper/protocol";
 
 const HUB = /^hf:\/\/((?:datasets\/)?[\w.-]+(?:\/[\w.-]+)?)(?:@([\w./-]+))?$/;
 const COMMIT = /^[0-9a-f]{40}$/;
@@ -6,11 +6,12 @@ const ASK_MS = 20_000;
 
 /**
  * Resolves the inputs on the Internet to fixed versions: a branch becomes its newest commit. Throws
- * `INPUT_MISSING` if a repository on Hugging Face does not exist or is private. For buckets see `bucketInputsOf`,
+ * `INPUT_MISSING` if a repository on Hugging Face does not exist, or needs a `HF_TOKEN` that the task lacks. For buckets see `bucketInputsOf`,
  * and for git repositories `readInputs`.
  */
 export function remoteInputsOf(
   file: TaskFile,
+  env?: Readonly<Record<string, string | undefined>>,
   signal?: AbortSignal,
   request: typeof fetch = fetch,
 ): Promise<RemoteInput[]> {
@@ -21,35 +22,51 @@ export function remoteInputsOf(
     named.map(async ({ from, to }) => {
       const [, repository = "", revision = "main"] = HUB.exec(from) ?? [];
       if (repository === "") return { from: withDigest(from), to: to || lastOf(new URL(from).pathname) };
-      const commit = COMMIT.test(revision) ? revision : await commitOf(repository, revision, signal, request);
-      return { from: `hf://${repository}@${commit}`, to: to || lastOf(repository) };
+      const token = environmentOf(file, env).HF_TOKEN;
+      const isFixed = COMMIT.test(revision) && !token;
+      const { commit, ...size } = isFixed
+        ? { commit: revision }
+        : await versionOf(repository, revision, token, signal, request);
+      return { from: `hf://${repository}@${commit}`, to: to || lastOf(repository), ...size };
     }),
   );
 }
 
-async function commitOf(
+/** A repository at a revision, as Hugging Face describes it. */
+interface HubInfo {
+  readonly sha?: string;
+  readonly private?: boolean;
+  readonly gated?: false | "auto" | "manual";
+  readonly siblings?: readonly { readonly size?: number }[];
+}
+
+async function versionOf(
   repository: string,
   revision: string,
+  token: string | undefined,
   signal: AbortSignal | undefined,
   request: typeof fetch,
-): Promise<string> {
+): Promise<{ readonly commit: string; readonly privateBytes?: number }> {
   const kind = repository.startsWith("datasets/") ? "" : "models/";
-  const url = `https://huggingface.co/api/${kind}${repository}/revision/${encodeURIComponent(revision)}`;
+  const url = `https://huggingface.co/api/${kind}${repository}/revision/${encodeURIComponent(revision)}${token ? "?blobs=true" : ""}`;
   const until = AbortSignal.any([AbortSignal.timeout(ASK_MS), ...(signal ? [signal] : [])]);
   const refuse = (why: string, cause?: unknown) =>
     new DekuperError("INPUT_MISSING", `inputs: hf://${repository}@${revision}: ${why}.`, {
       details: { field: "inputs", from: `hf://${repository}` },
-      hint: "A private one can be loaded by the task itself: network: [huggingface], env: [HF_TOKEN].",
+      hint: "A private or gated one needs `env: [HF_TOKEN]` in the task file. The provider that you hire gets that token.",
       cause,
     });
-  const answer = await request(url, { signal: until }).catch((cause: unknown) => {
+  const headers = token ? { authorization: `Bearer ${token}` } : {};
+  const answer = await request(url, { headers, signal: until }).catch((cause: unknown) => {
     signal?.throwIfAborted();
     throw refuse("Hugging Face does not answer", cause);
   });
   if (!answer.ok) throw refuse(`Hugging Face answers ${answer.status}: it does not exist, or is private`);
-  const { sha } = (await answer.json()) as { sha?: unknown };
-  if (typeof sha === "string" && COMMIT.test(sha)) return sha;
-  throw refuse("Hugging Face names no commit");
+  const { sha: commit = "", siblings = [], ...access } = (await answer.json()) as HubInfo;
+  if (!COMMIT.test(commit)) throw refuse("Hugging Face names no commit");
+  if (!access.private && !access.gated) return { commit };
+  if (!token) throw refuse("it is gated");
+  return { commit, privateBytes: siblings.reduce((sum, { size = 0 }) => sum + size, 0) };
 }
 
 function withDigest(from: string): string {

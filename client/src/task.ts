@@ -144,7 +144,7 @@ export async function prepareTask(from: {
     duration: parseSeconds(file.resources.duration),
     grace: orDefault(file.grace, parseSeconds, DEFAULT_GRACE_SECONDS),
     idle: orDefault(file.idle, parseSeconds, 0),
-    inputBytes: (inputs?.room ?? 0) + (from.runInputs?.size ?? 0),
+    inputBytes: (inputs?.room ?? 0) + (from.runInputs?.size ?? 0) + privateBytesOf(from.remoteInputs),
     ...(file.network === undefined ? {} : { network: file.network }),
     ...(from.remoteInputs?.length ? { remoteInputs: from.remoteInputs } : {}),
     ...(from.runInputs?.inputs.length ? { runInputs: from.runInputs.inputs } : {}),
@@ -159,6 +159,10 @@ export async function prepareTask(from: {
     ...limitsOf(file, token),
   };
 }
+
+/** Returns the size of the inputs that a provider can download only on paid time, in bytes. */
+export const privateBytesOf = (inputs: readonly RemoteInput[] = []): number =>
+  inputs.reduce((sum, { privateBytes = 0 }) => sum + privateBytes, 0);
 
 function limitsOf(
   file: TaskFile,

@@ -8,10 +8,20 @@ const digest = "ab".repeat(32);
 const asked: string[] = [];
 const hub = (async (url: string) => {
   asked.push(url);
-  return url.includes("secret") ? new Response("", { status: 401 }) : Response.json({ sha: commit });
+  if (url.includes("secret")) return new Response("", { status: 401 });
+  return Response.json({
+    sha: commit,
+    gated: url.includes("gated") && "auto",
+    siblings: [{ size: 3 }, { size: 4 }],
+  });
 }) as typeof fetch;
 const read = (inputs: string) =>
-  remoteInputsOf(parseTaskFile(`name: a\nresources: { duration: 1h }\ninputs: ${inputs}\n`), undefined, hub);
+  remoteInputsOf(
+    parseTaskFile(`name: a\nduration: 1h\ninputs: ${inputs}\n`),
+    { HF_TOKEN: "t" },
+    undefined,
+    hub,
+  );
 
 describe("inputs on the Internet", () => {
   it("become one fixed version, at a place of their own", async () => {
@@ -32,6 +42,15 @@ describe("inputs on the Internet", () => {
     const wanted = destinationsOf({ remoteInputs: inputs });
     assert.equal(closedTo(wanted, ["huggingface", "a.org"]), undefined);
     assert.equal(closedTo(wanted, ["huggingface"])?.needs, "a.org");
+  });
+
+  it("wait for the hire if they are gated, and only if the task passes the token on", async () => {
+    await assert.rejects(read("[hf://org/gated]"), { message: /it is gated/, hint: /env: \[HF_TOKEN\]/ });
+    const inputs = await read("[hf://org/gated, hf://org/open]\nenv: [HF_TOKEN]");
+    assert.deepEqual(
+      inputs.map(({ privateBytes }) => privateBytes),
+      [7, undefined],
+    );
   });
 
   it("are refused without a digest, or if they are private", async () => {

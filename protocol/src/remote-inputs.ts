@@ -27,6 +27,8 @@ export const remoteInputsSchema = z
         .string()
         .max(255)
         .refine((path) => pathProblem(path) === undefined),
+      /** Size of a private or gated repository. The provider gets it after the hire, with the task's `HF_TOKEN`. */
+      privateBytes: count(2 ** 50).optional(),
     }),
   )
   .min(1)
@@ -63,6 +65,9 @@ export type WantedLinks = z.output<typeof wantedLinksSchema>;
 
 /** Whether only the consumer may read an input, so that the provider needs links to it. */
 export const needsLinks = ({ from }: RemoteInput): boolean => from.includes("#listing=");
+
+/** Whether the provider needs the consumer's token for an input, which it gets only when it is hired. */
+export const needsToken = ({ privateBytes }: RemoteInput): boolean => privateBytes !== undefined;
 
 /** Tells whether an input in a task file is on the Internet. */
 export const isRemote = (from: string): boolean => /^[a-z][a-z0-9+.-]+:\/\//i.test(from);

@@ -45,6 +45,14 @@ export function testByCommand(
     assert.match(log, /^\{\}\nweights\nrows\nfiles.example.org\/words\ncode\n/);
   });
 
+  it("gets a private model after the hire, with a token that is in no file of the daemon", async () => {
+    const inputs = ["hf://me/private", "hf://org/tiny"];
+    const task = { inputs, env: ["HF_TOKEN=hf_secret"], command: "cat private/weights tiny/config.json" };
+    assert.match(await logOf(run("gated", task, "--dry-run")), /^paid time +downloading 8 B.* HF_TOKEN$/m);
+    assert.match(await logOf(run("gated", task)), /^weights\n\{\}$/m);
+    assert.deepEqual(await filesWith(record.providers[0]?.nodeDir ?? "", "hf_secret"), []);
+  });
+
   it("is refused if an input's name leads to a private address", async () => {
     const refused = run("inner", { inputs: [linkTo("inner.example.org/a")], command: "true" });
     assert.equal(await refused.ended, 1);

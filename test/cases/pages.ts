@@ -9,7 +9,7 @@ with zipfile.ZipFile(sys.stdout.buffer, "w") as wheel:
     for name, text in dict(METADATA="Metadata-Version: 2.1\\nName: lora\\nVersion: 1", WHEEL="Wheel-Version: 1.0", RECORD="").items():
         wheel.writestr(f"lora-1.dist-info/{name}", text)`;
 
-/** What the sites of the cases hold: a model, a repository that takes a commit, and a Python package. */
+/** What the sites of the cases hold: a public and a private model, a repository that takes a commit, and a Python package. */
 export const pages = {
   [`${MODELS}/org/tiny/revision/main`]: { sha: COMMIT },
   [`${MODELS}/org/tiny/tree/${COMMIT}?recursive=true`]: [
@@ -18,6 +18,12 @@ export const pages = {
   ],
   [`huggingface.co/org/tiny/resolve/${COMMIT}/config.json`]: "{}\n",
   [`huggingface.co/org/tiny/resolve/${COMMIT}/onnx/weights`]: "https://cdn.hf.co/weights",
+  [`${MODELS}/org/tiny/revision/main?blobs=true`]: { sha: COMMIT },
+  [`${MODELS}/me/private/revision/main?blobs=true`]: { sha: COMMIT, private: true, siblings: [{ size: 8 }] },
+  [`${MODELS}/me/private/tree/${COMMIT}?recursive=true`]: [
+    { type: "file", path: "weights", size: 8, lfs: { oid: hash("sha256", "weights\n") } },
+  ],
+  [`huggingface.co/me/private/resolve/${COMMIT}/weights`]: "https://cdn.hf.co/weights",
   "cdn.hf.co/weights": "weights\n",
   [`${MODELS}/me/adapter/revision/main?expand=xetEnabled`]: { id: "me/adapter" },
   [`${MODELS}/me/adapter/preupload/main`]: {

@@ -71,6 +71,16 @@ describe("a run on real Kubernetes", () => {
     assert.equal(statement.outcome, "Success");
   });
 
+  it("keeps the output of a pod that is lost", async () => {
+    const run = await network.start({
+      script: "echo $ATTEMPT >> /output/attempts; touch epoch-$ATTEMPT; test $ATTEMPT = 2 || sleep 600",
+    });
+    await network.until(run, (event) => event.kind === "status" && event.status.output !== undefined);
+    await network.killWorker(run, 0);
+    const { output } = await network.result(run);
+    assert.deepEqual(Object.fromEntries(output), { attempts: "1\n2\n", "epoch-1": "", "epoch-2": "" });
+  });
+
   it("goes on while no RPC answers, and ends when one is back", async () => {
     const run = await network.start({ script: "echo begun; sleep 6; echo survived > /output/x" });
     await network.untilLogged(run, "begun");

@@ -138,8 +138,11 @@ print("tasks ran on", *sorted(set(ray.get([place.remote() for _ in range(4)]))))
       ["the API server", () => killComponent(provider(), "kube-apiserver")],
     ] as const) {
       it(`goes on after ${what} is killed`, async () => {
+        const restarted = what.startsWith("a process") && watch.line(/^going on at step \d+$/);
         await kill();
-        await watch.progress();
+        await restarted;
+        // The first new step may have been on its way before the kill.
+        for (const _ of [1, 2, 3]) await watch.progress();
       });
     }
 

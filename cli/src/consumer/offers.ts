@@ -5,6 +5,7 @@ import {
   type InputFacts,
   networkWords,
   type PreparedTask,
+  privateBytesOf,
   providersOf,
   rateOfAll,
   type TokenInfo,
@@ -91,8 +92,9 @@ const EXAMPLE_BYTES = 1e9;
 export function waysWords(ways: readonly Way[]): string | undefined {
   if (ways.length === 0) return undefined;
   const rate = Math.min(...ways.map(({ bytesPerSecond }) => bytesPerSecond));
+  if (rate === 0) return "They reach each other, but were too busy to measure the rate";
   const delay = Math.max(...ways.map(({ roundTripMs }) => roundTripMs));
-  const sync = formatSeconds(Math.max(1, EXAMPLE_BYTES / Math.max(1, rate)));
+  const sync = formatSeconds(Math.max(1, EXAMPLE_BYTES / rate));
   return `${((8 * rate) / 1e6).toFixed(0)} Mbit/s and ${delay} ms between them; for example, a sync of 1 GB takes ${sync}`;
 }
 
@@ -122,6 +124,7 @@ export function printOffers(out: Terminal, found: Offers): void {
   const { task, offers, declined, account, token } = found;
   const { spec } = task;
   const needs = formatResources(spec.resources);
+  const paidBytes = privateBytesOf(spec.remoteInputs);
   const isElastic = spec.minWorkers !== undefined;
   const count = isElastic ? `${spec.minWorkers} to ${spec.workers}` : `${spec.workers}`;
   const hired = hiredOf(found);
@@ -132,6 +135,10 @@ export function printOffers(out: Terminal, found: Offers): void {
   printFields(out, [
     ...(task.inputFacts === undefined ? [] : inputFields(task.inputFacts)),
     ["fetches", spec.remoteInputs?.map(({ from }) => from.replace(/([@=]\w{8})\w+$/, "$1")).join(", ")],
+    [
+      "paid time",
+      paidBytes > 0 ? `downloading ${formatBytes(paidBytes)} of that, which needs your HF_TOKEN` : undefined,
+    ],
     ["reaches", spec.network?.join(", ")],
   ]);
   if (task.missingNetwork !== undefined) out.line(out.paint("yellow", networkWords(task.missingNetwork)));

@@ -63,7 +63,7 @@ export async function loadTask(from: {
     const [{ image, login }, inputs, remoteInputs, buckets, runInputs] = await Promise.all([
       resolveTaskImage(file, network, from.env),
       readInputs(file, folder, path, signal),
-      remoteInputsOf(file, signal),
+      remoteInputsOf(file, from.env, signal),
       bucketInputsOf(file, from.env, signal),
       runInputsOf(file, from.runs && { ...from.runs, key }, signal),
       copyTo && checkTarget(copyTo, from.env, signal),

@@ -16,12 +16,14 @@ const options = ["-addext", `subjectAltName=${altNames}`, "-keyout", "-", "-out"
 const pem = execFileSync("openssl", [...request, ...options], { encoding: "utf8", stdio: "pipe" });
 const certificate = pem.slice(pem.indexOf("-----BEGIN CERTIFICATE"));
 
-/** A file that is not among the pages holds its own address. The headers are what `huggingface_hub` asks for. */
+/** A file that is not among the pages holds its own address. The headers are what `huggingface_hub` asks for. A CDN refuses tokens. */
 const answer: RequestListener = ({ headers, method, url }, response) => {
   const page = pages[`${headers.host}${url}`] ?? `${headers.host}${url}\n`;
   const text = typeof page === "string" ? page : JSON.stringify(page);
+  const isPrivate = method === "POST" || url?.includes("/me/private/");
+  if (headers.authorization ? headers.host?.startsWith("cdn.") : isPrivate)
+    return response.writeHead(401).end();
   if (text.startsWith("https://")) return response.writeHead(302, { location: text }).end();
-  if (method === "POST" && headers.authorization === undefined) return response.writeHead(401).end();
   response.setHeader("content-length", text.length);
   response.setHeader("etag", '"1"');
   response.setHeader("x-repo-commit", "0123456789abcdef0123456789abcdef01234567");

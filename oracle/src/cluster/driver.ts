@@ -143,6 +143,8 @@ export interface RunOrder {
   readonly trees?: readonly KeyedTree[] | undefined;
   /** Roots of the checkpoint's trees, by rank. Every worker gets the files of all. */
   readonly checkpoint?: readonly Digest[];
+  /** Roots of what earlier attempts wrote to /output, by `NODE_RANK`. A pod that takes over a rank gets its files. */
+  readonly outputs?: readonly (Digest | undefined)[] | undefined;
   /** Seconds until the commands get SIGTERM. Their output can still be read afterwards. */
   readonly runSeconds: number;
   /** Minimum number of workers for the start. Default: all. */

@@ -7,6 +7,7 @@ import {
   type InputLinks,
   isDekuperError,
   needsLinks,
+  needsToken,
   type Refusal,
   type RemoteInput,
   type WantedLinks,
@@ -92,10 +93,14 @@ export class Downloads {
     this.cache.close();
   }
 
-  /** Begins to download a lease's inputs, or continues, and says how far it is. Call it until the lease is hired. */
-  of({ consumer, envelope }: Wanting, links?: InputLinks): DownloadStanding {
+  /**
+   * Begins to download a lease's inputs, or continues, and says how far it is. Call it until they are ready. With a `token` it gets
+   * those that need one, and otherwise the others.
+   */
+  of({ consumer, envelope }: Wanting, links?: InputLinks, token?: string): DownloadStanding {
     const { remoteInputs = [], resources } = envelope;
-    const jobs = remoteInputs.map((input) => this.job(input, consumer));
+    const wanted = remoteInputs.filter((input) => needsToken(input) === (token !== undefined));
+    const jobs = wanted.map((input) => this.job(input, consumer, token));
     for (const job of jobs) {
       if (links === undefined || job.from !== links.from || job.wanted?.first !== links.first) continue;
       job.wanted.give(links);
@@ -128,19 +133,20 @@ export class Downloads {
     }
   }
 
-  /** Where the trees of a lease's inputs belong, and the keys that open them. `roots` are in the order of the inputs. */
+  /** Where the trees of a lease's inputs belong, and the keys that open them. `roots` are in the order in which `of` gave them. */
   placed({ consumer, envelope }: Wanting, roots: readonly Digest[]): readonly KeyedTree[] {
-    return (envelope.remoteInputs ?? []).flatMap((input, at) => {
+    const inputs = envelope.remoteInputs?.toSorted((a, b) => Number(needsToken(a)) - Number(needsToken(b)));
+    return (inputs ?? []).flatMap((input, at) => {
       const root = roots[at];
       return root === undefined ? [] : [{ root, to: input.to, ...this.keyOf(ownerOf(input, consumer)) }];
     });
   }
 
-  private job(input: RemoteInput, consumer: Address): Job {
+  private job(input: RemoteInput, consumer: Address, token: string | undefined): Job {
     const { now, blobs } = this.options;
     const owner = ownerOf(input, consumer);
-    const name = [owner, input.from, input.to].join(" ");
-    const job = this.jobs.get(name) ?? this.begin(input, owner);
+    const name = [owner, input.from, input.to, token].join(" ");
+    const job = this.jobs.get(name) ?? this.begin(input, owner, token);
     this.jobs.set(name, job);
     // Touch the parts once an hour, because the store deletes unused ones, and a large file may take days.
     if (Math.floor(now() / 3600) > Math.floor(job.askedAt / 3600))
@@ -149,7 +155,7 @@ export class Downloads {
     return job;
   }
 
-  private begin({ from, to }: RemoteInput, owner: string): Job {
+  private begin({ from, to }: RemoteInput, owner: string, token: string | undefined): Job {
     const startedAt = this.options.now();
     const job: Job = {
       ...{ from, startedAt, askedAt: startedAt, done: 0, total: 0 },
@@ -159,7 +165,7 @@ export class Downloads {
     const id = ++this.lastId;
     this.byId.set(id, job);
     const scope = owner === PUBLIC ? "" : `${owner} `;
-    const order = { id, from, to, scope, mtime: startedAt * 1000, ...this.keyOf(owner) };
+    const order = { id, from, to, token, scope, mtime: startedAt * 1000, ...this.keyOf(owner) };
     this.fetch(job, order)
       .catch((error: unknown) => {
         if (job.ended.signal.aborted) return;
@@ -241,7 +247,8 @@ export class Downloads {
 
 const PUBLIC = "public";
 /** Returns the owner whose key seals an input, so that consumers never share private inputs. */
-const ownerOf = (input: RemoteInput, consumer: Address) => (needsLinks(input) ? consumer : PUBLIC);
+const ownerOf = (input: RemoteInput, consumer: Address) =>
+  needsLinks(input) || needsToken(input) ? consumer : PUBLIC;
 
 const mib = (bytes: number) => Math.ceil(bytes / 2 ** 20);
 const unfit = (why: string): Refusal => ({ reason: "inputs-unfit", has: printable(why) });

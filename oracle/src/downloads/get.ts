@@ -3,6 +3,7 @@ import { request as requestSecurely, Agent as SecureAgent } from "node:https";
 import { isIP } from "node:net";
 import { isPublicAddress, openLookup } from "@dekuper/protocol/node";
 
+export const HUB = "https://huggingface.co";
 /** Maximum time without a byte, in milliseconds. */
 const SILENCE_MS = 30_000;
 const MAX_REDIRECTS = 5;
@@ -23,6 +24,8 @@ export interface Wanted {
   readonly offset?: number;
   /** The version that a bucket must have. */
   readonly etag?: string | undefined;
+  /** A token for Hugging Face. No other host gets it, also after a redirect. */
+  readonly token?: string | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -54,7 +57,7 @@ export function publicGet(own: ReadonlySet<string> = new Set()): Get {
     return promise;
   };
 
-  return async ({ url: address, offset = 0, etag, signal }) => {
+  return async ({ url: address, offset = 0, etag, token, signal }) => {
     const headers = {
       "user-agent": "dekuper",
       ...(offset > 0 && { range: `bytes=${offset}-` }),
@@ -62,7 +65,8 @@ export function publicGet(own: ReadonlySet<string> = new Set()): Get {
     };
     let url = new URL(address);
     for (let hops = 0; hops <= MAX_REDIRECTS; hops++) {
-      const answer = await ask(url, headers, signal);
+      const login = token && url.origin === HUB ? { authorization: `Bearer ${token}` } : undefined;
+      const answer = await ask(url, { ...headers, ...login }, signal);
       const { statusCode = 0, headers: said } = answer;
       if (statusCode === 200 || statusCode === 206) return answer;
       answer.destroy();

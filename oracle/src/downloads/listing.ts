@@ -1,8 +1,7 @@
 import { text } from "node:stream/consumers";
 import { type InputLinks, pathProblem } from "@dekuper/protocol";
-import { type Get, nameOf, Unfit } from "./get.ts";
+import { type Get, HUB, nameOf, Unfit } from "./get.ts";
 
-const HUB = "https://huggingface.co";
 /** Maximum number of pages of a repository's list. Each has about 1,000 files. */
 const MAX_PAGES = 200;
 /** Maximum number of files of one input. */

@@ -13,7 +13,7 @@ import { type Hex, hexToBytes } from "viem";
 import { connectThreads } from "../part-server/thread-calls.ts";
 import { writeSynced } from "../peer/write-synced.ts";
 import { untilDone } from "./content.ts";
-import { publicGet, Unfit } from "./get.ts";
+import { type Get, publicGet, Unfit } from "./get.ts";
 import { type Pieces, type StoredFile, takeIn } from "./intake.ts";
 import { filesOf, linkedFiles, type RemoteFile } from "./listing.ts";
 
@@ -27,6 +27,8 @@ export interface FetchOrder {
   /** Address of the remote input. */
   readonly from: string;
   readonly to: string;
+  /** The consumer's token for Hugging Face, if the input needs one. */
+  readonly token: string | undefined;
   /** The key that seals it. */
   readonly seed: Hex;
   readonly salt: Hex;
@@ -86,7 +88,7 @@ const LOOKED_UP_AT_ONCE = 1_000;
 const { inbox } = workerData as WorkerOptions;
 /** Grows only: an address may have open connections. */
 const own = new Set<string>();
-const get = publicGet(own);
+const getPublic = publicGet(own);
 const daemon = connectThreads<DownloadRequests>(parentPort as NonNullable<typeof parentPort>, {
   fetch: async (order, signal) => {
     try {
@@ -99,7 +101,8 @@ const daemon = connectThreads<DownloadRequests>(parentPort as NonNullable<typeof
 } satisfies DownloadWork);
 
 async function fetchInput(order: FetchOrder, signal: AbortSignal): Promise<FetchedTree> {
-  const { id, from, to, scope, mtime } = order;
+  const { id, from, to, token, scope, mtime } = order;
+  const get: Get = (wanted) => getPublic({ ...wanted, token });
   const key = new TaskKey(hexToBytes(order.seed), order.salt);
   for (const address of order.ownAddresses) own.add(address);
   const now = { done: 0, total: 0, problem: undefined as string | undefined };

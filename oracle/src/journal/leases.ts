@@ -79,7 +79,7 @@ export class LeaseJournal {
   ): void {
     this.db.transaction(() => {
       for (const { root, parts } of trees) this.parts.add(lease, "input", root, parts);
-      this.change(lease, () => ({ fetched: trees.map(({ root }) => root) }));
+      this.change(lease, ({ fetched = [] }) => ({ fetched: [...fetched, ...trees.map(({ root }) => root)] }));
     });
     this.did("fetched");
   }

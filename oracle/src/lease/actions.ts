@@ -1,8 +1,10 @@
 import {
-  type DekuperError,
+  DekuperError,
   type Deployment,
   fewestOf,
   isDekuperError,
+  needsToken,
+  refusalWords,
   resultDigest,
 } from "@dekuper/protocol";
 import { zeroHash } from "viem";
@@ -30,14 +32,14 @@ export interface LeaseActionDeps {
   readonly deployment: Deployment;
   readonly account: PrivateKeyAccount;
   readonly reader: Pick<ChainReader, "now">;
-  readonly clock: Pick<Clock, "now">;
+  readonly clock: Clock;
   readonly queue: Pick<TransactionQueue, "send">;
   readonly driver: ClusterDriver;
   readonly journal: LeaseJournal;
   readonly blobs: BlobStore;
   readonly logs: LogCapture;
   readonly material: Material;
-  readonly downloads: Pick<Downloads, "placed">;
+  readonly downloads: Pick<Downloads, "of" | "placed">;
   readonly snapshots: Snapshots;
   /** Fires when the daemon stops. It ends the background work of actions. */
   readonly signal: AbortSignal;
@@ -52,6 +54,8 @@ export interface LeaseContext {
 
 /** Minimum time to keep a run's data after it was sent to the pods, in seconds. Upkeep extends it. */
 const HOLD_SECONDS = 3_600;
+/** Interval between looks at a download, in milliseconds. */
+const DOWNLOAD_MS = 2_000;
 
 /** Carries out the planner's steps. Each is safe to repeat, because it skips what is already done. */
 export class LeaseActions {
@@ -75,7 +79,7 @@ export class LeaseActions {
       case "stop":
         return this.stop(action.cause, record, signal);
       case "save":
-        await snapshots.lastCheckpoint(record, placesOf(context.seen), signal);
+        await snapshots.save(record, placesOf(context.seen), signal);
         return journal.recordSaved(record, record.attempt);
       case "restart":
         return journal.recordRestart(record, this.now(), restartCauseOf(context.seen));
@@ -113,15 +117,17 @@ export class LeaseActions {
   }
 
   private async run({ record, terms, seen }: LeaseContext, limit: SilenceLimit): Promise<void> {
-    const { driver, journal, material, downloads, logs, blobs, clock, signal } = this.deps;
+    const { driver, journal, material, downloads, logs, snapshots, blobs, clock, signal } = this.deps;
     const { key, attempt, order, envelope } = record;
     if (key === undefined || terms === undefined || seen === undefined) return;
     const startedAt = Math.floor(clock.now() / 1000);
     const hasBegun = seen.attempt >= attempt && (seen.stage === "running" || seen.stage === "ended");
     if (!hasBegun) {
       const secrets = record.resume === undefined ? key : { ...key, checkpoint: record.resume };
+      await snapshots.stop(record); // the pods may change places
       try {
         const spec = await material.spec(record, secrets);
+        if (!(await this.fetchPrivate(record, spec.env.HF_TOKEN, limit.signal))) return;
         await material.retain(record, secrets, startedAt + HOLD_SECONDS);
         const { checkpoint: bundle } = secrets;
         const checkpoint = bundle && (await material.treesOf(bundle, secrets));
@@ -132,10 +138,11 @@ export class LeaseActions {
           seed: key.seed,
           inputs: key.inputs,
           trees: [
-            ...downloads.placed(record, record.fetched ?? []),
+            ...downloads.placed(record, journal.find(record)?.fetched ?? []),
             ...(spec.runInputs ?? []).map(({ tree, to, seed, salt }) => ({ root: tree, to, seed, salt })),
           ],
           ...(checkpoint === undefined ? {} : { checkpoint }),
+          outputs: journal.find(record)?.output?.trees.map((tree) => tree?.root),
           runSeconds: Math.max(1, Math.min(spec.duration, leaseSeconds)),
           // The first attempt needs all workers that were sold. Later ones continue with those that are left.
           fewest: attempt === 1 ? envelope.workers : fewestOf(envelope),
@@ -150,6 +157,18 @@ export class LeaseActions {
     }
     journal.recordStart(record, startedAt, this.now());
     logs.follow(record, seen.workers, signal); // at once: the consumer waits for the first line
+  }
+
+  /** Downloads the inputs that need the consumer's token. Returns false if they take longer, so that the planner can decide again. */
+  private async fetchPrivate(record: LeaseRecord, token = "", signal: AbortSignal): Promise<boolean> {
+    const { downloads, journal, clock } = this.deps;
+    const { remoteInputs = [] } = record.envelope;
+    if (!remoteInputs.some(needsToken) || record.fetched?.length === remoteInputs.length) return true;
+    const standing = downloads.of(record, undefined, token);
+    if (standing.kind === "refused") throw new DekuperError("BLOB_NOT_FOUND", refusalWords(standing.refused));
+    if (standing.kind === "ready") journal.recordFetched(record, standing.trees);
+    else await clock.sleep(DOWNLOAD_MS, signal);
+    return standing.kind === "ready";
   }
 
   private async stop(cause: StopCause, record: LeaseRecord, signal: AbortSignal): Promise<void> {

@@ -7,7 +7,8 @@ import { errorFields, type OracleLog } from "../service/log.ts";
 import { keyOf } from "./material.ts";
 import { SilenceLimit } from "./silence.ts";
 
-export type Folder = "output" | "checkpoint";
+const FOLDERS = ["checkpoint", "output"] as const;
+export type Folder = (typeof FOLDERS)[number];
 
 export interface SnapshotDeps {
   readonly driver: Pick<ClusterDriver, "snapshot">;
@@ -21,8 +22,9 @@ export interface SnapshotDeps {
 
 /** Longest silence while a snapshot is taken, milliseconds. */
 const SILENT_MS = 2 * 60_000;
-/** Maximum share of the time for snapshots of a folder. */
+/** Share of the time for snapshots of a folder, unless the pause after one would be longer than `MOST_PAUSE_MS`. */
 const SHARE = 1 / 5;
+const MOST_PAUSE_MS = 30_000;
 
 /** See `placesOf`. */
 export type Places = readonly (number | undefined)[];
@@ -55,13 +57,15 @@ export class Snapshots {
 
   /** Starts the snapshots that are due, in the background. */
   consider(lease: LeaseRecord, places: Places, signal: AbortSignal): void {
-    for (const folder of ["checkpoint", "output"] as const) this.considerOne(lease, folder, places, signal);
+    for (const folder of FOLDERS) this.considerOne(lease, folder, places, signal);
   }
 
-  /** Takes the last checkpoint after the commands have ended. Logs failures. */
-  async lastCheckpoint(lease: LeaseRecord, places: Places, signal: AbortSignal): Promise<void> {
-    await this.taking.get(nameOf(lease, "checkpoint"))?.done; // the next one need not send the stored parts again
-    await this.tryToTake(lease, "checkpoint", places, signal);
+  /** Takes an attempt's last checkpoint, and then the output that belongs to it. Logs failures. */
+  async save(lease: LeaseRecord, places: Places, signal: AbortSignal): Promise<void> {
+    for (const folder of FOLDERS) {
+      await this.taking.get(nameOf(lease, folder))?.done; // the next one need not send the stored parts again
+      await this.tryToTake(lease, folder, places, signal);
+    }
   }
 
   /** Takes the last output, after the commands have ended. Undefined: no worker has written any. Throws the driver's errors. */
@@ -74,11 +78,11 @@ export class Snapshots {
     return this.take(lease, "output", places, limit);
   }
 
-  /** Aborts current snapshots before the pods are deleted. */
+  /** Aborts current snapshots before the pods are deleted or get other files. */
   async stop(lease: LeaseRef): Promise<void> {
-    for (const folder of ["checkpoint", "output"] as const) {
+    for (const folder of FOLDERS) {
       const current = this.taking.get(nameOf(lease, folder));
-      current?.stop.abort(new DekuperError("TIMED_OUT", "The pods are being deleted."));
+      current?.stop.abort(new DekuperError("TIMED_OUT", "The attempt is over."));
       await current?.done;
       this.dueAt.delete(nameOf(lease, folder));
       this.arrived.delete(nameOf(lease, folder));
@@ -100,7 +104,10 @@ export class Snapshots {
     const either = AbortSignal.any([signal, stop.signal]);
     const done = this.tryToTake(lease, folder, places, either).finally(() => {
       const took = clock.now() - now;
-      this.dueAt.set(name, clock.now() + Math.max(intervalMs, took * (1 / SHARE - 1)));
+      this.dueAt.set(
+        name,
+        clock.now() + Math.max(intervalMs, Math.min(MOST_PAUSE_MS, took * (1 / SHARE - 1))),
+      );
       this.taking.delete(name);
     });
     this.taking.set(name, { stop, done });
@@ -145,7 +152,12 @@ export class Snapshots {
       arrived.add(name);
     };
     const parts = new Map<Digest, readonly Digest[]>();
-    const trees: (StoredTree | null)[] = Array.from({ length: envelope.workers }, () => null);
+    // A smaller crew has the checkpoint files of all workers, but not their output.
+    const kept = folder === "output" ? before?.trees : undefined;
+    const trees: (StoredTree | null)[] = Array.from(
+      { length: envelope.workers },
+      (_, at) => kept?.[at] ?? null,
+    );
     await inParallel([...places.entries()], WORKERS_AT_A_TIME, async ([place, rank]) => {
       const last = before?.trees[place] ?? null;
       if (rank === undefined) {
@@ -160,7 +172,7 @@ export class Snapshots {
       if (taken !== undefined) {
         parts.set(taken.root, taken.parts);
         trees[place] = { root: taken.root, size: taken.size };
-      } else if (folder === "checkpoint") trees[place] = last; // the worker is just writing the next checkpoint
+      } else trees[place] = folder === "checkpoint" ? last : null; // it may be writing the next checkpoint
     });
     this.arrived.delete(nameOf(lease, folder));
     if (trees.every((tree) => tree === null)) return undefined;

@@ -173,7 +173,7 @@ export class LeaseSteps {
     if (!isRunning || terms === undefined) return;
     const seen = this.deps.cluster.find(record);
     logs.follow(record, seen?.workers ?? [], signal);
-    snapshots.consider(record, placesOf(seen), signal);
+    if (seen?.attempt === record.attempt) snapshots.consider(record, placesOf(seen), signal);
     const { warnAt } = moneyOf(terms, record.order);
     const isShort = warnAt !== undefined && reader.now() >= warnAt && terms.paidUntil >= warnAt;
     const key = leaseName(record);

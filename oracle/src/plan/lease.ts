@@ -1,3 +1,4 @@
+import { loadingSeconds } from "@dekuper/protocol";
 import type { ChainLease } from "../chain/leases.ts";
 import type { LeaseFacts, RecordFacts, Seconds, SeenLease } from "./facts.ts";
 import { act, done, leave, type Plan, wait } from "./plan.ts";
@@ -52,7 +53,9 @@ function planStart(facts: LeaseFacts, now: Seconds): Plan {
   if (record.stopCause !== undefined) return leave("stopped");
   if (terms !== undefined && now >= terms.endsAt) return leave("stopped");
   if (terms !== undefined && now >= terms.fundedUntil) return leave("out-of-money");
-  if (now >= since + START_SECONDS) return leave(record.key === undefined ? "no-key" : "not-started");
+  const loading = record.key === undefined ? 0 : Math.floor(loadingSeconds(record.envelope.inputBytes));
+  if (now >= since + START_SECONDS + loading)
+    return leave(record.key === undefined ? "no-key" : "not-started");
   if (chain.kind !== "hired") return wait(chain.kind === "absent" ? "hire" : "chain-unreadable");
   return cluster.isReachable
     ? planWorkers(facts, cluster.lease, now >= since + REFUSED_SECONDS)

@@ -21,7 +21,7 @@ function running(t: TestContext) {
   const { envelope, ...lease } = aLease();
   journal.prepare({ ...lease, envelope: { ...envelope, workers: 2 } });
   journal.recordKey(lease, secrets);
-  const clock = { now: 1_000_000 };
+  const clock = { now: 1_000_000, takesMs: 1_000 };
   const folders: { output: (Snapshot | undefined)[]; checkpoint: (Snapshot | undefined)[] } = {
     output: [],
     checkpoint: [],
@@ -35,7 +35,7 @@ function running(t: TestContext) {
       held.push(have);
       await parts.put(bytes32(0x70 + rank), new Uint8Array());
       if (faults.shift()) throw new Error("the connection broke");
-      clock.now += 1_000;
+      clock.now += clock.takesMs;
       return folders[folder][rank];
     },
   };
@@ -79,9 +79,9 @@ describe("snapshots of running workers", () => {
   it("do not send again what the node stored before, though it was started again since", async (t) => {
     const { folders, snapshots, record, held } = running(t);
     folders.checkpoint = [{ root: bytes32(1), parts: [bytes32(7), bytes32(1)], size: 100 }, undefined];
-    await snapshots.lastCheckpoint(record(), [0, 1], signal);
-    await snapshots.lastCheckpoint(record(), [0, 1], signal);
-    assert.deepEqual(held[2]?.toSorted(), [bytes32(1), bytes32(7)]);
+    await snapshots.save(record(), [0, 1], signal);
+    await snapshots.save(record(), [0, 1], signal);
+    assert.deepEqual(held[4]?.toSorted(), [bytes32(1), bytes32(7)]);
   });
 
   it("go on where the last one broke off", async (t) => {
@@ -106,6 +106,13 @@ describe("snapshots of running workers", () => {
     assert.ok(takes() >= 40 && takes() <= 2 * 40 + 4, `${takes()} s of 200 s, for two folders`);
   });
 
+  it("pause for half a minute at most, however long they take", async (t) => {
+    const { clock, consider, takes } = running(t);
+    clock.takesMs = 60_000;
+    for (let round = 0; round < 3; round++, clock.now += 30_000) await consider();
+    assert.equal(takes(), 8);
+  });
+
   it("keep a worker's last checkpoint while it writes the next one", async (t) => {
     const { folders, snapshots, record, treesIn } = running(t);
     for (const now of [
@@ -113,7 +120,7 @@ describe("snapshots of running workers", () => {
       [aTree(3), undefined],
     ]) {
       folders.checkpoint = now;
-      await snapshots.lastCheckpoint(record(), [0, 1], signal);
+      await snapshots.save(record(), [0, 1], signal);
     }
     assert.deepEqual(await treesIn("checkpoint"), [bytes32(3), bytes32(2)]);
   });
@@ -121,25 +128,28 @@ describe("snapshots of running workers", () => {
   it("keep the last that was taken from a worker that is lost", async (t) => {
     const { folders, snapshots, record, treesIn } = running(t);
     folders.checkpoint = [aTree(1), aTree(2)];
-    await snapshots.lastCheckpoint(record(), [0, 1], signal);
+    await snapshots.save(record(), [0, 1], signal);
     folders.checkpoint = [undefined, aTree(4)];
-    await snapshots.lastCheckpoint(record(), [undefined, 1], signal);
+    await snapshots.save(record(), [undefined, 1], signal);
     assert.deepEqual(await treesIn("checkpoint"), [bytes32(1), bytes32(4)]);
   });
 
   it("are in the order of the commands' ranks, if some workers are missing", async (t) => {
     const { folders, snapshots, record, treesIn } = running(t);
-    folders.checkpoint = [aTree(1), aTree(2)];
-    await snapshots.lastCheckpoint(record(), [1], signal);
+    folders.checkpoint = folders.output = [aTree(1), aTree(2)];
+    await snapshots.save(record(), [0, 1], signal);
+    folders.output = [undefined, aTree(3)];
+    await snapshots.save(record(), [1], signal);
     assert.deepEqual(await treesIn("checkpoint"), [bytes32(2), undefined]);
+    assert.deepEqual(await treesIn("output"), [bytes32(3), bytes32(2)], "the missing rank's output stays");
   });
 
   it("are the same bundle as long as nothing changes", async (t) => {
     const { folders, snapshots, record } = running(t);
     folders.checkpoint = [aTree(1)];
-    await snapshots.lastCheckpoint(record(), [0, 1], signal);
+    await snapshots.save(record(), [0, 1], signal);
     const { checkpoint } = record();
-    await snapshots.lastCheckpoint(record(), [0, 1], signal);
+    await snapshots.save(record(), [0, 1], signal);
     assert.deepEqual(record().checkpoint, checkpoint);
   });
 });

@@ -1,3 +1,3 @@
 head -c 300M /dev/urandom > model.safetensors
-truncate -s 5G sparse && echo end >> sparse
+truncate -s 200G sparse && echo end >> sparse
 md5sum model.safetensors > sum

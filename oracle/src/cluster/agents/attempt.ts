@@ -34,7 +34,11 @@ export async function startAttempt(
   const rest = workers.filter(({ state }) => state.attempt < attempt);
   await Promise.all(rest.map(({ link }) => endCommand(link, spec.grace, signal)));
   const trees = { attempt, seed, salt: spec.salt, trees: others, inputs, checkpoint };
-  await inParallel(rest, PODS_AT_A_TIME, ({ link }) => openTrees(link, trees, parts, signal));
+  await inParallel(rest, PODS_AT_A_TIME, (worker) => {
+    const place = workers.indexOf(worker);
+    const root = order.outputs?.[place];
+    return openTrees(worker.link, { ...trees, place, output: root ? [root] : [] }, parts, signal);
+  });
   const addressOf = new Map(workers.map(({ rank, address }) => [rank, address]));
   // A worker's rank in the run; those of other providers have no address here.
   const ranks = ranksOfSite(spec, site);

@@ -6,6 +6,8 @@ import type { AgentLink } from "./agent-link.ts";
 /** Number of pods that receive data at the same time, and of parts of 8 MiB in transit to each. Together they limit the memory. */
 export const PODS_AT_A_TIME = 4;
 const PARTS_AT_A_TIME = 2;
+/** Inputs, checkpoint and output may share a part, and the agent deletes it after each. */
+const MOST_SENDS = 3;
 
 /** The data that a pod needs: before an attempt, everything; before the hire, only `trees`. */
 export interface TreesOrder {
@@ -17,6 +19,9 @@ export interface TreesOrder {
   readonly inputs?: Digest | undefined;
   /** Roots of the trees in CHECKPOINT_DIR. */
   readonly checkpoint?: readonly Digest[] | undefined;
+  /** Root of the tree for /output, if there is one. The agent opens it only if the pod is new at this `place`. */
+  readonly output?: readonly Digest[];
+  readonly place?: number;
 }
 
 /** Sends sealed parts to a pod. The agent refuses parts that it has already. */
@@ -32,25 +37,25 @@ export async function sendParts(
   });
 }
 
-/** Lets the agent decrypt inputs and checkpoint, and sends the parts that it lacks. */
+/** Lets the agent decrypt the trees, and sends the parts that it lacks. */
 export async function openTrees(
   link: AgentLink,
   order: TreesOrder,
   parts: Parts,
   signal: AbortSignal,
 ): Promise<void> {
-  const sent = new Set<Digest>();
+  const sent = new Map<Digest, number>();
   for (;;) {
     // The agent first asks for the parts of an index, and then for those that the index lists.
     const answer = await link.ask({ method: "POST", path: "/open", body: order }, signal);
     const { missing } = answer as { missing: Digest[] };
     if (missing.length === 0) return;
-    const again = missing.find((name) => sent.has(name));
+    const again = missing.find((name) => sent.get(name) === MOST_SENDS);
     if (again !== undefined)
       throw new DekuperError("CLUSTER_UNREACHABLE", `The agent has lost the part ${again}.`, {
         details: { name: again },
       });
     await sendParts(link, missing, parts, signal);
-    for (const name of missing) sent.add(name);
+    for (const name of missing) sent.set(name, (sent.get(name) ?? 0) + 1);
   }
 }
