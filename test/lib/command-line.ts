@@ -32,10 +32,11 @@ export function start(
   const [file, ...before] = PROGRAMS[program];
   const after = program === "terminal" ? [args.join(" ")] : args;
   // npm and node's test runner leave variables behind that would change what the command does.
-  const inherited = Object.entries(process.env).filter(([name]) => !/^(?:npm_|NODE_|DEKUPER_)/.test(name));
+  const inherited = { ...process.env };
+  for (const name in inherited) if (/^(?:npm_|NODE_|DEKUPER_)/.test(name)) delete inherited[name];
   const child = spawn(file, [...before, ...after], {
     cwd: root,
-    env: { ...Object.fromEntries(inherited), NO_COLOR: "1", ...env },
+    env: { ...inherited, NO_COLOR: "1", ...env },
     stdio: [program === "terminal" ? "pipe" : "ignore", "pipe", "pipe"],
     detached: true,
   });
