@@ -60,7 +60,7 @@ func Serve(root paths.Root, peers string) error {
 	if err != nil {
 		return err
 	}
-	forPeers, err := net.Listen("tcp", peers)
+	forPeers, err := mesh.Listen("tcp", peers)
 	if err != nil {
 		return err
 	}

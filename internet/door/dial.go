@@ -2,23 +2,25 @@ package door
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"syscall"
 
 	"dekuper.io/internet/gateway"
+	"dekuper.io/internet/mesh"
 )
 
 // dialer connects to doors. Other providers choose the addresses, so only public ones are dialled, unless isPrivate.
 type dialer struct{ isPrivate bool }
 
-func (d dialer) check(_, address string, _ syscall.RawConn) error {
+func (d dialer) check(_, address string, socket syscall.RawConn) error {
 	to, err := netip.ParseAddrPort(address)
 	if err == nil && !d.isPrivate && !gateway.IsPublic(to.Addr()) {
 		return fmt.Errorf("%s is no public address", to.Addr())
 	}
-	return err
+	return errors.Join(err, mesh.Unpace("", "", socket))
 }
 
 // dial connects to another door.

@@ -16,6 +16,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"dekuper.io/internet/mesh"
 )
 
 // order is a line that the daemon writes. README.md describes the fields.
@@ -63,7 +65,7 @@ func Main(words []string) error {
 
 // Run follows the daemon's orders until their end. Then it closes everything.
 func Run(listen string, isPrivate bool, orders io.Reader, reports io.Writer) error {
-	listener, err := net.Listen("tcp", listen)
+	listener, err := mesh.Listen("tcp", listen)
 	if err != nil {
 		return err
 	}

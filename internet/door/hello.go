@@ -13,7 +13,6 @@ import (
 	"net"
 	"slices"
 	"sync/atomic"
-	"syscall"
 	"time"
 )
 
@@ -164,22 +163,4 @@ func (d *door) find(proof, nonce []byte) *link {
 		}
 	}
 	return nil
-}
-
-// From linux/tcp.h, which package syscall leaves out.
-const (
-	userTimeout    = 18 // TCP_USER_TIMEOUT, in milliseconds.
-	longestRetries = 44 // TCP_RTO_MAX_MS, from Linux 6.15 on.
-)
-
-// endure lets a connection survive a break of minutes, and go on within seconds after it. Small packets in between keep routers from
-// forgetting it.
-func endure(far *net.TCPConn) {
-	far.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: 30 * time.Second, Interval: 30 * time.Second, Count: 30})
-	if socket, err := far.SyscallConn(); err == nil {
-		socket.Control(func(number uintptr) {
-			syscall.SetsockoptInt(int(number), syscall.IPPROTO_TCP, userTimeout, int((15 * time.Minute).Milliseconds()))
-			syscall.SetsockoptInt(int(number), syscall.IPPROTO_TCP, longestRetries, int((4 * time.Second).Milliseconds()))
-		})
-	}
 }

@@ -133,7 +133,7 @@ func (l *lease) dialPod(ctx context.Context, between pair) (*net.TCPConn, error)
 	if !found {
 		return nil, fmt.Errorf("neither worker %d nor worker %d is here", between.from, between.to)
 	}
-	conn, err := (&net.Dialer{Timeout: dialWithin}).DialContext(ctx, "tcp", pod.Address)
+	conn, err := (&net.Dialer{Timeout: dialWithin, Control: mesh.Unpace}).DialContext(ctx, "tcp", pod.Address)
 	if err != nil {
 		return nil, fmt.Errorf("worker %d's agent does not answer: %w", rank, err)
 	}

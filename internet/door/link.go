@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"dekuper.io/internet/gateway"
-	"dekuper.io/internet/mesh"
 )
 
 const (
@@ -162,7 +161,6 @@ func (l *link) join(near, far *net.TCPConn) {
 	defer context.AfterFunc(l.ctx, func() { near.Close(); far.Close() })()
 	defer near.Close()
 	defer far.Close()
-	mesh.Unpace(near)
 	gateway.Join(near, far, func(bytes int64) { l.sent.Add(bytes) }, func(bytes int64) { l.received.Add(bytes) })
 }
 

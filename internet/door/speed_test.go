@@ -25,9 +25,10 @@ func BenchmarkLink(b *testing.B) {
 	must(b, err)
 	defer listener.Close()
 	port := listener.Addr().(*net.TCPAddr).Port
+	dialer := net.Dialer{Control: mesh.Unpace} // As our own connections are.
 	var plain, linked float64
 	for b.Loop() {
-		plain += rate(b, listener, func() (net.Conn, error) { return net.Dial("tcp", listener.Addr().String()) }, secured(b))
+		plain += rate(b, listener, func() (net.Conn, error) { return dialer.Dial("tcp", listener.Addr().String()) }, secured(b))
 		linked += rate(b, listener, func() (net.Conn, error) { return left.connect(0, 1, port) }, nil)
 	}
 	b.ReportMetric(plain/float64(b.N)/1e6, "TLS-MB/s")
@@ -54,7 +55,6 @@ func rate(b *testing.B, listener net.Listener, dial func() (net.Conn, error), se
 	conn, err := dial()
 	must(b, err)
 	if security != nil {
-		mesh.Unpace(conn) // As our own connections are.
 		conn = tls.Client(conn, security)
 	}
 	begun, buffer := time.Now(), make([]byte, 256<<10)

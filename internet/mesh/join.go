@@ -17,8 +17,6 @@ func (m *Mesh) join(task *net.TCPConn, way pipe, rank int) {
 		m.connections.Add(1)
 		defer m.connections.Add(-1)
 	}
-	Unpace(task)
-	Unpace(way)
 	var both sync.WaitGroup
 	direction := func(to, from pipe) {
 		if copyTo(to, from) == nil {
@@ -49,16 +47,11 @@ func copyTo(to, from pipe) error {
 
 // abort closes a connection so that the other end sees an error and not a regular end.
 func abort(conn net.Conn) {
-	conn = withoutTLS(conn) // TLS would announce a regular end.
+	if secret, isTLS := conn.(*tls.Conn); isTLS {
+		conn = secret.NetConn() // TLS would announce a regular end.
+	}
 	if plain, isTCP := conn.(interface{ SetLinger(seconds int) error }); isTCP {
 		plain.SetLinger(0)
 	}
 	conn.Close()
-}
-
-func withoutTLS(conn net.Conn) net.Conn {
-	if secret, isTLS := conn.(*tls.Conn); isTLS {
-		return secret.NetConn()
-	}
-	return conn
 }

@@ -68,13 +68,13 @@ func (m *Mesh) Set(members Members) error {
 	m.lock.Lock()
 	defer m.lock.Unlock()
 	if m.local == nil {
-		local, err := net.ListenTCP("tcp4", &net.TCPAddr{})
+		local, err := Listen("tcp4", ":0")
 		if err != nil {
 			return err
 		}
-		m.local, m.opened, m.far, m.came = local, map[target][]pipe{}, map[int]*far{}, map[int]int{}
+		m.local, m.opened, m.far, m.came = local.(*net.TCPListener), map[target][]pipe{}, map[int]*far{}, map[int]int{}
 		RelaxTimers()
-		go m.acceptLocal(local)
+		go m.acceptLocal(m.local)
 	}
 	m.members, m.identity = members, identity
 	for rank, old := range m.far {

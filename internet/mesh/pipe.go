@@ -44,7 +44,7 @@ func (m *Mesh) open(ctx context.Context, to target) (pipe, error) {
 	if near == "" {
 		return nil, syscall.EHOSTUNREACH
 	}
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(near, m.Port))
+	conn, err := (&net.Dialer{Control: Unpace}).DialContext(ctx, "tcp", net.JoinHostPort(near, m.Port))
 	if err != nil {
 		return nil, err
 	}
@@ -110,6 +110,7 @@ func (m *Mesh) dial(from int, port uint16) (*net.TCPConn, error) {
 		Timeout:   answersWithin / 4,
 		LocalAddr: &net.TCPAddr{IP: Address(from).AsSlice()},
 		Control: func(_, _ string, socket syscall.RawConn) error {
+			Unpace("", "", socket)
 			return socket.Control(func(number uintptr) {
 				syscall.SetsockoptInt(int(number), syscall.IPPROTO_IP, bindWithoutPort, 1)
 			})

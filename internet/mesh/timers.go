@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"context"
 	"net"
 	"syscall"
 	"time"
@@ -12,12 +13,17 @@ func RelaxTimers() {
 	syscall.AllThreadsSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, uintptr(time.Millisecond), 0)
 }
 
-// Unpace lets a TCP connection inside a cluster send at once. BBR, the default of some kernels, sets a timer for
-// each packet. Every kernel has Reno.
-func Unpace(conn net.Conn) {
-	if socket, err := withoutTLS(conn).(syscall.Conn).SyscallConn(); err == nil {
-		socket.Control(func(number uintptr) {
-			syscall.SetsockoptString(int(number), syscall.IPPROTO_TCP, syscall.TCP_CONGESTION, "reno")
-		})
-	}
+// Unpace is a dialer's Control that lets a connection over a short way send at once. BBR, the default of some kernels, sets a timer
+// for each packet. The kernel keeps that timer if BBR is replaced after the handshake. Every kernel has Reno.
+func Unpace(_, _ string, socket syscall.RawConn) error {
+	return socket.Control(func(number uintptr) {
+		syscall.SetsockoptString(int(number), syscall.IPPROTO_TCP, syscall.TCP_CONGESTION, "reno")
+	})
+}
+
+// Listen listens for connections that send at once: see Unpace.
+func Listen(network, address string) (net.Listener, error) {
+	settings := net.ListenConfig{Control: Unpace}
+	settings.SetMultipathTCP(false)
+	return settings.Listen(context.Background(), network, address)
 }
