@@ -42,7 +42,9 @@ func TestOutputFollowsItsPlaceIntoAnotherPod(t *testing.T) {
 	at := func(place int, roots ...string) fields {
 		return fields{"seed": seed, "salt": salt, "place": place, "output": append([]string{}, roots...)}
 	}
-	next.openFrom(parts, at(0, root))
+	first := at(0, root)
+	first["checkpoint"] = []string{root} // It needs the same parts.
+	next.openFrom(parts, first)
 	next.start(2, "echo 2 >>output/log; echo 2 >input/best", nil)
 	next.end()
 	next.openFrom(parts, at(0, root)) // It keeps its place, and so its newer files.
@@ -59,7 +61,7 @@ func TestOutputFollowsItsPlaceIntoAnotherPod(t *testing.T) {
 
 // openFrom opens trees, and sends the parts that the agent asks for.
 func (p *pod) openFrom(parts map[string][]byte, order fields) {
-	for range 4 { // Root, index and contents name each other.
+	for range 8 { // Root, index and contents name each other.
 		_, text := p.call("POST", "/open", order)
 		for name, part := range parts {
 			if strings.Contains(text, name) {

@@ -66,7 +66,7 @@ func (f *Folder) isOutdated(name string, info os.FileInfo) bool {
 		return false
 	}
 	newer, err := os.Lstat(path.Join(f.work, name))
-	return err == nil && changedAt(newer).After(time.Unix(0, f.filled.Load()))
+	return err == nil && changedAt(newer).After(f.restored)
 }
 
 // Wish contains the options of a snapshot.

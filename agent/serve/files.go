@@ -105,28 +105,28 @@ func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (mi
 	}
 	if order.Inputs != s.opened.Inputs {
 		missing, err = sealed.Open(ctx, key, s.store, []string{order.Inputs}, s.root.Input(), placesOf(order.Trees)...)
-		if err != nil {
-			return nil, err
+		if err != nil || len(missing) > 0 {
+			return missing, err
 		}
-		if len(missing) == 0 {
-			s.opened.Inputs = order.Inputs
-			s.folders["output"].WorkIsFilled()
+		s.opened.Inputs = order.Inputs
+		s.folders["output"].WorkIsFilled()
+	}
+	// Opening deletes the parts, so do it once for an order: the output may need the same ones.
+	if name := fmt.Sprint(order.Attempt, order.Checkpoint); name != s.openedCheckpoint {
+		s.openedCheckpoint = ""
+		if missing, err = sealed.Open(ctx, key, s.store, order.Checkpoint, s.root.Checkpoint()); err != nil || len(missing) > 0 {
+			return missing, err
 		}
-	}
-	lacking, err := sealed.Open(ctx, key, s.store, order.Checkpoint, s.root.Checkpoint())
-	if err != nil {
-		return nil, err
-	}
-	if missing = append(missing, lacking...); len(missing) > 0 {
-		return missing, nil
+		s.openedCheckpoint = name
 	}
 	// A pod that keeps its place has newer files than any snapshot.
 	if order.Output != nil && (s.opened.Output == nil || order.Place != s.opened.Place) {
+		s.opened.Output = nil // Until it is complete, the folder belongs to no place.
 		if missing, err = s.folders["output"].Restore(ctx, key, s.store, order.Output); err != nil || len(missing) > 0 {
 			return missing, err
 		}
 	}
-	s.opened = order
+	s.opened, s.openedCheckpoint = order, ""
 	return nil, nil
 }
 

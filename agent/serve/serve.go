@@ -43,8 +43,9 @@ type server struct {
 	partToken string // Lets the daemon move parts over TCP. "" before `PUT /direct`.
 	warned    int    // The attempt whose log says that its output is too large.
 
-	opened      openOrder // The last completed order. `Turn` guards it and the next field.
-	openedTrees []string  // Roots.
+	opened           openOrder // The last completed order. `Turn` guards it and the next field.
+	openedTrees      []string  // Roots.
+	openedCheckpoint string    // Of the order that is being opened.
 }
 
 // Serve returns when the kubelet ends the pod. peers is the TCP address for the agents of the same run.

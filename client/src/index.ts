@@ -67,7 +67,6 @@ export {
   imageOf,
   type PreparedTask,
   prepareTask,
-  privateBytesOf,
 } from "./task.ts";
 export { endWords } from "./watch/end-words.ts";
 export { FOLLOWED_LOGS } from "./watch/logs.ts";

@@ -21,6 +21,7 @@ import {
   parseVCpus,
   partOf,
   pathProblem,
+  privateBytesOf,
   type RegistryLogin,
   type RemoteInput,
   type SealPieces,
@@ -159,10 +160,6 @@ export async function prepareTask(from: {
     ...limitsOf(file, token),
   };
 }
-
-/** Returns the size of the inputs that a provider can download only on paid time, in bytes. */
-export const privateBytesOf = (inputs: readonly RemoteInput[] = []): number =>
-  inputs.reduce((sum, { privateBytes = 0 }) => sum + privateBytes, 0);
 
 function limitsOf(
   file: TaskFile,

@@ -131,6 +131,8 @@ describe("the inputs of a task", () => {
       ["code/.gitignore"],
     );
     deepEqual(leftOut, ["code/.env", "code/a.link", "code/b.link", "code/c.link/dekuper"]);
+    write({ "huggingface/token": "", "huggingface/tokenizer.json": "" });
+    deepEqual(await paths("[huggingface, home/.ssh]"), ["huggingface/tokenizer.json", ".ssh/id"]);
   });
 
   it("contain the files behind links that lead outside, such as those of a model cache", async () => {

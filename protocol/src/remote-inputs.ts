@@ -69,6 +69,10 @@ export const needsLinks = ({ from }: RemoteInput): boolean => from.includes("#li
 /** Whether the provider needs the consumer's token for an input, which it gets only when it is hired. */
 export const needsToken = ({ privateBytes }: RemoteInput): boolean => privateBytes !== undefined;
 
+/** Returns the size of the inputs that a provider can download only on paid time, in bytes. */
+export const privateBytesOf = (inputs: readonly RemoteInput[] = []): number =>
+  inputs.reduce((sum, { privateBytes = 0 }) => sum + privateBytes, 0);
+
 /** Tells whether an input in a task file is on the Internet. */
 export const isRemote = (from: string): boolean => /^[a-z][a-z0-9+.-]+:\/\//i.test(from);
 

@@ -5,13 +5,12 @@ import {
   type InputFacts,
   networkWords,
   type PreparedTask,
-  privateBytesOf,
   providersOf,
   rateOfAll,
   type TokenInfo,
   type Way,
 } from "@dekuper/client";
-import { costOf, HAND_OVER_SECONDS, parseImage } from "@dekuper/protocol";
+import { costOf, HAND_OVER_SECONDS, parseImage, privateBytesOf } from "@dekuper/protocol";
 import {
   formatBytes,
   formatCost,

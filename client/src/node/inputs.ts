@@ -149,9 +149,7 @@ class Walk {
     const isFolder = facts.isDirectory();
     const isOut =
       rules &&
-      (absolute === this.own ||
-        isPrivate(relative(root, absolute), isFolder) ||
-        rules.ignores(absolute, isFolder));
+      (absolute === this.own || isPrivate(root, absolute, isFolder) || rules.ignores(absolute, isFolder));
     if (isOut || !(facts.isFile() || facts.isDirectory() || facts.isSymbolicLink())) {
       this.found.leftOut.push(path);
       return false;

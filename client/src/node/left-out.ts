@@ -8,7 +8,12 @@ const RULE_FILES = [".gitignore", ".dekuperignore"];
 /** Secrets, which are sent only if the task file names them. No rule and no link brings them in. */
 const SECRETS = ignore().add([
   ...[".env", ".env.*", "!.env.example", ".netrc", ".ssh/", ".aws/", ".gnupg/", ".kube/"],
-  ...["**/.docker/config.json", "**/.config/dekuper/", "**/huggingface/*token*"],
+  ...[
+    "**/.docker/config.json",
+    "**/.config/dekuper/",
+    "**/huggingface/token",
+    "**/huggingface/stored_tokens",
+  ],
 ]);
 /** Version control data and installed packages, which are sent only if the task file names them. */
 const TOOLS = [".git", "node_modules", OWN_FOLDER];
@@ -60,9 +65,10 @@ export class Rules {
 export const isSecret = (path: string, isFolder: boolean): boolean =>
   SECRETS.ignores(asRule(`input${sep}${path}`, isFolder));
 
-/** Tells whether an entry is sent only if the task file names it. `path` begins at the input. */
-export const isPrivate = (path: string, isFolder: boolean): boolean =>
-  TOOLS.includes(basename(path)) || isSecret(path, isFolder);
+/** Tells whether an entry of the input `root` is sent only if the task file names it. */
+export const isPrivate = (root: string, absolute: string, isFolder: boolean): boolean =>
+  TOOLS.includes(basename(absolute)) ||
+  isSecret(isSecret(root, true) ? relative(root, absolute) : absolute, isFolder);
 
 const asRule = (path: string, isFolder: boolean) =>
   path

@@ -8,6 +8,7 @@ import {
   isDekuperError,
   needsLinks,
   needsToken,
+  privateBytesOf,
   type Refusal,
   type RemoteInput,
   type WantedLinks,
@@ -111,8 +112,15 @@ export class Downloads {
     const done = jobs.reduce((sum, job) => sum + job.done, 0);
     const total = jobs.reduce((sum, job) => sum + Math.max(job.done, job.total), 0);
     const storage = resources.storageMiB * 2 ** 20;
-    if (total > storage) {
-      const [needs, has] = [total, storage].map((bytes) => `${Math.ceil(bytes / 2 ** 20)} MiB`);
+    // Refuse before the hire what would not fit after it.
+    const later = token === undefined ? privateBytesOf(remoteInputs) : 0;
+    if (later > this.options.maxBytes)
+      return {
+        kind: "refused",
+        refused: unfit(`this provider downloads at most ${mib(this.options.maxBytes)} MiB`),
+      };
+    if (total + later > storage) {
+      const [needs, has] = [total + later, storage].map((bytes) => `${Math.ceil(bytes / 2 ** 20)} MiB`);
       return { kind: "refused", refused: { reason: "inputs-exceed-storage", needs, has } };
     }
     const trees = jobs.flatMap(({ tree }) => (tree === undefined ? [] : [tree]));

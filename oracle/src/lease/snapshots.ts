@@ -63,7 +63,9 @@ export class Snapshots {
   /** Takes an attempt's last checkpoint, and then the output that belongs to it. Logs failures. */
   async save(lease: LeaseRecord, places: Places, signal: AbortSignal): Promise<void> {
     for (const folder of FOLDERS) {
-      await this.taking.get(nameOf(lease, folder))?.done; // the next one need not send the stored parts again
+      const current = this.taking.get(nameOf(lease, folder));
+      if (places.includes(undefined)) current?.stop.abort(); // it may wait for the lost worker
+      await current?.done; // the next one need not send the stored parts again
       await this.tryToTake(lease, folder, places, signal);
     }
   }

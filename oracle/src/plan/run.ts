@@ -44,7 +44,7 @@ export function planRun(facts: LeaseFacts, now: Seconds): Plan {
       isEnough(record, lease) &&
       mayRestart(record)
     )
-      return act("restart");
+      return act(record.savedAttempt === record.attempt ? "restart" : "save"); // the others change places
     return pendingFor < (hasRoom ? REPLACE_SECONDS : IRREPLACEABLE_SECONDS) ? wait("workers") : lost(reason);
   }
   const isBehind = stage !== "gone" && attempt < record.attempt;

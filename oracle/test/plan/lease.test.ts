@@ -227,7 +227,8 @@ describe("a run that can do with fewer workers", () => {
     workers("running", { workers: [...crew("running", "running"), { rank: 2, state }], pendingFor });
 
   it("goes on without a lost one if there is no room for another, or none comes soon", () => {
-    const record = aRun({ envelope });
+    acts({ record: aRun({ envelope }), cluster: short(PATIENCE_SECONDS) }, "save");
+    const record = aRun({ envelope, savedAttempt: 1 });
     waits({ record, cluster: short(PATIENCE_SECONDS - 1) }, "workers");
     acts({ record, cluster: short(PATIENCE_SECONDS) }, "restart");
     acts({ record, cluster: short(NO_ROOM_SECONDS, { reason: "Unschedulable" }) }, "restart");
