@@ -1,6 +1,5 @@
 import {
   DekuperError,
-  type Digest,
   encodeSpec,
   environmentOf,
   FolderTree,
@@ -56,7 +55,6 @@ export interface InputFacts {
 /** A task that is ready to be ordered. Nodes receive only encrypted parts of it. */
 export interface PreparedTask {
   readonly spec: TaskSpec;
-  readonly specDigest: Digest;
   readonly order: Order;
   readonly sealedSpec: TreePart;
   /** The files for /input. They are read and sealed while they are sent. */
@@ -184,7 +182,7 @@ export async function sealedWork(
   key: SpendingKey,
   spec: TaskSpec,
   prepaid: number,
-): Promise<Pick<PreparedTask, "spec" | "specDigest" | "order" | "sealedSpec" | "prepaid">> {
+): Promise<Pick<PreparedTask, "spec" | "order" | "sealedSpec" | "prepaid">> {
   const bytes = encodeSpec(spec);
   if (bytes.length > MAX_SPEC_BYTES) {
     const most = `at most ${MAX_SPEC_BYTES}; move data to inputs`;
@@ -195,7 +193,6 @@ export async function sealedWork(
   const duration = leaseSeconds(spec);
   return {
     spec,
-    specDigest: digest,
     order: { specDigest: digest, label, duration, prepaid: Math.min(duration, prepaid) },
     sealedSpec: partOf(await taskKeyOf(key, spec.salt).seal(bytes)),
     prepaid: Math.min(duration, prepaid),

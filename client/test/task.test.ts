@@ -150,7 +150,7 @@ describe("prepareTask", () => {
       prepare(hello, { a: "1" }),
       prepare(hello, { a: "2" }),
     ]);
-    notEqual(one.specDigest, two.specDigest);
+    notEqual(one.order.specDigest, two.order.specDigest);
     equal(await isSameWork(one, two), true);
     equal(await isSameWork(one, other), false);
     // A run may have fewer workers than its task allows.

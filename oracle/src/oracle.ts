@@ -1,5 +1,4 @@
 import { pino } from "pino";
-import type { Address } from "viem";
 import { systemClock } from "./chain/clock.ts";
 import type { ClusterDriver } from "./cluster/driver.ts";
 import { networkOf } from "./config/load.ts";
@@ -31,9 +30,6 @@ export interface OracleOptions {
 
 /** A running daemon. */
 export interface OracleHandle {
-  readonly node: Address;
-  readonly peerId: string;
-  readonly multiaddrs: readonly string[];
   /** Of /healthz, /readyz, /metrics and /status. */
   readonly url: string;
   /** Resolves when the daemon has ended. Rejects if an error ended it. */
@@ -89,7 +85,7 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
     await keepPresent(base, chain, market, peer, links);
     const { peerId, multiaddrs } = peer;
     log.info({ node, peerId, multiaddrs, url }, "oracle-started");
-    return { node, peerId, multiaddrs, url, ended: ended.promise, stop };
+    return { url, ended: ended.promise, stop };
   } catch (error) {
     await stop().catch((cause) => log.warn({ error: errorFields(cause) }, "stop-failed"));
     throw error;

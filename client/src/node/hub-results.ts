@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 import { DekuperError } from "@dekuper/protocol";
 import { invalid } from "../task.ts";
 import type { Env } from "./bucket/login.ts";
-import type { ResultFile } from "./result-files.ts";
+import type { ResultCopy } from "./result-files.ts";
 
 /** Time limit for the first answer of Hugging Face, in milliseconds. */
 const CHECK_MS = 20_000;
@@ -49,12 +49,7 @@ export async function checkHubTarget(address: string, env?: Env, signal?: AbortS
 }
 
 /** Uploads the files of a result as one commit, with the user's own token. Throws `BUCKET_REFUSED`. */
-export async function copyToHub(options: {
-  readonly files: readonly ResultFile[];
-  readonly to: string;
-  readonly env?: Env | undefined;
-  readonly signal?: AbortSignal | undefined;
-}): Promise<void> {
+export async function copyToHub(options: ResultCopy): Promise<void> {
   const { files, to, env, signal } = options;
   const { repo, path } = placeOf(to);
   const login = await loginOf(env);

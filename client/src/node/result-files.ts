@@ -1,5 +1,6 @@
 import { readdir, stat } from "node:fs/promises";
 import { join, relative, sep } from "node:path";
+import type { Env } from "./bucket/login.ts";
 import { OWN_FOLDER } from "./folder-state.ts";
 
 /** A file of a result on this machine. */
@@ -9,6 +10,17 @@ export interface ResultFile {
   readonly path: readonly string[];
   /** Bytes. */
   readonly size: number;
+}
+
+/** The files of a result, and the place to copy them to. */
+export interface ResultCopy {
+  readonly files: readonly ResultFile[];
+  /** For example `s3://bucket/results` or `hf://org/name`. */
+  readonly to: string;
+  readonly env?: Env | undefined;
+  /** Both in bytes. */
+  readonly onProgress?: ((done: number, total: number) => void) | undefined;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Lists the files in a result's folder. Links are left out, because buckets have none. */

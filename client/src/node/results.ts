@@ -1,7 +1,7 @@
 import type { Env } from "./bucket/login.ts";
 import { checkBucketTarget, copyToBucket } from "./bucket/results.ts";
 import { checkHubTarget, copyToHub } from "./hub-results.ts";
-import { resultFiles } from "./result-files.ts";
+import { type ResultCopy, resultFiles } from "./result-files.ts";
 
 const isHub = (address: string) => address.startsWith("hf://");
 
@@ -14,15 +14,9 @@ export function checkTarget(address: string, env?: Env, signal?: AbortSignal): P
  * Copies a run's folder to a bucket or a repository of Hugging Face, with the user's own login. Files keep their paths. Throws
  * `BUCKET_REFUSED`.
  */
-export async function copyResult(options: {
-  readonly folder: string;
-  /** For example `s3://bucket/results` or `hf://org/name`. */
-  readonly to: string;
-  readonly env?: Env | undefined;
-  /** Both in bytes. */
-  readonly onProgress?: ((done: number, total: number) => void) | undefined;
-  readonly signal?: AbortSignal | undefined;
-}): Promise<void> {
+export async function copyResult(
+  options: Omit<ResultCopy, "files"> & { readonly folder: string },
+): Promise<void> {
   const files = await resultFiles(options.folder);
   await (isHub(options.to) ? copyToHub : copyToBucket)({ ...options, files });
 }

@@ -70,8 +70,8 @@ export class LeaseWatch {
   constructor(options: LeaseWatchOptions) {
     this.options = options;
     this.signal = options.signal;
-    const { links, lease, site, ranks, signal, onLog } = options;
-    this.logs = new Logs({ links, lease, site, ranks, signal, onEvent: onLog });
+    const { links, lease, site, signal, onLog } = options;
+    this.logs = new Logs({ links, lease, site, signal, onEvent: onLog });
   }
 
   /** Returns when the lease is over and no longer costs anything. */

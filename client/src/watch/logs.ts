@@ -2,7 +2,7 @@ import type { Links } from "../links.ts";
 import { pause } from "../peer/retries.ts";
 import type { LeaseAt } from "../run.ts";
 
-/** Default number of workers whose logs are followed: the first ones. */
+/** Number of workers whose logs are followed: the first ones. */
 export const FOLLOWED_LOGS = 16;
 const RETRY_MS = 1_000;
 
@@ -16,8 +16,6 @@ interface LogsOptions {
   readonly links: Pick<Links, "logs">;
   readonly lease: LeaseAt;
   readonly site: number;
-  /** Default: the first ones. */
-  readonly ranks: readonly number[] | undefined;
   readonly signal: AbortSignal;
   readonly onEvent: (event: LogEvent) => Promise<void>;
 }
@@ -32,14 +30,11 @@ export class Logs {
     this.options = options;
   }
 
-  /** Follows the logs of the site's workers, if they are wanted. `workers`: their number. Safe to repeat. */
+  /** Follows the logs of the site's workers, up to `FOLLOWED_LOGS`. `workers`: their number. Safe to repeat. */
   follow(workers: number): void {
-    const { site, ranks } = this.options;
-    const first = site * workers;
-    for (let rank = first; rank < first + workers; rank++) {
-      const isWanted = ranks?.includes(rank) ?? rank < FOLLOWED_LOGS;
-      if (isWanted && !this.following.has(rank)) this.following.set(rank, this.read(rank, rank - first));
-    }
+    const first = this.options.site * workers;
+    for (let rank = first; rank < Math.min(first + workers, FOLLOWED_LOGS); rank++)
+      if (!this.following.has(rank)) this.following.set(rank, this.read(rank, rank - first));
   }
 
   /** Call it when the lease is over. Logs that fail afterwards are not tried again. */

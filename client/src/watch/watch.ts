@@ -52,8 +52,6 @@ export interface WatchOptions extends CopyOptions {
   readonly market: Market;
   readonly links: Links;
   readonly run: RunRef & Partial<Omit<Run, keyof RunRef>>;
-  /** Ranks of the workers whose logs to follow. Default: the first 16. */
-  readonly ranks?: readonly number[] | undefined;
   /** Time after which a silent provider counts as lost if others are heard, in seconds. Default: 120. */
   readonly lostAfter?: number | undefined;
   /** Hires another provider for a lost one: see `replaceRun`. The other providers go on meanwhile. Default: the run ends. */

@@ -94,8 +94,7 @@ export class ChannelServer {
       gone.abort(new DekuperError("PEER_UNREACHABLE", "The peer is gone.")),
     );
     const peer = connection.remotePeer;
-    const host = hostOf(connection.remoteAddr);
-    const { standing, owner } = this.callers.rank(peer, host);
+    const { standing, owner } = this.callers.rank(peer, hostOf(connection.remoteAddr));
     this.context.count("channel_requests");
     const place = this.pools[standing].streams.take(owner, () => stream.abort(busy()));
     const answered = async () => {
@@ -109,7 +108,7 @@ export class ChannelServer {
       this.onRequest(peer);
       const consumer = this.callers.consumerOf(peer);
       const node = registeredNode(peer, this.context.directory)?.node;
-      const caller: Caller = { peerId: peer.toString(), host, consumer, node, signal: gone.signal };
+      const caller: Caller = { consumer, node, signal: gone.signal };
       await serve(frame, { caller, peer, stream, touch: () => place.touch() });
     };
     void answered()

@@ -18,9 +18,6 @@ export type { DirectoryNode, PeerDirectory, Presence };
 
 /** The client at the other end of a request. */
 export interface Caller {
-  readonly peerId: string;
-  /** An IPv4 address, an IPv6 /64, or the relay in between. Limits apply to this host, because anyone can create libp2p keys. */
-  readonly host: string;
   /** The consumer whose spending key signed the link (`hello`). */
   readonly consumer?: Address | undefined;
   /** The registered node that the peer authenticated as. */

@@ -40,7 +40,7 @@ async function start(t: TestContext, spec: TaskSpec = aTaskSpec(), announced: Ta
     linksOf: () => [],
     hurry,
   });
-  const caller = { peerId: "12D3", host: "10.0.0.1", consumer: address(3), signal: t.signal };
+  const caller = { consumer: address(3), signal: t.signal };
   const request = { ...lease, key: bytesToHex(seed), salt: spec.salt, spec: sealed.name };
   return { journal, runs, caller, request, cluster, retained, hurry };
 }

@@ -66,7 +66,7 @@ function twoNodes(t: TestContext, more: { minProviders?: number } = {}) {
       readLease: async (other) => chain.get(other) ?? { kind: "unknown" },
       addresses: () => [`203.0.113.${site}:4004`],
       ask: (other, request) =>
-        sides[nodes.indexOf(other)]?.links.link(request, { peerId: "", host: "", node, signal }) ??
+        sides[nodes.indexOf(other)]?.links.link(request, { node, signal }) ??
         Promise.reject(new Error("no such node")),
       now: () => clock.now,
       onChange: () => undefined,
@@ -134,14 +134,14 @@ describe("the workers of a run with several providers", () => {
     ]) {
       chain.set(nodes[0], lease);
       const request = { taskId, index: 1, from: { taskId, index: 0 } };
-      const caller = { peerId: "", host: "", node: nodes[0], signal };
+      const caller = { node: nodes[0], signal };
       await assert.rejects(other.links.link(request, caller), { code: "NOT_ALLOWED" });
       await other.round();
       clock.now += 60;
       await other.round();
       assert.deepEqual(other.doors.get(`${taskId}:1`)?.far, []);
     }
-    const stranger = { peerId: "", host: "", node: address(0x12), signal };
+    const stranger = { node: address(0x12), signal };
     const request = { taskId, index: 0, from: { taskId, index: 1 } };
     await assert.rejects(one.links.link(request, stranger), { code: "NOT_ALLOWED" });
   });

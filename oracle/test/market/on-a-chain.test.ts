@@ -96,7 +96,7 @@ function anOrder(envelope: Envelope, change: Partial<Order> = {}): Order {
   return { specDigest, label, duration: leaseSeconds(envelope), prepaid: 3_600, ...change };
 }
 
-const callerOf = ({ address }: TestAccount) => ({ peerId: "", host: "", consumer: address, signal });
+const callerOf = ({ address }: TestAccount) => ({ consumer: address, signal });
 
 describe("a node's presence on chain", () => {
   const keepPresent = async (change: { owner?: `0x${string}`; vCpuHour?: bigint } = {}) => {
@@ -176,8 +176,7 @@ describe("an order that comes", () => {
     return { order, first, answer: "refused" in first ? first : await ask() };
   };
   const quote = async (who: TestAccount, order: Order): Promise<Quote> => {
-    const taskId = taskIdOf(deployment, who.address, order);
-    const answer = await node.desk.quote({ taskId, index: 0 }, callerOf(who));
+    const answer = await node.desk.quote(leaseOf(who, order), callerOf(who));
     assert.ok("quote" in answer, inspect(answer));
     return answer.quote;
   };
@@ -266,18 +265,16 @@ describe("an order that comes", () => {
   });
 
   it("is not quoted for others, or before it was prepared", async () => {
-    const envelope = envelopeOf(1);
-    const { order } = await prepare(alice, envelope);
-    const taskId = taskIdOf(deployment, alice.address, order);
+    const { order } = await prepare(alice, envelopeOf(1));
+    const { taskId } = leaseOf(alice, order);
     const refused = { refused: { reason: "not-prepared" } };
     assert.deepEqual(await node.desk.quote({ taskId, index: 0 }, callerOf(bob)), refused);
     assert.deepEqual(await node.desk.quote({ taskId, index: 1 }, callerOf(alice)), refused);
   });
 
   it("is given parts only by its consumer", async () => {
-    const envelope = envelopeOf(1);
-    const { order } = await prepare(alice, envelope);
-    const taskId = taskIdOf(deployment, alice.address, order);
+    const { order } = await prepare(alice, envelopeOf(1));
+    const { taskId } = leaseOf(alice, order);
     const policy = readPolicyOf(journal, node.accounts);
     const part = `0x${"77".repeat(32)}` as const;
     assert.throws(() => policy.onPart({ taskId, index: 0 }, part, bob.address), { code: "NOT_FOUND" });

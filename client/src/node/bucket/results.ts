@@ -1,5 +1,5 @@
 import { isDekuperError } from "@dekuper/protocol";
-import type { ResultFile } from "../result-files.ts";
+import type { ResultCopy } from "../result-files.ts";
 import { Bucket, parseBucketAddress } from "./bucket.ts";
 import type { Env } from "./login.ts";
 
@@ -19,15 +19,7 @@ export async function checkBucketTarget(address: string, env?: Env, signal?: Abo
 }
 
 /** Copies the files of a result into a bucket, with the user's own login. Throws `BUCKET_REFUSED`. */
-export async function copyToBucket(options: {
-  readonly files: readonly ResultFile[];
-  /** For example `s3://bucket/results`. */
-  readonly to: string;
-  readonly env?: Env | undefined;
-  /** Both in bytes. */
-  readonly onProgress?: ((done: number, total: number) => void) | undefined;
-  readonly signal?: AbortSignal | undefined;
-}): Promise<void> {
+export async function copyToBucket(options: ResultCopy): Promise<void> {
   const { files, env, onProgress } = options;
   const { name, path } = parseBucketAddress(options.to, "output.to");
   const failed = new AbortController();
