@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,9 +20,7 @@ func (p *pod) fill(files map[string]string) (order fields) {
 	}
 	root, parts := source.snapshot()
 	order = fields{"seed": seed, "salt": salt, "inputs": root, "attempt": 1}
-	for name, part := range parts {
-		p.call("PUT", "/parts/"+name, bytes.NewReader(part))
-	}
+	p.openFrom(parts, order)
 	if _, text := p.call("POST", "/open", order); strings.TrimSpace(text) != `{"missing":[]}` {
 		p.t.Fatal(text)
 	}
@@ -35,10 +32,7 @@ func (p *pod) delivered() string {
 	p.t.Helper()
 	root, parts := p.snapshot()
 	other := startWorker(p.t)
-	for name, part := range parts {
-		other.call("PUT", "/parts/"+name, bytes.NewReader(part))
-	}
-	other.call("POST", "/open", fields{"seed": seed, "salt": salt, "inputs": root})
+	other.openFrom(parts, fields{"seed": seed, "salt": salt, "inputs": root})
 	var paths []string
 	must(p.t, filepath.WalkDir(other.root.Input(), func(path string, entry os.DirEntry, err error) error {
 		if name, _ := filepath.Rel(other.root.Input(), path); name != "." {

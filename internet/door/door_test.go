@@ -48,6 +48,15 @@ func startSite(t testing.TB, number int, ranks ...int) *site {
 	return s
 }
 
+// startPair starts two joined sites with one worker each. Only the first dials.
+func startPair(t testing.TB) (a, b *site) {
+	t.Helper()
+	a, b = startSite(t, 0, 0), startSite(t, 1, 1)
+	a.join(true, b)
+	b.join(false, a)
+	return a, b
+}
+
 // serve starts the agents and the door.
 func (s *site) serve(listen string) {
 	s.t.Helper()
@@ -172,10 +181,10 @@ func (s *site) connect(rank, to, port int) (*net.TCPConn, error) {
 	return conn.(*net.TCPConn), nil
 }
 
-// listen answers each connection to a worker with what it sent, after its end.
-func listen(t testing.TB, rank int) (port int) {
+// accept hands each connection to an address to `answer` until the test ends, and returns the port.
+func accept(t testing.TB, address netip.AddrPort, answer func(net.Conn)) (port int) {
 	t.Helper()
-	listener, err := net.Listen("tcp", netip.AddrPortFrom(mesh.Address(rank), 0).String())
+	listener, err := net.Listen("tcp", address.String())
 	must(t, err)
 	t.Cleanup(func() { listener.Close() })
 	go func() {
@@ -184,14 +193,19 @@ func listen(t testing.TB, rank int) (port int) {
 			if err != nil {
 				return
 			}
-			go func() {
-				text, _ := io.ReadAll(conn)
-				fmt.Fprintf(conn, "%s got %s from %s", conn.LocalAddr().(*net.TCPAddr).IP, text, conn.RemoteAddr().(*net.TCPAddr).IP)
-				conn.Close()
-			}()
+			go answer(conn)
 		}
 	}()
 	return listener.Addr().(*net.TCPAddr).Port
+}
+
+// listen answers each connection to a worker with what it sent, after its end.
+func listen(t testing.TB, rank int) (port int) {
+	return accept(t, netip.AddrPortFrom(mesh.Address(rank), 0), func(conn net.Conn) {
+		text, _ := io.ReadAll(conn)
+		fmt.Fprintf(conn, "%s got %s from %s", conn.LocalAddr().(*net.TCPAddr).IP, text, conn.RemoteAddr().(*net.TCPAddr).IP)
+		conn.Close()
+	})
 }
 
 // exchange sends a word, closes its half, and returns the answer.
@@ -253,9 +267,7 @@ func TestAClosedPortRefusesConnections(t *testing.T) {
 
 func TestHundredsOfConnectionsAtOnce(t *testing.T) {
 	t.Parallel()
-	a, b := startSite(t, 0, 0), startSite(t, 1, 1)
-	a.join(true, b)
-	b.join(false, a)
+	_, b := startPair(t)
 	port := listen(t, 0)
 	done := make(chan error)
 	for at := range 200 {
@@ -274,9 +286,7 @@ func TestHundredsOfConnectionsAtOnce(t *testing.T) {
 		}()
 	}
 	for range 200 {
-		if err := <-done; err != nil {
-			t.Fatal(err)
-		}
+		must(t, <-done)
 	}
 }
 

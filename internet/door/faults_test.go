@@ -49,9 +49,7 @@ func TestAWorkerWithAnotherKeyIsNotReached(t *testing.T) {
 
 func TestADoorThatRestartsBreaksConnectionsAndMakesNewOnes(t *testing.T) {
 	t.Parallel()
-	a, b := startSite(t, 0, 0), startSite(t, 1, 1)
-	a.join(true, b)
-	b.join(false, a)
+	a, b := startPair(t)
 	port := listen(t, 1)
 	conn, err := a.connect(0, 1, port)
 	must(t, err)
@@ -68,9 +66,7 @@ func TestADoorThatRestartsBreaksConnectionsAndMakesNewOnes(t *testing.T) {
 
 func TestAClosedLeaseLosesItsConnections(t *testing.T) {
 	t.Parallel()
-	a, b := startSite(t, 0, 0), startSite(t, 1, 1)
-	a.join(true, b)
-	b.join(false, a)
+	a, b := startPair(t)
 	conn, err := a.connect(0, 1, listen(t, 1))
 	must(t, err)
 	must(t, b.orders.Encode(map[string]any{"lease": "7:0", "pods": map[int]Pod{}}))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"strings"
@@ -53,17 +54,7 @@ func TestProvider(t *testing.T) {
 			}
 		}
 	}()
-	listener, err := net.Listen("tcp", fmt.Sprintf("%s:%d", mesh.Address(us.Number), wanPort))
-	must(t, err)
-	go func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go answerLines(conn)
-		}
-	}()
+	accept(t, netip.AddrPortFrom(mesh.Address(us.Number), wanPort), answerLines)
 	fmt.Println("listens")
 	if us.Measure {
 		result, _ := json.Marshal(dialer{isPrivate: true}.measure(t.Context(), []string{us.Door + ":4004"}, 1))

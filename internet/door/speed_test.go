@@ -18,9 +18,7 @@ const streamBytes = 1 << 30
 
 // BenchmarkLink compares a connection between two providers with one TLS connection on the same machine.
 func BenchmarkLink(b *testing.B) {
-	left, right := startSite(b, 0, 0), startSite(b, 1, 1)
-	left.join(true, right)
-	right.join(false, left)
+	left, _ := startPair(b)
 	listener, err := net.Listen("tcp", netip.AddrPortFrom(mesh.Address(1), 0).String())
 	must(b, err)
 	defer listener.Close()

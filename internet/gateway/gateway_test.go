@@ -100,9 +100,7 @@ func TestNumbersInOddFormsAreNoAddresses(t *testing.T) {
 func TestCallersWithoutTheTokenGetNoAnswer(t *testing.T) {
 	server, addresses := dialed([]string{"*"}, publicAddress)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer listener.Close()
 	go server.Serve(listener)
 	for line, answer := range map[string]string{
@@ -114,9 +112,7 @@ func TestCallersWithoutTheTokenGetNoAnswer(t *testing.T) {
 		"GET http://example.org/ HTTP/1.1\n": "",
 	} {
 		conn, err := net.Dial("tcp", listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		io.WriteString(conn, line)
 		if got, _ := io.ReadAll(conn); string(got) != answer {
 			t.Errorf("%.40q: got %q, wanted %q", line, got, answer)
@@ -125,5 +121,12 @@ func TestCallersWithoutTheTokenGetNoAnswer(t *testing.T) {
 	}
 	if len(*addresses) != 1 {
 		t.Errorf("dialed %v", *addresses)
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -12,18 +12,12 @@ import (
 func pair(t *testing.T) (dialed, accepted *net.TCPConn) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer listener.Close()
 	one, err := net.Dial("tcp", listener.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	other, err := listener.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { one.Close(); other.Close() })
 	return one.(*net.TCPConn), other.(*net.TCPConn)
 }
@@ -35,9 +29,8 @@ func TestFewBytesCountWhileTheConnectionIsOpen(t *testing.T) {
 	go Join(near, far, func(int64) {}, func(bytes int64) { received.Add(bytes) })
 	const size = 190_000
 	go server.Write(make([]byte, size))
-	if _, err := io.CopyN(io.Discard, worker, size); err != nil {
-		t.Fatal(err)
-	}
+	_, err := io.CopyN(io.Discard, worker, size)
+	must(t, err)
 	for begun := time.Now(); received.Load() < size*4/5; time.Sleep(time.Millisecond) {
 		if time.Since(begun) > time.Minute {
 			t.Fatalf("%d of %d bytes count", received.Load(), size)

@@ -48,9 +48,7 @@ func TestProgramsReachTheInternetByThemselves(t *testing.T) {
 func writePackage(t *testing.T, folder string) {
 	write(t, filepath.Join(folder, "index.html"), `<a href="demo-1.0-py3-none-any.whl">demo</a>`)
 	file, err := os.Create(filepath.Join(folder, "demo-1.0-py3-none-any.whl"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer file.Close()
 	wheel := zip.NewWriter(file)
 	defer wheel.Close()
@@ -60,9 +58,7 @@ func writePackage(t *testing.T, folder string) {
 		"RECORD":   "",
 	} {
 		entry, err := wheel.Create("demo-1.0.dist-info/" + name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		entry.Write([]byte(text))
 	}
 }
@@ -79,10 +75,6 @@ func writeRepository(t *testing.T, folder string) {
 }
 
 func write(t *testing.T, file, text string) {
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.MkdirAll(filepath.Dir(file), 0o755))
+	must(t, os.WriteFile(file, []byte(text), 0o644))
 }

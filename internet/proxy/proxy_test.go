@@ -43,9 +43,7 @@ func newWorld(t *testing.T, site http.Handler) *world {
 	servers := map[string]string{"93.184.215.14:80": plain.Listener.Addr().String(), "93.184.215.14:443": secure.Listener.Addr().String()}
 
 	atGateway, err := net.Listen("tcp", gatewayAddress+":29397")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { atGateway.Close() })
 	go (&gateway.Server{
 		Token: "token", Names: []string{"example.com", "intranet.example"},
@@ -61,9 +59,7 @@ func newWorld(t *testing.T, site http.Handler) *world {
 	}).Serve(atGateway)
 
 	atTask, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { atTask.Close() })
 	w.proxy = New(&w.log, &w.traffic)
 	w.proxy.way = gateway.Way{Address: gatewayAddress, Token: "token"}
@@ -139,5 +135,12 @@ func TestAThousandTunnelsAtOnce(t *testing.T) {
 	all.Wait()
 	if len(failed) > 0 {
 		t.Errorf("%d failed, such as %v", len(failed), <-failed)
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

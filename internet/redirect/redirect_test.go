@@ -31,16 +31,13 @@ func TestMain(m *testing.M) {
 // dial uses a dual-stack socket for tcp6, as gRPC and Java do.
 func dial(network, host string) (number int, err error) {
 	to := netip.MustParseAddrPort(host)
-	if network == "tcp6" {
-		number, err = syscall.Socket(syscall.AF_INET6, syscall.SOCK_STREAM, 0)
-		if err == nil {
-			err = syscall.Connect(number, &syscall.SockaddrInet6{Port: int(to.Port()), Addr: to.Addr().As16()})
-		}
-		return number, err
+	family, address := syscall.AF_INET6, syscall.Sockaddr(&syscall.SockaddrInet6{Port: int(to.Port()), Addr: to.Addr().As16()})
+	if network != "tcp6" {
+		family, address = syscall.AF_INET, &syscall.SockaddrInet4{Port: int(to.Port()), Addr: to.Addr().As4()}
 	}
-	number, err = syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	number, err = syscall.Socket(family, syscall.SOCK_STREAM, 0)
 	if err == nil {
-		err = syscall.Connect(number, &syscall.SockaddrInet4{Port: int(to.Port()), Addr: to.Addr().As4()})
+		err = syscall.Connect(number, address)
 	}
 	return number, err
 }
