@@ -2,8 +2,6 @@ import {
   createMarket,
   findOffers,
   prepareTask,
-  type Run,
-  type RunStore,
   type SpendingKey,
   spendingKeyOf,
   startRun,
@@ -12,6 +10,7 @@ import {
 } from "@dekuper/client";
 import { createNodeLinks } from "@dekuper/client/node";
 import type { Network } from "@dekuper/protocol";
+import { memoryRuns } from "../client/test/memory-stores.ts";
 import { BareJobs } from "./bare-jobs.ts";
 import { openLocalMarket } from "./local-market.ts";
 import { markdownTable, quantile, type Report } from "./report.ts";
@@ -94,7 +93,7 @@ class Consumer {
     const run = await startRun({
       ...from,
       key: this.#key,
-      store: new MemoryStore(),
+      store: memoryRuns(),
       task,
       offers,
       onProgress: (progress) => {
@@ -114,21 +113,5 @@ class Consumer {
   async stop(): Promise<void> {
     clearInterval(this.#watch);
     await this.#links.stop();
-  }
-}
-
-class MemoryStore implements RunStore {
-  readonly #runs = new Map<string, Run>();
-
-  async save(run: Run): Promise<void> {
-    this.#runs.set(run.taskId, run);
-  }
-
-  async load(taskId: string): Promise<Run | undefined> {
-    return this.#runs.get(taskId);
-  }
-
-  async all(): Promise<Run[]> {
-    return [...this.#runs.values()];
   }
 }

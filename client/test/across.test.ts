@@ -1,12 +1,11 @@
 /** Runs whose workers are at several providers. */
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
-import { after, before, describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 import {
   bytesFile,
   type FoundOffers,
   fetchRun,
   findOffers,
-  type Links,
   memorySink,
   prepareTask,
   providersOf,
@@ -20,43 +19,28 @@ import {
   watchRun,
 } from "@dekuper/client";
 import { createNodeLinks } from "@dekuper/client/node";
-import {
-  DekuperError,
-  isDekuperError,
-  type LeaseRef,
-  parseTaskFile,
-  type RunStatus,
-} from "@dekuper/protocol";
+import { DekuperError, type LeaseRef, parseTaskFile, type RunStatus } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
-import { startTestChain, type TestAccount, type TestChain } from "./chain.ts";
-import { type FakeProvider, startProvider } from "./fake-provider.ts";
+import { startTestChain } from "./chain.ts";
+import { startProvider } from "./fake-provider.ts";
 import { memoryCheckpoints, memoryRuns } from "./memory-stores.ts";
 
 const running: RunStatus = { phase: "running", attempt: 1, workers: ["running", "running"] };
 
-describe("a run at several providers", () => {
-  let chain: TestChain;
-  let consumer: TestAccount;
-  let links: Links;
-  /** The cheapest first. */
-  let providers: readonly [FakeProvider, FakeProvider, FakeProvider];
-  before(async () => {
-    chain = await startTestChain();
-    consumer = await chain.account({ balance: 500 });
-    providers = [
-      await startProvider(chain, "Ada", 1_000_000n),
-      await startProvider(chain, "Bea", 2_000_000n),
-      await startProvider(chain, "Cleo", 3_000_000n),
-    ];
-    const { directory } = consumer.market;
-    links = createNodeLinks({ network: chain.network, key: consumer.key, directory });
-  });
-  after(async () => {
-    await links?.stop();
-    for (const provider of providers ?? []) await provider.stop();
-    await chain?.stop();
-  });
+const chain = await startTestChain();
+after(() => chain.stop());
+const { market, key } = await chain.account({ balance: 500 });
+/** The cheapest first. */
+const providers = [
+  await startProvider(chain, "Ada", 1_000_000n),
+  await startProvider(chain, "Bea", 2_000_000n),
+  await startProvider(chain, "Cleo", 3_000_000n),
+] as const;
+const [ada, bea, cleo] = providers;
+const links = createNodeLinks({ network: chain.network, key, directory: market.directory });
+after(() => Promise.all([links.stop(), ...providers.map((provider) => provider.stop())]));
 
+describe("a run at several providers", () => {
   const prepare = (more: string, salt?: Hex) =>
     prepareTask({
       file: parseTaskFile(
@@ -64,24 +48,23 @@ describe("a run at several providers", () => {
       ),
       network: chain.network,
       token: { symbol: "dUSD", decimals: 6 },
-      key: consumer.key,
+      key,
       salt,
       inputs: { files: [bytesFile("train.py", stringToBytes("import torch"))] },
     });
   const find = async (more: string): Promise<FoundOffers> =>
-    findOffers({ market: consumer.market, links, task: await prepare(more) });
+    findOffers({ market, links, task: await prepare(more) });
   const hired = ({ offers, hires }: FoundOffers) => offers.slice(0, hires).map(({ provider }) => provider);
   const start = async (
     more: string,
     store = memoryRuns(),
     confirmRate?: StartOptions["confirmRate"],
   ): Promise<Run> => {
-    const { market, key } = consumer;
     const task = await prepare(more);
     const { offers } = await findOffers({ market, links, task });
     return startRun({ market, links, key, store, task, offers, confirmRate });
   };
-  const stop = (run: Run) => stopRun({ market: consumer.market, links, run, now: true });
+  const stop = (run: Run) => stopRun({ market, links, run, now: true });
 
   it("takes as many providers as the task names, as are free, or as have room for all workers", async () => {
     const two = await find("workers: 4\nproviders: 2\n");
@@ -93,7 +76,7 @@ describe("a run at several providers", () => {
     const few = await find("workers: 4\nproviders: 4\n");
     deepEqual(few.offers, []);
     deepEqual(few.declined[0], {
-      node: providers[0].operator.address,
+      node: ada.operator.address,
       provider: "Ada",
       words: "is free, but the task needs 4 providers",
       isForNow: true,
@@ -103,10 +86,10 @@ describe("a run at several providers", () => {
   });
 
   it("passes over a provider that the others do not reach", async () => {
-    const { measure } = providers[1].node.answers;
+    const { measure } = bea.node.answers;
     for (const { node } of providers)
       node.answers.measure = async (request) =>
-        request.node === providers[1].operator.address || node === providers[1].node
+        request.node === bea.operator.address || node === bea.node
           ? { refused: { reason: "no-direct-way", needs: "Bea", has: "no answer" } }
           : { bytesPerSecond: 1, roundTripMs: 1 };
     const found = await find("workers: 4\nproviders: 2\n");
@@ -120,30 +103,29 @@ describe("a run at several providers", () => {
   });
 
   it("tells each node who the others are", async () => {
-    const { market } = consumer;
     const run = await start("workers: 4\nproviders: 2\n");
     equal(providersOf(run), "Ada and Bea");
     deepEqual([run.spec.workers, run.spec.providers], [4, 2]);
     const { taskId } = run;
-    const [ada, bea] = providers.map(({ operator }) => operator.address);
-    deepEqual(providers[0].started.at(-1)?.members, [{ site: 1, node: bea, taskId, index: 1 }]);
-    deepEqual(providers[1].started.at(-1)?.members, [{ site: 0, node: ada, taskId, index: 0 }]);
+    const [first, second] = providers.map(({ operator }) => operator.address);
+    deepEqual(ada.started.at(-1)?.members, [{ site: 1, node: second, taskId, index: 1 }]);
+    deepEqual(bea.started.at(-1)?.members, [{ site: 0, node: first, taskId, index: 0 }]);
     const { leases, ratePerHour } = await market.run(taskId);
-    deepEqual([leases.map(({ node }) => node), ratePerHour], [[ada, bea], 3_000_000n]);
+    deepEqual([leases.map(({ node }) => node), ratePerHour], [[first, second], 3_000_000n]);
     await stop(run);
     await chain.pass(60);
     equal((await market.run(taskId)).state, "stopped");
   });
 
   it("hires the next best provider if one fails before the order", async () => {
-    const { quote } = providers[0].node.answers;
-    providers[0].node.answers.quote = async () => ({ refused: { reason: "busy" } });
+    const { quote } = ada.node.answers;
+    ada.node.answers.quote = async () => ({ refused: { reason: "busy" } });
     const run = await start("workers: 4\nproviders: 2\n");
     // The others keep their places.
     equal(providersOf(run), "Cleo and Bea");
     await stop(run);
     const none = start("workers: 6\nproviders: 3\n");
-    await rejects(none, (error) => isDekuperError(error, "NO_NODE_FITS"));
+    await rejects(none, { code: "NO_NODE_FITS" });
     const fewer = await start("workers: 6\nproviders: 2-3\n");
     deepEqual([providersOf(fewer), fewer.spec.workers], ["Cleo and Bea", 4]);
     await stop(fewer);
@@ -151,7 +133,7 @@ describe("a run at several providers", () => {
     const asked: string[] = [];
     await stop(await start("providers: 2\n", undefined, async ({ provider }) => asked.push(provider) > 0));
     deepEqual(asked, ["Cleo"], "it is dearer than Ada");
-    Object.assign(providers[0].node.answers, { quote });
+    Object.assign(ada.node.answers, { quote });
   });
 
   it("hires only as many providers as the limits pay for, also if one raises its price", async (t) => {
@@ -160,7 +142,7 @@ describe("a run at several providers", () => {
       equal(providersOf(run), "Ada and Bea");
       await stop(run);
     }
-    const { node, operator } = providers[1];
+    const { node, operator } = bea;
     t.mock.method(
       node.answers as Required<typeof node.answers>,
       "quote",
@@ -181,7 +163,6 @@ describe("a run at several providers", () => {
     ["rate: 4", true],
   ] as const)
     it(`hires ${fits ? "a" : "no"} replacement with what the others leave of ${limit}`, async () => {
-      const { market, key } = consumer;
       const run = await start(`providers: 2\n${limit}\n`);
       await chain.pass(1_800);
       await market.stopLeases(run.taskId, [1]);
@@ -192,11 +173,10 @@ describe("a run at several providers", () => {
     });
 
   it("orders a replacement again, with all its time, if its first order was saved and never mined", async () => {
-    const { market, key } = consumer;
     const store = memoryRuns();
     const run = await start("", store);
     const options = { market, links, key, store, run, task: await prepare("", run.spec.salt) };
-    await providers[0].operator.complete(run.taskId);
+    await ada.operator.complete(run.taskId);
     const createTask = () => Promise.reject(new DekuperError("INSUFFICIENT_GAS", "No coin."));
     await rejects(replaceRun({ ...options, market: { ...market, createTask } }), /No coin/);
     const next = await replaceRun({ ...options, run: (await store.load(run.taskId)) as Run });
@@ -205,9 +185,7 @@ describe("a run at several providers", () => {
   });
 
   it("goes on with another provider for a lost one, and has one log, one result and one bill", async () => {
-    const { market, key } = consumer;
     for (const provider of providers) provider.started.length = 0;
-    const [ada, bea, cleo] = providers;
     const [store, stores] = [memoryRuns(), [memoryCheckpoints(), memoryCheckpoints()]];
     const checkpoints = (site: number) => stores[site] ?? memoryCheckpoints();
     const more = "workers: 4\nproviders: 2\nbudget: 100 dUSD\n";
@@ -272,9 +250,7 @@ describe("a run at several providers", () => {
   });
 
   it("ends the workers everywhere if the command fails at one provider", async () => {
-    const { market, key } = consumer;
     const run = await start("workers: 4\nproviders: 2\n");
-    const [ada, bea] = providers;
     for (const { node } of providers) node.log.isEnded = true;
     ada.status = { ...running, phase: "over", left: { reason: "data-unusable" } };
     bea.status = running;
@@ -284,15 +260,12 @@ describe("a run at several providers", () => {
       await bea.operator.complete(run.taskId, undefined, 1);
       return bea.status;
     };
-    const events: RunEvent[] = [];
-    for await (const event of watchRun({ market, links, key, run })) events.push(event);
-    const over = events.at(-1);
+    let over: RunEvent | undefined;
+    for await (const event of watchRun({ market, links, key, run })) over = event;
     match((over?.kind === "over" && over.words) || "", /the task's data cannot be used/);
   });
 
   it("fetches what the others have delivered once a silent provider is stopped", async () => {
-    const { market, key } = consumer;
-    const [ada, bea] = providers;
     ada.started.length = 0;
     const run = await start("workers: 4\nproviders: 2\n");
     await ada.finish(run.taskId, { answer: "1" });
@@ -306,10 +279,9 @@ describe("a run at several providers", () => {
   });
 
   it("hires no replacement for a run without a budget that has cost all that was planned", async () => {
-    const { market, key } = consumer;
     const run = await start("prepaid: 2h\n");
     await chain.pass(run.order.duration);
-    await providers[0].operator.complete(run.taskId);
+    await ada.operator.complete(run.taskId);
     const task = await prepare("prepaid: 2h\n", run.spec.salt);
     await rejects(
       replaceRun({ market, links, key, store: memoryRuns(), run, task }),

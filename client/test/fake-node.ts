@@ -103,10 +103,8 @@ export async function startFakeNode(network: Network, secret: Uint8Array) {
       await stream.writeFrame(encodeAnswer("put", { isThere }));
       if (isThere) return;
       const cut = node.cuts.shift();
-      const pieces: Uint8Array[] = [];
-      for await (const bytes of stream.bytes(cut ?? size)) pieces.push(bytes);
+      const part = Uint8Array.from(await stream.whole(cut ?? size));
       if (cut !== undefined) throw new Error("cut");
-      const part = Uint8Array.from(Buffer.concat(pieces));
       if (digestOf(part) !== digest)
         throw new DekuperError("BLOB_CORRUPT", "The bytes are not the named ones.");
       node.parts.set(digest, part);

@@ -20,7 +20,6 @@ import { anOffer, type Operator, registerNode } from "./operator.ts";
 
 /** A provider that is really registered and connected, but only pretends to run pods. */
 export interface FakeProvider {
-  readonly name: string;
   readonly operator: Operator;
   readonly node: FakeNode;
   /** The data that the client handed over with `start`. */
@@ -51,7 +50,6 @@ export async function startProvider(
   const { deployment } = chain.network;
   const orders = new Map<Hex, { readonly order: Order; readonly index: number }>();
   const provider: FakeProvider = {
-    name,
     operator,
     node,
     started: [],

@@ -15,7 +15,6 @@ import {
   type DirectoryNode,
   digestOf,
   envelopeOf,
-  isDekuperError,
   registryPublicKey,
   type TreePart,
 } from "@dekuper/protocol";
@@ -29,7 +28,6 @@ const network = aNetwork();
 const operator = newSpendingKey();
 const consumer = newSpendingKey();
 const taskId: Hex = `0x${"12".repeat(32)}`;
-const code = (expected: string) => (error: unknown) => isDekuperError(error) && error.code === expected;
 const bytes = (size: number) => Uint8Array.from({ length: size }, (_, index) => index % 251);
 
 /** A registry that knows one node. */
@@ -116,7 +114,7 @@ describe("links to a node over libp2p", () => {
     node.cuts.push(100_000);
     deepEqual(await links.get(address, name), part);
     node.parts.set(name, bytes(9));
-    await rejects(links.get(address, name), code("BLOB_CORRUPT"));
+    await rejects(links.get(address, name), { code: "BLOB_CORRUPT" });
   });
 
   it("moves parts over TLS where the node has a part server, and over libp2p once that is gone", async () => {
@@ -150,8 +148,8 @@ describe("links to a node over libp2p", () => {
   });
 
   it("throws what the node says, and gives up on a part that it lacks", async () => {
-    await rejects(links.ask(address, "stop", { taskId, index: 0 }), code("WRONG_STATE"));
-    await rejects(links.get(address, taskId), code("BLOB_NOT_FOUND"));
+    await rejects(links.ask(address, "stop", { taskId, index: 0 }), { code: "WRONG_STATE" });
+    await rejects(links.get(address, taskId), { code: "BLOB_NOT_FOUND" });
   });
 
   it("asks for offers without a key, and for nothing else", async () => {
@@ -159,7 +157,7 @@ describe("links to a node over libp2p", () => {
     node.answers.offer = async () => ({ workers: 1, ratePerHour: 5n, hasImage: true });
     const envelope = envelopeOf(aSpec());
     equal(((await visitor.ask(address, "offer", { envelope })) as { ratePerHour: bigint }).ratePerHour, 5n);
-    await rejects(visitor.ask(address, "status", { taskId, index: 0 }), code("NOT_ALLOWED"));
+    await rejects(visitor.ask(address, "status", { taskId, index: 0 }), { code: "NOT_ALLOWED" });
   });
 
   it("hears which nodes are alive, and how many GPUs they have free", async () => {
@@ -179,7 +177,7 @@ describe("links to a node over libp2p", () => {
     const directory = directoryOf([`/ip4/127.0.0.1/tcp/${port}`]);
     const waiting = linksOf({ directory });
     const late = waiting.ask(address, "status", { taskId, index: 0 }, AbortSignal.timeout(200));
-    await rejects(late, code("PEER_UNREACHABLE"));
+    await rejects(late, { code: "PEER_UNREACHABLE" });
     equal(waiting.isSilent(address), true);
   });
 
@@ -189,7 +187,7 @@ describe("links to a node over libp2p", () => {
     const directory = directoryOf(["/ip4/127.0.0.1/tcp/1"], dead);
     const lonely = linksOf({ directory });
     equal(lonely.isSilent(gone), false);
-    await rejects(lonely.ask(gone, "status", { taskId, index: 0 }), code("PEER_UNREACHABLE"));
+    await rejects(lonely.ask(gone, "status", { taskId, index: 0 }), { code: "PEER_UNREACHABLE" });
     equal(lonely.isSilent(gone), true);
     await rejects(lonely.ask(address, "status", { taskId, index: 0 }), /is not registered/);
   });

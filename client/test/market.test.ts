@@ -1,13 +1,12 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { after, describe, it } from "node:test";
 import { createMarket, publicClientOf } from "@dekuper/client";
-import { isDekuperError, taskIdOf, worth } from "@dekuper/protocol";
+import { taskIdOf, worth } from "@dekuper/protocol";
 import { type Address, bytesToHex, createWalletClient, custom, type Hex, http } from "viem";
 import { startTestChain } from "./chain.ts";
 import { anOffer, registerNode } from "./operator.ts";
 
 const DOLLAR = 1_000_000n;
-const code = (expected: string) => (error: unknown) => isDekuperError(error) && error.code === expected;
 
 const chain = await startTestChain();
 after(() => chain.stop());
@@ -46,7 +45,7 @@ describe("the market of a deployment", () => {
     const market = createMarket({ network, wallet: own.wallet, publicClient });
     await market.deposit(3n * DOLLAR);
     equal((await market.funds(address)).free, 3n * DOLLAR);
-    await rejects(market.deposit(8n * DOLLAR), code("INSUFFICIENT_FUNDS"));
+    await rejects(market.deposit(8n * DOLLAR), { code: "INSUFFICIENT_FUNDS" });
     await market.deposit(8n * DOLLAR, { mints: true });
     equal((await market.funds(address)).free, 11n * DOLLAR);
   });
@@ -96,7 +95,7 @@ describe("the market of a deployment", () => {
     const market = createMarket({ network: chain.network });
     await market.check();
     equal((await market.token()).symbol, "dUSD");
-    await rejects(market.withdraw(1n), code("NOT_ALLOWED"));
+    await rejects(market.withdraw(1n), { code: "NOT_ALLOWED" });
   });
 
   it("shows a run from the order to its result, with what was paid", async () => {
@@ -138,7 +137,7 @@ describe("the market of a deployment", () => {
     ok((stopped.endedAt ?? 0) >= stopped.orderedAt + 120);
     await node.complete(taskId);
     equal((await market.run(taskId)).state, "left");
-    await rejects((await chain.account()).market.stopLeases(taskId), code("NOT_ALLOWED"));
+    await rejects((await chain.account()).market.stopLeases(taskId), { code: "NOT_ALLOWED" });
   });
 
   it("explains what the contract refuses: a quote that has expired, an order that was sent before", async () => {
@@ -157,12 +156,12 @@ describe("the market of a deployment", () => {
     const find = async () => (await market.nodes()).find(({ address }) => address === node.address);
     equal((await find())?.offer?.name, "New");
     equal((await market.directory.lookUp(node.address))?.multiaddrs[0], "/ip4/127.0.0.1/tcp/1");
-    await rejects(node.market.retire(node.address), code("NOT_ALLOWED"));
+    await rejects(node.market.retire(node.address), { code: "NOT_ALLOWED" });
     await market.retire(node.address);
     equal(await find(), undefined);
     equal((await market.node(node.address)).isRetired, true);
     equal(await market.directory.lookUp(node.address), undefined);
-    await rejects(market.node(`0x${"11".repeat(20)}`), code("NOT_FOUND"));
+    await rejects(market.node(`0x${"11".repeat(20)}`), { code: "NOT_FOUND" });
   });
 
   it("writes statements whose balance is free and prepaid money, for consumer, owner and fee recipient", async () => {
@@ -195,8 +194,8 @@ describe("the market of a deployment", () => {
         network: { ...network, deployment: { ...network.deployment, ...change } },
         publicClient,
       }).check();
-    await rejects(checkOf({ chainId: 1 }), code("NETWORK_MISMATCH"));
-    await rejects(checkOf({ deploymentBlockHash: `0x${"ab".repeat(32)}` }), code("CHAIN_CHANGED"));
-    await rejects(checkOf({ token: `0x${"11".repeat(20)}` }), code("CONTRACT_MISSING"));
+    await rejects(checkOf({ chainId: 1 }), { code: "NETWORK_MISMATCH" });
+    await rejects(checkOf({ deploymentBlockHash: `0x${"ab".repeat(32)}` }), { code: "CHAIN_CHANGED" });
+    await rejects(checkOf({ token: `0x${"11".repeat(20)}` }), { code: "CONTRACT_MISSING" });
   });
 });

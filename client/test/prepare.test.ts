@@ -46,37 +46,30 @@ it("a node has more than four hours to put 200 GB into the pods, but not six", a
   equal(Date.now(), 6 * 3_600_000);
 });
 
-it("a node gets no data while it prepares another order of the account", async () => {
+/** Prepares a node that gives these answers and then is ready. Returns the calls that it got. */
+async function callsOf(answers: object[], firstPutFails?: Error): Promise<string[]> {
   const calls: string[] = [];
-  const answers = [
-    { isReady: false, doing: "waiting", isQueued: true, ratePerHour: 1n },
-    { isReady: false, doing: "waiting for the task's data", ratePerHour: 1n },
-  ];
-  const links = {
-    ask: async () => {
-      calls.push("ask");
-      return answers.shift() ?? { isReady: true, doing: "ready", ratePerHour: 1n };
-    },
-    put: async () => void calls.push("put"),
-  };
-  await prepare(links);
-  deepEqual(calls, ["ask", "ask", "put", "ask"]);
-});
-
-it("a node that has dropped the order meanwhile gets the data again", async () => {
-  const calls: string[] = [];
-  const coming = { isReady: false, doing: "waiting", ratePerHour: 1n };
-  const answers = [coming, { ...coming, isQueued: true }, { ...coming, lacksData: true }];
-  const links = {
+  await prepare({
     ask: async () => {
       calls.push("ask");
       return answers.shift() ?? { isReady: true, doing: "ready", ratePerHour: 1n };
     },
     put: async () => {
       calls.push("put");
-      if (calls.length === 2) throw new DekuperError("NOT_FOUND", "This node has no such lease.");
+      if (firstPutFails && calls.length === 2) throw firstPutFails;
     },
-  };
-  await prepare(links);
-  deepEqual(calls, ["ask", "put", "ask", "ask", "put", "ask"]);
+  });
+  return calls;
+}
+const coming = { isReady: false, doing: "waiting", ratePerHour: 1n };
+
+it("a node gets no data while it prepares another order of the account", async () => {
+  const answers = [{ ...coming, isQueued: true }, coming];
+  deepEqual(await callsOf(answers), ["ask", "ask", "put", "ask"]);
+});
+
+it("a node that has dropped the order meanwhile gets the data again", async () => {
+  const answers = [coming, { ...coming, isQueued: true }, { ...coming, lacksData: true }];
+  const dropped = new DekuperError("NOT_FOUND", "This node has no such lease.");
+  deepEqual(await callsOf(answers, dropped), ["ask", "put", "ask", "ask", "put", "ask"]);
 });

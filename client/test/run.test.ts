@@ -21,7 +21,6 @@ import { createNodeLinks } from "@dekuper/client/node";
 import {
   DekuperError,
   decodeSpec,
-  isDekuperError,
   parseTaskFile,
   type RunStatus,
   specDigest,
@@ -32,8 +31,6 @@ import { aRun } from "./builders.ts";
 import { startTestChain } from "./chain.ts";
 import { startProvider } from "./fake-provider.ts";
 import { memoryRuns } from "./memory-stores.ts";
-
-const code = (expected: string) => (error: unknown) => isDekuperError(error) && error.code === expected;
 
 const chain = await startTestChain();
 after(() => chain.stop());
@@ -141,7 +138,7 @@ describe("a run, from the search for a node to its result", () => {
       await market.stopLeases(run.taskId);
       const next = replaceRun({ market, links, key, store, run, task });
       if (isTaken) await market.stopLeases((await next).orders[1] ?? "0x");
-      else await rejects(next, code("NO_NODE_FITS"));
+      else await rejects(next, { code: "NO_NODE_FITS" });
     }
   });
 
@@ -154,12 +151,11 @@ describe("a run, from the search for a node to its result", () => {
     const statement = { ...result.statement, exitCode: 1 };
     cheap.status = { ...cheap.status, result: { ...result, statement } };
     const sink = memorySink();
-    await rejects(fetchRun({ market, links, key, run, sink }), code("RESULT_INVALID"));
+    await rejects(fetchRun({ market, links, key, run, sink }), { code: "RESULT_INVALID" });
     equal(sink.files.size, 0);
   });
 
   it("takes the next node if one fails before the order, and asks before it pays more than was offered", async () => {
-    cheap.ratePerHour = 1_000_000n;
     const task = await prepare();
     const { offers } = await findOffers({ market, links, task });
     cheap.ratePerHour = 1_500_000n;
@@ -217,11 +213,11 @@ describe("a run, from the search for a node to its result", () => {
     const poor = await chain.account();
     const task = await prepare();
     const refused = start(task, { market: poor.market, key: poor.key });
-    await rejects(refused, code("INSUFFICIENT_FUNDS"));
+    await rejects(refused, { code: "INSUFFICIENT_FUNDS" });
     const { control } = chain;
     const rich = await chain.account({ balance: 50 });
     await control.setBalance({ address: rich.address, value: 1n });
-    await rejects(start(task, { market: rich.market, key: rich.key }), code("INSUFFICIENT_GAS"));
+    await rejects(start(task, { market: rich.market, key: rich.key }), { code: "INSUFFICIENT_GAS" });
   });
 
   it("forgets a run that was saved and never ordered", async () => {

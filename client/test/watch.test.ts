@@ -86,6 +86,14 @@ const running: RunStatus = {
 };
 const over: RunStatus = { ...running, phase: "over", workers: ["ended"], left: { reason: "out-of-money" } };
 
+const outputParts = new Map<Digest, Uint8Array>();
+/** Links that give the parts of `outputOf`. */
+const outputs = { get: async (_node: unknown, name: Digest) => outputParts.get(name) };
+const outputOf = async (text: string) => ({
+  ...(await aBundle(taskKeyOf(key, run.spec.salt), [{ files: { a: text } }], outputParts)),
+  takenAt: 5,
+});
+
 describe("watchRun", () => {
   it("tells status, log and end, in this order", async () => {
     const events = await watch({ market: marketOf(), links: linksOf([running, over]), run });
@@ -150,32 +158,21 @@ describe("watchRun", () => {
   });
 
   it("copies the output, including the last state of a run without a result", async () => {
-    const parts = new Map<Digest, Uint8Array>();
-    const state = async (text: string) => ({
-      output: {
-        ...(await aBundle(taskKeyOf(key, run.spec.salt), [{ files: { a: text } }], parts)),
-        takenAt: 5,
-      },
-    });
     const sink = memorySink();
     const statuses = [
-      { ...running, ...(await state("1")) },
-      { ...over, ...(await state("2")) },
+      { ...running, output: await outputOf("1") },
+      { ...over, output: await outputOf("2") },
     ];
-    const links = linksOf(statuses, { get: async (_: unknown, name: Digest) => parts.get(name) });
+    const links = linksOf(statuses, outputs);
     const events = await watch({ market: marketOf(), links, run, output: sink });
     equal(`${Buffer.from(sink.files.get("a") ?? [])}`, "2");
     equal(events.filter(({ kind }) => kind === "output").length, 2);
   });
 
   it("says once why the output cannot be written, and goes on", async () => {
-    const parts = new Map<Digest, Uint8Array>();
-    const bundle = await aBundle(taskKeyOf(key, run.spec.salt), [{ files: { a: "1" } }], parts);
-    const status = { ...running, output: { ...bundle, takenAt: 5 } };
+    const status = { ...running, output: await outputOf("1") };
     const full = { ...memorySink(), commit: () => Promise.reject(new Error("no space left")) };
-    const links = linksOf([status, status, over], {
-      get: async (_: unknown, name: Digest) => parts.get(name),
-    });
+    const links = linksOf([status, status, over], outputs);
     const events = await watch({ market: marketOf(), links, run, output: full });
     const words = events.flatMap((event) => (event.kind === "notice" ? event.words : []));
     deepEqual(words, ["The run's output cannot be copied to this machine: no space left"]);

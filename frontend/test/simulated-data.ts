@@ -1,6 +1,7 @@
 import { readInputs } from "@dekuper/client/node";
-import { type Digest, openIndex, openRoot, sealTree, type TaskKey } from "@dekuper/protocol";
+import { type Digest, sealTree, type TaskKey } from "@dekuper/protocol";
 import type { BlobStore } from "../../oracle/src/peer/peer.ts";
+import { openTree } from "../../oracle/test/trees.ts";
 import type { SimulatedWorker } from "./simulated-run.ts";
 
 /** The contents of a task's inputs, by path. */
@@ -10,17 +11,7 @@ export async function inputsOf(
   blobs: BlobStore,
 ): Promise<ReadonlyMap<string, Uint8Array>> {
   if (tree === undefined) return new Map();
-  const read = (name: Digest) => blobs.read(name);
-  const { files, parts } = await openIndex(key, await openRoot(key, tree, read), read);
-  const plain = await Promise.all(parts.map(async (name) => key.open(await read(name))));
-  return new Map(
-    files.map((file) => [
-      file.path,
-      Buffer.concat(
-        file.parts.map(([part, at, length]) => plain[part]?.subarray(at, at + length) ?? new Uint8Array()),
-      ),
-    ]),
-  );
+  return (await openTree(key, tree, (name) => blobs.read(name))).files;
 }
 
 /** Seals what a worker has written to /output. */

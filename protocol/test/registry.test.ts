@@ -112,6 +112,9 @@ describe("findImage", () => {
     return { asked, fetch };
   };
 
+  const find = (digest: string, fetch: Parameters<typeof findImage>[2]) =>
+    findImage(`ghcr.io/a/b@${digest}`, undefined, fetch);
+
   it("adds up what is downloaded of an image: its config and its layers", async () => {
     const { fetch, asked } = registry(image);
     const found = await findImage(`docker.io/busybox@${image.digest}`, undefined, fetch);
@@ -123,7 +126,7 @@ describe("findImage", () => {
 
   it("takes linux/amd64 of an index", async () => {
     const { fetch, asked } = registry(index, image);
-    const found = await findImage(`ghcr.io/a/b@${index.digest}`, undefined, fetch);
+    const found = await find(index.digest, fetch);
     assert.deepEqual(found, { kind: "found", bytes: 1_107 });
     assert.equal(asked.length, 2);
   });
@@ -133,20 +136,16 @@ describe("findImage", () => {
     const nested = of({ manifests: [entry("linux", "amd64", index.digest)] });
     const { fetch } = registry(arm, nested, index, image);
     for (const { digest } of [arm, nested])
-      assert.deepEqual(await findImage(`ghcr.io/a/b@${digest}`, undefined, fetch), {
-        kind: "other-platform",
-      });
+      assert.deepEqual(await find(digest, fetch), { kind: "other-platform" });
   });
 
   it("is missing if the registry does not have it, or requires a login", async () => {
     for (const status of [401, 403, 404])
-      assert.deepEqual(await findImage(`ghcr.io/a/b@${digest}`, undefined, async () => answer(status)), {
-        kind: "missing",
-      });
+      assert.deepEqual(await find(digest, async () => answer(status)), { kind: "missing" });
   });
 
   it("asks with an anonymous token where the registry wants one", async () => {
-    const found = await findImage(`ghcr.io/a/b@${image.digest}`, undefined, async (url, headers) => {
+    const found = await find(image.digest, async (url, headers) => {
       if (url.pathname === "/token") return answer(200, {}, JSON.stringify({ token: "t" }));
       return headers.authorization === "Bearer t"
         ? answer(200, {}, image.body)
@@ -163,21 +162,16 @@ describe("findImage", () => {
     ];
     for (const given of wrong)
       await assert.rejects(
-        findImage(`ghcr.io/a/b@${digest}`, undefined, async () => given),
+        find(digest, async () => given),
         { code: "IMAGE_NOT_FOUND", retryable: true },
       );
     const busyToken = async (url: URL) =>
       url.pathname === "/token"
         ? answer(503)
         : answer(401, { "www-authenticate": 'Bearer realm="https://ghcr.io/token"' });
-    await assert.rejects(findImage(`ghcr.io/a/b@${digest}`, undefined, busyToken), { retryable: true });
+    await assert.rejects(find(digest, busyToken), { retryable: true });
     const unreadable = of({ layers: [{ digest: "sha256:../..", size: -1 }] });
-    await assert.rejects(
-      findImage(`ghcr.io/a/b@${unreadable.digest}`, undefined, registry(unreadable).fetch),
-      {
-        retryable: true,
-      },
-    );
+    await assert.rejects(find(unreadable.digest, registry(unreadable).fetch), { retryable: true });
   });
 });
 

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
-  type DekuperError,
   decodeSpec,
   encodeSpec,
   envelopeOf,
@@ -13,15 +12,13 @@ import {
 } from "../src/index.ts";
 import { spec } from "./builders.ts";
 
-const code = (code: string) => (error: unknown) => (error as DekuperError).code === code;
-
 describe("a task's spec", () => {
   it("is read back from its canonical bytes and nothing else", () => {
     const bytes = encodeSpec(spec);
     assert.deepEqual(decodeSpec(bytes, specDigest(spec)), spec);
     const spaced = new TextEncoder().encode(JSON.stringify(spec, null, 1));
-    assert.throws(() => decodeSpec(spaced, specDigest(spec)), code("MESSAGE_INVALID"));
-    assert.throws(() => decodeSpec(bytes, `0x${"00".repeat(32)}`), code("BLOB_CORRUPT"));
+    assert.throws(() => decodeSpec(spaced, specDigest(spec)), { code: "MESSAGE_INVALID" });
+    assert.throws(() => decodeSpec(bytes, `0x${"00".repeat(32)}`), { code: "BLOB_CORRUPT" });
   });
 
   it("is refused with reserved variables, an image by tag, or more /dev/shm than memory", () => {
@@ -35,7 +32,7 @@ describe("a task's spec", () => {
       { image: "torch:latest" },
     ]) {
       const changed = { ...spec, ...change } as TaskSpec;
-      assert.throws(() => decodeSpec(encodeSpec(changed), specDigest(changed)), code("MESSAGE_INVALID"));
+      assert.throws(() => decodeSpec(encodeSpec(changed), specDigest(changed)), { code: "MESSAGE_INVALID" });
     }
   });
 
@@ -64,7 +61,7 @@ describe("an image reference", () => {
       `ghcr.io/X@${digest}`,
       "a.b/c@sha256:12",
     ]) {
-      assert.throws(() => parseImage(bad), code("IMAGE_INVALID"), bad);
+      assert.throws(() => parseImage(bad), { code: "IMAGE_INVALID" }, bad);
     }
   });
 });

@@ -1,5 +1,4 @@
 import { expect } from "chai";
-import type { HDNodeWallet } from "ethers";
 import {
   consumer,
   DOLLAR,
@@ -11,12 +10,15 @@ import {
   owner,
   stranger,
 } from "./chain.ts";
-import { busyMarket, type Market, openMarket } from "./market.ts";
+import { busyMarket, openMarket } from "./market.ts";
 
 const COIN = 10n ** 16n;
 
-/** A permit for the escrow to take `amount` from `holder` within the hour. */
-async function permit({ token, escrow }: Market, holder: HDNodeWallet, amount: bigint) {
+/** A market in which the owner has a dollar, and his permit for the escrow to take it. */
+async function marketWithPermit() {
+  const market = await loadFixture(openMarket);
+  const { token, escrow } = market;
+  await token.mint(owner, DOLLAR);
   const deadline = 2 ** 32;
   const fields = ["address owner", "address spender", "uint256 value", "uint256 nonce", "uint256 deadline"];
   const types = fields.map((field) => {
@@ -24,13 +26,13 @@ async function permit({ token, escrow }: Market, holder: HDNodeWallet, amount: b
     return { type, name };
   });
   const { name, version, chainId, verifyingContract } = await token.eip712Domain();
-  const signature = await holder.signTypedData(
+  const signature = await owner.signTypedData(
     { name, version, chainId, verifyingContract },
     { Permit: types },
-    { ...{ owner: holder.address, spender: await escrow.getAddress(), value: amount }, nonce: 0, deadline },
+    { ...{ owner: owner.address, spender: await escrow.getAddress(), value: DOLLAR }, nonce: 0, deadline },
   );
   const { v, r, s } = ethers.Signature.from(signature);
-  return [deadline, v, r, s] as const;
+  return { market, signed: [deadline, v, r, s] as const };
 }
 
 describe("A deposit", () => {
@@ -47,26 +49,20 @@ describe("A deposit", () => {
   });
 
   it("needs no earlier approval with a permit", async () => {
-    const market = await loadFixture(openMarket);
-    await market.token.mint(owner, DOLLAR);
-    const signed = await permit(market, owner, DOLLAR);
+    const { market, signed } = await marketWithPermit();
     await market.escrow.connect(owner).depositWithPermit(consumer, DOLLAR, ...signed, { value: COIN });
     expect(await market.escrow.balanceOf(consumer)).to.equal(DOLLAR);
   });
 
   it("succeeds if another account has sent the permit before", async () => {
-    const market = await loadFixture(openMarket);
-    await market.token.mint(owner, DOLLAR);
-    const signed = await permit(market, owner, DOLLAR);
+    const { market, signed } = await marketWithPermit();
     await market.token.connect(stranger).permit(owner, market.escrow, DOLLAR, ...signed);
     await market.escrow.connect(owner).depositWithPermit(owner, DOLLAR, ...signed);
     expect(await market.escrow.balanceOf(owner)).to.equal(DOLLAR);
   });
 
   it("fails with the permit of another account", async () => {
-    const market = await loadFixture(openMarket);
-    await market.token.mint(owner, DOLLAR);
-    const signed = await permit(market, owner, DOLLAR);
+    const { market, signed } = await marketWithPermit();
     await expect(
       market.escrow.connect(stranger).depositWithPermit(stranger, DOLLAR, ...signed),
     ).to.be.revertedWithCustomError(market.token, "ERC20InsufficientAllowance");

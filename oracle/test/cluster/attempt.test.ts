@@ -123,29 +123,28 @@ describe("a snapshot", () => {
     for (let at = 0; at < bytes.length; at += 7_001) yield bytes.subarray(at, at + 7_001);
   }
 
+  const read = (pieces: Buffer[], held: Digest[] = []) =>
+    receiveSnapshot(split(Buffer.concat(pieces)), new MemoryParts(), new Set(held));
+
   it("stores what is new, and names every part with the size of all", async () => {
     const { part, sent, named, last } = await frames();
     const { name, bytes } = part;
     const wanted = { root: name, parts: [name], size: bytes.length };
-    const read = (pieces: Buffer[], held: Digest[]) =>
-      receiveSnapshot(split(Buffer.concat(pieces)), new MemoryParts(), new Set(held));
-    assert.deepEqual(await read([sent, last], []), wanted);
+    assert.deepEqual(await read([sent, last]), wanted);
     assert.deepEqual(await read([named, last], [name]), wanted);
   });
 
   it("is undefined if the folder is empty or changed while it was read", async () => {
     const nothing = frame(bytesToHex(new Uint8Array(32)), 0);
-    assert.equal(await receiveSnapshot(split(nothing), new MemoryParts(), new Set()), undefined);
+    assert.equal(await read([nothing]), undefined);
   });
 
   it("fails if it breaks off, or if a part was changed", async () => {
     const { sent, last } = await frames();
     const changed = Buffer.from(sent);
     changed.writeUInt8(changed.readUInt8(50_000) ^ 1, 50_000);
-    const read = (...pieces: Buffer[]) =>
-      receiveSnapshot(split(Buffer.concat(pieces)), new MemoryParts(), new Set());
-    await assert.rejects(read(sent.subarray(0, 60_000)), { code: "OUTPUT_UNREADABLE" });
-    await assert.rejects(read(sent), { code: "OUTPUT_UNREADABLE" });
-    await assert.rejects(read(changed, last), { code: "BLOB_CORRUPT" });
+    await assert.rejects(read([sent.subarray(0, 60_000)]), { code: "OUTPUT_UNREADABLE" });
+    await assert.rejects(read([sent]), { code: "OUTPUT_UNREADABLE" });
+    await assert.rejects(read([changed, last]), { code: "BLOB_CORRUPT" });
   });
 });

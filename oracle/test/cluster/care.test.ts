@@ -66,13 +66,7 @@ describe("the workers of a lease", () => {
 
 describe("a worker that the daemon does not reach", () => {
   /** Beats once a second until the worker with rank 1 is lost. Returns the seconds. */
-  async function secondsUntilLost(
-    answer: () => Promise<unknown>,
-    {
-      isClusterReachable = () => true,
-      limit = 60,
-    }: { isClusterReachable?: () => boolean; limit?: number } = {},
-  ): Promise<number> {
+  async function secondsUntilLost(answer: () => Promise<unknown>, isClusterReachable = true) {
     let now = 0;
     const links = new Map([
       ["pod-0", { isConnected: true, heardAt: Number.POSITIVE_INFINITY, ask: answer }],
@@ -80,8 +74,8 @@ describe("a worker that the daemon does not reach", () => {
     ]) as unknown as Map<string, AgentLink>;
     const pulse = new Pulse({ linkTo: (uid) => links.get(uid) }, () => now);
     const workers = workersOf(aLease([aPod(0), aPod(1)]), saying(atWork(), atWork()));
-    for (; now < limit * 1000; now += 1000)
-      if ((await pulse.lost(workers, isClusterReachable())).length > 0) return now / 1000;
+    for (; now < 60_000; now += 1000)
+      if ((await pulse.lost(workers, isClusterReachable)).length > 0) return now / 1000;
     return Number.POSITIVE_INFINITY;
   }
 
@@ -99,8 +93,7 @@ describe("a worker that the daemon does not reach", () => {
   });
 
   it("is not lost while the API server is away", async () => {
-    const isClusterReachable = () => false;
-    const seconds = await secondsUntilLost(async () => ({ reached: false }), { isClusterReachable });
+    const seconds = await secondsUntilLost(async () => ({ reached: false }), false);
     assert.equal(seconds, Number.POSITIVE_INFINITY);
   });
 });

@@ -49,16 +49,7 @@ describe("the doctor's test of the network", () => {
 
   it("proves nothing if no connection works at all", () => {
     const silent = failing(network({ controlReached: false }));
-    assert.deepEqual(silent, [
-      "probe",
-      "other pods",
-      "metadata",
-      "API server",
-      "kubelet",
-      "outside",
-      "IPv6",
-      "from other pods",
-    ]);
+    assert.deepEqual(silent, ["probe", ...targets.map(({ check }) => check), "from other pods"]);
     assert.deepEqual(failing(network({ log: good.replace("tcp=127.0.0.1:18080 reached\n", "") })), silent);
   });
 

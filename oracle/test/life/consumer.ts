@@ -35,9 +35,9 @@ async function again<T>(work: () => Promise<T>): Promise<T> {
 let turn: Promise<unknown> = Promise.resolve();
 
 /** A consumer who orders by hand, step by step, as a client does. */
-export async function startConsumer(t: Pick<TestContext, "after">, balance = 100) {
+export async function startConsumer(t: Pick<TestContext, "after">) {
   const { network } = chain;
-  const account = turn.then(() => chain.account({ balance }));
+  const account = turn.then(() => chain.account({ balance: 100 }));
   turn = account;
   const { market, key, address } = await account;
   const links: Links = createLinks({ network, key, directory: market.directory, transports: [tcp()] });

@@ -85,7 +85,7 @@ describe("a run goes on", () => {
     await saved();
     cluster.lose();
     await until("the command runs again", () => cluster.started.length === 2);
-    const { files } = cluster.received.get(`${taskId}:0`) ?? {};
+    const files = cluster.received.get(`${taskId}:0`);
     assert.deepEqual(files, { "input/seed.txt": "17\n", "checkpoint/step.txt": "7" });
     cluster.exit();
     const { sink } = await result();
@@ -98,7 +98,7 @@ describe("a run goes on", () => {
     await run.saved();
     cluster.loseWorker(0);
     await until("the others run again", () => cluster.started.length === 2);
-    assert.equal(cluster.received.get(`${taskId}:0`)?.files["checkpoint/step.txt"], "7");
+    assert.equal(cluster.received.get(`${taskId}:0`)?.["checkpoint/step.txt"], "7");
     await untilSeen(run, 2, ["lost", "running", "running"]);
     cluster.replace(0);
     await until("all run again", () => cluster.started.length === 3);

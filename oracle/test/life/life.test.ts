@@ -13,7 +13,7 @@ describe("a lease, from offer to result", () => {
     const taskId = await consumer.hire(node, prepared);
     await consumer.start(node, taskId, prepared);
     await until("the command runs", () => cluster.running === 1);
-    assert.deepEqual(cluster.received.get(`${taskId}:0`)?.files, { "input/seed.txt": "17\n" });
+    assert.deepEqual(cluster.received.get(`${taskId}:0`), { "input/seed.txt": "17\n" });
     cluster.exit();
     await until("the run is over", () => consumer.isOver(node, taskId));
     const { statement, sink } = await consumer.fetch(node, taskId);
@@ -39,7 +39,7 @@ describe("a lease, from offer to result", () => {
       await until("the command runs", () => cluster.running === 1);
       cluster.exit();
       await until("the run has ended", async () => (await market.run(taskId)).state === "completed");
-      return cluster.received.get(`${taskId}:0`)?.files;
+      return cluster.received.get(`${taskId}:0`);
     };
     first.cluster.output = { "model/sub/weights": "weights", "model/config": "{}", other: "no" };
     await runOn(first, await consumer.task({ name: "base" }));

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { DekuperError, type Digest, type LeaseRef, TaskKey, type TaskSpec } from "@dekuper/protocol";
+import { DekuperError, type Digest, type LeaseRef, TaskKey } from "@dekuper/protocol";
 import { hexToBytes } from "viem";
 import { leaseName } from "../../src/chain/leases.ts";
 import type {
@@ -16,13 +16,6 @@ import type {
   WorkerObservation,
 } from "../../src/cluster/driver.ts";
 import { readTree, storeTree, type Texts } from "../trees.ts";
-
-/** What the workers were given with their last attempt. */
-interface Received {
-  readonly spec: TaskSpec;
-  /** By folder and path, such as `input/seed.txt`. */
-  readonly files: Texts;
-}
 
 interface Worker {
   uid: string;
@@ -49,7 +42,8 @@ export class MemoryCluster implements ClusterDriver {
   /** Every lease whose pods were ever made, and every attempt that was ever started. */
   readonly made: string[] = [];
   readonly started: string[] = [];
-  readonly received = new Map<string, Received>();
+  /** The files that the workers got with their last attempt, by folder and path, such as `input/seed.txt`. */
+  readonly received = new Map<string, Texts>();
   /** Parts that lay in the pods before their lease was hired. */
   readonly preloaded = new Set<Digest>();
   /** What every worker leaves in /output and in CHECKPOINT_DIR, by path. */
@@ -186,7 +180,7 @@ export class MemoryCluster implements ClusterDriver {
     for (const tree of trees) await open("input", tree.root, new TaskKey(hexToBytes(tree.seed), tree.salt));
     if (inputs !== undefined) await open("input", inputs);
     for (const root of checkpoint) await open("checkpoint", root);
-    this.received.set(leaseName(key), { spec, files });
+    this.received.set(leaseName(key), files);
     this.started.push(leaseName(key));
     Object.assign(lease, { attempt, key: taskKey });
     for (const worker of lease.workers) {

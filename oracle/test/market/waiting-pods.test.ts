@@ -45,10 +45,10 @@ describe("pods that wait for a hire", () => {
     });
   });
 
+  const act = () => pods.look(signal).then(() => pods.settled());
   const look = async () => {
     seen = await cluster.observe();
-    await pods.look(signal);
-    await pods.settled();
+    await act();
     seen = await cluster.observe();
   };
 
@@ -89,8 +89,7 @@ describe("pods that wait for a hire", () => {
     const arrive = async (name: Hex | undefined) => {
       if (name !== undefined) journal.parts.add(lease, "input", name, [name]);
       await look();
-      await pods.look(signal);
-      await pods.settled();
+      await act();
       assert.deepEqual(pods.standingOf(lease), { kind: "ready", hasInputs: true });
     };
     await arrive(undefined);
@@ -115,8 +114,7 @@ describe("pods that wait for a hire", () => {
     seen = seen.map((lease) =>
       lease.taskId === hired.taskId ? { ...lease, stage: "pending", reason: "Unschedulable" } : lease,
     );
-    await pods.look(signal);
-    await pods.settled();
+    await act();
     assert.ok(!(await cluster.observe()).some(({ taskId }) => taskId === waiting.taskId));
     assert.equal(pods.standingOf(waiting).kind, "yielding");
     await look();
@@ -140,8 +138,7 @@ describe("pods that wait for a hire", () => {
     for (const end = now + 60; now < end; now += 10) {
       pods.ask(lease);
       seen = (await cluster.observe()).map((one) => ({ ...one, stage: "ended" }));
-      await pods.look(signal);
-      await pods.settled();
+      await act();
     }
     assert.equal(pods.standingOf(lease).kind, "refused");
   });

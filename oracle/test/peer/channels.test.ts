@@ -14,16 +14,7 @@ import {
   MAX_SEALED_BYTES,
 } from "@dekuper/protocol";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
-import {
-  aPart,
-  deployment,
-  eventually,
-  Registry,
-  startTestNode,
-  type TestPart,
-  taskIdOf,
-  waiting,
-} from "./network.ts";
+import { aPart, deployment, eventually, startTestNode, type TestPart, taskIdOf, waiting } from "./network.ts";
 import { aCustomer, type Stranger, startStranger } from "./stranger.ts";
 
 const MIB = 2 ** 20;
@@ -32,7 +23,6 @@ const account = () => privateKeyToAccount(generatePrivateKey());
 
 const asked: string[] = [];
 const node = await startTestNode({
-  registry: new Registry(),
   limits: { streamIdleMs: 1_000 },
   answers: {
     status: async (_, { consumer }) => {

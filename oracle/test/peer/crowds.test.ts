@@ -6,16 +6,7 @@ import { callPut, encodeRequest, envelopeOf, type FramedStream, MAX_SEALED_BYTES
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
 import { DEFAULT_PEER_LIMITS } from "../../src/peer/options.ts";
 import { aTaskSpec } from "../task-spec.ts";
-import {
-  aPart,
-  eventually,
-  Registry,
-  started,
-  startTestNode,
-  type TestNode,
-  type TestNodeOptions,
-  taskIdOf,
-} from "./network.ts";
+import { aPart, eventually, started, startTestNode, type TestNode, taskIdOf } from "./network.ts";
 import { aCustomer, type Stranger, startStranger } from "./stranger.ts";
 
 const MIB = 2 ** 20;
@@ -24,8 +15,6 @@ const lease = { taskId: taskIdOf(1), index: 0 };
 const attackers = ["127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.5"];
 const envelope = envelopeOf(aTaskSpec());
 
-const aNode = (options: Partial<TestNodeOptions> = {}) =>
-  startTestNode({ registry: new Registry(), ...options });
 const aStranger = (host?: string) => startStranger(generatePrivateKey(), host);
 
 async function aSocket(node: TestNode, localAddress: string): Promise<Socket> {
@@ -39,7 +28,7 @@ async function aSocket(node: TestNode, localAddress: string): Promise<Socket> {
 
 describe("four addresses that take all connections and stay silent", () => {
   it("do not keep a consumer out", async () => {
-    const node = await aNode();
+    const node = await startTestNode();
     const { most } = DEFAULT_PEER_LIMITS.stranger.connections;
     for (const host of attackers)
       await Promise.all(Array.from({ length: most / attackers.length }, () => aSocket(node, host)));
@@ -50,7 +39,9 @@ describe("four addresses that take all connections and stay silent", () => {
 
   it("do not disconnect a customer", async () => {
     const connections = { most: 8, mostOfOne: 8 };
-    const node = await aNode({ limits: { stranger: { ...DEFAULT_PEER_LIMITS.stranger, connections } } });
+    const node = await startTestNode({
+      limits: { stranger: { ...DEFAULT_PEER_LIMITS.stranger, connections } },
+    });
     const customer = await aCustomer(node);
     for (let round = 0; round < 5; round++) await Promise.all(attackers.map((host) => aSocket(node, host)));
     assert.equal(customer.libp2p.getConnections().length, 1);
@@ -58,7 +49,7 @@ describe("four addresses that take all connections and stay silent", () => {
   });
 
   it("do not get more connections than their share, however fast they try", async () => {
-    const node = await aNode({ limits: { newConnections: { burst: 4, perSecond: 0.001 } } });
+    const node = await startTestNode({ limits: { newConnections: { burst: 4, perSecond: 0.001 } } });
     const sockets = await Promise.all(Array.from({ length: 12 }, () => aSocket(node, "127.0.0.2")));
     await eventually("eight are closed", () => sockets.filter(({ destroyed }) => destroyed).length === 8);
     assert.equal(node.counts.connections_refused, 8);
@@ -74,14 +65,14 @@ describe("streams that say nothing", () => {
 
   it("make way for those of others", async () => {
     const streams = { most: 16, mostOfOne: 16 };
-    const node = await aNode({ limits: { stranger: { ...DEFAULT_PEER_LIMITS.stranger, streams } } });
+    const node = await startTestNode({ limits: { stranger: { ...DEFAULT_PEER_LIMITS.stranger, streams } } });
     for (const host of attackers) await openSilent(node, host, 4);
     const consumer = await aStranger();
     assert.ok("ratePerHour" in (await consumer.ask(node, "offer", { envelope })));
   });
 
   it("end after the time that a request may take, even if a byte comes now and then", async () => {
-    const node = await aNode({ limits: { headerMs: 500 } });
+    const node = await startTestNode({ limits: { headerMs: 500 } });
     const [stream] = await openSilent(node, "127.0.0.2", 1);
     assert.ok(stream !== undefined);
     const request = encodeRequest("offer", { envelope });
@@ -94,7 +85,7 @@ describe("streams that say nothing", () => {
 
 describe("eight accounts that announce as many parts as they can and send one byte of each", () => {
   it("leave memory and disk space to others", async () => {
-    const node = await aNode({ limits: { partsInMemory: 8 }, quotas: { totalBytes: 64 * MIB } });
+    const node = await startTestNode({ limits: { partsInMemory: 8 }, quotas: { totalBytes: 64 * MIB } });
     for (let liar = 0; liar < 8; liar++) {
       const client = await aCustomer(node);
       for (let count = 0; count < 8; count++) {
@@ -116,7 +107,7 @@ describe("endless requests", () => {
   const slow = { burst: 16, perSecond: 0.001 };
 
   it("of a host are refused, while other hosts and customers get answers", async () => {
-    const node = await aNode({
+    const node = await startTestNode({
       limits: { stranger: { ...DEFAULT_PEER_LIMITS.stranger, requests: slow } },
     });
     const attacker = await aStranger("127.0.0.2");
@@ -128,7 +119,7 @@ describe("endless requests", () => {
   });
 
   it("for quotes are bounded for each consumer, however many clients he has", async () => {
-    const node = await aNode({
+    const node = await startTestNode({
       limits: { requestWaitMs: 0, customer: { ...DEFAULT_PEER_LIMITS.customer, requests: slow } },
     });
     const consumer = privateKeyToAccount(generatePrivateKey());

@@ -49,8 +49,7 @@ describe("finding nodes", () => {
   });
 
   it("is for registered nodes, and strangers are told nothing", async () => {
-    const registry = new Registry();
-    const one = await startTestNode({ registry });
+    const one = await startTestNode();
     const outsider = await startStranger();
     const answer = await outsider.say(one, "peers", {});
     assert.match(JSON.stringify(answer), /NOT_ALLOWED/);
@@ -107,16 +106,14 @@ describe("whose limits apply", () => {
 
 describe("starting and stopping", () => {
   it("names the address that is taken", async () => {
-    const registry = new Registry();
-    const one = await startTestNode({ registry });
+    const one = await startTestNode();
     const taken = one.peer.multiaddrs.find((text) => !text.includes("/ws"))?.split("/p2p/")[0] ?? "";
-    const second = startTestNode({ registry, listen: [taken] });
+    const second = startTestNode({ listen: [taken] });
     await assert.rejects(second, { code: "PORT_TAKEN", message: new RegExp(taken) });
   });
 
   it("does nothing before it is started, and says so", async () => {
-    const registry = new Registry();
-    const one = await startTestNode({ registry });
+    const one = await startTestNode();
     await one.peer.stop();
     assert.deepEqual(one.peer.connectedNodes(), []);
     await assert.rejects(one.peer.publishHeartbeat(aHeartbeat(one.node)), { code: "INTERNAL" });

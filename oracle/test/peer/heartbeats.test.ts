@@ -36,7 +36,6 @@ describe("a node's identity", () => {
   it("is one key: peer id, registered key and chain address agree", () => {
     for (const { key, peer, node } of nodes) {
       const id = peerIdFromString(peer.peerId);
-      assert.equal(id.type, "secp256k1");
       assert.ok(id.type === "secp256k1");
       assert.equal(addressOfPublicKey(id.publicKey.raw), node);
       assert.equal(privateKeyToAccount(key).address, node);

@@ -64,7 +64,8 @@ export interface TestLease {
 export type TestNode = Awaited<ReturnType<typeof startTestNode>>;
 
 export interface TestNodeOptions {
-  readonly registry: Registry;
+  /** Default: one in which it is alone. */
+  readonly registry?: Registry;
   readonly key?: Hex;
   readonly limits?: Partial<PeerLimits>;
   readonly quotas?: Partial<BlobQuotas>;
@@ -76,8 +77,9 @@ export interface TestNodeOptions {
 }
 
 /** Starts a real peer node on loopback with stores of its own, and registers it. */
-export async function startTestNode(options: TestNodeOptions) {
-  const { registry, key = generatePrivateKey(), instanceId = randomBytes(16).toString("hex") } = options;
+export async function startTestNode(options: TestNodeOptions = {}) {
+  const { registry = new Registry(), key = generatePrivateKey() } = options;
+  const { instanceId = randomBytes(16).toString("hex") } = options;
   const dir = scratchFolder();
   const clock = { skewMs: 0, now: () => Date.now() + clock.skewMs };
   const quotas = { minFreeBytes: 0, ...options.quotas };
@@ -113,7 +115,7 @@ export async function startTestNode(options: TestNodeOptions) {
     count,
     dialIntervalMs: 100,
     exchangeIntervalMs: 300,
-    ...(options.limits === undefined ? {} : { limits: options.limits }),
+    limits: options.limits ?? {},
   });
   started.push(peer);
   await peer.start();
