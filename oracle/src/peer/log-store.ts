@@ -153,10 +153,10 @@ export class LogStore {
     }
   }
 
-  /** Deletes logs that have not grown for 60 days. Returns how many. */
+  /** Deletes logs that have not grown for 60 days, but none that waits for its first byte. Returns how many. */
   async sweep(now: number): Promise<number> {
     const deleted = this.db.run(
-      "DELETE FROM logs WHERE max(coalesce(written_at, 0), coalesce(ended_at, 0)) < ?",
+      "DELETE FROM logs WHERE max(coalesce(written_at, 0), coalesce(ended_at, 0)) BETWEEN 1 AND ?",
       now - KEPT_SECONDS,
     );
     this.db.shrink();

@@ -93,6 +93,7 @@ it("a log goes 60 days after its last line", async () => {
   const [store, log] = [aStore(join(root, "old")), aLog()];
   await say(store, log, "line");
   const now = Math.floor(Date.now() / 1000);
+  store.setSource({ ...log, rank: 9 }, { pod: "silent so far", base: 0 });
   assert.equal(await store.sweep(now + 59 * DAY), 0);
   assert.equal((await store.size(log))?.bytes, 4);
   assert.equal(await store.sweep(now + 61 * DAY), 1);
