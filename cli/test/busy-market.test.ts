@@ -1,6 +1,6 @@
 /** The command on a market whose only provider takes one run at a time. */
 import assert from "node:assert/strict";
-import { readdir } from "node:fs/promises";
+import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { startMarket } from "./market-fixture.ts";
@@ -54,9 +54,10 @@ describe("a busy market", () => {
     const again = await market.run(["run", file, "--sweep", "lr=0.3,0.1", "--to", to, "--yes", "--json"]);
     assert.deepEqual(again.json<{ best: { values: object } }>().best.values, { lr: "0.1" });
     assert.equal(await runs(), before, "a trial that has ended is not paid again");
-    const other = await market.run(["run", file, "--sweep", "lr=0.5", "--to", to, "--yes"]);
+    await rm(join(to, "tune-1"), { recursive: true });
+    const other = await market.run(["run", file, "--sweep", "lr=0.5,0.6", "--to", to, "--yes"]);
     assert.match(other.stderr, /exists\s+already/);
-    assert.equal(await runs(), before, "nor is one whose folder is taken");
+    assert.equal(await runs(), before, "nor is any, if the folder of one is taken");
   });
 
   it("reports a failed trial as failed when the sweep is repeated", async () => {

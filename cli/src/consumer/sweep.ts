@@ -42,20 +42,24 @@ export async function sweep(
   const file = parsed ?? (await readTaskFile(path));
   const to = resolve(options.to ?? `${file.name}-sweep`);
   const { out, progress, signal } = context;
-  const first = taskOfTrial(file, 1, trials[0] ?? {});
-  const rateCap = out.isInteractive
-    ? await confirmAll(context, await readTask(context, path, { file: first }), trials.length)
-    : undefined;
+  progress.step("reading the task and its inputs");
+  const planned: Planned[] = [];
+  for (const [index, values] of trials.entries())
+    planned.push(await planTrial(context.quietly(), path, taskOfTrial(file, index + 1, values), values, to));
+  const fresh = planned.filter(({ earlier, run }) => earlier === undefined && run === undefined);
+  const rateCap =
+    out.isInteractive && fresh[0] ? await confirmAll(context, fresh[0].task, fresh.length) : undefined;
   const done: Promise<Trial>[] = [];
   let ended = 0;
   try {
-    for (const [index, values] of trials.entries()) {
-      progress.step(`${index} of ${trials.length} trials have begun`, `next is ${wordsOf(values)}`);
+    for (const [index, next] of planned.entries()) {
+      progress.step(
+        `${index} of ${trials.length} trials have begun`,
+        `next is ${wordsOf(next.trial.values)}`,
+      );
       const trial = await begin(context, path, {
-        to,
-        values,
-        rateCap,
-        file: taskOfTrial(file, index + 1, values),
+        ...next,
+        task: { ...next.task, ...(rateCap && { rateCap }) },
       });
       if (index === 0) await save();
       const told = trial.ended.finally(() =>
@@ -91,22 +95,29 @@ async function confirmAll(context: CommandContext, task: PreparedTask, trials: n
   return task.rateCap !== undefined && task.rateCap < cost.ratePerHour ? task.rateCap : cost.ratePerHour;
 }
 
+type Planned = Awaited<ReturnType<typeof planTrial>>;
+
+/** Finds what became of a trial so far. Checks its folder, because no trial is paid before all can be stored. */
+async function planTrial(quiet: CommandContext, path: string, file: TaskFile, values: Values, to: string) {
+  const task = await readTask(quiet, path, { file });
+  const trial: Trial = { name: file.name, values, folder: join(to, file.name), figures: new Map() };
+  const earlier = await earlierOf(await quiet.session(), task, trial.folder);
+  const run = earlier ? undefined : await goOn(quiet, task, path);
+  if (earlier === undefined) await folderSink(trial.folder, { salt: (run ?? task).spec.salt });
+  return { trial, task, earlier, run };
+}
+
 /** Hires a provider for a trial as soon as one is free. */
 async function begin(
   context: CommandContext,
   path: string,
-  { file, values, to, rateCap }: { file: TaskFile; values: Values; to: string; rateCap: bigint | undefined },
+  { trial, task, earlier, run: found }: Planned,
 ): Promise<{ readonly ended: Promise<Trial> }> {
+  if (earlier !== undefined) return { ended: Promise.resolve({ ...trial, ...earlier }) };
   const quiet = context.quietly();
-  const task = { ...(await readTask(quiet, path, { file })), ...(rateCap && { rateCap }) };
-  const trial = { name: file.name, values, folder: join(to, file.name), figures: new Map() };
-  const known = await earlierOf(await context.session(), task, trial.folder);
-  if (known !== undefined) return { ended: Promise.resolve({ ...trial, ...known }) };
-  const found = await goOn(quiet, task, path);
-  await folderSink(trial.folder, { salt: (found ?? task).spec.salt }); // check the folder before anything is paid
   const run = found ?? (await hire(quiet, task, true));
   context.progress.clear();
-  context.out.note(`${file.name}: ${wordsOf(values)} at ${providersOf(run)}`);
+  context.out.note(`${trial.name}: ${wordsOf(trial.values)} at ${providersOf(run)}`);
   const follow = async (): Promise<Trial> => {
     try {
       const { last, over } = await followAll(quiet, run, { file: path, task, folder: trial.folder });
@@ -134,7 +145,7 @@ async function earlierOf(session: Session, task: PreparedTask, folder: string) {
   for (const run of existsSync(folder) ? await session.runs.all() : []) {
     const { isSettled, outcome, folder: kept } = keepingOf(session, run.taskId) ?? {};
     if (!isSettled || outcome === undefined || kept !== folder || !(await isSameWork(run, task))) continue;
-    const problem = "It did not succeed last time. Delete its folder to try again.";
+    const problem = "It did not succeed last time. Delete its folder to try the same again.";
     return { figures: await readFigures(join(folder, "output")), ...(outcome !== "Success" && { problem }) };
   }
   return undefined;
