@@ -65,7 +65,10 @@ function usageError(error: CommanderError): DekuperError {
     "USAGE",
     isGroupAlone(error) ? "A command is missing." : `${text[0]?.toUpperCase()}${text.slice(1)}.`,
     {
-      hint: "`dekuper --help` lists the commands, `dekuper <command> --help` explains one.",
+      hint:
+        error.code === "commander.unknownOption"
+          ? "`dekuper <command> --help` lists the options. Put -- before those of your own program."
+          : "`dekuper --help` lists the commands, `dekuper <command> --help` explains one.",
     },
   );
 }

@@ -23,6 +23,18 @@ describe("the task file of a script", () => {
     assert.equal(file.resources.gpu, "8x H100");
   });
 
+  it("sends the modules that the script imports", async () => {
+    const folder = scratchFolder({
+      "a.py": "import os\nfrom b import c",
+      "b.py": "import a, os",
+      "d.py": "",
+    });
+    assert.deepEqual((await findTask([join(folder, "a.py")], {})).file?.inputs, [
+      { from: "a.py" },
+      { from: "b.py" },
+    ]);
+  });
+
   it("sends the whole folder of a project", async () => {
     const folder = folderWith("train.py", "model.py", "requirements.txt");
     const { file } = await findTask([join(folder, "train.py")], {});

@@ -134,7 +134,8 @@ async function choose(
         words === undefined
           ? `is free, but the task needs ${fewest} providers`
           : `together with others, ${words}`,
-      isForNow: words === undefined,
+      isForNow:
+        words === undefined && offers.length + declined.filter(({ isForNow }) => isForNow).length >= fewest,
     }));
   return { offers: [], hires: 0, ways: [], declined: [...free, ...declined, ...refused] };
 }

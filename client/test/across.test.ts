@@ -79,7 +79,7 @@ describe("a run at several providers", () => {
       node: ada.operator.address,
       provider: "Ada",
       words: "is free, but the task needs 4 providers",
-      isForNow: true,
+      isForNow: false,
     });
     const dear = await find("workers: 4\nproviders: 2\nrate: 4 dUSD\n");
     match(dear.declined[0]?.words ?? "", /together with others, costs 6 dUSD an hour/);

@@ -73,7 +73,9 @@ export function problemOf(found: Offers): DekuperError | undefined {
       details: { declined: declined.length },
       hint: declined.some(({ isForNow }) => isForNow)
         ? "`dekuper run --wait FILE` starts it as soon as a provider is free."
-        : "Lower the task's requirements, or wait for other providers.",
+        : found.task.budget === undefined && found.task.rateCap === undefined
+          ? "Lower the task's requirements, or wait for other providers."
+          : "Lower the task's requirements or its `duration`, or raise its `budget` or `rate`.",
     });
   }
   const { prepaid } = costWith(hired, found);

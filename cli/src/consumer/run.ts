@@ -33,7 +33,11 @@ export const run: Handler<Options> = async (context, args, options) => {
   if (options.dryRun === true) return plan(context, args, options);
   const session = await context.session();
   const wanted = await findTask(args, options);
-  const save = () => saveTask(wanted, (line) => context.out.note(line));
+  const save = () =>
+    saveTask(wanted, (line) => {
+      context.progress.clear();
+      context.out.note(line);
+    });
   if (options.sweep !== undefined) return sweep(context, wanted, save, { ...options, sweep: options.sweep });
   const { market, token } = session;
   const { path: file } = wanted;

@@ -10,7 +10,7 @@ const KINDS: Readonly<Record<string, { readonly template: string; readonly progr
   ".sh": { template: "batch", program: "sh" },
 };
 
-/** If one of these is beside a script, its folder is a project, and the whole folder is sent. Otherwise only the script is sent. */
+/** If one of these is beside a script, its folder is a project, and the whole folder is sent. Otherwise the script and its modules are. */
 const PROJECT = [".git", "pyproject.toml", "requirements.txt", "setup.py", "environment.yml"];
 
 /** Command-line options for a script. */
@@ -59,7 +59,7 @@ export async function findTask(
   const before = await readFile(path, "utf8").catch((error: NodeJS.ErrnoException) => {
     if (error.code !== "ENOENT") throw error;
   });
-  const inputs = PROJECT.some((mark) => beside.includes(mark)) ? "." : script;
+  const inputs = PROJECT.some((mark) => beside.includes(mark)) ? ["."] : await withModules(named, beside);
   const document = before === undefined ? newTask({ name, script, inputs, ...kind }) : parseDocument(before);
   if (args.length > 0) document.set("command", [kind.program, script, ...args].map(quoted).join(" "));
   if (gpu !== undefined) document.setIn(["resources", "gpu"], gpu);
@@ -81,13 +81,26 @@ export async function saveTask({ path, text }: NamedTask, note: (line: string) =
   note(`Saved ${path}. Edit it to change how the script runs.`);
 }
 
-function newTask(task: Record<"name" | "script" | "inputs" | "template" | "program", string>): Document {
+/** Returns a script's name, and those of the modules and packages beside it that it imports. */
+async function withModules(script: string, beside: readonly string[]): Promise<string[]> {
+  const names = new Set([basename(script)]);
+  for (const name of names) {
+    const text = name.endsWith(".py") ? await readFile(join(dirname(script), name), "utf8") : "";
+    for (const [, module] of text.matchAll(/^\s*(?:from|import) +(\w+)/gm))
+      for (const other of beside) if (other === module || other === `${module}.py`) names.add(other);
+  }
+  return [...names];
+}
+
+function newTask(
+  task: Record<"name" | "script" | "template" | "program", string> & { inputs: string[] },
+): Document {
   const { name, script, inputs, template, program } = task;
   const document = new Document({
     name,
     template,
     command: [program, script].map(quoted).join(" "),
-    inputs: [inputs],
+    inputs,
     resources: { cpu: 2, memory: "8Gi", storage: "10Gi", duration: "1h" },
   });
   document.commentBefore = ` Settings for \`dekuper run ${script}\`. Add other files that the script needs to inputs.`;

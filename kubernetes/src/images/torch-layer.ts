@@ -11,7 +11,7 @@ const PYTHON = "3.13";
 /** Torch, MPI, apt as images have it, and what the packages of torch/requirements.txt import. */
 const PACKAGES = [
   "apt",
-  "python3",
+  "python-is-python3",
   "python3-torch",
   "openmpi-bin",
   "python3-click",
