@@ -41,7 +41,8 @@ async function takeTurns(network: NetworkFixture, kubectl: Kubectl, image: strin
   const { pid } = network.process("provider1 daemon").identity;
   const result = network.result(run);
   const first = CYCLE * Math.ceil(Date.now() / TURN_MS / CYCLE);
-  for (let turn = first; turn <= first + CYCLE * CYCLES + 1; turn++) {
+  // One cycle more: a rank that began a step alone reports its turn only when the others are back.
+  for (let turn = first; turn <= first + CYCLE * (CYCLES + 1); turn++) {
     await sleep(turn * TURN_MS - Date.now());
     process.kill(pid, (turn + 1) % CYCLE ? "SIGCONT" : "SIGSTOP");
   }

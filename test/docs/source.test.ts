@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import { files, isHandWritten, read } from "./checkout.ts";
 
 const MAX_LINES = 400;
-/** The agent runs beside every task, so a reader must be able to check all of it. */
+/** The agent's own folder. Its binary also links `sealed`, `sessions`, `userland` and parts of `internet`. */
 const MAX_AGENT_LINES = 2000;
 
 const linesOf = (path: string) => read(path).trimEnd().split("\n").length;
