@@ -9,7 +9,7 @@ const FILE = /^https?:\/\/[^\s#/?\\@]+([/?][^\s#]*)?#(sha256|listing)=[0-9a-f]{6
 export const MAX_LINK_BYTES = 96 * 1024;
 
 /**
- * Inputs that the provider fetches before it is hired: repositories of Hugging Face at a commit, files with their sha-256, and
+ * Inputs that the provider fetches, before the hire unless they need a token: repositories of Hugging Face at a commit, files with their sha-256, and
  * folders of buckets with the sha-256 of their listing. The last are private: see `inputLinksSchema`.
  */
 export const remoteInputsSchema = z

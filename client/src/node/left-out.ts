@@ -70,6 +70,7 @@ export const isPrivate = (root: string, absolute: string, isFolder: boolean): bo
   TOOLS.includes(basename(absolute)) ||
   isSecret(isSecret(root, true) ? relative(root, absolute) : absolute, isFolder);
 
+/** Writes a path as `ignore` takes it: relative, with `/` between names and after a folder. */
 const asRule = (path: string, isFolder: boolean) =>
   path
     .split(sep)

@@ -159,7 +159,7 @@ export class LeaseActions {
     logs.follow(record, seen.workers, signal); // at once: the consumer waits for the first line
   }
 
-  /** Downloads the inputs that need the consumer's token. Returns false if they take longer, so that the planner can decide again. */
+  /** Downloads the inputs that need the consumer's token. Returns false until they are here, so that the planner can decide again. */
   private async fetchPrivate(record: LeaseRecord, token = "", signal: AbortSignal): Promise<boolean> {
     const { downloads, journal, clock } = this.deps;
     const { remoteInputs = [] } = record.envelope;
