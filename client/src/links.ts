@@ -17,6 +17,7 @@ import {
   type Network,
   type Presence,
   type RequestOf,
+  stopLibp2p,
   type TreePart,
   WorkerSession,
 } from "@dekuper/protocol";
@@ -224,7 +225,7 @@ class ClientLinks {
     await this.heartbeats;
     await this.lines?.close();
     const dialer = await this.starting?.catch(() => undefined);
-    await dialer?.libp2p.stop();
+    if (dialer !== undefined) await stopLibp2p(dialer.libp2p);
   }
 
   /** Transfers a part, and tries again if the connection breaks. */

@@ -4,6 +4,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { after, beforeEach, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
+  createLinks,
   type Links,
   type LinksOptions,
   type LogPiece,
@@ -18,8 +19,10 @@ import {
   registryPublicKey,
   type TreePart,
 } from "@dekuper/protocol";
+import { tcp } from "@libp2p/tcp";
 import type { Address, Hex } from "viem";
 import { sendParts } from "../src/data/send.ts";
+import type { TransportFactory } from "../src/peer/libp2p.ts";
 import { aNetwork, aSpec } from "./builders.ts";
 import { startFakeNode } from "./fake-node.ts";
 import { startFakePartServer } from "./fake-part-server.ts";
@@ -150,6 +153,16 @@ describe("links to a node over libp2p", () => {
   it("throws what the node says, and gives up on a part that it lacks", async () => {
     await rejects(links.ask(address, "stop", { taskId, index: 0 }), { code: "WRONG_STATE" });
     await rejects(links.get(address, taskId), { code: "BLOB_NOT_FOUND" });
+  });
+
+  it("stops even if a part of libp2p waits for something that never comes", async () => {
+    const stuck: TransportFactory = (components) =>
+      Object.assign(tcp()(components), { start: () => undefined, stop: () => new Promise(() => undefined) });
+    const directory = directoryOf(node.multiaddrs);
+    const doomed = createLinks({ network, key: consumer, directory, transports: [stuck] });
+    await rejects(doomed.get(address, taskId), { code: "BLOB_NOT_FOUND" });
+    const ended = doomed.stop().then(() => "stopped");
+    equal(await Promise.race([ended, sleep(60_000, "still waits", { ref: false })]), "stopped");
   });
 
   it("asks for offers without a key, and for nothing else", async () => {

@@ -38,6 +38,7 @@ export * from "./result.ts";
 export * from "./seal-tree.ts";
 export * from "./sites.ts";
 export * from "./spec.ts";
+export { stopLibp2p } from "./stop-libp2p.ts";
 export { parseTaskFile, withLine } from "./task-file/read.ts";
 export * from "./task-file.ts";
 export * from "./task-key.ts";

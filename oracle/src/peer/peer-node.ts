@@ -12,6 +12,7 @@ import {
   type Heartbeat,
   type Presence,
   type RequestOf,
+  stopLibp2p,
 } from "@dekuper/protocol";
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import { peerIdFromPrivateKey } from "@libp2p/peer-id";
@@ -88,7 +89,7 @@ export class PeerNode {
     try {
       await libp2p.start();
     } catch (error) {
-      await libp2p.stop();
+      await stopLibp2p(libp2p);
       throw listenError(error, context.listen);
     }
     this.running = libp2p;
@@ -106,7 +107,7 @@ export class PeerNode {
     for (const timer of this.timers.splice(0)) clearInterval(timer);
     const libp2p = this.running;
     this.running = undefined;
-    await libp2p?.stop();
+    if (libp2p !== undefined) await stopLibp2p(libp2p);
   }
 
   /** Registered nodes that are connected. */
