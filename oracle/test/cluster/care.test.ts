@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { AgentLink } from "../../src/cluster/agents/agent-link.ts";
+import type { Reach } from "../../src/cluster/agents/direct-way.ts";
 import { careFor } from "../../src/cluster/workers/care.ts";
 import { type LeaseObjects, workersOf } from "../../src/cluster/workers/observe.ts";
-import { LOST_ALONE_MS, LOST_MS, Pulse } from "../../src/cluster/workers/pulse.ts";
+import { LOST_MS, LOST_UNSURE_MS, Pulse } from "../../src/cluster/workers/pulse.ts";
 import { aJob, aLease, aPod, atEnd, atWait, atWork, saying, terminated } from "./builders.ts";
 
 const deleted = { deletionTimestamp: "2026-01-01T00:01:00Z" };
@@ -65,12 +66,17 @@ describe("the workers of a lease", () => {
 });
 
 describe("a worker that the daemon does not reach", () => {
+  const silent = () => Promise.reject(new Error("silent"));
+
   /** Beats once a second until the worker with rank 1 is lost. Returns the seconds. */
-  async function secondsUntilLost(answer: () => Promise<unknown>, isClusterReachable = true) {
+  async function secondsUntilLost(
+    answer: () => Promise<unknown>,
+    { isClusterReachable = true, direct = "unknown" as Reach } = {},
+  ) {
     let now = 0;
     const links = new Map([
       ["pod-0", { isConnected: true, heardAt: Number.POSITIVE_INFINITY, ask: answer }],
-      ["pod-1", { isConnected: false, heardAt: 0 }],
+      ["pod-1", { isConnected: false, heardAt: 0, direct: { reach: async () => direct } }],
     ]) as unknown as Map<string, AgentLink>;
     const pulse = new Pulse({ linkTo: (uid) => links.get(uid) }, () => now);
     const workers = workersOf(aLease([aPod(0), aPod(1)]), saying(atWork(), atWork()));
@@ -88,12 +94,16 @@ describe("a worker that the daemon does not reach", () => {
   });
 
   it("gets more time if no other worker answers: its kubelet may only start again", async () => {
-    const silent = () => Promise.reject(new Error("silent"));
-    assert.equal(await secondsUntilLost(silent), LOST_ALONE_MS / 1000);
+    assert.equal(await secondsUntilLost(silent), LOST_UNSURE_MS / 1000);
+  });
+
+  it("needs no other worker where the daemon has a direct way to it", async () => {
+    assert.equal(await secondsUntilLost(silent, { direct: "not reached" }), LOST_MS / 1000);
+    assert.equal(await secondsUntilLost(silent, { direct: "reached" }), Number.POSITIVE_INFINITY);
   });
 
   it("is not lost while the API server is away", async () => {
-    const seconds = await secondsUntilLost(async () => ({ reached: false }), false);
+    const seconds = await secondsUntilLost(async () => ({ reached: false }), { isClusterReachable: false });
     assert.equal(seconds, Number.POSITIVE_INFINITY);
   });
 });

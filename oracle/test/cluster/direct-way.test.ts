@@ -6,7 +6,7 @@ import { after, before, describe, it } from "node:test";
 import { AGENT_PORT, DirectWay } from "../../src/cluster/agents/direct-way.ts";
 
 /** Loopback addresses that only this test uses: the port is fixed. */
-const [POD, NOBODY] = ["127.41.7.1", "127.41.7.2"];
+const [POD, NOBODY, AILING] = ["127.41.7.1", "127.41.7.2", "127.41.7.3"];
 const signal = AbortSignal.timeout(180_000);
 const part = { method: "PUT", path: "/parts/0x00", body: Buffer.from("sealed") } as const;
 
@@ -54,6 +54,22 @@ describe("the direct way to a pod's agent", () => {
     token = "another";
     assert.equal(await way.request(link, part, signal), undefined);
     way.stop();
+  });
+
+  it("tells an agent that lives from one that is only silent, and from one that is gone", async () => {
+    let isSilent = false;
+    const ailing = createServer((_, response) => isSilent || response.end());
+    await once(ailing.listen(AGENT_PORT, AILING), "listening");
+    const way = new DirectWay(AILING, {});
+    const seen = [await way.reach()];
+    (await way.request(link, part, signal))?.bytes.resume();
+    seen.push(await way.reach());
+    isSilent = true;
+    seen.push(await way.reach());
+    ailing.close().closeAllConnections();
+    seen.push(await way.reach());
+    way.stop();
+    assert.deepEqual(seen, ["unknown", "reached", "unknown", "not reached"]);
   });
 
   it("pauses after a pod could not be reached", async () => {

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { Agent, type IncomingMessage, request as send } from "node:http";
+import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { type AgentLink, AgentRefusal, type AgentRequest } from "./agent-link.ts";
 
@@ -19,6 +20,9 @@ const ANSWER_MS = 15_000;
 const IDLE_MS = 2 * 60_000;
 const CONNECTIONS = 4;
 const FORBIDDEN = 403;
+
+/** The result of a try to reach an agent. */
+export type Reach = "reached" | "not reached" | "unknown";
 
 /** State that all pods of a cluster share. */
 export interface PodNetwork {
@@ -43,6 +47,7 @@ export class DirectWay {
   private readonly network: PodNetwork;
   private readonly connections = new Agent({ keepAlive: true, maxSockets: CONNECTIONS });
   private token: Promise<string | undefined> | undefined;
+  private hasAnswered = false;
 
   constructor(address: string, network: PodNetwork) {
     this.address = address;
@@ -68,6 +73,27 @@ export class DirectWay {
     throw new AgentRefusal(statusCode, error);
   }
 
+  /**
+   * Asks the agent whether it is alive. The result is unknown if this way has never worked, or if the kernel
+   * accepts the connection and the agent is silent: a busy machine may only have no time for it.
+   */
+  async reach(): Promise<Reach> {
+    if (!this.hasAnswered) return "unknown";
+    // The other connections may all be busy with parts.
+    const socket = connect({ host: this.address, port: AGENT_PORT, signal: AbortSignal.timeout(REACH_MS) });
+    let reach: Reach = "not reached";
+    try {
+      await once(socket, "connect");
+      reach = "unknown";
+      socket.write("GET /alive HTTP/1.0\r\n\r\n");
+      return /^HTTP\S+ 200 /.test(await text(socket)) ? "reached" : reach;
+    } catch {
+      return reach;
+    } finally {
+      socket.destroy();
+    }
+  }
+
   stop(): void {
     this.connections.destroy();
   }
@@ -81,6 +107,7 @@ export class DirectWay {
       if (!this.network.hasAnswered) this.network.silentAt = performance.now();
       return undefined;
     }
+    this.hasAnswered = true;
     this.network.hasAnswered = true;
     const token = randomBytes(32).toString("hex");
     await link.ask({ method: "PUT", path: "/direct", body: { token } }, AbortSignal.timeout(ANSWER_MS));

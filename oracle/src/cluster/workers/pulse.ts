@@ -1,11 +1,12 @@
 import type { Agents } from "../agents/agents.ts";
+import type { Reach } from "../agents/direct-way.ts";
 import type { WirePod } from "../api/kubernetes-api.ts";
 import type { Worker } from "./observe.ts";
 
 /** A worker is lost if neither the daemon nor another worker has reached it for this long, in milliseconds. */
 export const LOST_MS = 10_000;
-/** The same if there is no other worker to ask, because perhaps only the machine's kubelet is restarting. */
-export const LOST_ALONE_MS = 40_000;
+/** The same if the only way to it leads through the machine's kubelet, which may just be restarting. */
+export const LOST_UNSURE_MS = 40_000;
 const ASK_MS = 3_000;
 /** Maximum number of other workers to ask. */
 const MOST_ASKED = 3;
@@ -54,34 +55,28 @@ export class Pulse {
       return false;
     }
     if (this.now() - reachedAt < LOST_MS / 2) return false;
-    const answer = await this.askOthers(worker, workers);
-    if (answer === "reached") this.reachedAt.set(uid, this.now());
-    const patience = answer === "not reached" ? LOST_MS : LOST_ALONE_MS;
-    return answer !== "reached" && this.now() - Math.max(link.heardAt, reachedAt) >= patience;
+    const answers = await Promise.all([link.direct?.reach(), ...this.askOthers(worker, workers)]);
+    if (answers.includes("reached")) {
+      this.reachedAt.set(uid, this.now());
+      return false;
+    }
+    const patience = answers.includes("not reached") ? LOST_MS : LOST_UNSURE_MS;
+    return this.now() - Math.max(link.heardAt, reachedAt) >= patience;
   }
 
   /** Asks other workers whether they reach this one. */
-  private async askOthers(
-    { rank, pod }: Worker,
-    workers: readonly Worker[],
-  ): Promise<"reached" | "not reached" | "unknown"> {
+  private askOthers({ rank, pod }: Worker, workers: readonly Worker[]): Promise<Reach>[] {
     const address = pod?.status?.podIP;
-    if (address === undefined) return "unknown";
+    if (address === undefined) return [];
     const others = workers.flatMap((other) => {
       const link = this.agents.linkTo(other.pod?.metadata?.uid ?? "");
       return other.rank !== rank && link?.isConnected ? [link] : [];
     });
-    const answers = await Promise.allSettled(
-      others.slice(0, MOST_ASKED).map(async (link) => {
-        const answer = await link.ask(
-          { method: "GET", path: `/peer?address=${address}` },
-          AbortSignal.timeout(ASK_MS),
-        );
-        return (answer as { reached: boolean }).reached;
-      }),
+    return others.slice(0, MOST_ASKED).map((link) =>
+      link
+        .ask({ method: "GET", path: `/peer?address=${address}` }, AbortSignal.timeout(ASK_MS))
+        .then((answer) => ((answer as { reached: boolean }).reached ? "reached" : "not reached"))
+        .catch(() => "unknown"),
     );
-    const known = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
-    if (known.includes(true)) return "reached";
-    return known.length > 0 ? "not reached" : "unknown";
   }
 }
