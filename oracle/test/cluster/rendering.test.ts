@@ -172,6 +172,17 @@ describe("a worker's pod", () => {
     }
   });
 
+  it("shares its CPU request with the agent only if that carries traffic between providers", () => {
+    const requestsOf = (vCpus: number, more: { providers?: number }) => {
+      const order = anOrder({ vCpus });
+      const { containers } = jobOf({ ...order, envelope: { ...order.envelope, ...more } }).spec;
+      return Object.fromEntries(containers.map(({ name, resources }) => [name, resources?.requests?.cpu]));
+    };
+    assert.deepEqual(requestsOf(3, {}), { main: "3000m", helper: "0m" });
+    assert.deepEqual(requestsOf(3, { providers: 2 }), { main: "1500m", helper: "1500m" });
+    assert.deepEqual(requestsOf(64, { providers: 2 }), { main: "60000m", helper: "4000m" });
+  });
+
   it("has /dev/shm as ordered, else half of the memory, and never more than that", () => {
     const shmOf = (shmMiB: number, memoryMiB: number) =>
       jobOf(anOrder({ shmMiB, memoryMiB })).spec.volumes?.find(({ name }) => name === "shm")?.emptyDir

@@ -69,7 +69,7 @@ export function renderPodTemplate(
 
 function podSpec(order: PodOrder, place: GpuPlace, options: PodOptions): V1PodSpec {
   const { resources } = order.envelope;
-  const { main, helper } = podRoom(resources, place.resource, options.cpuRequestShare);
+  const { main, helper } = podRoom(order.envelope, place.resource, options.cpuRequestShare);
   return {
     // In a user namespace each image keeps its own user. `restricted` allows root there, because it has no rights on the machine.
     ...unprivileged(options, options.userNamespaces ? {} : ORDINARY_USER),

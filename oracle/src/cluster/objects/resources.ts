@@ -1,4 +1,4 @@
-import type { Resources } from "@dekuper/protocol";
+import type { Envelope, Resources } from "@dekuper/protocol";
 
 /** Resource requests and limits of a container. */
 export interface Room {
@@ -7,7 +7,7 @@ export interface Room {
 }
 
 /**
- * Resources of the agent's container, in addition to the order. It requests no CPU, because it works mostly
+ * Resources of the agent's container, in addition to the order. It adds no CPU request, because it works mostly
  * when the task does not, and seals parts on idle cores. It keeps a log of 16 MiB and a few parts of 8 MiB in
  * memory.
  */
@@ -42,12 +42,18 @@ export function processesOf({ vCpus }: Pick<Resources, "vCpus">, userNamespaces:
  * The order in Kubernetes' terms, with `gpus` of an extended resource. Inputs, output, checkpoints and /tmp share the ordered
  * storage. With a `cpuRequestShare` below 1, the CPU requests are lower than the limits, so that test
  * clusters can share one small machine.
+ *
+ * In a run of several providers the agent encrypts the traffic that the task waits for. There it takes over half
+ * of the task's CPU request, up to its own limit, so that busy commands do not starve it.
  */
 export function podRoom(
-  { gpus, vCpus, memoryMiB, storageMiB }: Resources,
+  { resources, providers }: Pick<Envelope, "resources" | "providers">,
   gpuResource: string,
   cpuRequestShare = 1,
 ): { main: Room; helper: Room } {
+  const { gpus, vCpus, memoryMiB, storageMiB } = resources;
+  const millis = Math.max(1, Math.ceil(vCpus * 1000 * cpuRequestShare));
+  const lent = providers === undefined ? 0 : Math.min(Math.floor(millis / 2), helperRoom.cpuLimitMillis);
   const shared = {
     memory: `${memoryMiB}Mi`,
     "ephemeral-storage": `${storageMiB}Mi`,
@@ -56,11 +62,11 @@ export function podRoom(
   const helperStorage = { "ephemeral-storage": `${helperRoom.storageMiB}Mi` };
   return {
     main: {
-      requests: { cpu: `${Math.max(1, Math.ceil(vCpus * 1000 * cpuRequestShare))}m`, ...shared },
+      requests: { cpu: `${millis - lent}m`, ...shared },
       limits: { cpu: `${vCpus * 1000}m`, ...shared },
     },
     helper: {
-      requests: { cpu: "0m", memory: `${helperRoom.memoryMiB}Mi`, ...helperStorage },
+      requests: { cpu: `${lent}m`, memory: `${helperRoom.memoryMiB}Mi`, ...helperStorage },
       limits: {
         cpu: `${helperRoom.cpuLimitMillis}m`,
         memory: `${helperRoom.memoryLimitMiB}Mi`,
