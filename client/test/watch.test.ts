@@ -246,6 +246,29 @@ describe("watchRun", () => {
     deepEqual([market.stopped, notices], [[taskId], ["stands-still"]]);
   });
 
+  it("asks less often while all commands just run, and often again when one is lost", async (context) => {
+    context.mock.timers.enable({ apis: ["Date", "setTimeout"], now: Date.now() });
+    const [begun, askedAt] = [Date.now(), [] as number[]];
+    const ask = async () => {
+      askedAt.push((Date.now() - begun) / 1000);
+      return Date.now() - begun < 60_000 ? running : { ...running, workers: ["lost"] };
+    };
+    const logs = () => ({ [Symbol.asyncIterator]: () => ({ next: () => new Promise(() => undefined) }) });
+    const leave = new AbortController();
+    const links = linksOf([], { ask, logs });
+    watch({ market: marketOf(), links, run, signal: leave.signal }).catch(() => undefined);
+    while (Date.now() - begun < 70_000) {
+      await new Promise(setImmediate);
+      context.mock.timers.tick(100);
+    }
+    leave.abort();
+    const pauseAfter = (seconds: number) => {
+      const [one = 0, next = 0] = askedAt.filter((at) => at >= seconds);
+      return Math.round(next - one);
+    };
+    deepEqual([0, 40, 60].map(pauseAfter), [1, 5, 1]);
+  });
+
   it("ends when its reader leaves", async () => {
     for await (const event of watchRun({ market: marketOf(), links: linksOf([running]), run, key }))
       if (event.kind === "log") break;

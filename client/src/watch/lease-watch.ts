@@ -10,7 +10,9 @@ import type { Notice, WatchOptions } from "./watch.ts";
 
 /** Time without an answer after which to tell the user, in milliseconds. */
 const AWAY_MS = 15_000;
+/** Shortest and longest time between two questions for the status, in milliseconds. */
 const POLL_MS = 1_000;
+const CALM_POLL_MS = 5_000;
 const ANSWER_MS = 10_000;
 /** Time after which to retry a failed stop, in milliseconds. */
 const STOP_AGAIN_MS = 30_000;
@@ -31,7 +33,7 @@ interface LeaseWatchOptions extends WatchOptions {
   readonly copies: Copies;
   readonly signal: AbortSignal;
   readonly onStatus: (status: RunStatus) => Promise<void>;
-  /** Called about once a second. */
+  /** Called after each question for the status. */
   readonly onTurn: () => Promise<void>;
   readonly onLog: (event: LogEvent) => Promise<void>;
   readonly notify: (notice: Notice, words: string) => Promise<void>;
@@ -60,6 +62,8 @@ export class LeaseWatch {
   private isNew: Promise<boolean> | undefined;
   private status: RunStatus | undefined;
   private answeredAt = Date.now();
+  /** When the run was last seen in another state than all commands running, in milliseconds. */
+  private stirredAt = Date.now();
   private isAway = false;
   private isStopping = false;
   private unanswered = 0;
@@ -83,7 +87,7 @@ export class LeaseWatch {
       await this.requireMotion();
       // When the logs end, the run has usually ended too.
       const logs = this.logs.ended().then(() => pause(POLL_MS / 5, this.signal));
-      await Promise.race([pause(POLL_MS, this.signal), logs]);
+      await Promise.race([pause(this.pollMs(), this.signal), logs]);
     }
     this.logs.end();
     if (!this.isAway) {
@@ -106,6 +110,14 @@ export class LeaseWatch {
   /** Tells whether the node has answered, or has failed to. */
   get wasAsked(): boolean {
     return this.status !== undefined || this.unanswered > 0;
+  }
+
+  /** Returns the time until the next question. It grows while all commands just run, because each answer costs the node processor time. */
+  private pollMs(): number {
+    const { phase, workers = [] } = this.status ?? {};
+    const isRunning = phase === "running" && workers.every((state) => state === "running");
+    if (!isRunning || this.unanswered > 0 || this.isStopping) this.stirredAt = Date.now();
+    return Math.min(CALM_POLL_MS, Math.max(POLL_MS, (Date.now() - this.stirredAt) / 6));
   }
 
   /** Asks the node for the status. Returns true if the lease is over. */

@@ -46,7 +46,7 @@ export class HeartbeatGossip {
   private readonly twinListeners = new Set<(heartbeat: Heartbeat) => void>();
   private readonly sent = new Map<string, true>();
   private firstSentAt: number | undefined;
-  private lastSigned: SignedHeartbeat | undefined;
+  private lastSent: Uint8Array | undefined;
   /** Rate limit for heartbeats of unknown nodes: twice the usual rate. */
   private readonly unknown = new TokenBuckets({ burst: 16, perSecond: 1 });
   readonly witness: InstanceWitness;
@@ -128,18 +128,17 @@ export class HeartbeatGossip {
     this.sent.set(markOf(heartbeat), true);
     const oldest = this.sent.keys().next().value;
     if (this.sent.size > REMEMBERED && oldest !== undefined) this.sent.delete(oldest);
-    const data = encodeHeartbeat(heartbeat);
-    this.lastSigned = await signHeartbeat(this.context.key, this.topic, data);
-    await service.publish(this.topic, data);
+    this.lastSent = encodeHeartbeat(heartbeat);
+    await service.publish(this.topic, this.lastSent);
   }
 
   presence(): ReadonlyMap<Address, Presence> {
     return this.book.present(this.context.clock.now());
   }
 
-  /** Returns this node's last heartbeat, signed, to send it to another node. */
-  get ownHeartbeat(): SignedHeartbeat | undefined {
-    return this.lastSigned;
+  /** Signs this node's last heartbeat, to send it to another node. */
+  async ownHeartbeat(): Promise<SignedHeartbeat | undefined> {
+    return this.lastSent && signHeartbeat(this.context.key, this.topic, this.lastSent);
   }
 
   onTwin(listener: (heartbeat: Heartbeat) => void): () => void {

@@ -101,7 +101,7 @@ export class PeerExchange {
       const channel = channelName("peers", this.context.deployment);
       const signal = AbortSignal.timeout(TIMEOUT_MS);
       const stream = await libp2p.dialProtocol(peerIdOfNode(node), channel, { signal });
-      const answer = await askPeers(stream, this.gossip.ownHeartbeat);
+      const answer = await askPeers(stream, await this.gossip.ownHeartbeat());
       this.hints.learn(answer);
       if (answer.heartbeat === undefined) return;
       if (await isSignedBy(libp2p.peerId, this.gossip.topic, answer.heartbeat))
