@@ -59,6 +59,22 @@ func TestOutputFollowsItsPlaceIntoAnotherPod(t *testing.T) {
 	equal(t, "files at another place", len(left), 0)
 }
 
+func TestInterruptedRestoreOfOutputIsCompletedByTheNextOrder(t *testing.T) {
+	lost, next := startPod(t), startWorker(t)
+	lost.openKey()
+	lost.start(1, "echo 1 >output/log", nil)
+	lost.end()
+	root, parts := lost.snapshot()
+	order := fields{"seed": seed, "salt": salt, "place": 0, "output": []string{root}}
+
+	next.openFrom(map[string][]byte{root: parts[root]}, order)                           // The daemon dies before it has sent the rest.
+	must(t, os.WriteFile(filepath.Join(next.root.Output(), "log"), []byte{0, 0}, 0o600)) // Begun, and of the right size.
+
+	next.openFrom(parts, order)
+	log, _ := os.ReadFile(filepath.Join(next.root.Output(), "log"))
+	equal(t, "log", string(log), "1\n")
+}
+
 // openFrom opens trees, and sends the parts that the agent asks for.
 func (p *pod) openFrom(parts map[string][]byte, order fields) {
 	for range 8 { // Root, index and contents name each other.
