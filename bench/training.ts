@@ -2,7 +2,7 @@ import { type Run, stopRun } from "@dekuper/client";
 import { NetworkFixture } from "../test/lib/network-fixture.ts";
 import { jobOf, type Kubectl, openBareNamespace } from "./bare-jobs.ts";
 import { markdownTable, type Report, rounded } from "./report.ts";
-import { measureSpeed, TURN_MS } from "./training-turns.ts";
+import { measureSpeed, ROUNDS, TURN_MS, TURNS } from "./training-turns.ts";
 import { uptimeMs } from "./uptime.ts";
 
 const OUTPUT_MIB = 2048;
@@ -29,6 +29,7 @@ export async function measureTraining(): Promise<Report> {
     [
       ["steps per second of 4 workers, ours / a bare Job", ddp.ratio, "at least 0.98"],
       ["its standard error", ddp.standardError, ""],
+      ["what the daemon uses meanwhile, % of a core", ddp.daemonPercent, ""],
       ["a killed worker to the next training step, s", recovery.workerSeconds, "under 30"],
       [`${OUTPUT_MIB} MiB of /output to sealed and fetchable, MB/s`, output.mbPerSecond, ""],
       ["the same / `tar` piped through `sha256sum`", output.ratio, "at least 0.5"],
@@ -36,7 +37,7 @@ export async function measureTraining(): Promise<Report> {
       ["the same from the plan on, which makes the pods, s", gang.planSeconds, ""],
     ],
   );
-  const note = `The trainings took turns of ${TURN_MS / 1000} s: three of ours and one of the bare Job, ${ddp.cycles} times. The daemon has its default intervals, shares the pods' cores, and works in our turns only; Kubernetes and the agents work in both. The client follows status and log. The checkpoints are tiny.`;
+  const note = `The trainings had ${TURNS} turns of ${TURN_MS} ms each, ${ROUNDS} times with new pods. All pods and their agents share one core; the daemon, Kubernetes and a client that follows status and log have room beside it. So the ratio does not hold for a small machine where all of them compete for the same two cores: there it was 0.93 at commit 73be38f. The checkpoints are tiny.`;
   return { name: "training", title: "Training on several workers", table: `${table}\n\n${note}`, json };
 }
 

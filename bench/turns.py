@@ -3,11 +3,11 @@ import os
 import time
 
 
-def steps_in_turns(is_bare: int, cycle: int, seconds: float):
-    """Yields step numbers in the last turn of each cycle, or in all others. Rank 0 prints the steps of each turn."""
+def steps_in_turns(side: int, seconds: float):
+    """Yields step numbers in the even turns (side 0) or the odd ones. Rank 0 prints the steps of each turn."""
     step = 0
     for turn in itertools.count(int(time.time() / seconds)):
-        if (turn % cycle == cycle - 1) != is_bare:
+        if turn % 2 != side:
             continue
         time.sleep(max(0, turn * seconds - time.time()))
         before = step
