@@ -17,8 +17,8 @@ export const [ROUNDS, TURNS] = [5, 120];
  * Compares the steps of `examples/train-ddp` with those of a bare Job. Both stay alive and take turns.
  *
  * All pods, with our agents, share one core. Daemon, client, chain and Kubernetes find room on the others, as
- * in a cluster that reserves the ordered CPUs. The daemon stands still in the bare Job's turns, so that the work
- * that it causes in the pods falls into ours.
+ * in a cluster that reserves the ordered CPUs. Agents and daemon stand still in the bare Job's turns, so that
+ * all their work falls into ours.
  */
 export async function measureSpeed(network: NetworkFixture, kubectl: Kubectl, image: string) {
   const rounds: Awaited<ReturnType<typeof takeTurns>>[] = [];
@@ -47,14 +47,14 @@ async function takeTurns(network: NetworkFixture, kubectl: Kubectl, image: strin
   await using bare = await startBareTraining(kubectl, image, scriptFor(1));
   await network.untilLogged(run, "step 100 ");
   while (!(await bare.log()).includes("step 100 ")) await sleep(1_000);
-  await confinePods(network);
+  const agents = await confinePods(network);
   const { pid } = network.process("provider1 daemon").identity;
   const result = network.result(run);
   const first = 2 * Math.ceil(Date.now() / TURN_MS / 2);
   const busyBefore = await busyMs(pid);
   for (let turn = first; turn <= first + 2 * TURNS; turn++) {
     await sleep(turn * TURN_MS - Date.now());
-    process.kill(pid, turn % 2 ? "SIGSTOP" : "SIGCONT");
+    for (const own of [pid, ...agents]) process.kill(own, turn % 2 ? "SIGSTOP" : "SIGCONT");
   }
   const daemonCores = ((await busyMs(pid)) - busyBefore) / (2 * TURNS * TURN_MS);
   await sleep(2_000); // a rank that began a step alone reports its turn only when the others are back
@@ -68,13 +68,18 @@ async function takeTurns(network: NetworkFixture, kubectl: Kubectl, image: strin
   return { ...counted, daemonCores };
 }
 
-/** Moves all processes of the cluster's pods to one core. */
-async function confinePods(network: NetworkFixture): Promise<void> {
+/** Moves all processes of the cluster's pods to one core. Returns the ids of the agents among them. */
+async function confinePods(network: NetworkFixture): Promise<number[]> {
+  const agents: number[] = [];
   const { cgroup } = clusterLayout(network.record.providers[0]?.clusterDir ?? "");
   const core = /Cpus_allowed_list:.*?(\d+)$/m.exec(await readFile("/proc/self/status", "utf8"))?.[1] ?? "0";
   for await (const file of glob(`/sys/fs/cgroup/{,pids/}${cgroup}/kubepods/*/pod*/*/cgroup.procs`))
-    for (const pid of (await readFile(file, "utf8")).split("\n").filter(Boolean))
+    for (const pid of (await readFile(file, "utf8")).split("\n").filter(Boolean)) {
       await runCommand("taskset", ["--all-tasks", "--cpu-list", "--pid", core, pid]);
+      if ((await readFile(`/proc/${pid}/comm`, "utf8")) === "agent\n") agents.push(Number(pid));
+    }
+  if (agents.length === 0) throw new Error(`The cgroup ${cgroup} holds no agent.`);
+  return agents;
 }
 
 /** Returns the processor time that a process has used, in milliseconds (proc_pid_stat(5): utime and stime). */

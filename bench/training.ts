@@ -37,7 +37,7 @@ export async function measureTraining(): Promise<Report> {
       ["the same from the plan on, which makes the pods, s", gang.planSeconds, ""],
     ],
   );
-  const note = `The trainings had ${TURNS} turns of ${TURN_MS} ms each, ${ROUNDS} times with new pods. All pods and their agents share one core; the daemon, Kubernetes and a client that follows status and log have room beside it. So the ratio does not hold for a small machine where all of them compete for the same two cores: there it was 0.93 at commit 73be38f. The checkpoints are tiny.`;
+  const note = `The trainings had ${TURNS} turns of ${TURN_MS} ms each, ${ROUNDS} times with new pods. All pods and their agents share one core; the daemon, Kubernetes and a client that follows status and log have room beside it. Agents and daemon work in our turns only. So the ratio does not hold for a small machine where all of them compete for the same two cores: there it was 0.93 at commit 73be38f. The checkpoints are tiny.`;
   return { name: "training", title: "Training on several workers", table: `${table}\n\n${note}`, json };
 }
 
