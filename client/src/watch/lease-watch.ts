@@ -85,9 +85,10 @@ export class LeaseWatch {
     while (!(await this.look())) {
       await this.options.onTurn();
       await this.requireMotion();
+      const waits = [pause(this.pollMs(), this.signal)];
       // When the logs end, the run has usually ended too.
-      const logs = this.logs.ended().then(() => pause(POLL_MS / 5, this.signal));
-      await Promise.race([pause(this.pollMs(), this.signal), logs]);
+      if (this.logs.isFollowing) waits.push(this.logs.ended().then(() => pause(POLL_MS / 5, this.signal)));
+      await Promise.race(waits);
     }
     this.logs.end();
     if (!this.isAway) {
@@ -209,9 +210,10 @@ export class LeaseWatch {
     const now = Date.now() / 1000;
     const { phase = "waiting", startedAt = now } = this.status ?? {};
     const idle = run.spec?.idle ?? 0;
+    const othersAge = run.leases.length > 1 ? CALM_POLL_MS / 1000 : 0; // another provider's log may have grown since
     const standstill = standstillOf(phase, {
       waitingFor: now - this.ranAt / 1000,
-      silentFor: now - Math.max(lastLogAt(), startedAt),
+      silentFor: now - Math.max(lastLogAt(), startedAt) - othersAge,
       inputBytes: run.spec?.inputBytes ?? 0,
       isPrivate: run.spec?.login !== undefined,
       idle,

@@ -42,6 +42,11 @@ export class Logs {
     this.isOver = true;
   }
 
+  /** False before `follow`, and at a site whose workers all come after the first `FOLLOWED_LOGS`. */
+  get isFollowing(): boolean {
+    return this.following.size > 0;
+  }
+
   /** Resolves when all have ended. */
   async ended(): Promise<void> {
     await Promise.all(this.following.values());

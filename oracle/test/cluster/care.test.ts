@@ -4,7 +4,7 @@ import type { AgentLink } from "../../src/cluster/agents/agent-link.ts";
 import type { Reach } from "../../src/cluster/agents/direct-way.ts";
 import { careFor } from "../../src/cluster/workers/care.ts";
 import { type LeaseObjects, workersOf } from "../../src/cluster/workers/observe.ts";
-import { LOST_MS, LOST_UNSURE_MS, Pulse } from "../../src/cluster/workers/pulse.ts";
+import { LOST_MS, LOST_UNHEARD_MS, LOST_UNSURE_MS, Pulse } from "../../src/cluster/workers/pulse.ts";
 import { aJob, aLease, aPod, atEnd, atWait, atWork, saying, terminated } from "./builders.ts";
 
 const deleted = { deletionTimestamp: "2026-01-01T00:01:00Z" };
@@ -80,7 +80,7 @@ describe("a worker that the daemon does not reach", () => {
     ]) as unknown as Map<string, AgentLink>;
     const pulse = new Pulse({ linkTo: (uid) => links.get(uid) }, () => now);
     const workers = workersOf(aLease([aPod(0), aPod(1)]), saying(atWork(), atWork()));
-    for (; now < 60_000; now += 1000)
+    for (; now < 600_000; now += 1000)
       if ((await pulse.lost(workers, isClusterReachable)).length > 0) return now / 1000;
     return Number.POSITIVE_INFINITY;
   }
@@ -89,8 +89,8 @@ describe("a worker that the daemon does not reach", () => {
     assert.equal(await secondsUntilLost(async () => ({ reached: false })), LOST_MS / 1000);
   });
 
-  it("is not lost while another worker reaches it", async () => {
-    assert.equal(await secondsUntilLost(async () => ({ reached: true })), Number.POSITIVE_INFINITY);
+  it("is kept for minutes while another worker reaches it, but not for ever", async () => {
+    assert.equal(await secondsUntilLost(async () => ({ reached: true })), LOST_UNHEARD_MS / 1000);
   });
 
   it("gets more time if no other worker answers: its kubelet may only start again", async () => {
@@ -99,7 +99,7 @@ describe("a worker that the daemon does not reach", () => {
 
   it("needs no other worker where the daemon has a direct way to it", async () => {
     assert.equal(await secondsUntilLost(silent, { direct: "not reached" }), LOST_MS / 1000);
-    assert.equal(await secondsUntilLost(silent, { direct: "reached" }), Number.POSITIVE_INFINITY);
+    assert.equal(await secondsUntilLost(silent, { direct: "reached" }), LOST_UNHEARD_MS / 1000);
   });
 
   it("is not lost while the API server is away", async () => {

@@ -20,6 +20,8 @@ const ANSWER_MS = 15_000;
 const IDLE_MS = 2 * 60_000;
 const CONNECTIONS = 4;
 const FORBIDDEN = 403;
+/** Errors of a connection that are not the daemon's own fault, as too many open files would be. The last is the time limit. */
+const NOBODY_THERE = ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH", "ABORT_ERR"];
 
 /** The result of a try to reach an agent. */
 export type Reach = "reached" | "not reached" | "unknown";
@@ -81,14 +83,16 @@ export class DirectWay {
     if (!this.hasAnswered) return "unknown";
     // The other connections may all be busy with parts.
     const socket = connect({ host: this.address, port: AGENT_PORT, signal: AbortSignal.timeout(REACH_MS) });
-    let reach: Reach = "not reached";
+    let isAccepted = false;
     try {
       await once(socket, "connect");
-      reach = "unknown";
+      isAccepted = true;
       socket.write("GET /alive HTTP/1.0\r\n\r\n");
-      return /^HTTP\S+ 200 /.test(await text(socket)) ? "reached" : reach;
-    } catch {
-      return reach;
+      for await (const first of socket) return /^HTTP\S+ 200 /.test(String(first)) ? "reached" : "unknown";
+      return "unknown";
+    } catch (error) {
+      const { code = "" } = error as NodeJS.ErrnoException;
+      return !isAccepted && NOBODY_THERE.includes(code) ? "not reached" : "unknown";
     } finally {
       socket.destroy();
     }

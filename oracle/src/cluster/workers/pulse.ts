@@ -7,6 +7,8 @@ import type { Worker } from "./observe.ts";
 export const LOST_MS = 10_000;
 /** The same if the only way to it leads through the machine's kubelet, which may just be restarting. */
 export const LOST_UNSURE_MS = 40_000;
+/** The same if it is alive, but the daemon's link to it stays broken: then nobody sees its command end. */
+export const LOST_UNHEARD_MS = 5 * 60_000;
 const ASK_MS = 3_000;
 /** Maximum number of other workers to ask. */
 const MOST_ASKED = 3;
@@ -15,7 +17,8 @@ const MOST_ASKED = 3;
 export class Pulse {
   private readonly agents: Pick<Agents, "linkTo">;
   private readonly now: () => number;
-  private readonly reachedAt = new Map<string, number>();
+  /** For each pod: when it last answered a question, and from when its silence counts. */
+  private readonly pods = new Map<string, { reachedAt: number; readonly since: number }>();
 
   /** `now` gives milliseconds, as `performance.now()` does. */
   constructor(agents: Pick<Agents, "linkTo">, now: () => number) {
@@ -38,7 +41,7 @@ export class Pulse {
 
   /** Forgets the pods that are gone. */
   keep(podUids: ReadonlySet<string>): void {
-    for (const uid of this.reachedAt.keys()) if (!podUids.has(uid)) this.reachedAt.delete(uid);
+    for (const uid of this.pods.keys()) if (!podUids.has(uid)) this.pods.delete(uid);
   }
 
   private async isLost(
@@ -49,19 +52,17 @@ export class Pulse {
     const uid = worker.pod?.metadata?.uid ?? "";
     const link = this.agents.linkTo(uid);
     if (link === undefined) return false;
-    const reachedAt = Math.max(link.heardAt, this.reachedAt.get(uid) ?? Number.NEGATIVE_INFINITY);
-    if (!isClusterReachable || reachedAt === Number.NEGATIVE_INFINITY) {
-      this.reachedAt.set(uid, this.now());
+    const pod = this.pods.get(uid);
+    if (pod === undefined || !isClusterReachable) {
+      this.pods.set(uid, { reachedAt: this.now(), since: this.now() });
       return false;
     }
-    if (this.now() - reachedAt < LOST_MS / 2) return false;
+    const silence = (since: number) => this.now() - Math.max(link.heardAt, since);
+    if (silence(pod.since) >= LOST_UNHEARD_MS) return true;
+    if (silence(pod.reachedAt) < LOST_MS / 2) return false;
     const answers = await Promise.all([link.direct?.reach(), ...this.askOthers(worker, workers)]);
-    if (answers.includes("reached")) {
-      this.reachedAt.set(uid, this.now());
-      return false;
-    }
-    const patience = answers.includes("not reached") ? LOST_MS : LOST_UNSURE_MS;
-    return this.now() - Math.max(link.heardAt, reachedAt) >= patience;
+    if (answers.includes("reached")) pod.reachedAt = this.now();
+    return silence(pod.reachedAt) >= (answers.includes("not reached") ? LOST_MS : LOST_UNSURE_MS);
   }
 
   /** Asks other workers whether they reach this one. */
