@@ -1,11 +1,11 @@
-import { glob, readFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stopRun } from "@dekuper/client";
-import { clusterLayout } from "@dekuper/kubernetes";
 import { runCommand } from "../kubernetes/src/machine/command.ts";
 import type { NetworkFixture } from "../test/lib/network-fixture.ts";
 import type { Kubectl } from "./bare-jobs.ts";
 import { startBareTraining } from "./bare-training.ts";
+import { podProcesses } from "./pod-processes.ts";
 import { rounded } from "./report.ts";
 
 /** A shared machine's speed changes threefold within a minute, so the turns are short. */
@@ -70,16 +70,11 @@ async function takeTurns(network: NetworkFixture, kubectl: Kubectl, image: strin
 
 /** Moves all processes of the cluster's pods to one core. Returns the ids of the agents among them. */
 async function confinePods(network: NetworkFixture): Promise<number[]> {
-  const agents: number[] = [];
-  const { cgroup } = clusterLayout(network.record.providers[0]?.clusterDir ?? "");
   const core = /Cpus_allowed_list:.*?(\d+)$/m.exec(await readFile("/proc/self/status", "utf8"))?.[1] ?? "0";
-  for await (const file of glob(`/sys/fs/cgroup/{,pids/}${cgroup}/kubepods/*/pod*/*/cgroup.procs`))
-    for (const pid of (await readFile(file, "utf8")).split("\n").filter(Boolean)) {
-      await runCommand("taskset", ["--all-tasks", "--cpu-list", "--pid", core, pid]);
-      if ((await readFile(`/proc/${pid}/comm`, "utf8")) === "agent\n") agents.push(Number(pid));
-    }
-  if (agents.length === 0) throw new Error(`The cgroup ${cgroup} holds no agent.`);
-  return agents;
+  const processes = await podProcesses(network);
+  for (const { pid } of processes)
+    await runCommand("taskset", ["--all-tasks", "--cpu-list", "--pid", core, `${pid}`]);
+  return processes.filter(({ isAgent }) => isAgent).map(({ pid }) => pid);
 }
 
 /** Returns the processor time that a process has used, in milliseconds (proc_pid_stat(5): utime and stime). */
