@@ -23,8 +23,7 @@ export async function measureAcross(): Promise<Report> {
     [
       ["all-reduce between two clusters on one machine, MB/s", link.mbPerSecond, ""],
       ["the same / one plain TLS connection", link.ratio, "at least 0.5"],
-      ["the same if the task's own sockets keep the machine's congestion control", link.defaultRatio, ""],
-      ["the all-reduce in overlapping buckets of 25 MiB, as DDP sends them", link.bucketsRatio, ""],
+      ["the same in overlapping buckets of 25 MiB, as DDP sends them", link.bucketsRatio, ""],
       ["one stream through agents and doors / one plain TLS connection", link.streamRatio, ""],
       ["share that workers use of a long line", wan.ratio, "at least 0.85"],
       ["`train-across` over that line: time that is not lost to syncs", diloco.computeShare, "at least 0.9"],
@@ -33,7 +32,7 @@ export async function measureAcross(): Promise<Report> {
       [`late ones of ${claims.of} claims and heartbeats while the link is saturated`, claims.late, "0"],
     ],
   );
-  const note = `The all-reduce counts both directions, and takes turns with the TLS connection. Both use Reno, because BBR, the default of some kernels, slows connections inside a machine. The long line has ${LINE.mbit} Mbit/s and a round trip of ${LINE.roundTripMs} ms. A sync moves ${diloco.syncMB} MB.`;
+  const note = `The all-reduce counts both directions, and takes turns with the TLS connection. The long line has ${LINE.mbit} Mbit/s and a round trip of ${LINE.roundTripMs} ms. A sync moves ${diloco.syncMB} MB.`;
   return { name: "across", title: "Training across providers", table: `${table}\n\n${note}`, json };
 }
 
@@ -46,16 +45,12 @@ async function measureClusters() {
   const seconds = await measureRecovery(network);
   const texts: string[] = [];
   const baseline = async () => texts.push(await measureDoors("Link", 1));
-  const { whole, buckets, byDefault, claims } = await measureAllReduce(network, baseline);
+  const { whole, buckets, claims } = await measureAllReduce(network, baseline);
   const mean = (pattern: RegExp) =>
     texts.reduce((sum, text) => sum + figure(text, pattern) / texts.length, 0);
   const [tls, streamRatio] = [Math.round(mean(/([\d.]+) TLS-MB\/s/)), rounded(mean(/([\d.]+) of-TLS/))];
-  const [ratio, defaultRatio, bucketsRatio] = [
-    rounded(whole / tls),
-    rounded(byDefault / tls),
-    rounded(buckets / tls),
-  ];
-  const link = { mbPerSecond: whole, tlsMbPerSecond: tls, ratio, defaultRatio, bucketsRatio, streamRatio };
+  const [ratio, bucketsRatio] = [rounded(whole / tls), rounded(buckets / tls)];
+  const link = { mbPerSecond: whole, tlsMbPerSecond: tls, ratio, bucketsRatio, streamRatio };
   return { link, recovery: { seconds }, claims };
 }
 

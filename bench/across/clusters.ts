@@ -1,35 +1,27 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Run, stopRun } from "@dekuper/client";
 import { HEARTBEAT_INTERVAL_MS, PREPAID_SECONDS } from "@dekuper/protocol";
-import { runCommand } from "../../kubernetes/src/machine/command.ts";
 import { loseCluster } from "../../test/lib/disasters.ts";
 import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
 import { TrainingWatch } from "../../test/lib/training-watch.ts";
-import { podProcesses } from "../pod-processes.ts";
 import { rounded } from "../report.ts";
 
-const CONGESTION = "/proc/sys/net/ipv4/tcp_congestion_control";
-/**
- * In an all-reduce of two processes, each sends as many bytes as the tensor has. DistributedDataParallel sends buckets of 25 MiB.
- * The first process group has the machine's congestion control. The second has Reno, like the TLS connection that it is compared with.
- */
+/** In an all-reduce of two processes, each sends as many bytes as the tensor has. DistributedDataParallel sends buckets of 25 MiB. */
 const ALL_REDUCE = `import os, time, torch, torch.distributed as dist
 from statistics import fmean
 dist.init_process_group("gloo")
-print("connected", flush=True)
-while open("${CONGESTION}").read() != "reno\\n": time.sleep(0.2)
-reno, values, times = dist.new_group(), torch.zeros(2**25), {"whole": [], "buckets": [], "default": []}
+values, times = torch.zeros(2**25), {"whole": [], "buckets": []}
 while True:
     while os.path.exists("/tmp/pause"): open("/tmp/paused", "w").close(); time.sleep(0.2)
-    for name, group, buckets in ("whole", reno, [values]), ("buckets", reno, values.split(25 * 2**18)), ("default", None, [values]):
+    for name, buckets in ("whole", [values]), ("buckets", values.split(25 * 2**18)):
         since = time.monotonic()
         for _ in range(3):
-            for work in [dist.all_reduce(bucket, group=group, async_op=True) for bucket in buckets]: work.wait()
+            for work in [dist.all_reduce(bucket, async_op=True) for bucket in buckets]: work.wait()
         times[name].append((time.monotonic() - since) / 3)
         if not os.path.exists("/tmp/measured"): print(name, "MB/s", round(2 * values.nbytes / 1e6 / fmean(times[name])), flush=True)
 `;
 const PAUSE = "rm -f /tmp/paused; touch /tmp/pause; until [ -e /tmp/paused ]; do sleep 0.2; done";
-const TURNS = 10;
+const TURNS = 7;
 const CLAIM_ROUNDS = 6;
 /** A claim is late if the chain does not show it this long after it is due, in milliseconds. */
 const CLAIM_MS = 10_000;
@@ -42,11 +34,7 @@ export async function measureAllReduce(network: NetworkFixture, baseline: () => 
     resources: { cpu: 2, memory: "2Gi", storage: "1Gi", duration: "12h" },
     more: { template: "pytorch", providers: 2, env: { OMP_NUM_THREADS: "1" } },
   });
-  await network.untilLogged(run, "connected");
-  for (const { pid, isAgent } of await podProcesses(network))
-    if (isAgent)
-      await runCommand("nsenter", [`--net=/proc/${pid}/ns/net`, "tee", CONGESTION], { input: "reno" });
-  await network.untilLogged(run, "default MB/s");
+  await network.untilLogged(run, "MB/s");
   for (let turn = 0; turn < TURNS; turn++) {
     await network.exec(run, ["sh", "-c", PAUSE]);
     await baseline();
@@ -56,8 +44,8 @@ export async function measureAllReduce(network: NetworkFixture, baseline: () => 
   const claims = await countLate(network, run);
   await stopRun({ ...network.session, run });
   const { log } = await network.result(run);
-  const last = (name: string) => Number(log.match(new RegExp(`(?<=^${name} MB/s ).+`, "gm"))?.at(-1));
-  return { whole: last("whole"), buckets: last("buckets"), byDefault: last("default"), claims };
+  const last = (rates: RegExp) => Number(log.match(rates)?.at(-1));
+  return { whole: last(/(?<=^whole MB\/s ).+/gm), buckets: last(/(?<=^buckets MB\/s ).+/gm), claims };
 }
 
 /** Moves the chain's clock from claim to claim. A heartbeat is late if it takes twice the usual time. */

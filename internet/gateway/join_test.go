@@ -31,7 +31,7 @@ func TestFewBytesCountWhileTheConnectionIsOpen(t *testing.T) {
 	go server.Write(make([]byte, size))
 	_, err := io.CopyN(io.Discard, worker, size)
 	must(t, err)
-	for begun := time.Now(); received.Load() < size*4/5; time.Sleep(time.Millisecond) {
+	for begun := time.Now(); received.Load() != size; time.Sleep(time.Millisecond) {
 		if time.Since(begun) > time.Minute {
 			t.Fatalf("%d of %d bytes count", received.Load(), size)
 		}

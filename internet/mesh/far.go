@@ -168,7 +168,7 @@ func (f *far) add(way *spared) {
 
 // bring takes a connection that leads to the far worker's agent.
 func (f *far) bring(conn *net.TCPConn) {
-	secret := tls.Client(&carrier{TCPConn: conn}, f.security())
+	secret := tls.Client(carry(conn), f.security())
 	err := greet(secret, func() error {
 		_, err := io.ReadFull(secret, make([]byte, 1)) // Now the other end has accepted our key too.
 		return err

@@ -2,9 +2,10 @@ package mesh
 
 import (
 	"crypto/tls"
-	"io"
 	"net"
 	"sync"
+
+	"dekuper.io/internet/rawio"
 )
 
 // join copies in both directions until both ends have closed. If one breaks, the other breaks too.
@@ -36,13 +37,12 @@ func (m *Mesh) join(task *net.TCPConn, way pipe, rank int) {
 // copyTo returns nil after a regular end.
 func copyTo(to, from pipe) error {
 	if secret, isSecret := to.(*tls.Conn); isSecret {
-		return seal(secret, from.(*net.TCPConn))
+		return seal(secret, rawio.Conn{TCPConn: from.(*net.TCPConn)})
 	}
 	if secret, isSecret := from.(*tls.Conn); isSecret {
-		return unseal(to.(*net.TCPConn), secret)
+		return unseal(rawio.Conn{TCPConn: to.(*net.TCPConn)}, secret)
 	}
-	_, err := io.Copy(to, from) // The kernel moves the bytes.
-	return err
+	return rawio.Splice(to.(*net.TCPConn), from.(*net.TCPConn), func(int64) {})
 }
 
 // abort closes a connection so that the other end sees an error and not a regular end.

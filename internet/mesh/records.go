@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync"
 	"syscall"
+
+	"dekuper.io/internet/rawio"
 )
 
 // A system call for each TLS record costs more than its encryption, so busy connections move many records at a time.
@@ -41,10 +43,10 @@ func withBatch(use func(*batch)) bool {
 }
 
 // seal copies from the task to another provider. It returns nil after a regular end.
-func seal(to *tls.Conn, from *net.TCPConn) error {
+func seal(to *tls.Conn, from rawio.Conn) error {
 	below := to.NetConn().(*carrier)
 	return copyRecords(to, from, func(room *batch) error {
-		length, err := readNow(from, room.plain[recordSize:])
+		length, err := from.ReadNow(room.plain[recordSize:])
 		return errors.Join(err, below.together(room.sealed[:0], func() error {
 			_, err := to.Write(room.plain[:recordSize+length])
 			return err
@@ -53,10 +55,10 @@ func seal(to *tls.Conn, from *net.TCPConn) error {
 }
 
 // unseal copies from another provider to the task. It returns nil after a regular end.
-func unseal(to *net.TCPConn, from *tls.Conn) error {
+func unseal(to rawio.Conn, from *tls.Conn) error {
 	below := from.NetConn().(*carrier)
 	return copyRecords(to, from, func(room *batch) error {
-		length, broken := readNow(below.TCPConn, room.sealed[:batchSize-3*recordSize]) // TLS holds some more.
+		length, broken := below.ReadNow(room.sealed[:batchSize-3*recordSize]) // TLS holds some more.
 		below.arrived = room.sealed[:length]
 		defer func() { below.arrived = nil }()
 		for filled := recordSize; ; filled = 0 {
@@ -89,25 +91,15 @@ func copyRecords(to io.Writer, from io.Reader, more func(*batch) error) error {
 	}
 }
 
-// readNow reads what has arrived, without waiting. It returns 0 bytes if there are none, also at the end.
-func readNow(conn *net.TCPConn, into []byte) (length int, err error) {
-	socket, closed := conn.SyscallConn()
-	if closed == nil {
-		closed = socket.Control(func(number uintptr) { length, err = syscall.Read(int(number), into) })
-	}
-	if err == syscall.EAGAIN || err == syscall.EINTR {
-		err = nil
-	}
-	return max(length, 0), errors.Join(closed, err)
-}
-
 // carrier is the TCP connection below TLS.
 type carrier struct {
-	*net.TCPConn
+	rawio.Conn
 	arrived []byte // Unless it is nil, Read takes these bytes, and then fails with a temporary error. Only the reader sets it.
 	writing sync.Mutex
 	held    []byte // Collects what is written, unless it is nil.
 }
+
+func carry(conn *net.TCPConn) *carrier { return &carrier{Conn: rawio.Conn{TCPConn: conn}} }
 
 // Read makes an end of TCP an error. TLS announces each regular end, but Go accepts one without.
 func (c *carrier) Read(into []byte) (int, error) {
@@ -117,7 +109,7 @@ func (c *carrier) Read(into []byte) (int, error) {
 	} else if c.arrived != nil {
 		return 0, syscall.EAGAIN
 	}
-	length, err := c.TCPConn.Read(into)
+	length, err := c.Conn.Read(into)
 	if err == io.EOF {
 		err = syscall.ECONNRESET
 	}
@@ -128,7 +120,7 @@ func (c *carrier) Write(bytes []byte) (int, error) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	if c.held == nil {
-		return c.TCPConn.Write(bytes)
+		return c.Conn.Write(bytes)
 	}
 	c.held = append(c.held, bytes...)
 	return len(bytes), nil
@@ -142,7 +134,7 @@ func (c *carrier) together(room []byte, write func() error) error {
 	failed := write()
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	_, err := c.TCPConn.Write(c.held)
+	_, err := c.Conn.Write(c.held)
 	c.held = nil
 	return errors.Join(failed, err)
 }

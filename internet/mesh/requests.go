@@ -79,7 +79,7 @@ func (m *Mesh) Pipe(w http.ResponseWriter, r *http.Request) error {
 
 // admit takes a connection from the far worker's agent.
 func (f *far) admit(conn *net.TCPConn) {
-	secret := tls.Server(&carrier{TCPConn: conn}, f.security())
+	secret := tls.Server(carry(conn), f.security())
 	err := greet(secret, func() error {
 		_, err := secret.Write([]byte{0})
 		return err

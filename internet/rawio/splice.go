@@ -1,0 +1,46 @@
+package rawio
+
+import (
+	"net"
+	"os"
+	"syscall"
+)
+
+const (
+	pipeSize    = 256 << 10 // Bytes.
+	nonblocking = 2         // SPLICE_F_NONBLOCK, which package syscall lacks.
+)
+
+// Splice lets the kernel move bytes from one connection to another (splice(2)). It calls count with the number of bytes
+// after each write. It returns nil after a regular end of `from`.
+func Splice(to, from *net.TCPConn, count func(bytes int64)) error {
+	var ends [2]int
+	if err := syscall.Pipe2(ends[:], syscall.O_NONBLOCK|syscall.O_CLOEXEC); err != nil {
+		return os.NewSyscallError("pipe2", err)
+	}
+	defer syscall.Close(ends[0])
+	defer syscall.Close(ends[1])
+	out, in := uintptr(ends[0]), uintptr(ends[1])
+	syscall.Syscall(syscall.SYS_FCNTL, in, syscall.F_SETPIPE_SZ, pipeSize) // A smaller pipe is only slower.
+	fill := func(socket uintptr) (uintptr, syscall.Errno) { return splice(in, socket) }
+	drain := func(socket uintptr) (uintptr, syscall.Errno) { return splice(socket, out) }
+	for {
+		held, err := try(from, syscall.RawConn.Read, "splice", fill)
+		if held == 0 {
+			return err
+		}
+		for held > 0 {
+			sent, err := try(to, syscall.RawConn.Write, "splice", drain)
+			if err != nil {
+				return err
+			}
+			count(int64(sent))
+			held -= sent
+		}
+	}
+}
+
+func splice(to, from uintptr) (uintptr, syscall.Errno) {
+	length, _, errno := syscall.RawSyscall6(syscall.SYS_SPLICE, from, 0, to, 0, pipeSize, nonblocking)
+	return length, errno
+}
