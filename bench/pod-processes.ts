@@ -1,19 +1,14 @@
-import { glob, readFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { clusterLayout } from "@dekuper/kubernetes";
 import type { NetworkFixture } from "../test/lib/network-fixture.ts";
+import { podPids } from "../test/lib/pod-pids.ts";
 
 /** Lists the processes in the pods of all local clusters of a network. Throws if there is no agent among them. */
 export async function podProcesses({ record }: NetworkFixture) {
   const found: { pid: number; isAgent: boolean }[] = [];
-  for (const { clusterDir = "" } of record.providers) {
-    const { cgroup } = clusterLayout(clusterDir);
-    for await (const file of glob(`/sys/fs/cgroup/{,pids/}${cgroup}/kubepods/*/pod*/*/cgroup.procs`))
-      for (const pid of (await readFile(file, "utf8")).split("\n").filter(Boolean))
-        found.push({
-          pid: Number(pid),
-          isAgent: (await readFile(`/proc/${pid}/comm`, "utf8")) === "agent\n",
-        });
-  }
+  for (const { clusterDir = "" } of record.providers)
+    for (const pid of await podPids(clusterLayout(clusterDir).cgroup))
+      found.push({ pid, isAgent: (await readFile(`/proc/${pid}/comm`, "utf8")) === "agent\n" });
   if (!found.some(({ isAgent }) => isAgent)) throw new Error("The clusters' cgroups hold no agent.");
   return found;
 }

@@ -41,6 +41,10 @@ describe("a run at two providers", () => {
     const shown = (await market.run(["show", "pair"])).stdout;
     assert.match(shown, /^provider +Halle 4 \(0x\w+…\w+\): worker-2 to worker-3$/m);
     assert.match(shown, /Hired 2 providers$/m);
+    const statement = (await market.run(["account", "statement"])).stdout;
+    for (const text of [shown, statement])
+      for (const provider of ["Test GPUs", "Halle 4"])
+        assert.match(text.replace(/\s+/g, " "), new RegExp(`Paid [\\d.]+ dUSD to ${provider} for `));
     const logs = (await market.run(["logs", "pair", "--worker", "3"])).stdout;
     assert.match(logs, /^I am 3 of 4$/m);
   });

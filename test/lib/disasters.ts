@@ -1,18 +1,18 @@
-import { glob, readFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { clusterStatus, stopCluster } from "@dekuper/kubernetes";
 import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
 import type { LocalProvider } from "../../cli/src/network/state.ts";
 import { runCommand } from "../../kubernetes/src/machine/command.ts";
+import { podPids } from "./pod-pids.ts";
 
 /** Ends the processes of a pod whose command line matches: its words, with a zero behind each. */
 export async function killInPod(podUid: string, words: RegExp): Promise<void> {
   let killed = 0;
-  for await (const file of glob(`/sys/fs/cgroup/{,pids/}dekuper-*/kubepods/*/pod${podUid}/*/cgroup.procs`))
-    for (const pid of (await readFile(file, "utf8")).split("\n").filter(Boolean)) {
-      const command = await readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "");
-      if (words.test(command)) killed += Number(process.kill(Number(pid), "SIGKILL"));
-    }
+  for (const pid of await podPids("dekuper-*", podUid)) {
+    const command = await readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "");
+    if (words.test(command)) killed += Number(process.kill(pid, "SIGKILL"));
+  }
   if (killed === 0) throw new Error(`pod ${podUid} has no process like ${words}`);
 }
 

@@ -1,10 +1,12 @@
 import { lineWords, type Period, type Statement, statementCsv, type TokenInfo } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
+import type { Address } from "viem";
 import { readAddress } from "../arguments.ts";
 import { formatAmount, formatTime, shortId } from "../output/format.ts";
 import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
+import { providerNames } from "./provider-names.ts";
 
 interface Options {
   readonly from?: string;
@@ -24,11 +26,12 @@ export const statement: Handler<Options> = async (context, [text = ""], { from, 
   const market = own?.market ?? (await context.readMarket());
   const address = own?.key.account.address ?? readAddress(text, "address");
   const [found, token] = await Promise.all([market.statement(address, period), market.token()]);
+  const names = await providerNames(market, found.lines);
   return {
     json: { ...found, token },
     print: (out) => {
       if (csv) out.streams.stdout.write(statementCsv(found, token));
-      else print(out, found, token);
+      else print(out, found, token, names);
     },
   };
 };
@@ -37,6 +40,7 @@ function print(
   out: Terminal,
   { account, opening, closing, lines, totals }: Statement,
   token: TokenInfo,
+  names: ReadonlyMap<Address, string>,
 ): void {
   const amount = (value: bigint) => formatAmount(value, token);
   printFields(out, [
@@ -54,7 +58,7 @@ function print(
     lines.map((line) => [
       formatTime(line.time),
       `${line.change > 0n ? "+" : ""}${amount(line.change)}`,
-      `${lineWords(line, token)}${"taskId" in line ? ` (run ${shortId(line.taskId)})` : ""}`,
+      `${lineWords(line, token, { names })}${"taskId" in line ? ` (run ${shortId(line.taskId)})` : ""}`,
     ]),
   );
   out.line();

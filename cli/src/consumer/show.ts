@@ -2,6 +2,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { endWords, type LeaseAt, lineWords, type NamedRun, type PayLine, wholeStatus } from "@dekuper/client";
 import { type RunStatus, ranksOfSite, resultTypedData, type WorkerState } from "@dekuper/protocol";
+import { providerNames } from "../account/provider-names.ts";
 import { formatBytes, formatCost, formatSeconds, formatTime, shortAddress } from "../output/format.ts";
 import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
@@ -39,8 +40,9 @@ export const show: Handler = async (context, [text = ""]) => {
   const status = wholeStatus(statuses);
   const funded = states.flatMap((state) => state?.fundedUntil ?? []);
   const fundedUntil = funded.length === 0 ? null : Math.min(...funded);
+  const wording = { format: formatCost, names: await providerNames(market, payments) };
   context.progress.clear();
-  const timeline = timelineOf(run, payments, (line) => lineWords(line, token, formatCost));
+  const timeline = timelineOf(run, payments, (line) => lineWords(line, token, wording));
   const keeping = keepingOf(session, run.taskId);
   const folder = keeping?.folder || undefined;
   const follower = followerOf(keeping);
@@ -64,6 +66,7 @@ export const show: Handler = async (context, [text = ""]) => {
     },
     print: (out) => {
       const amount = (value: bigint) => formatCost(value, token);
+      const restarts = (status?.attempt ?? 1) - 1;
       const prepaid = fundedUntil === null ? "" : `, prepaid until ${formatTime(fundedUntil)}`;
       printFields(out, [
         ["run", out.bold(run.name)],
@@ -80,6 +83,7 @@ export const show: Handler = async (context, [text = ""]) => {
           ] as const;
         }),
         ...linkFields(statuses, names),
+        ["restarts", restarts > 0 ? `${restarts}` : undefined],
         ["paid", `${amount(run.paid)} at ${amount(run.ratePerHour)} an hour${prepaid}`],
         ["internet", trafficWords(status)],
         ["followed by", follower === undefined ? undefined : `process ${follower}`],
@@ -202,8 +206,7 @@ function detailOf(run: NamedRun, status: RunStatus | undefined): string {
   if (run.state !== "running") return "";
   if (status === undefined) return ", but the provider does not answer";
   if (status.startedAt === undefined) return `: ${status.phase}`;
-  const attempt = status.attempt > 1 ? `, attempt ${status.attempt}` : "";
-  return ` for ${formatSeconds(Date.now() / 1000 - status.startedAt)}${attempt}`;
+  return ` for ${formatSeconds(Date.now() / 1000 - status.startedAt)}`;
 }
 
 function nextOf(run: NamedRun, keeping: Keeping | undefined): string[] {

@@ -1,18 +1,27 @@
 import { formatAmount, formatSeconds } from "@dekuper/protocol";
-import { formatUnits } from "viem";
+import { type Address, formatUnits } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
 import type { PayLine, Statement, StatementLine } from "./statement.ts";
 
 type Token = Pick<TokenInfo, "symbol" | "decimals">;
 type Cell = string | number | bigint | undefined;
 
-/** Describes one line, such as `Paid 0.5 USDC for 15m at 2 USDC an hour`. `format` writes the amounts. Default: exactly. */
-export function lineWords(line: StatementLine, token: Token, format = formatAmount): string {
+interface Wording {
+  /** Writes the amounts. Default: exactly. */
+  readonly format?: typeof formatAmount;
+  /** Names of providers, by the addresses of their nodes. Default: a payment names no provider. */
+  readonly names?: ReadonlyMap<Address, string>;
+}
+
+/** Describes one line, such as `Paid 0.5 USDC to Halle 4 for 15m at 2 USDC an hour`. */
+export function lineWords(line: StatementLine, token: Token, wording: Wording = {}): string {
+  const { format = formatAmount, names } = wording;
   const money = (amount: bigint) => format(amount, token);
   if ("party" in line)
     return line.kind === "deposited" ? `Deposited ${money(line.change)}` : `Withdrew ${money(-line.change)}`;
   const time = `${formatSeconds(line.seconds)} at ${money(line.ratePerHour)} an hour`;
-  if (line.kind === "spent") return `Paid ${money(line.amount)} for ${time}`;
+  const to = names === undefined ? "" : ` to ${names.get(line.node) ?? line.node}`;
+  if (line.kind === "spent") return `Paid ${money(line.amount)}${to} for ${time}`;
   if (line.kind === "fee") return `Received a fee of ${money(line.fee)} for ${time}`;
   const fee = line.fee > 0n ? `, less a fee of ${money(line.fee)}` : "";
   return `Earned ${money(line.amount)} for ${time}${fee}`;

@@ -13,6 +13,8 @@ const AWAY_MS = 15_000;
 /** Shortest and longest time between two questions for the status, in milliseconds. */
 const POLL_MS = 1_000;
 const CALM_POLL_MS = 5_000;
+/** The longest time applies once all commands have run for this long, in milliseconds. */
+const CALM_AFTER_MS = 30_000;
 const ANSWER_MS = 10_000;
 /** Time after which to retry a failed stop, in milliseconds. */
 const STOP_AGAIN_MS = 30_000;
@@ -62,8 +64,8 @@ export class LeaseWatch {
   private isNew: Promise<boolean> | undefined;
   private status: RunStatus | undefined;
   private answeredAt = Date.now();
-  /** When the run was last seen in another state than all commands running, in milliseconds. */
-  private stirredAt = Date.now();
+  /** Time since which all commands run and the node answers, in milliseconds. */
+  private calmSince = Date.now();
   private isAway = false;
   private isStopping = false;
   private unanswered = 0;
@@ -117,8 +119,9 @@ export class LeaseWatch {
   private pollMs(): number {
     const { phase, workers = [] } = this.status ?? {};
     const isRunning = phase === "running" && workers.every((state) => state === "running");
-    if (!isRunning || this.unanswered > 0 || this.isStopping) this.stirredAt = Date.now();
-    return Math.min(CALM_POLL_MS, Math.max(POLL_MS, (Date.now() - this.stirredAt) / 6));
+    if (!isRunning || this.unanswered > 0 || this.isStopping) this.calmSince = Date.now();
+    const calm = Math.min(1, (Date.now() - this.calmSince) / CALM_AFTER_MS);
+    return Math.max(POLL_MS, calm * CALM_POLL_MS);
   }
 
   /** Asks the node for the status. Returns true if the lease is over. */

@@ -9,6 +9,7 @@ import {
   MIN_HEARTBEAT_GAP_MS,
   registryPublicKey,
 } from "@dekuper/protocol";
+import type { PublicKey } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";
 import type { Address } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
@@ -22,6 +23,10 @@ import {
   type TestNode,
 } from "./network.ts";
 import { startStranger } from "./stranger.ts";
+
+interface Rpc {
+  readonly messages?: readonly { readonly signature: Uint8Array }[];
+}
 
 const topic = heartbeatTopic(deployment.chainId, deployment.nodeRegistry);
 const registry = new Registry();
@@ -130,6 +135,22 @@ describe("heartbeats that do not count", () => {
     await isDropped(voice, said);
     await isDropped(voice, { seq: said.seq - 1 });
     await isTaken(voice);
+  });
+
+  it("are copies of one, whose signature is checked only once", async (t) => {
+    const voice = await aVoice();
+    const { peerId, services } = voice.stranger.libp2p;
+    const sender = services.pubsub as unknown as { sendRpc(to: string, rpc: Rpc): boolean };
+    const sent = t.mock.method(sender, "sendRpc");
+    const checks = t.mock.method(Object.getPrototypeOf(peerId.publicKey) as PublicKey, "verify");
+    await isTaken(voice);
+    const rpc = sent.mock.calls.map((call) => call.arguments[1]).find((one) => one.messages?.length);
+    const signature = rpc?.messages?.[0]?.signature;
+    assert.ok(rpc !== undefined && signature !== undefined);
+    for (let copy = 0; copy < 20; copy++) sender.sendRpc(first.peer.peerId, rpc);
+    await isTaken(voice); // it came behind the copies
+    const { length } = checks.mock.calls.filter((call) => Buffer.compare(call.arguments[1], signature) === 0);
+    assert.ok(length >= 1 && length < 10, `four nodes checked it ${length} times`);
   });
 
   it("are those of an earlier instance of the same node", async () => {
