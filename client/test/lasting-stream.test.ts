@@ -101,6 +101,22 @@ describe("a session whose connections break", () => {
     }
   });
 
+  it("says so if the worker stays away for two minutes", async (t) => {
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    const worker = new Worker();
+    worker.cuts.push(10);
+    const open = async (isAgain: boolean) => {
+      if (!isAgain) return worker.open(isAgain);
+      t.mock.timers.tick(120_000);
+      throw new DekuperError("CLUSTER_UNREACHABLE", "Worker 0 has no running pod.");
+    };
+    const stream = new LastingStream(open, () => undefined);
+    await stream.begin();
+    const session = new WorkerSession(stream);
+    await session.write(Uint8Array.of(1));
+    await rejects(session.pieces().next(), { code: "PEER_UNREACHABLE", message: /for two minutes/ });
+  });
+
   it("ends with what the node says if the command is gone", async () => {
     const worker = new Worker();
     worker.cuts.push(40);

@@ -53,6 +53,13 @@ export function testByCommand(
     assert.deepEqual(await filesWith(record.providers[0]?.nodeDir ?? "", "hf_secret"), []);
   });
 
+  it("shows how much a run has moved over the Internet", async () => {
+    const command = "wget -qO- http://files.example.org/words";
+    await logOf(run("online", { network: ["files.example.org"], command }));
+    const shown = await logOf(start("dekuper", ["show", "online"], env));
+    assert.match(shown, /^internet +[1-9]\d* B received, [1-9]\d* B sent$/m);
+  });
+
   it("is refused if an input's name leads to a private address", async () => {
     const refused = run("inner", { inputs: [linkTo("inner.example.org/a")], command: "true" });
     assert.equal(await refused.ended, 1);

@@ -3,11 +3,12 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fetchCheckpoint, memorySink, newSpendingKey, stopRun } from "@dekuper/client";
+import { fetchCheckpoint, memorySink, newSpendingKey, placeOf, stopRun } from "@dekuper/client";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import { podOf } from "../../cli/src/network/demo/pod.ts";
 import { fundAccounts } from "../../cli/src/network/funding.ts";
 import { openSession } from "../../cli/src/session.ts";
+import { start } from "../lib/command-line.ts";
 import { filesWith } from "../lib/leftovers.ts";
 import { NetworkFixture } from "../lib/network-fixture.ts";
 
@@ -71,13 +72,28 @@ describe("a run on real Kubernetes", () => {
     assert.equal(statement.outcome, "Success");
   });
 
-  it("keeps the output of a pod that is lost", async () => {
+  it("keeps the output of a pod that is lost, ends its shell, and shows the restart", async () => {
     const run = await network.start({
-      script: "echo $ATTEMPT >> /output/attempts; touch epoch-$ATTEMPT; test $ATTEMPT = 2 || sleep 600",
+      script:
+        "echo $ATTEMPT >> /output/attempts; touch epoch-$ATTEMPT; until [ -e /tmp/go ]; do sleep 0.1; done",
     });
     await network.until(run, (event) => event.kind === "status" && event.status.output !== undefined);
+    const { node, ...worker } = placeOf(run, 0, 1);
+    const shell = await network.session.links.shell(node, { ...worker, command: ["sleep", "600"] });
+    const ended = assert.rejects(shell.pieces().next(), { code: "WRONG_STATE" });
     await network.killWorker(run, 0);
+    await ended;
+    shell.close();
+    await network.until(
+      run,
+      (event) =>
+        event.kind === "status" && event.status.attempt === 2 && event.status.workers[0] === "running",
+    );
+    await network.exec(run, ["touch", "/tmp/go"]);
     const { output } = await network.result(run);
+    const show = start("dekuper", ["show", run.taskId], { DEKUPER_STATE: network.state.dir });
+    assert.equal(await show.ended, 0, show.stderr());
+    assert.match(show.stdout(), /^restarts +1$/m);
     assert.deepEqual(Object.fromEntries(output), { attempts: "1\n2\n", "epoch-1": "", "epoch-2": "" });
   });
 

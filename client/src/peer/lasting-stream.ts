@@ -151,8 +151,23 @@ export class LastingStream implements SessionStream {
   }
 
   async #connect(): Promise<Connection> {
+    const late = new AbortController();
+    const timer = setTimeout(() => late.abort(), AWAY_MS);
+    try {
+      return await this.#connectUntil(AbortSignal.any([this.#closed.signal, late.signal]));
+    } catch (cause) {
+      if (!late.signal.aborted) throw cause;
+      throw new DekuperError("PEER_UNREACHABLE", "The worker could not be reached for two minutes.", {
+        hint: "`dekuper show` shows the state of the run.",
+        cause,
+      });
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  async #connectUntil(signal: AbortSignal): Promise<Connection> {
     const isAgain = this.#hasBegun;
-    const signal = AbortSignal.any([this.#closed.signal, AbortSignal.timeout(AWAY_MS)]);
     for (;;) {
       signal.throwIfAborted();
       try {

@@ -9,6 +9,7 @@ import {
 import { createInterface } from "node:readline";
 import { type Duplex, pipeline, type Readable, Transform } from "node:stream";
 import { text } from "node:stream/consumers";
+import { finished } from "node:stream/promises";
 import { tryParseJson } from "@dekuper/protocol";
 import { systemClock } from "../../chain/clock.ts";
 import { type AgentState, agentStateSchema } from "./agent-state.ts";
@@ -145,7 +146,14 @@ export class AgentLink {
     stream.on("error", () => undefined); // the reader gets this error too
     const status = Number(headers[constants.HTTP2_HEADER_STATUS]);
     if (status < 400) return stream;
-    throw new AgentRefusal(status, messageOf(await text(stream)) ?? `the agent answered ${status}`);
+    // The agent resets a request that it refuses, because its body has no end. That is no error of the answer.
+    const pieces: Buffer[] = [];
+    await finished(
+      stream.on("data", (piece: Buffer) => pieces.push(piece)),
+      { writable: false },
+    ).catch(() => undefined);
+    stream.destroy();
+    throw new AgentRefusal(status, messageOf(`${Buffer.concat(pieces)}`) ?? `the agent answered ${status}`);
   }
 
   private async connected(signal: AbortSignal, most: number = CONNECT_MS): Promise<ClientHttp2Session> {
