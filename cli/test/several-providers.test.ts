@@ -44,7 +44,10 @@ describe("a run at two providers", () => {
     const statement = (await market.run(["account", "statement"])).stdout;
     for (const text of [shown, statement])
       for (const provider of ["Test GPUs", "Halle 4"])
-        assert.match(text.replace(/\s+/g, " "), new RegExp(`Paid [\\d.]+ dUSD to ${provider} for `));
+        assert.match(
+          text.replace(/\s+/g, " "),
+          new RegExp(`Paid [\\d.]+ dUSD to ${provider} \\(0x\\S+\\) for `),
+        );
     const logs = (await market.run(["logs", "pair", "--worker", "3"])).stdout;
     assert.match(logs, /^I am 3 of 4$/m);
   });

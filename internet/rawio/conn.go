@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync/atomic"
 	"syscall"
 	"unsafe"
 )
@@ -63,6 +64,7 @@ func once(conn syscall.RawConn, isDone func(socket uintptr) bool) error {
 
 // try repeats a call as long as the socket is not ready and `wait` goes on. `name` is the call's name in errors.
 func try(conn *net.TCPConn, wait poll, name string, do call) (int, error) {
+	keepPreemptible()
 	raw, err := conn.SyscallConn()
 	if err != nil {
 		return 0, err
@@ -82,4 +84,14 @@ func try(conn *net.TCPConn, wait poll, name string, do call) (int, error) {
 		return 0, os.NewSyscallError(name, errno)
 	}
 	return int(length), nil
+}
+
+var calls atomic.Uint32
+
+// keepPreemptible makes an ordinary system call now and then. Go's monitor thread sleeps while a program is idle, and only
+// such a call wakes it early. Without that thread, a flooded connection would never make way for other goroutines.
+func keepPreemptible() {
+	if calls.Add(1)%256 == 0 {
+		syscall.Syscall(syscall.SYS_GETPID, 0, 0, 0)
+	}
 }

@@ -7,6 +7,10 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
+	"runtime"
+	"runtime/debug"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -117,5 +121,44 @@ func TestReadNowDoesNotWait(t *testing.T) {
 	conn.Read(into[:1]) // Waits until they are there.
 	if length, err := conn.ReadNow(into); string(into[:length]) != "bc" || err != nil {
 		t.Fatalf("got %q and %v", into[:length], err)
+	}
+}
+
+func TestBytesBehindUrgentDataArrive(t *testing.T) {
+	sender, receiver, _, result := spliced(t)
+	socket, err := sender.SyscallConn()
+	must(t, err)
+	sender.Write([]byte("before "))
+	socket.Control(func(number uintptr) { must(t, syscall.Sendto(int(number), []byte("!"), syscall.MSG_OOB, nil)) })
+	sender.Write([]byte("behind"))
+	sender.CloseWrite()
+	received, err := io.ReadAll(receiver)
+	must(t, errors.Join(err, <-result))
+	if string(received) != "before behind" {
+		t.Fatalf("got %q", received)
+	}
+}
+
+func TestAFloodAfterASilenceMakesWayForOtherGoroutines(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // A collection would interrupt the flood too.
+	conn, other := pair(t)
+	socket, err := other.File()
+	must(t, err)
+	defer socket.Close()
+	sender := exec.Command("sh", "-c", "sleep 0.2; echo") // A timer of this process would wake the monitor thread.
+	sender.Stdout = socket
+	must(t, sender.Start())
+	defer sender.Wait()
+	_, err = conn.Read(make([]byte, 1))
+	must(t, err)
+	var hasRun atomic.Bool
+	go hasRun.Store(true)
+	flood := func(uintptr) (uintptr, syscall.Errno) { return 1, 0 }
+	for reads := 0; !hasRun.Load(); reads++ {
+		if reads == 20_000_000 {
+			t.Fatal("no other goroutine has run")
+		}
+		try(conn.TCPConn, syscall.RawConn.Read, "read", flood)
 	}
 }

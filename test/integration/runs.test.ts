@@ -80,7 +80,7 @@ describe("a run on real Kubernetes", () => {
     await network.until(run, (event) => event.kind === "status" && event.status.output !== undefined);
     const { node, ...worker } = placeOf(run, 0, 1);
     const shell = await network.session.links.shell(node, { ...worker, command: ["sleep", "600"] });
-    const ended = assert.rejects(shell.pieces().next(), { code: "WRONG_STATE" });
+    const ended = assert.rejects(shell.pieces().next(), { message: /The command has ended meanwhile/ });
     await network.killWorker(run, 0);
     await ended;
     shell.close();

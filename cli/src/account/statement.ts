@@ -26,7 +26,7 @@ export const statement: Handler<Options> = async (context, [text = ""], { from, 
   const market = own?.market ?? (await context.readMarket());
   const address = own?.key.account.address ?? readAddress(text, "address");
   const [found, token] = await Promise.all([market.statement(address, period), market.token()]);
-  const names = await providerNames(market, found.lines);
+  const names = await providerNames(market, csv || context.out.json ? [] : found.lines);
   return {
     json: { ...found, token },
     print: (out) => {
