@@ -40,7 +40,7 @@ export async function createDaemonLibp2p(
       maxConnections: MAX_CONNECTIONS,
       maxIncomingPendingConnections: MAX_CONNECTIONS,
       inboundConnectionThreshold: Number.MAX_SAFE_INTEGER,
-      inboundUpgradeTimeout: 5_000,
+      inboundUpgradeTimeout: options.limits.handshakeMs,
       reconnectRetries: 0, // our dialer does it
       maxParallelDials: 16,
     },

@@ -36,6 +36,8 @@ export interface PeerLimits extends Readonly<Record<Standing, Allowance>> {
   readonly newConnections: { readonly burst: number; readonly perSecond: number };
   /** Maximum time that a customer's or node's request waits for its turn, in milliseconds. Strangers' requests do not wait. */
   readonly requestWaitMs: number;
+  /** Time in which an inbound connection must finish its handshake, in milliseconds. */
+  readonly handshakeMs: number;
   /** How long a request may take to arrive, milliseconds. */
   readonly headerMs: number;
   /** Time after which an idle channel is closed, in milliseconds. */
@@ -63,6 +65,7 @@ export const DEFAULT_PEER_LIMITS: PeerLimits = {
   },
   newConnections: { burst: 64, perSecond: 10 },
   requestWaitMs: 20_000,
+  handshakeMs: 5_000,
   headerMs: 10_000,
   streamIdleMs: 30_000,
   partsInMemory: 32,

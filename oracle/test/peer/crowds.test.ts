@@ -13,6 +13,8 @@ const MIB = 2 ** 20;
 const lease = { taskId: taskIdOf(1), index: 0 };
 /** Other hosts than the consumer's, as far as the node can tell. */
 const attackers = ["127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.5"];
+/** Silent connections keep their places for a whole test, also on a slow machine. */
+const PATIENT_MS = 600_000;
 const envelope = envelopeOf(aTaskSpec());
 
 const aStranger = (host?: string) => startStranger(generatePrivateKey(), host);
@@ -28,13 +30,19 @@ async function aSocket(node: TestNode, localAddress: string): Promise<Socket> {
 
 describe("four addresses that take all connections and stay silent", () => {
   it("do not keep a consumer out", async () => {
-    const node = await startTestNode();
+    const node = await startTestNode({ limits: { handshakeMs: PATIENT_MS } });
     const { most } = DEFAULT_PEER_LIMITS.stranger.connections;
     for (const host of attackers)
       await Promise.all(Array.from({ length: most / attackers.length }, () => aSocket(node, host)));
     const consumer = await aStranger();
     assert.ok("ratePerHour" in (await consumer.ask(node, "offer", { envelope })));
     assert.ok((node.counts.connections_evicted ?? 0) > 0);
+  });
+
+  it("lose them after the time that a handshake may take", async () => {
+    const node = await startTestNode({ limits: { handshakeMs: 200 } });
+    const socket = (await aSocket(node, "127.0.0.2")).resume();
+    await eventually("it is closed", () => socket.destroyed);
   });
 
   it("do not disconnect a customer", async () => {
@@ -49,7 +57,9 @@ describe("four addresses that take all connections and stay silent", () => {
   });
 
   it("do not get more connections than their share, however fast they try", async () => {
-    const node = await startTestNode({ limits: { newConnections: { burst: 4, perSecond: 0.001 } } });
+    const node = await startTestNode({
+      limits: { handshakeMs: PATIENT_MS, newConnections: { burst: 4, perSecond: 0.001 } },
+    });
     const sockets = await Promise.all(Array.from({ length: 12 }, () => aSocket(node, "127.0.0.2")));
     await eventually("eight are closed", () => sockets.filter(({ destroyed }) => destroyed).length === 8);
     assert.equal(node.counts.connections_refused, 8);
