@@ -21,7 +21,7 @@ while True:
         if not os.path.exists("/tmp/measured"): print(name, "MB/s", round(2 * values.nbytes / 1e6 / fmean(times[name])), flush=True)
 `;
 const PAUSE = "rm -f /tmp/paused; touch /tmp/pause; until [ -e /tmp/paused ]; do sleep 0.2; done";
-const TURNS = 7;
+const TURNS = 15;
 const CLAIM_ROUNDS = 6;
 /** A claim is late if the chain does not show it this long after it is due, in milliseconds. */
 const CLAIM_MS = 10_000;

@@ -75,11 +75,11 @@ export const BINARY_RECIPES: readonly BinaryRecipe[] = [
   {
     name: "cni-plugins",
     moduleDir: join(BINARIES, "runtime", "cni-plugins"),
-    packages: [`${CNI}/main/ptp`, `${CNI}/main/loopback`, `${CNI}/ipam/host-local`],
+    packages: [`${CNI}/main/ptp`, `${CNI}/main/loopback`, `${CNI}/ipam/host-local`, "./big-tcp"],
     tags: "",
     variables: [],
     cgo: false,
-    programs: ["ptp", "loopback", "host-local"],
+    programs: ["ptp", "loopback", "host-local", "big-tcp"],
     links: [],
   },
 ];

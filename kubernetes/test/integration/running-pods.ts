@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { release } from "node:os";
 import { before, describe, it } from "node:test";
 import { eventually } from "../processes.ts";
 import {
@@ -10,8 +11,14 @@ import {
   waitForPods,
 } from "./cluster-fixture.ts";
 import type { ClusterPair } from "./cluster-pair.ts";
+import { PodNetwork } from "./pod-network.ts";
 
 const NAMESPACE = "pods";
+
+const HAS_BIG_TCP = release().localeCompare("6.3", "en", { numeric: true }) >= 0;
+const STREAM_TO_ITSELF = `const { connect, createServer } = require("node:net");
+const server = createServer((socket) => socket.resume().on("end", () => server.close()));
+server.listen(0, "127.0.0.1", () => connect(server.address().port, "127.0.0.1").end(Buffer.alloc(2 ** 28)));`;
 
 /** What a task may count on. */
 export function describePods(pair: ClusterPair): void {
@@ -53,6 +60,14 @@ export function describePods(pair: ClusterPair): void {
       const answer = await inPod("one", "nslookup example.org 2>&1; echo exit $?");
       assert.match(answer, /can't find example\.org/);
       assert.match(answer, /exit 1/);
+    });
+
+    it("sends TCP packets beyond 64 KiB over its loopback", { skip: !HAS_BIG_TCP }, async () => {
+      const network = await PodNetwork.of(pair.first, NAMESPACE, "one");
+      await network.runScript(STREAM_TO_ITSELF);
+      const [loopback] = JSON.parse(await network.run("ip", "-json", "-stats", "link", "show", "lo"));
+      const { bytes, packets } = loopback.stats64.tx;
+      assert.ok(bytes / packets > 2 ** 16, `${bytes} bytes in ${packets} packets`);
     });
 
     it("sees no credential and no socket of the cluster", async () => {
