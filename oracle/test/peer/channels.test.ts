@@ -23,7 +23,6 @@ const account = () => privateKeyToAccount(generatePrivateKey());
 
 const asked: string[] = [];
 const node = await startTestNode({
-  limits: { streamIdleMs: 1_000 },
   answers: {
     status: async (_, { consumer }) => {
       asked.push(`${consumer}`);
@@ -31,6 +30,8 @@ const node = await startTestNode({
     },
   },
 });
+/** A node that soon ends a stream on which nothing moves. */
+const anImpatientNode = () => startTestNode({ limits: { streamIdleMs: 3_000 } });
 beforeEach(() => {
   node.leases.length = 0;
 });
@@ -72,8 +73,8 @@ describe("a link", () => {
 });
 
 describe("a part", () => {
-  const putTo = async (client: Stranger, { name, bytes }: TestPart, read = async () => bytes) =>
-    callPut(await client.open(node, "put"), { ...lease, digest: name, size: bytes.length }, read);
+  const putTo = async (client: Stranger, { name, bytes }: TestPart, read = async () => bytes, to = node) =>
+    callPut(await client.open(to, "put"), { ...lease, digest: name, size: bytes.length }, read);
 
   it("is put once: a second time its bytes are not wanted", async () => {
     const client = await aCustomer(node);
@@ -86,11 +87,12 @@ describe("a part", () => {
   });
 
   it("is not there if only a piece of it came, and can be put again", async () => {
+    const node = await anImpatientNode();
     const client = await aCustomer(node);
     const part = aPart(randomBytes(MIB));
-    await assert.rejects(putTo(client, part, async () => part.bytes.subarray(0, MIB / 2)));
+    await assert.rejects(putTo(client, part, async () => part.bytes.subarray(0, MIB / 2), node));
     assert.equal(await node.blobs.has(part.name), false);
-    await putTo(client, part);
+    await putTo(client, part, async () => part.bytes, node);
   });
 
   it("is refused if its bytes have another name, or its consumer has no money", async () => {
@@ -132,6 +134,7 @@ describe("a log", () => {
 
 describe("a slow reader", () => {
   it("is cut in the end, and the node has sent a few MiB at most", async () => {
+    const node = await anImpatientNode();
     const client = await aCustomer(node);
     const part = aPart(randomBytes(MAX_SEALED_BYTES));
     await node.blobs.put(part.name, part.bytes);

@@ -6,15 +6,13 @@ import { callPut, encodeRequest, envelopeOf, type FramedStream, MAX_SEALED_BYTES
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
 import { DEFAULT_PEER_LIMITS } from "../../src/peer/options.ts";
 import { aTaskSpec } from "../task-spec.ts";
-import { aPart, eventually, started, startTestNode, type TestNode, taskIdOf } from "./network.ts";
+import { aPart, eventually, PATIENT_MS, started, startTestNode, type TestNode, taskIdOf } from "./network.ts";
 import { aCustomer, type Stranger, startStranger } from "./stranger.ts";
 
 const MIB = 2 ** 20;
 const lease = { taskId: taskIdOf(1), index: 0 };
 /** Other hosts than the consumer's, as far as the node can tell. */
 const attackers = ["127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.5"];
-/** Silent connections keep their places for a whole test, also on a slow machine. */
-const PATIENT_MS = 600_000;
 const envelope = envelopeOf(aTaskSpec());
 
 const aStranger = (host?: string) => startStranger(generatePrivateKey(), host);
@@ -30,7 +28,7 @@ async function aSocket(node: TestNode, localAddress: string): Promise<Socket> {
 
 describe("four addresses that take all connections and stay silent", () => {
   it("do not keep a consumer out", async () => {
-    const node = await startTestNode({ limits: { handshakeMs: PATIENT_MS } });
+    const node = await startTestNode();
     const { most } = DEFAULT_PEER_LIMITS.stranger.connections;
     for (const host of attackers)
       await Promise.all(Array.from({ length: most / attackers.length }, () => aSocket(node, host)));
@@ -58,7 +56,7 @@ describe("four addresses that take all connections and stay silent", () => {
 
   it("do not get more connections than their share, however fast they try", async () => {
     const node = await startTestNode({
-      limits: { handshakeMs: PATIENT_MS, newConnections: { burst: 4, perSecond: 0.001 } },
+      limits: { newConnections: { burst: 4, perSecond: 0.001 } },
     });
     const sockets = await Promise.all(Array.from({ length: 12 }, () => aSocket(node, "127.0.0.2")));
     await eventually("eight are closed", () => sockets.filter(({ destroyed }) => destroyed).length === 8);
@@ -75,7 +73,9 @@ describe("streams that say nothing", () => {
 
   it("make way for those of others", async () => {
     const streams = { most: 16, mostOfOne: 16 };
-    const node = await startTestNode({ limits: { stranger: { ...DEFAULT_PEER_LIMITS.stranger, streams } } });
+    const node = await startTestNode({
+      limits: { headerMs: PATIENT_MS, stranger: { ...DEFAULT_PEER_LIMITS.stranger, streams } },
+    });
     for (const host of attackers) await openSilent(node, host, 4);
     const consumer = await aStranger();
     assert.ok("ratePerHour" in (await consumer.ask(node, "offer", { envelope })));
@@ -95,7 +95,10 @@ describe("streams that say nothing", () => {
 
 describe("eight accounts that announce as many parts as they can and send one byte of each", () => {
   it("leave memory and disk space to others", async () => {
-    const node = await startTestNode({ limits: { partsInMemory: 8 }, quotas: { totalBytes: 64 * MIB } });
+    const node = await startTestNode({
+      limits: { partsInMemory: 8, streamIdleMs: PATIENT_MS },
+      quotas: { totalBytes: 64 * MIB },
+    });
     for (let liar = 0; liar < 8; liar++) {
       const client = await aCustomer(node);
       for (let count = 0; count < 8; count++) {

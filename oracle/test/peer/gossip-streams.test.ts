@@ -9,7 +9,7 @@ import { noise } from "@libp2p/noise";
 import { tcp } from "@libp2p/tcp";
 import { yamux } from "@libp2p/yamux";
 import { createLibp2p } from "libp2p";
-import { eventually, started } from "./network.ts";
+import { eventually, PATIENT_MS, started } from "./network.ts";
 
 const TOPIC = "heartbeats";
 
@@ -23,8 +23,9 @@ async function startGossiping(): Promise<Gossiping> {
     streamMuxers: [yamux()],
     connectionGater: { denyDialMultiaddr: () => false },
     connectionManager: { reconnectRetries: 0 },
+    connectionMonitor: { enabled: false },
     services: {
-      identify: identify(),
+      identify: identify({ timeout: PATIENT_MS }),
       pubsub: gossipsub({ allowPublishToZeroTopicPeers: true, floodPublish: true }),
     },
   });

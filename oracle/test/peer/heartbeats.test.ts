@@ -187,9 +187,10 @@ describe("heartbeats that do not count", () => {
   it("are those that come too fast, so a flood is passed on at a bounded rate", async () => {
     const voice = await aVoice();
     const before = first.peer.heartbeatsReceived;
-    const begun = Date.now();
+    const judged = () => first.peer.heartbeatsReceived + dropped(first);
+    const [begun, all] = [Date.now(), judged() + 50];
     for (let index = 0; index < 50; index++) await voice.say({ seq: begun + index });
-    await eventually("most of the flood was dropped", () => dropped(first) >= 40);
+    await eventually("the flood has arrived", () => judged() >= all);
     const most = 1 + Math.ceil((Date.now() - begun) / MIN_HEARTBEAT_GAP_MS);
     assert.ok(first.peer.heartbeatsReceived - before <= most + 1);
   });

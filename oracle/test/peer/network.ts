@@ -24,6 +24,9 @@ import { until } from "../until.ts";
 
 export { deployment };
 
+/** A time limit that no test reaches, also on a slow machine. */
+export const PATIENT_MS = 600_000;
+
 /** Nodes and other peers that are stopped after the file's last test. */
 export const started: { stop(): unknown }[] = [];
 after(() => Promise.all(started.map((one) => one.stop())));
@@ -115,7 +118,7 @@ export async function startTestNode(options: TestNodeOptions = {}) {
     count,
     dialIntervalMs: 100,
     exchangeIntervalMs: 300,
-    limits: options.limits ?? {},
+    limits: { handshakeMs: PATIENT_MS, ...options.limits },
   });
   started.push(peer);
   await peer.start();

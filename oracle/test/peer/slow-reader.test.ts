@@ -17,6 +17,7 @@ const startPeer = (listen: string[]) =>
     connectionEncrypters: [noise()],
     streamMuxers: [yamux(YAMUX_OPTIONS)],
     connectionGater: { denyDialMultiaddr: () => false },
+    connectionMonitor: { enabled: false },
   });
 
 it("a slow reader slows the sender of a libp2p stream down, and loses nothing", async (t) => {

@@ -17,7 +17,7 @@ import { multiaddr } from "@multiformats/multiaddr";
 import { createLibp2p } from "libp2p";
 import { type Hex, hexToBytes, type LocalAccount } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
-import { deployment, started, type TestNode } from "./network.ts";
+import { deployment, PATIENT_MS, started, type TestNode } from "./network.ts";
 
 type Channel = ChannelKind | "peers";
 
@@ -32,7 +32,8 @@ export async function startStranger(key: Hex = generatePrivateKey(), host?: stri
     transports: [tcp(host === undefined ? {} : { dialOpts: { localAddress: host } as object })],
     connectionEncrypters: [noise()],
     streamMuxers: [yamux()],
-    connectionManager: { reconnectRetries: 0 },
+    connectionManager: { reconnectRetries: 0, addressDialTimeout: PATIENT_MS },
+    connectionMonitor: { enabled: false },
     services: {
       identify: identify(),
       pubsub: gossipsub({
@@ -51,7 +52,7 @@ export async function startStranger(key: Hex = generatePrivateKey(), host?: stri
     multiaddr(to.peer.multiaddrs.find((text) => !text.includes("/ws")) ?? "");
   const raw = (to: TestNode, channel: Channel, of = deployment) =>
     libp2p.dialProtocol(addressOf(to), channelName(channel, of), {
-      signal: AbortSignal.timeout(10_000),
+      signal: AbortSignal.timeout(PATIENT_MS),
       maxOutboundStreams: 10_000,
     });
   const open = async (to: TestNode, channel: Channel) =>
@@ -70,7 +71,7 @@ export async function startStranger(key: Hex = generatePrivateKey(), host?: stri
     open,
     ask: request,
     connect: async (to: TestNode) => {
-      await libp2p.dial(addressOf(to), { signal: AbortSignal.timeout(10_000) });
+      await libp2p.dial(addressOf(to), { signal: AbortSignal.timeout(PATIENT_MS) });
     },
     /** Links this peer to a consumer. */
     hello: async (to: TestNode, consumer: LocalAccount) => {

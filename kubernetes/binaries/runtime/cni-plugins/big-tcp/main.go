@@ -8,6 +8,7 @@ package main
 import (
 	"encoding/json"
 	"errors"
+	"log"
 
 	"github.com/containernetworking/cni/pkg/skel"
 	"github.com/containernetworking/cni/pkg/types"
@@ -44,8 +45,8 @@ func add(args *skel.CmdArgs) error {
 		}
 		return netlink.LinkSetGSOIPv4MaxSize(loopback, packetSize)
 	})
-	if err != nil {
-		return err
+	if err != nil { // The pod works without, only slower.
+		log.Print("big-tcp left the loopback as it is: ", err)
 	}
 	return types.PrintResult(config.PrevResult, config.CNIVersion)
 }
