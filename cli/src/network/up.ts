@@ -126,7 +126,7 @@ async function openChain({ state, progress, rpcUrl, signal }: UpOptions, deploye
   const url = rpcUrl === undefined ? await startLocalChain(state, signal) : await requireChain(rpcUrl);
   progress.done(rpcUrl === undefined ? `chain at ${url}` : `using the chain at ${url}`);
   const deployment = await deployMarket({ rpcUrl: url, deployerKey, signal });
-  progress.done(`contracts deployed: TaskRegistry ${deployment.taskRegistry}`);
+  progress.done(`contracts deployed at ${deployment.taskRegistry}`);
   return { rpcUrl: url, deployment };
 }
 

@@ -10,6 +10,8 @@ const DOLLAR = { symbol: "dUSD", decimals: 6 };
 /** The finished demo for a person: timeline, transactions, money, and what the task wrote. */
 export function printDemo(out: Terminal, result: DemoResult, figures: Figures): void {
   const { prepaid, paid, fee, refunded, timelineMs } = result;
+  const signers =
+    result.providers > 1 ? `each of the ${result.providers} providers` : `node ${shortAddress(result.node)}`;
   out.line();
   out.line(out.bold("Timeline"));
   printFields(
@@ -42,7 +44,7 @@ export function printDemo(out: Terminal, result: DemoResult, figures: Figures): 
   printFields(out, [
     ["outcome", `${result.outcome}, exit code ${result.exitCode}`],
     ["workers", String(result.workers)],
-    ["signed", `by node ${shortAddress(result.node)}; every file is checked`],
+    ["signed", `by ${signers}; every file is checked`],
     ["files", result.outputPath],
   ]);
   printFigures(out, figures);

@@ -16,7 +16,7 @@ import { folderSink, loadTask } from "@dekuper/client/node";
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { problemOf } from "../../consumer/find-offers.ts";
-import { plural } from "../../output/format.ts";
+import { plural, shortId } from "../../output/format.ts";
 import { MergedLog } from "../../output/merged-log.ts";
 import { openSession, type Session } from "../../session.ts";
 import { repositoryRoot } from "../deploy.ts";
@@ -65,7 +65,7 @@ export async function runDemo(
     const sink = await folderSink(join(await mkdtemp(join(tmpdir(), "dekuper-demo-")), "result"));
     const fetched = await fetchRun({ market, links, key, run, sink, signal });
     const timelineMs = { created: 0, ...times, fetched: Date.now() - createdAt };
-    progress.done("the result is here, as the provider signed it");
+    progress.done("the result is here, as it was signed");
     return await demoResult({
       record,
       market,
@@ -106,7 +106,7 @@ async function order(
       if (event.step === "failed") progress.detail(`${event.provider}: ${event.words}`);
       if (event.step !== "ordered") return;
       ordered = { transaction: event.transaction, createdAt: Date.now() };
-      progress.done(`ordered by one transaction: task ${event.taskId}`);
+      progress.done(`ordered by one transaction: task ${shortId(event.taskId)}`);
     },
   });
   return { run, ...ordered };
