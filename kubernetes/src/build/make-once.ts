@@ -1,7 +1,7 @@
-import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { acquireLock } from "../machine/file-lock.ts";
 import { type Progress, silent, tellEachSecond } from "../progress.ts";
-import { readJson, writeJson } from "../settings.ts";
+import { readJson } from "../settings.ts";
 
 export interface CacheOptions {
   /** Holds programs and images for all clusters; see `defaultCacheDir`. */
@@ -36,7 +36,7 @@ export async function makeOnce(
     () => acquireLock(lockFile, { waitMs: WAIT_MS, signal, onWait: ({ pid }) => (maker = pid) }),
   );
   const tell: Progress = (line) => {
-    writeJson(shared, line);
+    writeFileSync(shared, JSON.stringify(line)); // in place, so that a killed maker leaves no other file
     onProgress(line);
   };
   try {
