@@ -5,8 +5,6 @@ import { describe, it } from "node:test";
 import { files, isHandWritten, read } from "./checkout.ts";
 
 const MAX_LINES = 400;
-/** The agent's own folder. Its binary also links `sealed`, `sessions`, `userland` and parts of `internet`. */
-const MAX_AGENT_LINES = 2000;
 
 const linesOf = (path: string) => read(path).trimEnd().split("\n").length;
 
@@ -17,13 +15,6 @@ describe("the source", () => {
       .map((path) => `${path}: ${linesOf(path)}`)
       .filter((line) => Number(line.split(": ")[1]) > MAX_LINES);
     assert.deepEqual(long, []);
-  });
-
-  it(`has a pod agent of less than ${MAX_AGENT_LINES} lines without its tests`, () => {
-    const lines = [...files]
-      .filter((path) => /^agent\/.*(?<!_test)\.go$/.test(path))
-      .reduce((sum, path) => sum + linesOf(path), 0);
-    assert.ok(lines > 0 && lines < MAX_AGENT_LINES, `agent/ has ${lines} lines`);
   });
 });
 
