@@ -34,6 +34,8 @@ export interface FoundOffer {
   readonly hasImage: boolean;
   /** What the node has earned so far, in token base units. */
   readonly paid: bigint;
+  /** What the node can do: see `featureWords`. Missing if it runs release 0.1.0. */
+  readonly features?: readonly string[] | undefined;
 }
 
 export interface DeclinedOffer {

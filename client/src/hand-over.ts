@@ -54,6 +54,7 @@ export async function giveKey(
     key: bytesToHex(taskKeyOf(key, salt).reveal()),
     ...(run.inputs && { inputs: run.inputs.root }),
     ...(checkpoint && { checkpoint }),
+    ...(run.secrets && { secrets: [...run.secrets] }),
     ...(members.length > 0 && { members }),
   };
   const until = Date.now() + HAND_OVER_MS;

@@ -13,6 +13,7 @@ export { blobFile, bytesFile } from "./data/sources.ts";
 export { type FetchedRun, fetchRun, type SignedResult } from "./fetch.ts";
 export { fetchCheckpoint } from "./fetch-checkpoint.ts";
 export { type DeclinedOffer, type FoundOffer, type FoundOffers, findOffers } from "./find.ts";
+export type { InputFacts } from "./input-facts.ts";
 export { readKeyFile, writeKeyFile } from "./key-file.ts";
 export {
   deriveSpendingKey,
@@ -45,28 +46,26 @@ export {
 export { findRun, type StartOptions, type StartProgress, startRun } from "./order.ts";
 export { type ReplaceOptions, replaceRun } from "./replace.ts";
 export {
-  decodeRun,
-  encodeRun,
   type HiredLease,
-  isSameWork,
   type LeaseAt,
   placeOf,
   providersOf,
   type Run,
   type RunRef,
   type RunStore,
-  type Work,
   workersOf,
 } from "./run.ts";
 export { type EarlierRuns, type RunInputs, runInputsOf } from "./run-inputs.ts";
+export { decodeRun, encodeRun } from "./run-record.ts";
+export { isSameWork, type Work } from "./same-work.ts";
 export { lineWords, statementCsv } from "./statement/render.ts";
 export type { PayLine, Period, Statement, StatementLine, TransferLine } from "./statement/statement.ts";
 export {
-  type InputFacts,
   imageNameOf,
   imageOf,
   type PreparedTask,
   prepareTask,
+  type TaskWarning,
 } from "./task.ts";
 export { endWords } from "./watch/end-words.ts";
 export { FOLLOWED_LOGS } from "./watch/logs.ts";

@@ -15,7 +15,8 @@ import { payable, rateOfAll } from "./limits.ts";
 import type { Links } from "./links.ts";
 import type { Market } from "./market.ts";
 import { pause } from "./peer/retries.ts";
-import { type HiredLease, isSameSpec, isSameWork, type Run, type RunStore, type Work } from "./run.ts";
+import type { HiredLease, Run, RunStore } from "./run.ts";
+import { isSameSpec, isSameWork, type Work } from "./same-work.ts";
 import { shapesOf } from "./spread.ts";
 import type { PreparedTask } from "./task.ts";
 
@@ -73,7 +74,8 @@ export async function startRun(options: StartOptions): Promise<Run> {
     const tree = await task.inputs?.sealed();
     const inputs = tree && { root: tree.root, content: tree.content };
     const consumer = options.key.account.address;
-    return { taskId, leases, orders: [taskId], consumer, order, spec, ...(inputs && { inputs }) };
+    const secrets = task.secrets?.length ? { secrets: task.secrets } : {};
+    return { taskId, leases, orders: [taskId], consumer, order, spec, ...(inputs && { inputs }), ...secrets };
   });
   await handOver(
     { ...options, run },

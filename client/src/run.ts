@@ -1,19 +1,13 @@
 import {
   type Digest,
-  encodeSpec,
-  type FolderTree,
-  fewestOf,
   type LeaseRef,
   type Member,
   type Order,
-  orderSchema,
-  parseJson,
   type SealedTree,
   type TaskSpec,
-  taskSpecSchema,
   workersOfSite,
 } from "@dekuper/protocol";
-import { type Address, bytesToHex, type Hex, zeroHash } from "viem";
+import type { Address, Hex } from "viem";
 
 /** A lease on the chain, and the node that holds it. */
 export interface LeaseAt extends LeaseRef {
@@ -57,6 +51,8 @@ export interface Run extends RunRef {
   readonly spec: TaskSpec;
   /** Root of the inputs' tree, and a digest of their content: the same files give the same digest in every task. */
   readonly inputs?: Pick<SealedTree, "root" | "content"> | undefined;
+  /** Names of the variables that nodes mask in the log. */
+  readonly secrets?: readonly string[] | undefined;
 }
 
 /** Where a client keeps its runs: a folder, or a browser's storage. */
@@ -100,66 +96,4 @@ export function providersOf({
 }): string {
   const names = [...new Set(leases.map(({ provider }) => provider))];
   return new Intl.ListFormat("en").format(names);
-}
-
-/** Encodes a run as text for a store. */
-export function encodeRun(run: Run): string {
-  return JSON.stringify({ version: 2, ...run }, (_, value) =>
-    typeof value === "bigint" ? value.toString() : value,
-  );
-}
-
-/** Decodes the text of `encodeRun`. Returns undefined if it is damaged or has another version. */
-export function decodeRun(text: string): Run | undefined {
-  try {
-    const { version, ...run } = parseJson(new TextEncoder().encode(text), "run") as Record<string, unknown>;
-    if (version !== 2) return undefined;
-    const leases = run.leases as readonly (Omit<HiredLease, "ratePerHour"> & { ratePerHour: string })[];
-    return {
-      ...(run as unknown as Run),
-      order: orderSchema.parse(run.order),
-      spec: taskSpecSchema.parse(run.spec),
-      leases: leases.map((lease) => ({ ...lease, ratePerHour: BigInt(lease.ratePerHour) })),
-    };
-  } catch {
-    return undefined;
-  }
-}
-
-/** The parts of a run or a prepared task that define its work. */
-export interface Work {
-  readonly spec: TaskSpec;
-  readonly inputs?: Run["inputs"] | Pick<FolderTree, "sealed">;
-}
-
-/** `isSameWork` without the inputs' content. */
-export function isSameSpec(left: Work, right: Work): boolean {
-  // Logins may be tokens that change each time.
-  const work = ({ spec: { login: _, ...spec } }: Work) => {
-    const { providers, ...others } = spec;
-    const isVague = spec.minProviders !== undefined;
-    return bytesToHex(
-      encodeSpec({
-        ...others,
-        ...(providers === undefined || isVague ? {} : { providers }),
-        salt: zeroHash,
-        workers: isVague ? 1 : fewestOf(spec),
-      }),
-    );
-  };
-  const [one, other] = [left.spec, right.spec];
-  const isEquallySpread = one.workers === other.workers || workersOfSite(one) === workersOfSite(other);
-  const isSpread = one.minProviders === undefined || isEquallySpread;
-  return isSpread && work(left) === work(right);
-}
-
-/**
- * Tells whether two tasks are the same work. It ignores keys and the names of sealed inputs, which always
- * differ, and the numbers of workers and providers if those may vary. Reads the inputs of a prepared task only if
- * everything else is the same.
- */
-export async function isSameWork(left: Work, right: Work, signal?: AbortSignal): Promise<boolean> {
-  const contentOf = async ({ inputs }: Work) =>
-    inputs && ("sealed" in inputs ? (await inputs.sealed(signal)).content : inputs.content);
-  return isSameSpec(left, right) && (await contentOf(left)) === (await contentOf(right));
 }

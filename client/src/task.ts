@@ -37,20 +37,18 @@ import {
 import { bytesToHex, type Hex } from "viem";
 import type { TokenInfo } from "./chain/account.ts";
 import { parentsOf } from "./data/layout.ts";
+import type { InputFacts } from "./input-facts.ts";
 import { type SpendingKey, taskKeyOf } from "./keys.ts";
 import { type MissingNetwork, missingNetworkOf } from "./missing-network.ts";
 import type { RunInputs } from "./run-inputs.ts";
 import { spreadOf, spreadOver } from "./spread.ts";
 
-/** Lists which files are sent to the provider, and which are not. */
-export interface InputFacts {
-  readonly files: number;
-  readonly bytes: number;
-  readonly largest: { readonly path: string; readonly size: number } | undefined;
-  /** Paths below /input, as the task would see them. */
-  readonly leftOut: readonly string[];
-  /** Git repositories at the commits that are sent, such as `git+https://host/org/name@COMMIT`. */
-  readonly commits: readonly string[];
+/** Something in a task that probably does not do what its author means. */
+export interface TaskWarning {
+  /** A stable name for programs, such as `no-set-e`. */
+  readonly kind: string;
+  /** What will happen, and how to change it. */
+  readonly message: string;
 }
 
 /** A task that is ready to be ordered. Nodes receive only encrypted parts of it. */
@@ -76,6 +74,12 @@ export interface PreparedTask {
   readonly prepaid: number;
   /** Network access that the task seems to need but does not have. Undefined if it has all that it needs. */
   readonly missingNetwork?: MissingNetwork | undefined;
+  /** What to tell the user before the hire. */
+  readonly warnings?: readonly TaskWarning[] | undefined;
+  /** The command as its author wrote it, for people. */
+  readonly commandText?: string | undefined;
+  /** Names of the variables whose values must not appear in the log. */
+  readonly secrets?: readonly string[] | undefined;
 }
 
 /** Default values for a task file. */

@@ -1,6 +1,7 @@
 import type { Address } from "viem";
 import { z } from "zod";
 import { address, count, hex32, hexOf, printable, uint, unixSeconds } from "./codecs.ts";
+import { featuresSchema } from "./features.ts";
 import { MAX_LEASES, orderSchema } from "./order.ts";
 import { quoteSchema } from "./quote.ts";
 import { inputLinksSchema, MAX_LINK_BYTES, wantedLinksSchema } from "./remote-inputs.ts";
@@ -13,6 +14,9 @@ import { workerStatsSchema } from "./worker-stats.ts";
 
 /** Maximum size of an answer's header, and of a request unless its channel says otherwise, in bytes. */
 export const MAX_HEADER_BYTES = 16 * 1024;
+
+/** Maximum number of variables that are masked in a run's log. */
+export const MAX_SECRETS = 256;
 
 const bytes = count(2 ** 53 - 1);
 const lease = z.strictObject({
@@ -32,6 +36,13 @@ const refusal = z.strictObject({
 });
 export type Refusal = z.output<typeof refusal>;
 const refused = z.strictObject({ refused: refusal });
+
+/**
+ * Why a run ended, where its outcome does not say it, such as `idle` or `task-disk-full`. `by` names who ended it,
+ * such as `command` or `app`. Readers show values that they do not know as text.
+ */
+const endReason = z.strictObject({ reason: refusal.shape.reason, by: printable(64).optional() });
+export type EndReason = z.output<typeof endReason>;
 
 /** A bundle on the node: its name, its total sealed size in bytes, and when it was created. */
 const bundle = z.strictObject({ digest: hex32, size: bytes, takenAt: unixSeconds });
@@ -69,6 +80,8 @@ const runStatus = z.strictObject({
   fundedUntil: unixSeconds.optional(),
   /** The newest checkpoint that the node has taken. */
   checkpoint: bundle.optional(),
+  /** The checkpoint before `checkpoint`. */
+  previousCheckpoint: bundle.optional(),
   /** Bytes exchanged with the Internet. Missing if the task has no `network`. */
   traffic: z.strictObject({ sent: bytes, received: bytes }).optional(),
   /** The links to the run's other providers. Missing if there are none. */
@@ -83,6 +96,8 @@ const runStatus = z.strictObject({
     .optional(),
   /** Why the node left without a result. */
   left: refusal.optional(),
+  /** What the consumer gave with `stop`, or why the node ended the commands. */
+  ended: endReason.optional(),
 });
 export type RunStatus = z.output<typeof runStatus>;
 
@@ -139,6 +154,8 @@ export const channels = {
         hasImage: z.boolean(),
         /** If missing, the node takes no part in runs with several providers. */
         links: linksOfferSchema.optional(),
+        /** What the node can do. */
+        features: featuresSchema.optional(),
       }),
       refused,
     ]),
@@ -185,6 +202,7 @@ export const channels = {
   /** Hands over the task's key once the order is mined. The client repeats it until the node answers. */
   start: {
     caller: "consumer",
+    requestBytes: 4 * MAX_HEADER_BYTES,
     request: z.strictObject({
       ...lease.shape,
       /** The task key's seed, 32 secret bytes. */
@@ -197,6 +215,10 @@ export const channels = {
       inputs: hex32.optional(),
       /** Name of the checkpoint bundle to continue from. The node already has all its parts. */
       checkpoint: hex32.optional(),
+      /** Name of the output bundle whose files return to their places. The node already has all its parts. */
+      output: hex32.optional(),
+      /** Names of the variables whose values must not appear in the log. */
+      secrets: z.array(z.string().max(128)).max(MAX_SECRETS).optional(),
       /** The run's other sites. After one was replaced, the client sends `start` again with the new members. */
       members: z
         .array(memberSchema)
@@ -208,7 +230,11 @@ export const channels = {
   /** Asks for the state of a run. */
   status: { caller: "consumer", request: lease, answer: runStatus },
   /** Ends a run: the node sends SIGTERM to the command, then copies the last output. */
-  stop: { caller: "consumer", request: lease, answer: runStatus },
+  stop: {
+    caller: "consumer",
+    request: z.strictObject({ ...lease.shape, why: endReason.optional() }),
+    answer: runStatus,
+  },
   /** Confirms that the client has a copy of a checkpoint, so the node can name it on the chain. */
   kept: {
     caller: "consumer",

@@ -99,7 +99,15 @@ export const catalogue = {
   ),
   ORDER_INVALID: entry("The order is not valid", "Correct the field that the message names."),
   NO_NODE_FITS: entry("No node can run the task as ordered", "`dekuper plan` shows each provider's reason."),
+  RUN_EXISTS: entry(
+    "A run of this name is still running",
+    "Give --replace to stop it first, or --new to pay for both.",
+  ),
   // Peers
+  VERSION_UNSUPPORTED: entry(
+    "A peer or stored data is of a release that this one cannot work with",
+    "Upgrade the side that the message names. Nothing was changed.",
+  ),
   PEER_UNREACHABLE: entry(
     "The node cannot be reached",
     "It may be offline. Try again: a node keeps a result for at least a day.",
@@ -113,6 +121,10 @@ export const catalogue = {
   RESULT_INVALID: entry(
     "The result is not what the node signed",
     "Keep the files as evidence, and do not hire this node again.",
+  ),
+  RESULT_INCOMPLETE: entry(
+    "Files of the result were left out",
+    "Raise `output.maxSize` in the task file, or remove it: by default, all that fits into `storage` comes back.",
   ),
   BLOB_CORRUPT: entry(
     "The data received does not match its digest",

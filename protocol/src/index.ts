@@ -13,6 +13,7 @@ export * from "./digest.ts";
 export * from "./directory.ts";
 export { catalogue, type ErrorCode, type ErrorEntry } from "./error-catalogue.ts";
 export * from "./errors.ts";
+export * from "./features.ts";
 export * from "./format-money.ts";
 export * from "./framed-stream.ts";
 export { keepGossiping } from "./gossip-streams.ts";

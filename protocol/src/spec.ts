@@ -5,6 +5,7 @@ import { count, hex32 } from "./codecs.ts";
 import { destinationsSchema } from "./destinations.ts";
 import { type Digest, saltedDigest } from "./digest.ts";
 import { DekuperError } from "./errors.ts";
+import { featuresSchema } from "./features.ts";
 import { isImageByDigest } from "./image.ts";
 import { HAND_OVER_SECONDS, MAX_LEASES } from "./order.ts";
 import { pathProblem } from "./path.ts";
@@ -62,6 +63,8 @@ const openFields = {
   network: destinationsSchema.optional(),
   /** What the node fetches into /input before it is hired. */
   remoteInputs: remoteInputsSchema.optional(),
+  /** Features without which the task would run wrongly. A node that lacks one declines. If missing, none. */
+  needs: featuresSchema.min(1).optional(),
 };
 
 /** Everything about a task. Only the consumer and the hired node can read it. The order contains its salted digest. */

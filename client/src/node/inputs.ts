@@ -11,7 +11,7 @@ import {
   staysInside,
   type TaskFile,
 } from "@dekuper/protocol";
-import type { InputFacts } from "../task.ts";
+import type { InputFacts } from "../input-facts.ts";
 import { checkOut, isRepository } from "./git-input.ts";
 import { isMadeHere, isPrivate, isSecret, Rules } from "./left-out.ts";
 import { fileOn, scriptMode } from "./source-file.ts";

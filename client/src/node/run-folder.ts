@@ -1,7 +1,8 @@
 import { mkdir, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Hex } from "viem";
-import { decodeRun, encodeRun, type Run, type RunStore } from "../run.ts";
+import type { Run, RunStore } from "../run.ts";
+import { decodeRun, encodeRun } from "../run-record.ts";
 import { writeWhole } from "./write-whole.ts";
 
 /** Keeps runs in a folder, one file each. Only the owner can read them, because a spec may contain passwords. */

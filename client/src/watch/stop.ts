@@ -1,4 +1,4 @@
-import { HAND_OVER_SECONDS } from "@dekuper/protocol";
+import { type EndReason, HAND_OVER_SECONDS } from "@dekuper/protocol";
 import type { Links } from "../links.ts";
 import type { Market } from "../market.ts";
 import { pause } from "../peer/retries.ts";
@@ -15,6 +15,8 @@ const CHAIN_POLL_MS = 300;
 interface StopOptions {
   readonly market: Pick<Market, "lease" | "head" | "stopLeases">;
   readonly links: Pick<Links, "ask">;
+  /** Why the run is stopped, and by whom. Nodes repeat it in the run's status. */
+  readonly why?: EndReason | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -42,12 +44,13 @@ export async function stopRun(
 }
 
 const askLease = (
-  { links, signal }: StopOptions,
+  { links, why, signal }: StopOptions,
   { node, taskId, index }: LeaseAt,
   kind: "stop" | "status",
 ) => {
   const timeout = AbortSignal.timeout(ANSWER_MS);
-  return links.ask(node, kind, { taskId, index }, signal ? AbortSignal.any([signal, timeout]) : timeout);
+  const request = { taskId, index, ...(kind === "stop" && why && { why }) };
+  return links.ask(node, kind, request, signal ? AbortSignal.any([signal, timeout]) : timeout);
 };
 
 async function stopLease(options: StopOptions, lease: LeaseAt): Promise<void> {

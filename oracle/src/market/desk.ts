@@ -3,6 +3,7 @@ import {
   costOf,
   type Deployment,
   type Envelope,
+  FEATURES,
   isDekuperError,
   type LinksOffer,
   QUOTE_SECONDS,
@@ -70,7 +71,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     if ("refused" in image) return this.refuse(image.refused);
     const { workers, ratePerHour, room } = judged;
     const links = room.links === undefined ? {} : { links: room.links };
-    return { workers, ratePerHour, hasImage: image.isHere, ...links };
+    return { workers, ratePerHour, hasImage: image.isHere, features: [...FEATURES], ...links };
   }
 
   async prepare(request: RequestOf<"prepare">, caller: Caller): Promise<AnswerOf<"prepare">> {
