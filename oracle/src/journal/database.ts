@@ -1,7 +1,9 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { backUp } from "./backups.ts";
+import { type Migration, pendingMigrations } from "./migrations.ts";
 import { journal } from "./schema.ts";
 
 export type Row = Record<string, unknown>;
@@ -9,8 +11,11 @@ export type Row = Record<string, unknown>;
 /** A database file of the daemon. */
 export interface Tables {
   readonly file: string;
+  /** Creates an empty database of `version`. */
   readonly schema: string;
   readonly version: number;
+  /** The steps from older versions, each under the version that it reaches: `{ 3: "ALTER TABLE ..." }`. */
+  readonly migrations?: Readonly<Record<number, Migration>>;
   /** FULL: each change survives a power failure. NORMAL: those before the last `sync` do. */
   readonly synchronous: "FULL" | "NORMAL";
 }
@@ -20,19 +25,26 @@ export class Database {
   private readonly db: DatabaseSync;
   private readonly statements = new Map<string, StatementSync>();
 
-  /** Creates the folder if it is missing. Throws `CONFIG_INVALID` for a state folder of another schema. */
+  /**
+   * Creates the folder and the database if they are missing. Backs up and migrates a database of an older version.
+   * @throws `VERSION_UNSUPPORTED`, `DISK_FULL`. The data is then as it was.
+   */
   constructor(folder: string, tables: Tables = journal) {
+    const { from, steps } = pendingMigrations(folder, tables);
+    const path = join(folder, tables.file);
     mkdirSync(folder, { recursive: true, mode: 0o700 });
-    this.db = new DatabaseSync(join(folder, tables.file));
+    this.db = new DatabaseSync(path);
     try {
       this.db.exec(
         `PRAGMA auto_vacuum = INCREMENTAL; PRAGMA journal_mode = WAL; PRAGMA synchronous = ${tables.synchronous};
          PRAGMA foreign_keys = ON; PRAGMA busy_timeout = 5000;`,
       );
-      this.open(folder, tables);
+      if (from === 0)
+        this.transaction(() => this.db.exec(`${tables.schema}; PRAGMA user_version = ${tables.version}`));
+      else if (steps.length > 0) this.migrate(path, from, steps);
     } catch (error) {
       this.close();
-      throw error;
+      throw diskError(error);
     }
   }
 
@@ -85,15 +97,26 @@ export class Database {
     return known;
   }
 
-  private open(stateDir: string, { version: expected, schema }: Tables): void {
-    const { user_version: version } = this.get("PRAGMA user_version") as { user_version: number };
-    if (version === expected) return;
-    if (version !== 0)
-      throw new DekuperError("CONFIG_INVALID", "The state folder belongs to another version of the daemon.", {
-        details: { stateDir, version, expected },
-        hint: "Start with an empty state folder, or with the version that wrote it.",
+  /** All steps share one transaction: after a failure, the daemon that wrote the database can still open it. */
+  private migrate(path: string, from: number, steps: readonly Migration[]): void {
+    const to = from + steps.length;
+    try {
+      backUp(this.db, path, from);
+      // With foreign keys on, dropping a table in order to rebuild it would delete the rows that refer to it.
+      this.db.exec("PRAGMA foreign_keys = OFF");
+      this.transaction(() => {
+        for (const step of steps) {
+          if (typeof step === "string") this.db.exec(step);
+          else step(this);
+        }
+        const orphan = this.get("PRAGMA foreign_key_check");
+        if (orphan !== undefined) throw new Error(`a row of ${orphan.table} has lost its ${orphan.parent}`);
+        this.db.exec(`PRAGMA user_version = ${to}`);
       });
-    this.transaction(() => this.db.exec(`${schema}; PRAGMA user_version = ${expected}`));
+      this.db.exec("PRAGMA foreign_keys = ON");
+    } catch (error) {
+      throw migrationFailed(diskError(error), { path, version: from, expected: to });
+    }
   }
 
   private guard<T>(work: () => T): T {
@@ -103,6 +126,24 @@ export class Database {
       throw diskError(error);
     }
   }
+}
+
+function migrationFailed(
+  cause: unknown,
+  details: { readonly path: string; readonly version: number; readonly expected: number },
+): DekuperError {
+  const what = `${details.path} was not migrated from version ${details.version} to ${details.expected}`;
+  if (isDekuperError(cause, "DISK_FULL"))
+    return new DekuperError("DISK_FULL", `${what}: the disk is full.`, {
+      cause,
+      details,
+      hint: "Its data is as it was. Free twice the size of that file, and start the daemon again.",
+    });
+  return new DekuperError("INTERNAL", `${what}: ${cause instanceof Error ? cause.message : String(cause)}.`, {
+    cause,
+    details,
+    hint: "Its data is as it was. Start the release that wrote it, and report this.",
+  });
 }
 
 /** Turns `SQLITE_FULL` (13), `ENOSPC` and `EDQUOT` into `DISK_FULL`. Returns other errors unchanged. */

@@ -10,10 +10,10 @@ import { journal } from "../../src/journal/schema.ts";
 import { openDatabase, reopenAfterCrash } from "./crash.ts";
 
 describe("the state folder's database", () => {
-  it("is refused if another version of the daemon wrote it", (t) => {
+  it("is refused if a newer daemon wrote it", (t) => {
     const { db, dir } = openDatabase(t);
     db.run(`PRAGMA user_version = ${journal.version + 1}`);
-    assert.throws(() => new Database(dir), { code: "CONFIG_INVALID" });
+    assert.throws(() => new Database(dir), { code: "VERSION_UNSUPPORTED" });
   });
 
   it("does all of a transaction or nothing, and goes on after a failed one", (t) => {

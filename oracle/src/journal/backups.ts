@@ -1,0 +1,59 @@
+import {
+  chmodSync,
+  closeSync,
+  existsSync,
+  fsyncSync,
+  openSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { basename, dirname, join } from "node:path";
+import type { DatabaseSync } from "node:sqlite";
+
+/**
+ * How long a backup stays, in milliseconds. It holds the sealed keys that the journal deletes when their leases are
+ * over, so it must not stay for ever. A week is enough to decide on a rollback.
+ */
+export const BACKUP_KEPT_MS = 7 * 86_400_000;
+
+const SUFFIX = /^\.v\d+\.backup(\.draft)?$/;
+
+/** Copies the open database at `path` to `PATH.vVERSION.backup`, with the same file mode. The copy is whole or absent. */
+export function backUp(db: DatabaseSync, path: string, version: number): void {
+  const backup = `${path}.v${version}.backup`;
+  const draft = `${backup}.draft`;
+  try {
+    rmSync(draft, { force: true });
+    writeFileSync(draft, "", { mode: 0o600 });
+    db.prepare("VACUUM INTO ?").run(draft);
+    chmodSync(draft, statSync(path).mode & 0o777);
+    flush(draft);
+    renameSync(draft, backup);
+    flush(dirname(path));
+  } finally {
+    rmSync(draft, { force: true });
+  }
+}
+
+/** Deletes the backups of the database at `path` that are older than `BACKUP_KEPT_MS`. `now` is in milliseconds. */
+export function sweepBackups(path: string, now: number): void {
+  const [folder, file] = [dirname(path), basename(path)];
+  if (!existsSync(folder)) return;
+  for (const name of readdirSync(folder)) {
+    if (!name.startsWith(file) || !SUFFIX.test(name.slice(file.length))) continue;
+    const backup = join(folder, name);
+    if (statSync(backup).mtimeMs < now - BACKUP_KEPT_MS) rmSync(backup, { force: true });
+  }
+}
+
+function flush(path: string): void {
+  const descriptor = openSync(path, "r");
+  try {
+    fsyncSync(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
+}

@@ -1,0 +1,62 @@
+import { existsSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { DekuperError } from "@dekuper/protocol";
+import type { Database, Tables } from "./database.ts";
+
+/**
+ * One step of a schema: SQL, or a function that starts no transaction of its own. Foreign keys are off while it runs,
+ * so that it can rebuild a table, and are checked afterwards.
+ */
+export type Migration = string | ((db: Pick<Database, "run" | "get" | "all">) => void);
+
+/**
+ * Returns the steps that bring the database in `folder` to the version of `tables`, and changes nothing.
+ * @throws `VERSION_UNSUPPORTED` for a newer version, and for an older one from which no steps lead here
+ */
+export function pendingMigrations(folder: string, tables: Tables): { from: number; steps: Migration[] } {
+  const path = join(folder, tables.file);
+  const from = storedVersion(path);
+  if (from > tables.version) throw tooNew(path, from, tables.version);
+  const steps: Migration[] = [];
+  for (let next = from + 1; from !== 0 && next <= tables.version; next++) {
+    const step = tables.migrations?.[next];
+    if (step === undefined) throw tooOld(path, from, tables.version);
+    steps.push(step);
+  }
+  return { from, steps };
+}
+
+/** 0 for a database that is missing or has no tables yet. */
+function storedVersion(path: string): number {
+  if (!existsSync(path)) return 0;
+  // A writer would move the log of a crashed daemon into the file. Without a log, a mere reader would leave one behind.
+  const db = new DatabaseSync(path, { readOnly: existsSync(`${path}-wal`), timeout: 5_000 });
+  try {
+    return Number(db.prepare("PRAGMA user_version").get()?.user_version);
+  } finally {
+    db.close();
+  }
+}
+
+function tooNew(path: string, version: number, expected: number): DekuperError {
+  return new DekuperError(
+    "VERSION_UNSUPPORTED",
+    `A newer daemon wrote ${path}: it has version ${version}, and this daemon reads up to ${expected}.`,
+    {
+      details: { stateDir: dirname(path), path, version, expected },
+      hint: 'Upgrade this daemon. Nothing was changed. To go back to this release, restore the backup: see "Upgrading a node" in docs/compatibility.md.',
+    },
+  );
+}
+
+function tooOld(path: string, version: number, expected: number): DekuperError {
+  return new DekuperError(
+    "VERSION_UNSUPPORTED",
+    `A daemon from before release 0.1.0 wrote ${path}: it has version ${version}, which cannot be migrated to ${expected}.`,
+    {
+      details: { stateDir: dirname(path), path, version, expected },
+      hint: "Nothing was changed. Let the daemon that wrote it end its leases and deliver their results. Then give this one another stateDir.",
+    },
+  );
+}
