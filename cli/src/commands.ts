@@ -2,6 +2,7 @@ import { type Entry, REPEATED } from "./run.ts";
 
 /** Options for a script instead of a task file. */
 const gpu = ["--gpu <gpus>", "for a script: which GPUs it needs, such as H100 or 8x H100"] as const;
+const resume = ["--resume", "go on from what this project's last run of this name has saved"] as const;
 const to = ["--to <folder>", "where the result goes (default: ./NAME-ID)"] as const;
 
 /** The consumer's commands. RUN is a name, or the first digits of an id. */
@@ -9,7 +10,7 @@ export const consumerCommands: readonly Entry[] = [
   {
     usage: "plan <file> [arguments...]",
     about: "show which providers can run a task or a script, and what it costs",
-    options: [gpu],
+    options: [gpu, resume],
     load: async () => (await import("./consumer/plan.ts")).plan,
   },
   {
@@ -20,12 +21,14 @@ export const consumerCommands: readonly Entry[] = [
       ["--dry-run", "show the price and hire no provider, like `dekuper plan`"],
       to,
       ["-d, --detach", "follow the run in the background once its command has started"],
+      resume,
+      ["--replace", "stop a running run of this name first; its output is saved"],
       ["--new", "start another run even if one with this name is still running"],
       ["--wait", "if all providers are busy, wait until one is free"],
       ["--sweep <name=values>", "run once for each value of a variable, such as lr=1e-3,1e-4", REPEATED],
       ["--metric <name>", "with --sweep: metric that ranks the runs, such as loss"],
     ],
-    more: "The first run of train.py writes train.task.yaml. Arguments after -- go to the script. If the run is still going on, the same command follows it again. Ctrl-C does not stop the run.",
+    more: "The first run of train.py writes train.task.yaml. Arguments after -- go to the script. Ctrl-C does not stop the run. If a run of this name is still running, the command asks on a terminal whether to follow it, replace it, or pay for both. Without a terminal it follows an unchanged run, and refuses a changed one unless you give --replace or --new.",
     load: async () => (await import("./consumer/run.ts")).run,
   },
   {
@@ -71,12 +74,17 @@ export const consumerCommands: readonly Entry[] = [
     usage: "stop [run]",
     about: "end a run and keep what it has written",
     options: [["--now", "stop paying at once, without waiting for the last output"]],
+    more: "In every command, a name means a running run before an ended one, and this project's before another's. If it fits several running runs, the command lists them and stops none: give an id then.",
     load: async () => (await import("./consumer/stop.ts")).stop,
   },
   {
     usage: "fetch [run]",
     about: "download the result of a run and check it (default: the newest)",
-    options: [to, ["--checkpoint", "download the newest checkpoint instead"]],
+    options: [
+      to,
+      ["--checkpoint", "download the newest checkpoint instead"],
+      ["--previous", "download the checkpoint before the newest one instead"],
+    ],
     load: async () => (await import("./consumer/fetch.ts")).fetch,
   },
 ];

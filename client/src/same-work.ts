@@ -1,17 +1,40 @@
-import { encodeSpec, type FolderTree, fewestOf, type TaskSpec, workersOfSite } from "@dekuper/protocol";
+import {
+  type Digest,
+  encodeSpec,
+  type FolderTree,
+  fewestOf,
+  type TaskSpec,
+  workersOfSite,
+} from "@dekuper/protocol";
 import { bytesToHex, zeroHash } from "viem";
+import type { ReleasedWork } from "./released-work.ts";
 import type { Run } from "./run.ts";
 
 /** The parts of a run or a prepared task that define its work. */
 export interface Work {
   readonly spec: TaskSpec;
   readonly inputs?: Run["inputs"] | Pick<FolderTree, "sealed">;
+  /** What release 0.1.0 makes of the same task file. */
+  readonly asReleased?: ReleasedWork | undefined;
+}
+
+/** Returns the pairs of forms in which two works may be equal: a run of release 0.1.0 equals the released form of its task. */
+function pairsOf(left: Work, right: Work): (readonly [Work, Work])[] {
+  const pairs: (readonly [Work, Work])[] = [[left, right]];
+  if (left.asReleased !== undefined && right.asReleased !== undefined) return pairs;
+  if (left.asReleased !== undefined) pairs.push([{ ...left, ...left.asReleased }, right]);
+  if (right.asReleased !== undefined) pairs.push([left, { ...right, ...right.asReleased }]);
+  return pairs;
 }
 
 /** `isSameWork` without the inputs' content. */
 export function isSameSpec(left: Work, right: Work): boolean {
-  // Logins may be tokens that change each time.
-  const work = ({ spec: { login: _, ...spec } }: Work) => {
+  return pairsOf(left, right).some((pair) => hasEqualSpec(...pair));
+}
+
+function hasEqualSpec(left: Work, right: Work): boolean {
+  // Logins may be tokens that change each time. The rest differs if a run continues an earlier one.
+  const work = ({ spec: { login: _login, needs: _needs, after: _after, ...spec } }: Work) => {
     const { providers, ...others } = spec;
     const isVague = spec.minProviders !== undefined;
     return bytesToHex(
@@ -19,6 +42,7 @@ export function isSameSpec(left: Work, right: Work): boolean {
         ...others,
         ...(providers === undefined || isVague ? {} : { providers }),
         salt: zeroHash,
+        inputBytes: 0,
         workers: isVague ? 1 : fewestOf(spec),
       }),
     );
@@ -35,7 +59,23 @@ export function isSameSpec(left: Work, right: Work): boolean {
  * everything else is the same.
  */
 export async function isSameWork(left: Work, right: Work, signal?: AbortSignal): Promise<boolean> {
-  const contentOf = async ({ inputs }: Work) =>
-    inputs && ("sealed" in inputs ? (await inputs.sealed(signal)).content : inputs.content);
-  return isSameSpec(left, right) && (await contentOf(left)) === (await contentOf(right));
+  for (const [one, other] of pairsOf(left, right))
+    if (hasEqualSpec(one, other) && (await contentOf(one, signal)) === (await contentOf(other, signal)))
+      return true;
+  return false;
+}
+
+/** Returns a task with its inputs laid out as a run got them. That differs if release 0.1.0 started the run. */
+export async function taskOfRun<Task extends Work>(
+  run: Work,
+  task: Task,
+  signal?: AbortSignal,
+): Promise<Task> {
+  const inputs = task.asReleased?.inputs;
+  if (inputs === undefined || (await contentOf(task, signal)) === (await contentOf(run, signal))) return task;
+  return { ...task, inputs };
+}
+
+async function contentOf({ inputs }: Work, signal?: AbortSignal): Promise<Digest | undefined> {
+  return inputs && ("sealed" in inputs ? (await inputs.sealed(signal)).content : inputs.content);
 }

@@ -70,6 +70,11 @@ export function brokenInto(text: string, room: number): string[] {
   return lines;
 }
 
+/** The lines of a text, each broken to a width. Without a width, only the text's own line ends count. */
+export function wrapped(text: string, room: number | undefined): string[] {
+  return text.split("\n").flatMap((line) => brokenInto(line, room || Number.POSITIVE_INFINITY));
+}
+
 /** The columns that the terminal has room for. */
 function fitting(
   columns: readonly Column[],
@@ -99,7 +104,7 @@ export function printFields(out: Terminal, fields: readonly (readonly [string, s
   const width = Math.max(...shown.map(([name]) => widthOf(name)));
   const room = Math.max(LEAST_ROOM, (out.columns ?? Number.POSITIVE_INFINITY) - width - 2);
   for (const [name, value] of shown) {
-    const [first = "", ...rest] = brokenInto(value, room);
+    const [first = "", ...rest] = wrapped(value, room);
     out.line(`${out.dim(padEnd(name, width))}  ${first}`);
     for (const line of rest) out.line(" ".repeat(width + 2) + line);
   }

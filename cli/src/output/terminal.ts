@@ -1,5 +1,6 @@
 import { styleText } from "node:util";
 import type { Invocation } from "../invocation.ts";
+import { wrapped } from "./table.ts";
 
 type Style = Parameters<typeof styleText>[0];
 
@@ -30,6 +31,24 @@ export class Terminal {
   /** Prints a line that is not part of the result, except with --json. */
   note(text: string): void {
     if (!this.json) this.streams.stderr.write(`${text}\n`);
+  }
+
+  /** Prints text that is not part of the result, broken between words on a terminal. Also with --json. */
+  tell(text: string, style?: Style): void {
+    const { stderr } = this.streams;
+    for (const line of wrapped(this.typed(text), stderr.isTTY === true ? stderr.columns : undefined))
+      stderr.write(`${style === undefined ? line : this.paintNote(style, line)}\n`);
+  }
+
+  /** Prints a warning on stderr, also with --json. */
+  warn(text: string): void {
+    this.tell(text, "yellow");
+  }
+
+  /** Text of the result, broken between words on a terminal. */
+  paragraph(text: string, style?: Style): void {
+    for (const line of wrapped(this.typed(text), this.columns))
+      this.line(style === undefined ? line : this.paint(style, line));
   }
 
   /** Paints for stdout. */

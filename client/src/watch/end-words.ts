@@ -1,4 +1,10 @@
-import { type Outcome, type Refusal, type ResultStatement, refusalWords } from "@dekuper/protocol";
+import {
+  type EndReason,
+  type Outcome,
+  type Refusal,
+  type ResultStatement,
+  refusalWords,
+} from "@dekuper/protocol";
 
 const words: Readonly<Record<Outcome, string>> = {
   Success: "The command succeeded.",
@@ -10,20 +16,66 @@ const words: Readonly<Record<Outcome, string>> = {
   CutOff: "The command was stopped because another provider of the run was out of reach for 10 minutes.",
 };
 
-/** Describes how a run ended, in one sentence. */
+/** Who stopped a run, by `EndReason.by`. */
+const actors: Readonly<Record<string, string>> = {
+  command: "by you with the command",
+  app: "by you in the app",
+  follower: "by the client that followed it",
+  node: "by its provider",
+};
+
+/** Why a run was stopped, by `EndReason.reason`. Empty if there is nothing to add to who stopped it. */
+const causes: Readonly<Record<string, string>> = {
+  requested: "",
+  replaced: "a new run replaced it",
+  idle: "its log was silent for longer than `idle` allows",
+  "never-started": "the command did not start in time",
+  lost: "the provider did not answer",
+  "other-provider-ended": "the command had ended at another provider",
+};
+
+const DISK_FULL = "task-disk-full";
+const MORE_STORAGE = "Raise `storage` below `resources` in the task file.";
+
+/** Looks a text from a peer up in a table. */
+const entryOf = (table: Readonly<Record<string, string>>, key: string): string | undefined =>
+  Object.hasOwn(table, key) ? table[key] : undefined;
+
+/** Says who stopped a run and why, as far as that is known. Values of a newer release appear as text. */
+export function stopWords(ended: EndReason | undefined): string {
+  if (ended === undefined) return words.Stopped;
+  if (ended.reason === DISK_FULL) return `The command was stopped because its disk was full. ${MORE_STORAGE}`;
+  const actor = ended.by === undefined ? "" : ` ${entryOf(actors, ended.by) ?? `by ${ended.by}`}`;
+  const cause = entryOf(causes, ended.reason) ?? refusalWords(ended);
+  return `The run was stopped${actor}${cause && `: ${cause}`}.`;
+}
+
+/** Describes how a run ended. */
 export function endWords(
   status:
     | {
         readonly result?: { readonly statement: Pick<ResultStatement, "outcome" | "exitCode"> } | undefined;
         readonly left?: Refusal | undefined;
+        readonly ended?: EndReason | undefined;
       }
     | undefined,
 ): string {
-  const statement = status?.result?.statement;
-  if (statement !== undefined) return words[statement.outcome].replace("{exitCode}", `${statement.exitCode}`);
-  if (status?.left !== undefined)
-    return `The node ended the run without a result: ${refusalWords(status.left)}.`;
-  return "The node does not answer, and is no longer paid.";
+  const { result, left, ended } = status ?? {};
+  if (result !== undefined) {
+    const { outcome, exitCode } = result.statement;
+    if (outcome === "Stopped" || (outcome !== "Success" && ended?.reason === DISK_FULL))
+      return stopWords(ended);
+    const text =
+      entryOf(words, outcome) ?? `The run ended with the outcome ${outcome}, exit code {exitCode}.`;
+    return text.replace("{exitCode}", `${exitCode}`);
+  }
+  if (left !== undefined) {
+    const sentence = `The node ended the run without a result: ${refusalWords(left)}.`;
+    if (left.reason === DISK_FULL) return `${sentence} ${MORE_STORAGE}`;
+    return ended?.by === undefined ? sentence : `${stopWords(ended)} ${sentence}`;
+  }
+  const silent = "The node does not answer, and is no longer paid.";
+  return ended === undefined ? silent : `${stopWords(ended)} ${silent}`;
 }
 
 /** Reasons that are the fault of the task or its consumer. Another node would give up too. */

@@ -1,16 +1,17 @@
-import { formatSeconds } from "@dekuper/protocol";
+import { formatSeconds, HAND_OVER_SECONDS } from "@dekuper/protocol";
+import { readCommitments, shortfallOf } from "../balance.ts";
 import { rateOfAll } from "../limits.ts";
 import type { Market } from "../market.ts";
 import type { RunRef } from "../run.ts";
 
 /** Interval between checks of the balance, in milliseconds. */
 const MONEY_MS = 60_000;
-/** Warn if the money lasts for less than this, in seconds. */
-const SHORT_SECONDS = 1_800;
+/** Warn an hour before the command is stopped, which a node does early enough to save the result. In seconds. */
+const SHORT_SECONDS = 3_600 + HAND_OVER_SECONDS + MONEY_MS / 1_000;
 
-/** Checks whether the consumer's balance lasts for a run. */
+/** Checks whether the consumer's balance lasts for a run, next to the account's other runs. */
 export class Money {
-  private readonly market: Pick<Market, "lease" | "task" | "head" | "funds">;
+  private readonly market: Pick<Market, "lease" | "task" | "head" | "funds" | "runs">;
   private lookedAt = 0;
   private isShort = false;
 
@@ -30,12 +31,27 @@ export class Money {
     ]);
     const live = states.filter((state) => state !== undefined);
     if (live.length === 0 || task === undefined) return undefined;
-    const { free } = await market.funds(task.consumer);
-    const fundedUntil = Math.min(...live.map((lease) => lease.fundedUntil));
-    const lastsUntil = fundedUntil + Number((free * 3600n) / rateOfAll(live));
-    const left = lastsUntil - Number(head.timestamp);
+    // The other runs need the market's history. Without it, the run's own needs still give a warning.
+    const account = await readCommitments(market, task.consumer).catch(async () => ({
+      free: (await market.funds(task.consumer)).free,
+      leases: [],
+    }));
+    const others = account.leases.filter(
+      (other) => !leases.some(({ taskId, index }) => taskId === other.taskId && index === other.index),
+    );
+    const now = Number(head.timestamp);
+    const { lastsSeconds: left = Number.POSITIVE_INFINITY } =
+      shortfallOf(
+        { free: account.free, leases: others },
+        {
+          ratePerHour: rateOfAll(live),
+          funded: Math.min(...live.map(({ fundedUntil }) => fundedUntil)) - now,
+          duration: Math.max(...live.map(({ endsAt }) => endsAt)) - now,
+          prepaid: task.prepaid,
+        },
+      ) ?? {};
     const wasShort = this.isShort;
-    this.isShort = lastsUntil < Math.max(...live.map(({ endsAt }) => endsAt)) && left < SHORT_SECONDS;
+    this.isShort = left <= SHORT_SECONDS;
     if (!this.isShort || wasShort) return undefined;
     return `Your balance lasts for ${formatSeconds(left)}. Add money to keep the run going.`;
   }

@@ -1,0 +1,42 @@
+import { missingFeatures } from "@dekuper/protocol";
+import type { FoundOffer } from "./find.ts";
+import type { PreparedTask, TaskWarning } from "./task.ts";
+
+/** Shorter values are too common to be hidden. */
+const LEAST_SECRET = 6;
+
+type Previewed = Pick<PreparedTask, "spec" | "commandText" | "secrets" | "warnings">;
+
+/** Returns the command that a task will run, for people. It holds no secret's value and no control character. */
+export function commandWords(task: Previewed): string {
+  const { command } = task.spec;
+  const isScript = command.length === 3 && command[0] === "sh" && command[1] === "-c";
+  return shown(task, task.commandText ?? (isScript ? (command[2] ?? "") : command.map(quoted).join(" ")));
+}
+
+/** Returns what to tell the user before a task is ordered from these providers. */
+export function warningsOf(
+  task: Previewed,
+  hired: readonly Pick<FoundOffer, "provider" | "features">[],
+): TaskWarning[] {
+  const own = (task.warnings ?? []).map(({ kind, message }) => ({ kind, message: shown(task, message) }));
+  const unmasked = hired.filter(({ features }) => missingFeatures(["mask-secrets"], features).length > 0);
+  if (!task.secrets?.length || unmasked.length === 0) return own;
+  const list = new Intl.ListFormat("en");
+  const providers = list.format(unmasked.map(({ provider }) => provider));
+  const message = `The release at ${providers} does not mask secrets: if the task prints ${list.format(task.secrets)}, the log shows the value.`;
+  return [...own, { kind: "secrets-not-masked", message }];
+}
+
+function shown({ spec, secrets = [] }: Previewed, text: string): string {
+  return secrets
+    .map((name) => spec.env[name] ?? "")
+    .filter((value) => value.length >= LEAST_SECRET)
+    .sort((one, other) => other.length - one.length)
+    .reduce((rest, value) => rest.replaceAll(value, "***"), text)
+    .trimEnd()
+    .replace(/[^\P{Cc}\n\t]/gu, (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`);
+}
+
+const quoted = (word: string): string =>
+  /^[\w@%+=:,./~-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;

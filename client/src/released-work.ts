@@ -1,0 +1,38 @@
+import type { FolderTree, SourceFolder, TaskFile, TaskSpec } from "@dekuper/protocol";
+
+/** The default of `output.maxSize` in release 0.1.0, in bytes. */
+const OUTPUT_BYTES = 1024 ** 3;
+
+/** The work that release 0.1.0 makes of a task file. `inputs` is missing if they are the same as today. */
+export interface ReleasedWork {
+  readonly spec: TaskSpec;
+  readonly inputs?: FolderTree;
+}
+
+/**
+ * Applies the defaults of release 0.1.0 to a task, so that a run that it started can be recognized. `spec` and
+ * `folder` are what this release makes of `file`. Reads no inputs.
+ */
+export function releasedWorkOf(from: {
+  readonly file: Pick<TaskFile, "command" | "setup" | "output">;
+  readonly spec: TaskSpec;
+  readonly folder: (SourceFolder & { readonly asReleased?: SourceFolder | undefined }) | undefined;
+  readonly treeOf: (folder: SourceFolder) => FolderTree;
+}): ReleasedWork {
+  const { file, spec, folder, treeOf } = from;
+  return {
+    spec: {
+      ...spec,
+      command: commandOf(file.command) ?? spec.command,
+      ...(file.setup !== undefined && { setup: [file.setup].flat().join("\n") }),
+      output: file.output?.maxSize === undefined ? { maxBytes: OUTPUT_BYTES } : spec.output,
+    },
+    ...(folder?.asReleased && { inputs: treeOf(folder.asReleased) }),
+  };
+}
+
+function commandOf(command: TaskFile["command"]): string[] | undefined {
+  if (command === undefined) return undefined;
+  if (typeof command === "string") return ["sh", "-c", command];
+  return /\s/.test(command[0] ?? "") ? ["sh", "-c", ["set -e", ...command].join("\n")] : [...command];
+}
