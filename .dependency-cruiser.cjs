@@ -28,8 +28,8 @@ module.exports = {
     {
       name: "the-installed-command-has-no-local-network",
       severity: "error",
-      comment: "package.json of cli leaves cli/src/network out, and only commands.ts loads it",
-      from: { path: "^cli/src/", pathNot: "^cli/src/(network/|commands)" },
+      comment: "package.json of cli leaves cli/src/network out, and only the tables of commands load it",
+      from: { path: "^cli/src/", pathNot: "^cli/src/(network/|commands|former-commands)" },
       to: { path: "^(cli/src/network|kubernetes)/" },
     },
     {

@@ -3,8 +3,9 @@ import { CommanderError } from "commander";
 import { invocationOf } from "./invocation.ts";
 import { exitCodeOf, exitCodes, printError, toDekuperError } from "./output/errors.ts";
 import { Terminal } from "./output/terminal.ts";
-import { buildProgram } from "./program.ts";
+import { addCommands, buildProgram } from "./program.ts";
 import { type Runtime, runtimeOf } from "./run.ts";
+import { translateFormer } from "./translate-former.ts";
 
 const SAME_SIGNAL_MS = 1_000;
 
@@ -37,7 +38,11 @@ export async function main(argv: readonly string[]): Promise<number> {
 /** Runs one command line in a runtime; errors are printed, and become the exit code. */
 export async function runCommandLine(argv: readonly string[], runtime: Runtime): Promise<number> {
   try {
-    await buildProgram(runtime).parseAsync([...argv]);
+    const program = buildProgram(runtime);
+    const { args, env, entry } = translateFormer(argv.slice(2), runtime.env, program);
+    runtime.env = env;
+    if (entry !== undefined) addCommands(program, [entry], runtime);
+    await program.parseAsync(args, { from: "user" });
     return runtime.exitCode;
   } catch (thrown) {
     if (thrown instanceof CommanderError && thrown.exitCode === 0) return 0; // help or version was asked for

@@ -25,14 +25,14 @@ export function buildProgram(runtime: Runtime): Command {
       },
     });
   program.commandsGroup("Run tasks:");
-  addAll(program, consumerCommands, runtime);
+  addCommands(program, consumerCommands, runtime);
   const account = program.command("account").description("your money and your spending key");
-  addAll(account, accountCommands, runtime);
+  addCommands(account, accountCommands, runtime);
   program.commandsGroup("Rent out a cluster:");
   const node = program.command("node").description("your node: set it up, run it, see what it earns");
-  addAll(node, nodeCommands, runtime);
+  addCommands(node, nodeCommands, runtime);
   program.commandsGroup("A whole market on this machine:");
-  addAll(program, networkCommands, runtime);
+  addCommands(program, networkCommands, runtime);
   return program;
 }
 
@@ -41,7 +41,8 @@ const HELP_COLUMNS = 80;
 
 const collect = (value: string, before: readonly string[] = []) => [...before, value];
 
-function addAll(parent: Command, entries: readonly Entry[], runtime: Runtime): void {
+/** Adds commands to the program or to one of its groups. */
+export function addCommands(parent: Command, entries: readonly Entry[], runtime: Runtime): void {
   for (const entry of entries) {
     const [name = "", ...args] = entry.usage.split(" ");
     const command = parent.command(name, { isDefault: entry.isDefault === true }).description(entry.about);

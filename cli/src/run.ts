@@ -14,7 +14,8 @@ export interface Answer {
 /** What commands run in: the process, or a test. */
 export interface Runtime {
   readonly streams: Streams;
-  readonly env: NodeJS.ProcessEnv;
+  /** Some flags of `formerCommands` add variables. */
+  env: NodeJS.ProcessEnv;
   readonly signal: AbortSignal;
   /** Set by the command that ran. */
   exitCode: number;

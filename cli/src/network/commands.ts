@@ -44,6 +44,19 @@ export const up: Handler<PartOptions & { dapp?: boolean }> = async (context, _, 
   return describe(state);
 };
 
+/** Shows the local network, and never starts one. */
+export const status: Handler<{ state?: string }> = async ({ env }, _, options) => {
+  const state = new NetworkState(options.state ?? stateFolder(env));
+  if (state.load()?.network !== undefined) return describe(state);
+  return {
+    json: { isRunning: false, providers: [], parts: [] },
+    print: (out) => {
+      out.line("Nothing runs.");
+      out.next("dekuper up");
+    },
+  };
+};
+
 /** `dekuper down` */
 export const down: Handler<{ state?: string }> = async ({ env }, _, options) => {
   const result = await stopNetwork(new NetworkState(options.state ?? stateFolder(env)), terminalProgress());

@@ -1,0 +1,184 @@
+import type { Entry } from "./run.ts";
+
+/** A mechanism that does not exist any more: the reason, and what to use. */
+export interface Gone {
+  readonly because: string;
+  readonly hint: string;
+}
+
+/** What becomes of a flag: another flag, a variable of the environment, nothing (it asks for what always happens), or an error. */
+export type FormerFlag = { readonly hasValue?: true } & (
+  | { readonly flag: string }
+  | { readonly variable: string }
+  | { readonly isDefault: true }
+  | (Gone & { /** The value that asks for what always happens. */ readonly except?: string })
+);
+
+type Flags = Readonly<Record<string, FormerFlag>>;
+
+/** A command with an equal. Flags that are not listed keep their names. */
+export interface Alias {
+  /** The words that replace the command's name. If missing, the name stays. */
+  readonly runs?: string;
+  readonly flags?: Flags;
+  /** Translates the arguments. `given`: the long flags of the command line. */
+  readonly operands?: (operands: readonly string[], given: ReadonlySet<string>) => readonly string[];
+  /** The implementation, if no other command has it. */
+  readonly entry?: Entry;
+}
+
+const gone = (because: string, hint: string): Gone => ({ because, hint });
+const valued = (mechanism: Gone): FormerFlag => ({ ...mechanism, hasValue: true });
+
+const openOrders = gone("every order names its provider", "Leave it out: the cheapest provider is hired.");
+const topUps = gone(
+  "a run draws on your balance by itself",
+  "`dekuper account deposit AMOUNT` adds to it. `budget` in the task file limits a run.",
+);
+const failovers = gone(
+  "nodes do not take over each other's leases",
+  "`dekuper run FILE` replaces a lost provider while it follows the run.",
+);
+const settlement = gone(
+  "providers are paid by the second, without a waiting time",
+  "`dekuper show RUN` lists the payments.",
+);
+const disputes = gone(
+  "the market has no attesters, bonds or disputes",
+  "`dekuper stop RUN --now` stops paying. `dekuper fetch RUN` checks a result against its signature.",
+);
+const stakes = gone(
+  "nodes have no stake",
+  "`dekuper node withdraw all` pays out what your nodes have earned.",
+);
+const seats = gone("the market has no attesters", "`dekuper node start` is all that a node needs.");
+const draining = gone(
+  "a node is for hire while its daemon runs",
+  "Stop the daemon when `dekuper node status --json` shows no lease.",
+);
+const relays = gone(
+  "the spending key sends its own transactions",
+  "`dekuper account deposit AMOUNT --from WALLET_KEY_FILE` also gives it coin for gas.",
+);
+const helperImage: Flags = {
+  "--helper-image": valued(
+    gone("pods use Dekuper's agent, not busybox", "Name its image with --agent-image."),
+  ),
+};
+const ordering: Flags = { "--open": openOrders, "--fallback-open": openOrders };
+
+/** Flags that all of `formerCommands` took. */
+export const formerGlobalFlags: Flags = {
+  "--key-file": { hasValue: true, flag: "--key" },
+  "--keystore": { hasValue: true, flag: "--key" },
+  "--password-file": { hasValue: true, variable: "DEKUPER_PASSWORD_FILE" },
+  "--as": {
+    ...valued(
+      gone("accounts have no names", "Give --key FILE. `dekuper up --json` names the owners' key files."),
+    ),
+    except: "consumer",
+  },
+  "--age-key": valued(gone("the spending key opens results", "Leave it out, or give that key with --key.")),
+  "--relay": valued(relays),
+  "--max-relay-fee": valued(relays),
+};
+
+/** Variables that stand for `DEKUPER_KEY` in a command that has another name today. The first one wins. */
+export const formerKeyVariables: readonly string[] = ["DEKUPER_PRIVATE_KEY", "DEKUPER_KEYSTORE"];
+
+/** Every command of the preview before release 0.1.0 (commit a6651d0). Neither the help nor the manual shows them. */
+export const formerCommands: Readonly<Record<string, Alias | Gone>> = {
+  "task plan": { runs: "plan", flags: ordering },
+  "task submit": { runs: "run --detach", flags: ordering },
+  "task list": {
+    runs: "list",
+    flags: {
+      "--consumer": valued(
+        gone(
+          "the list shows your own runs",
+          "`dekuper account statement ADDRESS` lists any account's payments.",
+        ),
+      ),
+      "--node": valued(
+        gone("the list shows your own runs", "`dekuper node status NODE` shows what a node has earned."),
+      ),
+    },
+  },
+  "task show": { runs: "show" },
+  "task logs": { runs: "logs", flags: { "--member": { hasValue: true, flag: "--worker" } } },
+  "task fetch": {
+    runs: "fetch",
+    flags: {
+      "--no-receipt": { isDefault: true },
+      "--force": gone(
+        "a download never deletes other files",
+        "Delete the folder, or give another with --to.",
+      ),
+      "--member": valued(gone("one result holds the files of all workers", "Leave it out.")),
+    },
+  },
+  "task cancel": { runs: "stop" },
+  "task top-up": topUps,
+  "task watch": topUps,
+  "task hand-key": failovers,
+  "task failover": failovers,
+  "task approve": settlement,
+  "task settle": settlement,
+  "task expire": gone(
+    "leases have no deadlines to enforce",
+    "`dekuper stop RUN --now` stops paying at once.",
+  ),
+  "task claim": disputes,
+  "task lapse-claim": disputes,
+  "task tally": disputes,
+  "task report-equivocation": disputes,
+  "account show": {},
+  "account deposit": {
+    flags: { "--no-permit": gone("a deposit uses a permit only if the token has them", "Leave it out.") },
+  },
+  "account withdraw": {},
+  "account statement": {},
+  "node status": {
+    flags: { "--offline": { isDefault: true } },
+    operands: (operands, given) => (given.has("--offline") && operands.length === 0 ? ["all"] : operands),
+  },
+  "node doctor": { flags: helperImage },
+  "node init": { flags: helperImage },
+  "node withdraw": {
+    // It took a node or nothing, and paid all earnings to the owner. With --to, the user has forgotten the amount.
+    operands: (operands, given) =>
+      !given.has("--to") && /^(0x[0-9a-f]{40})?$/i.test(operands.join(" ")) ? ["all"] : operands,
+  },
+  "node revoke": { runs: "node retire" },
+  "node register": gone("the daemon registers its node by itself", "Run `dekuper node start`."),
+  "node drain": draining,
+  "node resume": draining,
+  "node stake": stakes,
+  "node unstake": stakes,
+  "node migrate": stakes,
+  "node bid": seats,
+  "node withdraw-bid": seats,
+  "node cancel-quotes": gone(
+    "a quote is for one order, and expires by itself",
+    "`dekuper node price` changes the price of new quotes.",
+  ),
+  "oracle run": {
+    runs: "node start",
+    flags: {
+      "--adopt": gone("a lease needs the state folder that accepted it", "Start with that `stateDir`."),
+    },
+  },
+  relay: relays,
+  status: {
+    entry: {
+      usage: "status",
+      about: "show what runs of the local market",
+      options: [["--state <folder>", "folder for all data of the network (default: in this user's home)"]],
+      load: async () => (await import("./network/commands.ts")).status,
+    },
+  },
+  up: { flags: { ...helperImage, "--torch": { isDefault: true } } },
+  down: {},
+  demo: { flags: { ...helperImage, "--quoted": { isDefault: true } } },
+  start: { flags: helperImage },
+};

@@ -1,0 +1,129 @@
+import { DekuperError } from "@dekuper/protocol";
+import type { Command } from "commander";
+import {
+  type FormerFlag,
+  formerCommands,
+  formerGlobalFlags,
+  formerKeyVariables,
+  type Gone,
+} from "./former-commands.ts";
+import type { Entry } from "./run.ts";
+
+/** A command line in today's words. */
+export interface Translated {
+  readonly args: readonly string[];
+  readonly env: NodeJS.ProcessEnv;
+  /** A hidden command that the line names. */
+  readonly entry?: Entry | undefined;
+}
+
+/** A flag as it was typed. */
+interface Flag {
+  readonly name: string;
+  readonly value: string | undefined;
+  readonly words: readonly string[];
+}
+
+/**
+ * Translates a command line that uses `formerCommands`, and leaves all others as they are. Throws `USAGE` if it names a
+ * mechanism that is gone.
+ */
+export function translateFormer(
+  args: readonly string[],
+  env: NodeJS.ProcessEnv,
+  program: Command,
+): Translated {
+  const { operands, flags, rest } = splitWords(args, flagsWithValue(program));
+  const name = [operands.slice(0, 2).join(" "), operands[0] ?? ""].find(isFormer);
+  if (name === undefined) {
+    refuseFormerGroup(operands[0], program);
+    return { args, env };
+  }
+  const former = formerCommands[name] ?? {};
+  if ("because" in former) throw goneError(`\`${name}\``, former);
+  const rules = { ...formerGlobalFlags, ...former.flags };
+  const given = [...operands.slice(name.split(" ").length), ...rest];
+  const wanted = former.operands?.(given, new Set(flags.map((flag) => flag.name))) ?? given;
+  if (former.runs === undefined && wanted === given && flags.every((flag) => rules[flag.name] === undefined))
+    return { args, env, entry: former.entry };
+
+  const key = former.runs && !env.DEKUPER_KEY && formerKeyVariables.map((each) => env[each]).find(Boolean);
+  const variables: NodeJS.ProcessEnv = { ...env, ...(key && { DEKUPER_KEY: key }) };
+  const words = flags.flatMap((flag) => translateFlag(flag, rules[flag.name], variables));
+  const command = (former.runs ?? name).split(" ");
+  const ordered = rest.length > 0 ? [...words, "--", ...wanted] : [...wanted, ...words];
+  return { args: [...command, ...ordered], env: variables, entry: former.entry };
+}
+
+const isFormer = (name: string): boolean => Object.hasOwn(formerCommands, name);
+
+/** Returns today's words for a flag. One that has become a variable is written into `variables`. */
+function translateFlag(
+  flag: Flag,
+  rule: FormerFlag | undefined,
+  variables: NodeJS.ProcessEnv,
+): readonly string[] {
+  const { name, value } = flag;
+  if (rule === undefined) return flag.words;
+  if ("because" in rule) {
+    if (value !== undefined && value === rule.except) return [];
+    throw goneError(name, rule);
+  }
+  if ("isDefault" in rule) return [];
+  if (value === undefined) throw new DekuperError("USAGE", `${name} needs a value.`);
+  if ("flag" in rule) return [rule.flag, value];
+  variables[rule.variable] = value;
+  return [];
+}
+
+/** Throws if the word is a group such as `task`, which the program lacks. */
+function refuseFormerGroup(word: string | undefined, program: Command): void {
+  if (program.commands.some((command) => command.name() === word)) return;
+  const members = Object.entries(formerCommands).filter(([name]) => name.startsWith(`${word} `));
+  const equals = members.flatMap(([, former]) => ("runs" in former ? [former.runs?.split(" -")[0]] : []));
+  if (equals.length === 0) return;
+  throw new DekuperError("USAGE", `The group \`${word}\` is gone.`, {
+    hint: `Use ${equals.join(", ")}. \`dekuper --help\` lists all commands.`,
+  });
+}
+
+function goneError(what: string, { because, hint }: Gone): DekuperError {
+  return new DekuperError("USAGE", `${what} is gone: ${because}.`, { hint });
+}
+
+/** The flags, present and former, after which the next word is a value. */
+function flagsWithValue(program: Command): ReadonlySet<string> {
+  const present = (command: Command): string[] => [
+    ...command.options.flatMap(({ required, long }) => (required && long !== undefined ? [long] : [])),
+    ...command.commands.flatMap(present),
+  ];
+  const former = Object.values(formerCommands)
+    .flatMap((command) => ("flags" in command ? Object.entries(command.flags ?? {}) : []))
+    .concat(Object.entries(formerGlobalFlags));
+  return new Set([
+    ...present(program),
+    ...former.flatMap(([name, { hasValue }]) => (hasValue ? [name] : [])),
+  ]);
+}
+
+/** Separates operands from flags. `rest`: the words after `--`. */
+function splitWords(
+  args: readonly string[],
+  withValue: ReadonlySet<string>,
+): { operands: string[]; flags: Flag[]; rest: string[] } {
+  const operands: string[] = [];
+  const flags: Flag[] = [];
+  const rest = [...args];
+  for (let word = rest.shift(); word !== undefined && word !== "--"; word = rest.shift()) {
+    const [, name, attached] = /^(-[^=]+)(?:=(.*))?$/s.exec(word) ?? [];
+    if (name === undefined) {
+      operands.push(word);
+      continue;
+    }
+    const values = rest.splice(0, attached === undefined && withValue.has(name) ? 1 : 0);
+    // The only flag with several values.
+    while (name === "--kubeconfig" && rest[0]?.startsWith("-") === false) values.push(...rest.splice(0, 1));
+    flags.push({ name, value: attached ?? values[0], words: [word, ...values] });
+  }
+  return { operands, flags, rest };
+}
