@@ -203,6 +203,7 @@ function tooFew(
 ): DekuperError {
   const [first] = offers;
   if (first === undefined) return new DekuperError("NO_NODE_FITS", "No node offers to run the task.");
+  if (isDekuperError(cause, "VERSION_UNSUPPORTED")) return cause;
   const tried = offers.length === 1 ? `${first.provider} did not get` : `None of ${offers.length} nodes got`;
   const words =
     left.length >= fewest
@@ -223,6 +224,7 @@ function isNodesFault(error: unknown): error is DekuperError {
     "BLOB_QUOTA",
     "BLOB_CORRUPT",
     "MESSAGE_INVALID",
+    "VERSION_UNSUPPORTED",
     "NOT_FOUND",
     "WRONG_STATE",
     "TRANSACTION_REVERTED",

@@ -1,5 +1,6 @@
 import {
   closedTo,
+  DekuperError,
   destinationsOf,
   type Envelope,
   envelopeOf,
@@ -45,6 +46,8 @@ export interface DeclinedOffer {
   readonly words: string;
   /** True if the node may accept the task later. */
   readonly isForNow: boolean;
+  /** Set if the node or this client is too old. `words` say which. */
+  readonly mustUpgrade?: true | undefined;
 }
 
 /** Number of nodes to ask first. */
@@ -170,7 +173,7 @@ async function askForOffers(from: Search, shape: Shape): Promise<Pick<FoundOffer
     else declined.push({ node: node.address, provider: candidate.provider, words, isForNow: false });
   }
 
-  type No = Pick<DeclinedOffer, "words" | "isForNow">;
+  type No = Pick<DeclinedOffer, "words" | "isForNow" | "mustUpgrade">;
   const answers = new Map<Candidate, FoundOffer | No>();
   const isOffer = (answer: FoundOffer | No): answer is FoundOffer => !("words" in answer);
   const countOffers = () => [...answers.values()].filter(isOffer).length;
@@ -197,7 +200,9 @@ async function askForOffers(from: Search, shape: Shape): Promise<Pick<FoundOffer
       answers.set(candidate, words === undefined ? found : { words, isForNow });
       if (countOffers() >= shape.fewest && !until.aborted) grace ??= setInterval(tick, TICK_MS);
     } catch (error) {
-      if (isDekuperError(error))
+      if (isDekuperError(error, "VERSION_UNSUPPORTED"))
+        answers.set(candidate, { words: error.message, isForNow: false, mustUpgrade: true });
+      else if (error instanceof DekuperError)
         answers.set(candidate, { words: isCut(error) ? "cannot be reached" : error.message, isForNow: true });
     }
   };

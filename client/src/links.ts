@@ -5,16 +5,19 @@ import {
   callGet,
   callLogs,
   callPut,
-  channelName,
   channels,
   DekuperError,
   type Digest,
   directHost,
+  FEATURES,
   FramedStream,
   type HeartbeatBook,
+  isDekuperError,
+  isNewerRelease,
   type LeaseRef,
   linkTypedData,
   type Network,
+  newerThanThis,
   type Presence,
   type RequestOf,
   stopLibp2p,
@@ -26,6 +29,7 @@ import { type Address, bytesToHex } from "viem";
 import type { NodeDirectory } from "./chain/nodes.ts";
 import type { OpenPart } from "./data/download.ts";
 import type { SpendingKey } from "./keys.ts";
+import { openChannel } from "./peer/channel-stream.ts";
 import type { Dialer } from "./peer/dialer.ts";
 import { LastingStream } from "./peer/lasting-stream.ts";
 import type { TransportFactory } from "./peer/libp2p.ts";
@@ -84,6 +88,8 @@ class ClientLinks {
   private readonly stopped = new AbortController();
   private readonly failedAt = new Map<Address, number>();
   private readonly greeted = new WeakMap<Connection, Promise<unknown>>();
+  /** Nodes that have said that they run a newer release. */
+  private readonly newer = new Set<Address>();
   private starting: Promise<Dialer> | undefined;
   private heartbeats: Promise<void> | undefined;
   private book: HeartbeatBook | undefined;
@@ -268,6 +274,9 @@ class ClientLinks {
     const stream = await this.open(node, kind, signal);
     try {
       return await use(stream, this.until(signal));
+    } catch (error) {
+      const isUnreadable = isDekuperError(error, "MESSAGE_INVALID") && error.details.from !== "node";
+      throw isUnreadable && this.newer.has(node) ? newerThanThis(`The node's answer to ${kind}`) : error;
     } finally {
       stream.abort(new Error("done"));
     }
@@ -277,7 +286,7 @@ class ClientLinks {
     const until = AbortSignal.any([this.until(signal), AbortSignal.timeout(DIAL_MS)]);
     try {
       const connection = await this.connect(node, until);
-      if (channels[kind].caller === "consumer") await this.greet(connection);
+      if (channels[kind].caller === "consumer") await this.greet(node, connection);
       const stream = await this.stream(connection, kind, until);
       this.failedAt.delete(node);
       return stream;
@@ -302,17 +311,17 @@ class ClientLinks {
   }
 
   /** Tells the node, once for each connection, which account this client acts for. */
-  private async greet(connection: Connection): Promise<void> {
+  private async greet(node: Address, connection: Connection): Promise<void> {
     let greeting = this.greeted.get(connection);
     if (greeting === undefined) {
-      greeting = this.hello(connection, this.until(AbortSignal.timeout(DIAL_MS)));
+      greeting = this.hello(node, connection, this.until(AbortSignal.timeout(DIAL_MS)));
       this.greeted.set(connection, greeting);
       greeting.catch(() => this.greeted.delete(connection));
     }
     await greeting;
   }
 
-  private async hello(connection: Connection, signal: AbortSignal): Promise<void> {
+  private async hello(node: Address, connection: Connection, signal: AbortSignal): Promise<void> {
     const account = this.options.key?.account;
     if (account === undefined)
       throw new DekuperError(
@@ -324,7 +333,9 @@ class ClientLinks {
     const signature = await account.signTypedData(linkTypedData(this.options.network.deployment, peerId));
     const stream = await this.stream(connection, "hello", signal);
     try {
-      await ask(stream, "hello", { consumer: account.address, signature }, signal);
+      const request = { consumer: account.address, signature, features: [...FEATURES] };
+      const { features } = await ask(stream, "hello", request, signal);
+      if (isNewerRelease(features)) this.newer.add(node);
     } finally {
       stream.abort(new Error("done"));
     }
@@ -335,8 +346,8 @@ class ClientLinks {
     kind: ChannelKind,
     signal: AbortSignal,
   ): Promise<FramedStream> {
-    const name = channelName(kind, this.options.network.deployment);
-    const stream = await connection.newStream(name, { signal });
+    const { libp2p } = await this.dialer();
+    const stream = await openChannel(libp2p, connection, kind, this.options.network.deployment, signal);
     return new FramedStream(stream, { idleMs: IDLE_MS });
   }
 

@@ -4,7 +4,9 @@ import { type AnswerOf, type ChannelKind, channels, MAX_HEADER_BYTES, type Reque
 import type { Digest } from "./digest.ts";
 import { catalogue, type ErrorCode } from "./error-catalogue.ts";
 import { DekuperError, isDekuperError } from "./errors.ts";
+import { FEATURES, lacksFeatures, missingFeatures, neededBy } from "./features.ts";
 import type { FramedStream } from "./framed-stream.ts";
+import { isReleasedPeer, toReleasedAnswer, toReleasedCode, toReleasedRequest } from "./released/translate.ts";
 import { requireName } from "./task-key.ts";
 
 /** Maximum size of one frame of a log, in bytes. */
@@ -13,20 +15,35 @@ export const MAX_LOG_FRAME_BYTES = 64 * 1024;
 /** Bytes of a part that are sent between two progress reports. */
 const STEP_BYTES = 256 * 1024;
 
-const failureSchema = z.strictObject({ code: z.string().max(64), message: z.string().max(512) });
+const failureSchema = z.object({
+  failure: z.object({ code: z.string().max(64), message: z.string().max(512) }),
+});
 
-/** Encodes a request for its channel. */
-export function encodeRequest<Kind extends ChannelKind>(kind: Kind, request: RequestOf<Kind>): Uint8Array {
-  return canonicalJson(z.encode(channels[kind].request as z.ZodType, request));
+/** The stream that a message is for. Its protocol tells which release the peer runs. */
+type Recipient = Pick<FramedStream, "protocol">;
+
+/** Encodes a request for its channel. Throws `VERSION_UNSUPPORTED` if the node at the end of `to` is too old for it. */
+export function encodeRequest<Kind extends ChannelKind>(
+  kind: Kind,
+  request: RequestOf<Kind>,
+  to?: Recipient,
+): Uint8Array {
+  const json = z.encode(channels[kind].request as z.ZodType, request);
+  return canonicalJson(to && isReleasedPeer(to) ? toReleasedRequest(kind, json) : json);
 }
 
-/** Parses a request from an untrusted peer. Throws `MESSAGE_INVALID`, which names the wrong field. */
+/** Parses a request from an untrusted peer. Throws as `checkRequest` does. */
 export function decodeRequest<Kind extends ChannelKind>(kind: Kind, bytes: Uint8Array): RequestOf<Kind> {
   return checkRequest(kind, parseJson(bytes, `${kind} request`));
 }
 
-/** Checks a request that is already parsed. Throws `MESSAGE_INVALID`, which names the wrong field. */
+/**
+ * Checks a request that is already parsed. Throws `MESSAGE_INVALID`, which names the wrong field, or
+ * `VERSION_UNSUPPORTED` if its task needs a feature that this release lacks.
+ */
 export function checkRequest<Kind extends ChannelKind>(kind: Kind, value: unknown): RequestOf<Kind> {
+  const missing = missingFeatures(neededBy(value), FEATURES);
+  if (missing.length > 0) throw lacksFeatures("node", missing);
   const parsed = channels[kind].request.safeParse(value);
   if (parsed.success) return parsed.data as RequestOf<Kind>;
   const issue = parsed.error.issues[0];
@@ -37,17 +54,23 @@ export function checkRequest<Kind extends ChannelKind>(kind: Kind, value: unknow
 }
 
 /** The header of a successful answer. */
-export function encodeAnswer<Kind extends ChannelKind>(kind: Kind, answer: AnswerOf<Kind>): Uint8Array {
-  return canonicalJson({ answer: z.encode(channels[kind].answer as z.ZodType, answer) });
+export function encodeAnswer<Kind extends ChannelKind>(
+  kind: Kind,
+  answer: AnswerOf<Kind>,
+  to?: Recipient,
+): Uint8Array {
+  const json = z.encode(channels[kind].answer as z.ZodType, answer);
+  return canonicalJson({ answer: to && isReleasedPeer(to) ? toReleasedAnswer(kind, json) : json });
 }
 
 /** The answer to a failed request. It tells the peer the reason only if that is a `DekuperError`. */
-export function encodeFailure(error: unknown): Uint8Array {
+export function encodeFailure(error: unknown, to?: Recipient): Uint8Array {
   const { code, message } =
     error instanceof DekuperError
       ? error
       : { code: "INTERNAL", message: "The node failed. Its log shows the reason." };
-  return canonicalJson({ failure: { code, message: message.slice(0, 512) } });
+  const known = to && isReleasedPeer(to) ? toReleasedCode(code) : code;
+  return canonicalJson({ failure: { code: known, message: message.slice(0, 512) } });
 }
 
 /** Sends a request and reads the answer's header. Throws the peer's error, or `PEER_UNREACHABLE`. */
@@ -57,7 +80,7 @@ export async function ask<Kind extends ChannelKind>(
   request: RequestOf<Kind>,
   signal?: AbortSignal,
 ): Promise<AnswerOf<Kind>> {
-  await stream.writeFrame(encodeRequest(kind, request), signal);
+  await stream.writeFrame(encodeRequest(kind, request, stream), signal);
   return readAnswer(stream, kind, signal);
 }
 
@@ -131,18 +154,25 @@ async function readAnswer<Kind extends ChannelKind>(
   return decodeAnswer(kind, frame);
 }
 
-/** Reads an answer's header. Throws the peer's error, or `MESSAGE_INVALID`. */
+/** Reads an answer's header. Throws the peer's error, or `MESSAGE_INVALID`. Neither means that the peer is silent. */
 export function decodeAnswer<Kind extends ChannelKind>(kind: Kind, frame: Uint8Array): AnswerOf<Kind> {
-  const parsed = z
-    .union([z.strictObject({ answer: channels[kind].answer }), z.strictObject({ failure: failureSchema })])
-    .safeParse(parseJson(frame, "answer"));
-  if (!parsed.success)
-    throw new DekuperError("MESSAGE_INVALID", `The peer's answer to ${kind} is not valid.`);
-  if ("answer" in parsed.data) return parsed.data.answer as AnswerOf<Kind>;
-  const { code, message } = parsed.data.failure;
-  throw new DekuperError(
-    Object.hasOwn(catalogue, code) ? (code as ErrorCode) : "PEER_UNREACHABLE",
-    `The node says: ${message.replace(/\p{C}/gu, " ")}`,
-    { details: { from: "node" } },
-  );
+  const json = parseJson(frame, "answer");
+  const failure = failureSchema.safeParse(json).data?.failure;
+  if (failure !== undefined) throw errorOf(failure);
+  const parsed = z.object({ answer: channels[kind].answer }).safeParse(json);
+  if (parsed.success) return parsed.data.answer as AnswerOf<Kind>;
+  const field = parsed.error.issues[0]?.path.slice(1).join(".");
+  throw new DekuperError("MESSAGE_INVALID", `The peer's answer to ${kind} is not valid.`, {
+    details: field ? { field } : {},
+  });
+}
+
+function errorOf({ code, message }: z.output<typeof failureSchema>["failure"]): DekuperError {
+  const text = `The node says: ${message.replace(/\p{C}/gu, " ")}`;
+  if (Object.hasOwn(catalogue, code))
+    return new DekuperError(code as ErrorCode, text, { details: { from: "node" } });
+  return new DekuperError("VERSION_UNSUPPORTED", text, {
+    details: { from: "node", upgrade: "this" },
+    hint: "This error is of a newer release. Upgrade Dekuper here for a hint.",
+  });
 }

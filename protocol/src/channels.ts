@@ -1,6 +1,5 @@
-import type { Address } from "viem";
 import { z } from "zod";
-import { address, count, hex32, hexOf, printable, uint, unixSeconds } from "./codecs.ts";
+import { address, count, hex32, hexOf, openEnum, printable, uint, unixSeconds } from "./codecs.ts";
 import { featuresSchema } from "./features.ts";
 import { MAX_LEASES, orderSchema } from "./order.ts";
 import { quoteSchema } from "./quote.ts";
@@ -19,38 +18,39 @@ export const MAX_HEADER_BYTES = 16 * 1024;
 export const MAX_SECRETS = 256;
 
 const bytes = count(2 ** 53 - 1);
-const lease = z.strictObject({
+const lease = z.object({
   taskId: hex32,
   /** The lease's position in the task. */
   index: count(MAX_LEASES - 1),
 });
 export type LeaseRef = z.output<typeof lease>;
 /** `rank`: from 0 at each provider. */
-const worker = z.strictObject({ ...lease.shape, rank: count(MAX_WORKERS - 1) });
+const worker = z.object({ ...lease.shape, rank: count(MAX_WORKERS - 1) });
 
 /** Why a node refuses an order: a reason for `refusalWords`, and the values behind it. */
-const refusal = z.strictObject({
+const refusal = z.object({
   reason: z.string().regex(/^[a-z][a-z0-9-]{0,63}$/),
   needs: printable(128).optional(),
   has: printable(128).optional(),
 });
 export type Refusal = z.output<typeof refusal>;
-const refused = z.strictObject({ refused: refusal });
+const refused = z.object({ refused: refusal });
 
 /**
  * Why a run ended, where its outcome does not say it, such as `idle` or `task-disk-full`. `by` names who ended it,
  * such as `command` or `app`. Readers show values that they do not know as text.
  */
-const endReason = z.strictObject({ reason: refusal.shape.reason, by: printable(64).optional() });
+const endReason = z.object({ reason: refusal.shape.reason, by: printable(64).optional() });
 export type EndReason = z.output<typeof endReason>;
 
 /** A bundle on the node: its name, its total sealed size in bytes, and when it was created. */
-const bundle = z.strictObject({ digest: hex32, size: bytes, takenAt: unixSeconds });
+const bundle = z.object({ digest: hex32, size: bytes, takenAt: unixSeconds });
 export type BundleInfo = z.output<typeof bundle>;
 
 /** The state of a worker. `lost`: its pod is gone, and a new one is being created. */
 export const workerStates = ["pending", "waiting", "running", "ended", "failed", "lost"] as const;
-export type WorkerState = (typeof workerStates)[number];
+/** `unknown`: a state of a newer release. */
+export type WorkerState = (typeof workerStates)[number] | "unknown";
 
 /** Whether a worker cannot run a command now. */
 export const isAbsent = ({ state }: { readonly state: WorkerState }): boolean =>
@@ -64,16 +64,17 @@ export const isAbsent = ({ state }: { readonly state: WorkerState }): boolean =>
  * - `over`: the result can be fetched, or the node left without one
  */
 export const runPhases = ["waiting", "starting", "running", "ending", "over"] as const;
-export type RunPhase = (typeof runPhases)[number];
+/** `unknown`: a phase of a newer release. The run is not over. */
+export type RunPhase = (typeof runPhases)[number] | "unknown";
 
-const runStatus = z.strictObject({
-  phase: z.enum(runPhases),
+const runStatus = z.object({
+  phase: openEnum(runPhases),
   /** When the command began, Unix time. */
   startedAt: unixSeconds.optional(),
   /** Number of times that the command was started. */
   attempt: count(2 ** 32),
   /** By rank. */
-  workers: z.array(z.enum(workerStates)).max(MAX_WORKERS),
+  workers: z.array(openEnum(workerStates)).max(MAX_WORKERS),
   /** When a worker last wrote to its log, Unix time. */
   lastLogAt: unixSeconds.optional(),
   /** Unix time up to which the node is paid in advance. */
@@ -83,7 +84,7 @@ const runStatus = z.strictObject({
   /** The checkpoint before `checkpoint`. */
   previousCheckpoint: bundle.optional(),
   /** Bytes exchanged with the Internet. Missing if the task has no `network`. */
-  traffic: z.strictObject({ sent: bytes, received: bytes }).optional(),
+  traffic: z.object({ sent: bytes, received: bytes }).optional(),
   /** The links to the run's other providers. Missing if there are none. */
   links: z
     .array(siteLinkSchema)
@@ -92,7 +93,7 @@ const runStatus = z.strictObject({
   /** The latest copy of /output. */
   output: bundle.optional(),
   result: z
-    .strictObject({ statement: resultStatementSchema, signature: hexOf(65), deliveryBytes: bytes })
+    .object({ statement: resultStatementSchema, signature: hexOf(65), deliveryBytes: bytes })
     .optional(),
   /** Why the node left without a result. */
   left: refusal.optional(),
@@ -110,7 +111,7 @@ type Caller =
   | "node";
 
 /** How to reach a node's part server. */
-const partAccess = z.strictObject({
+const partAccess = z.object({
   /** TCP port, on the host that the link connects to. */
   port: count(65_535).min(1),
   identity: printable(128),
@@ -131,21 +132,24 @@ interface ChannelDefinition {
 /**
  * Defines every message between a consumer's client and a node. Each request has its own stream: one frame of
  * canonical JSON carries the request, and another the answer. Bytes may follow. Both sides derive handlers
- * and limits from these definitions.
+ * and limits from these definitions. Readers ignore fields that they do not know, so a release may add optional ones.
  */
 export const channels = {
-  /** Proves which consumer a client acts for: see `linkTypedData`. Clients send it once for each connection. */
+  /**
+   * Proves which consumer a client acts for: see `linkTypedData`. Clients send it once for each connection. Both sides
+   * say what they can do.
+   */
   hello: {
     caller: "anybody",
-    request: z.strictObject({ consumer: address, signature: hexOf(65) }),
-    answer: z.strictObject({}),
+    request: z.object({ consumer: address, signature: hexOf(65), features: featuresSchema.optional() }),
+    answer: z.object({ features: featuresSchema.optional() }),
   },
   /** Asks a node for its price. The node reserves nothing. */
   offer: {
     caller: "anybody",
-    request: z.strictObject({ envelope: envelopeSchema }),
+    request: z.object({ envelope: envelopeSchema }),
     answer: z.union([
-      z.strictObject({
+      z.object({
         /** Token base units per hour. */
         ratePerHour: uint(96),
         /** Number of workers: fewer than requested if the task allows that and the node has no room for more. */
@@ -168,7 +172,7 @@ export const channels = {
   prepare: {
     caller: "consumer",
     requestBytes: MAX_HEADER_BYTES + MAX_LINK_BYTES,
-    request: z.strictObject({
+    request: z.object({
       order: orderSchema,
       index: lease.shape.index,
       envelope: envelopeSchema,
@@ -176,7 +180,7 @@ export const channels = {
       inputLinks: inputLinksSchema.optional(),
     }),
     answer: z.union([
-      z.strictObject({
+      z.object({
         isReady: z.boolean(),
         /** What the node is doing or waiting for, as a sentence for people. */
         doing: printable(200),
@@ -197,13 +201,13 @@ export const channels = {
   quote: {
     caller: "consumer",
     request: lease,
-    answer: z.union([z.strictObject({ quote: quoteSchema }), refused]),
+    answer: z.union([z.object({ quote: quoteSchema }), refused]),
   },
   /** Hands over the task's key once the order is mined. The client repeats it until the node answers. */
   start: {
     caller: "consumer",
     requestBytes: 4 * MAX_HEADER_BYTES,
-    request: z.strictObject({
+    request: z.object({
       ...lease.shape,
       /** The task key's seed, 32 secret bytes. */
       key: hex32,
@@ -232,14 +236,14 @@ export const channels = {
   /** Ends a run: the node sends SIGTERM to the command, then copies the last output. */
   stop: {
     caller: "consumer",
-    request: z.strictObject({ ...lease.shape, why: endReason.optional() }),
+    request: z.object({ ...lease.shape, why: endReason.optional() }),
     answer: runStatus,
   },
   /** Confirms that the client has a copy of a checkpoint, so the node can name it on the chain. */
   kept: {
     caller: "consumer",
-    request: z.strictObject({ ...lease.shape, checkpoint: hex32 }),
-    answer: z.strictObject({}),
+    request: z.object({ ...lease.shape, checkpoint: hex32 }),
+    answer: z.object({}),
   },
   /**
    * Reads a worker's log from a byte offset, as frames. An empty frame ends it; with `follow`, the log ends
@@ -248,13 +252,13 @@ export const channels = {
    */
   logs: {
     caller: "consumer",
-    request: z.strictObject({
+    request: z.object({
       ...worker.shape,
       offset: bytes,
       follow: z.boolean(),
     }),
     /** Where the bytes begin. */
-    answer: z.strictObject({ offset: bytes }),
+    answer: z.object({ offset: bytes }),
     stream: "to-client",
   },
   /**
@@ -265,7 +269,7 @@ export const channels = {
   parts: {
     caller: "consumer",
     /** `tree`: the key only lets another node read this output of a run of the consumer's. */
-    request: z.strictObject({ tree: hex32.optional() }),
+    request: z.object({ tree: hex32.optional() }),
     answer: partAccess,
   },
   /**
@@ -274,37 +278,35 @@ export const channels = {
    */
   copy: {
     caller: "consumer",
-    request: z.strictObject({
+    request: z.object({
       ...lease.shape,
       parts: z.array(hex32).min(1).max(64),
-      from: z.strictObject({ node: address, ...partAccess.shape }),
+      from: z.object({ node: address, ...partAccess.shape }),
     }),
-    answer: z.strictObject({}),
+    answer: z.object({}),
   },
   /** Runs another command in a worker's container, with the variables, folder and user of the task's own. */
   shell: {
     caller: "consumer",
-    request: z.strictObject({
+    request: z.object({
       ...worker.shape,
       /** Program and arguments. If empty, the image's own shell. */
       command: z.array(z.string()),
       /** Gives the command a terminal; without it, stdin, stdout and stderr are pipes. `type` is its TERM. */
-      terminal: z
-        .strictObject({ columns: count(1000), rows: count(1000), type: z.string().max(64) })
-        .optional(),
+      terminal: z.object({ columns: count(1000), rows: count(1000), type: z.string().max(64) }).optional(),
       /** Names the session, so that the client can reconnect within two minutes after the connection broke. */
       session: hexOf(16),
       /** True to reconnect to an existing session instead of starting one. */
       isAgain: z.boolean(),
     }),
-    answer: z.strictObject({}),
+    answer: z.object({}),
     stream: "session",
   },
   /** Connects to a TCP port on a worker's own loopback. `PORT_CLOSED` while nothing listens there. */
   dial: {
     caller: "consumer",
-    request: z.strictObject({ ...worker.shape, port: count(65_535).min(1) }),
-    answer: z.strictObject({}),
+    request: z.object({ ...worker.shape, port: count(65_535).min(1) }),
+    answer: z.object({}),
     stream: "session",
   },
   /** Reports how much processor time, memory, disk and GPU one worker uses now. */
@@ -315,7 +317,7 @@ export const channels = {
    */
   measure: {
     caller: "consumer",
-    request: z.strictObject({ node: address }),
+    request: z.object({ node: address }),
     answer: z.union([measuredSchema, refused]),
   },
   /**
@@ -324,8 +326,8 @@ export const channels = {
    */
   link: {
     caller: "node",
-    request: z.strictObject({ ...lease.shape, from: lease }),
-    answer: z.strictObject({
+    request: z.object({ ...lease.shape, from: lease }),
+    answer: z.object({
       /** Ed25519 public key of the lease's workers. */
       key: hex32,
       door: doorSchema,
@@ -338,15 +340,15 @@ export const channels = {
   /** Uploads a sealed part of a run's data. If the node lacks it, the bytes follow, and then a second answer. */
   put: {
     caller: "consumer",
-    request: z.strictObject({ ...lease.shape, digest: hex32, size: count(MAX_SEALED_BYTES).min(1) }),
-    answer: z.strictObject({ isThere: z.boolean() }),
+    request: z.object({ ...lease.shape, digest: hex32, size: count(MAX_SEALED_BYTES).min(1) }),
+    answer: z.object({ isThere: z.boolean() }),
     stream: "to-node",
   },
   /** Downloads a sealed part of the consumer's own runs. */
   get: {
     caller: "consumer",
-    request: z.strictObject({ digest: hex32 }),
-    answer: z.strictObject({ size: count(MAX_SEALED_BYTES) }),
+    request: z.object({ digest: hex32 }),
+    answer: z.object({ size: count(MAX_SEALED_BYTES) }),
     stream: "to-client",
   },
 } as const satisfies Record<string, ChannelDefinition>;
@@ -364,14 +366,3 @@ export type AnswerOf<Kind extends ChannelKind> = z.output<(typeof channels)[Kind
 
 /** How long a node keeps a waiting pod whose client is silent, seconds. */
 export const PREPARED_SECONDS = 60;
-
-/**
- * The names of libp2p protocols contain the chain id and the TaskRegistry, so peers of different markets
- * cannot talk to each other.
- */
-export function channelName(
-  kind: ChannelKind | "peers",
-  { chainId, taskRegistry }: { readonly chainId: number; readonly taskRegistry: Address },
-): string {
-  return `/dekuper/${chainId}/${taskRegistry.toLowerCase()}/${kind}/1`;
-}

@@ -48,3 +48,16 @@ export const printable = (most: number) =>
     .string()
     .max(most)
     .regex(/^\P{C}*$/u, "expected no control characters");
+
+/** One of these names. Any other name, which a newer release may send, reads as `unknown`. */
+export function openEnum<const Name extends string>(names: readonly Name[]) {
+  return z.codec(z.string().max(64), z.custom<Name | "unknown">(), {
+    decode: (text) => names.find((name) => name === text) ?? ("unknown" as const),
+    encode: (name) => name,
+  });
+}
+
+/** An object that keeps its unknown fields, because a digest covers them. Its type names only the known ones. */
+export function keepingUnknown<Shape extends z.ZodRawShape>(shape: Shape): z.ZodObject<Shape> {
+  return z.looseObject(shape) as unknown as z.ZodObject<Shape>;
+}

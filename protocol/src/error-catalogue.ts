@@ -142,7 +142,7 @@ export const catalogue = {
   ),
   MESSAGE_INVALID: entry(
     "A peer sent a message that is not valid",
-    "You need not do anything: the message was ignored.",
+    "The message was ignored. If this happens again, upgrade Dekuper: the peer may run a newer release.",
   ),
   PORT_CLOSED: entry(
     "Nothing listens on the worker's port",
@@ -172,6 +172,10 @@ export const catalogue = {
   STATE_LOCKED: entry(
     "Another process uses the state folder",
     "Stop the process shown, or choose another state folder.",
+  ),
+  STATE_DAMAGED: entry(
+    "A file of the stored state is damaged",
+    "Restore the file, or move it away. `dekuper list` and `dekuper stop` work without it.",
   ),
   PORT_TAKEN: entry("A port is already in use", "Stop what uses it, or choose another port."),
   DISK_FULL: entry("The disk is full", "Free some space. Work then continues by itself.", true),

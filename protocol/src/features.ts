@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { DekuperError } from "./errors.ts";
 
 /**
  * What a release can do beyond 0.1.0, with the words for it. Clients, daemons, agents and mesh relays name their
@@ -33,4 +34,46 @@ export function describeFeatures(features: readonly string[]): string {
     Object.hasOwn(featureWords, name) ? featureWords[name as Feature] : name,
   );
   return new Intl.ListFormat("en").format(words);
+}
+
+const needsSchema = z.object({ envelope: z.object({ needs: featuresSchema }) });
+
+/** Returns the features that the task in a request needs. The rest of the request may be unreadable. */
+export function neededBy(request: unknown): readonly string[] {
+  return needsSchema.safeParse(request).data?.envelope.needs ?? [];
+}
+
+/** Makes the error for a provider's program that is too old for a task. */
+export function lacksFeatures(
+  program: "node" | "pod agent" | "mesh relay",
+  features: readonly string[],
+): DekuperError {
+  return new DekuperError(
+    "VERSION_UNSUPPORTED",
+    `The provider must upgrade: its ${program} does not support ${describeFeatures(features)}.`,
+    { details: { upgrade: "provider", features: features.join(" ") }, hint: PROVIDER_HINT },
+  );
+}
+
+const PROVIDER_HINT = "Choose another provider, or ask this one to upgrade Dekuper.";
+
+/** Makes the error for a request that only a newer node can serve. `what` completes "its node cannot ...". */
+export function nodeTooOld(what: string): DekuperError {
+  return new DekuperError("VERSION_UNSUPPORTED", `The provider must upgrade: its node cannot ${what}.`, {
+    details: { upgrade: "provider" },
+    hint: PROVIDER_HINT,
+  });
+}
+
+/** Makes the error for a message or a file that only a newer release can read. `what` begins a sentence. */
+export function newerThanThis(what: string): DekuperError {
+  return new DekuperError("VERSION_UNSUPPORTED", `${what} is of a newer release: upgrade Dekuper here.`, {
+    details: { upgrade: "this" },
+    hint: "Install the newest release of Dekuper, and try again.",
+  });
+}
+
+/** Tells whether a peer has named features that this release does not know. */
+export function isNewerRelease(features: readonly string[] | undefined): boolean {
+  return missingFeatures(features, FEATURES).length > 0;
 }

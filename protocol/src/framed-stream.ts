@@ -3,6 +3,8 @@ import { DekuperError } from "./errors.ts";
 
 /** The part of libp2p 3's `Stream` that framing needs. Declared here so that `protocol/` does not import libp2p. */
 export interface ByteStream {
+  /** The libp2p protocol that both sides have agreed on. */
+  readonly protocol?: string | undefined;
   send(data: Uint8Array): boolean;
   close(options?: { signal?: AbortSignal }): Promise<void>;
   abort(error: Error): void;
@@ -63,6 +65,11 @@ export class FramedStream {
       this.wake?.();
       this.wakeWriter?.();
     });
+  }
+
+  /** The libp2p protocol that both sides have agreed on: see `channelNames`. */
+  get protocol(): string | undefined {
+    return this.stream.protocol;
   }
 
   /** Reads at least one and at most `max` bytes. Returns undefined at the end. */

@@ -1,6 +1,12 @@
 import type { Address } from "viem";
 import type { PeerDirectory } from "./directory.ts";
-import { decodeHeartbeat, type Heartbeat, heartbeatProblem, PRESENCE_TIMEOUT_MS } from "./heartbeat.ts";
+import {
+  decodeHeartbeat,
+  type Heartbeat,
+  heartbeatProblem,
+  isNewerHeartbeat,
+  PRESENCE_TIMEOUT_MS,
+} from "./heartbeat.ts";
 import { addressOfPublicKey } from "./node-key.ts";
 
 /** The last sign of life of another node. */
@@ -35,7 +41,7 @@ export class HeartbeatBook {
    */
   judge(data: Uint8Array, signer: Uint8Array | Address, direct: boolean, nowMs: number): HeartbeatVerdict {
     const heartbeat = decodeHeartbeat(data);
-    if (heartbeat === undefined) return { kind: "rejected", reason: "malformed" };
+    if (heartbeat === undefined && !isNewerHeartbeat(data)) return { kind: "rejected", reason: "malformed" };
     let sender: Address;
     try {
       sender = typeof signer === "string" ? signer : addressOfPublicKey(signer);
@@ -43,11 +49,12 @@ export class HeartbeatBook {
       return { kind: "rejected", reason: "malformed" };
     }
     const last = this.entries.get(sender);
-    const problem = heartbeatProblem(heartbeat, { nowMs, sender, last: last?.heartbeat });
+    const problem = heartbeat && heartbeatProblem(heartbeat, { nowMs, sender, last: last?.heartbeat });
     if (problem === "other-sender") return { kind: "rejected", reason: problem };
     // A neighbour whose directory is a block ahead may pass on a node that is unknown here: only the node itself is blamed.
     if (this.directory.find(sender) === undefined)
       return { kind: direct ? "rejected" : "ignored", reason: "unregistered" };
+    if (heartbeat === undefined) return { kind: "ignored", reason: "newer-version" };
     if (problem !== undefined) return { kind: "ignored", reason: problem };
     if (last !== undefined && nowMs - last.receivedAt < MIN_HEARTBEAT_GAP_MS)
       return { kind: "ignored", reason: "too-often" };

@@ -1,7 +1,8 @@
 import type { Address } from "viem";
 import { z } from "zod";
-import { canonicalJson, parseJson } from "./canonical-json.ts";
+import { canonicalJson, parseJson, tryParseJson } from "./canonical-json.ts";
 import { address, count } from "./codecs.ts";
+import { toReleasedHeartbeat } from "./released/translate.ts";
 
 /** Maximum size of a heartbeat, in bytes. */
 export const MAX_HEARTBEAT_BYTES = 1024;
@@ -12,7 +13,7 @@ export const HEARTBEAT_INTERVAL_MS = 2_000;
 /** A node whose last heartbeat is older counts as offline, milliseconds. */
 export const PRESENCE_TIMEOUT_MS = 15_000;
 
-const schema = z.strictObject({
+const schema = z.object({
   version: z.literal(1),
   node: address,
   /** Random id of the state folder. If a node hears another id under its own key, a second daemon uses the key. */
@@ -34,7 +35,7 @@ export function heartbeatTopic(chainId: number, nodeRegistry: Address): string {
 }
 
 export function encodeHeartbeat(heartbeat: Heartbeat): Uint8Array {
-  return canonicalJson(heartbeat);
+  return canonicalJson(toReleasedHeartbeat(heartbeat));
 }
 
 /** Parses an untrusted heartbeat. Returns undefined if it is not valid. */
@@ -45,6 +46,13 @@ export function decodeHeartbeat(bytes: Uint8Array): Heartbeat | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Tells whether a message is a heartbeat of a version after this one. */
+export function isNewerHeartbeat(bytes: Uint8Array): boolean {
+  if (bytes.length > MAX_HEARTBEAT_BYTES) return false;
+  return z.object({ version: z.int().min(2) }).safeParse(tryParseJson(new TextDecoder().decode(bytes)))
+    .success;
 }
 
 /** Returns why to drop a heartbeat, or undefined if it is valid. `last` is the newest valid one of the same node. */

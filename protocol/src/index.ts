@@ -5,6 +5,7 @@ export { paymentEscrowAbi } from "./abi/paymentEscrow.ts";
 export { taskRegistryAbi } from "./abi/taskRegistry.ts";
 export * from "./canonical-json.ts";
 export * from "./channel-calls.ts";
+export * from "./channel-names.ts";
 export * from "./channels.ts";
 export { address as addressSchema } from "./codecs.ts";
 export * from "./deployment.ts";

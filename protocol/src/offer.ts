@@ -48,10 +48,19 @@ export function encodeNodeOffer(offer: NodeOffer): Hex {
   return bytesToHex(bytes);
 }
 
+/** Reads values of a newer release as promising nothing: the weakest isolation, and no further hosts. */
+const readOfferSchema = nodeOfferSchema.extend({
+  isolation: z.string().transform((name) => isolationClasses.find((known) => known === name) ?? "container"),
+  network: z
+    .array(z.unknown())
+    .transform((names) => names.flatMap((name) => destinationSchema.safeParse(name).data ?? []))
+    .optional(),
+});
+
 /** Parses an untrusted offer. Returns undefined if it is not valid. */
 export function decodeNodeOffer(offer: Hex): NodeOffer | undefined {
   try {
-    return nodeOfferSchema.safeParse(parseJson(hexToBytes(offer), "offer")).data;
+    return readOfferSchema.safeParse(parseJson(hexToBytes(offer), "offer")).data;
   } catch {
     return undefined;
   }

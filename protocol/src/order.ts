@@ -21,7 +21,7 @@ export const KEPT_SECONDS = 7 * 86_400;
 export const KEPT_FETCHED_SECONDS = 86_400;
 
 /** What a consumer orders on chain: TaskRegistry's `Order`, field by field. */
-export const orderSchema = z.strictObject({
+export const orderSchema = z.object({
   specDigest: hex32,
   /** The run's name, encrypted by `hideName`. */
   label: hex32,

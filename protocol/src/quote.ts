@@ -16,7 +16,7 @@ import { domainOf, type SigningDomain } from "./typed-data.ts";
 export const QUOTE_SECONDS = 60;
 
 /** A node's signed price for one lease of one order: TaskRegistry's `Quote`, field by field. */
-export const quoteSchema = z.strictObject({
+export const quoteSchema = z.object({
   /** Price of the whole lease, in token base units per hour. */
   ratePerHour: uint(96),
   /** Unix time until which the quote is valid. */

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { count } from "./codecs.ts";
+import { count, keepingUnknown } from "./codecs.ts";
 import { pathProblem } from "./path.ts";
 
 const HUB = /^hf:\/\/(datasets\/)?[\w.-]+(\/[\w.-]+)?@[0-9a-f]{40}$/;
@@ -14,7 +14,7 @@ export const MAX_LINK_BYTES = 96 * 1024;
  */
 export const remoteInputsSchema = z
   .array(
-    z.strictObject({
+    keepingUnknown({
       from: z
         .string()
         .max(512)
@@ -36,7 +36,7 @@ export const remoteInputsSchema = z
 export type RemoteInput = z.output<typeof remoteInputsSchema>[number];
 
 /** What the provider needs for a folder of a bucket: links to some of its files, which expire within an hour. */
-export const inputLinksSchema = z.strictObject({
+export const inputLinksSchema = z.object({
   /** Address of the remote input. A link begins with it, up to the `#`. */
   from: z.string().max(512),
   /** Number of the first of these files, from 0, and how many the input has. */
@@ -46,7 +46,7 @@ export const inputLinksSchema = z.strictObject({
   query: z.string().max(8_192),
   files: z
     .array(
-      z.strictObject({
+      z.object({
         /** The path in the link, such as `/train/a%20b.bin`. Empty: `from` is the file. */
         path: z.string().max(4_096),
         size: count(2 ** 50),

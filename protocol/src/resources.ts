@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { count } from "./codecs.ts";
+import { count, keepingUnknown } from "./codecs.ts";
 import { isGpuWanted } from "./gpu.ts";
 
 /** How pods are isolated from their machine, the weakest first. */
@@ -7,23 +7,21 @@ export const isolationClasses = ["container", "user-namespace", "sandbox", "tee"
 export type Isolation = (typeof isolationClasses)[number];
 
 /** What one worker of a task needs. */
-export const resourcesSchema = z
-  .strictObject({
-    gpus: count(1024),
-    /** Accepted models, such as `H100 or 24GB+`. Empty: any. See `isGpuWanted`. */
-    gpuModel: z.string().max(255),
-    vCpus: count(4096).min(1),
-    memoryMiB: count(64 * 1024 * 1024).min(16),
-    storageMiB: count(1024 * 1024 * 1024).min(1),
-    /** Size of /dev/shm, which counts as memory; 0: half of the memory. */
-    shmMiB: count(64 * 1024 * 1024),
-    /** Minimum isolation. */
-    isolation: z.enum(isolationClasses),
-  })
-  .refine(({ shmMiB, memoryMiB }) => shmMiB <= memoryMiB, {
-    path: ["shmMiB"],
-    message: "expected at most the memory, which it counts as",
-  });
+export const resourcesSchema = keepingUnknown({
+  gpus: count(1024),
+  /** Accepted models, such as `H100 or 24GB+`. Empty: any. See `isGpuWanted`. */
+  gpuModel: z.string().max(255),
+  vCpus: count(4096).min(1),
+  memoryMiB: count(64 * 1024 * 1024).min(16),
+  storageMiB: count(1024 * 1024 * 1024).min(1),
+  /** Size of /dev/shm, which counts as memory; 0: half of the memory. */
+  shmMiB: count(64 * 1024 * 1024),
+  /** Minimum isolation. */
+  isolation: z.enum(isolationClasses),
+}).refine(({ shmMiB, memoryMiB }) => shmMiB <= memoryMiB, {
+  path: ["shmMiB"],
+  message: "expected at most the memory, which it counts as",
+});
 export type Resources = z.infer<typeof resourcesSchema>;
 
 /** The resources that tasks can use on one kind of a provider's machines. */

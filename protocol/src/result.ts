@@ -1,7 +1,7 @@
 import { type Address, type Hex, recoverTypedDataAddress } from "viem";
 import { z } from "zod";
 import { canonicalJson } from "./canonical-json.ts";
-import { count, hex32, unixSeconds } from "./codecs.ts";
+import { count, hex32, keepingUnknown, unixSeconds } from "./codecs.ts";
 import { type Digest, digestOf } from "./digest.ts";
 import { MAX_LEASES } from "./order.ts";
 import { domainOf, type SigningDomain } from "./typed-data.ts";
@@ -19,14 +19,24 @@ export const outcomes = [
   "OutOfMoney",
   "CutOff",
 ] as const;
-export type Outcome = (typeof outcomes)[number];
+export type KnownOutcome = (typeof outcomes)[number];
+/** A newer node may sign another name: see `isKnownOutcome`. */
+export type Outcome = KnownOutcome | (string & {});
 
-/** A node's statement about a run that has ended. The chain stores its digest as the lease's `result`. */
-export const resultStatementSchema = z.strictObject({
+/** Tells whether this release knows an outcome. A newer node may sign others, and none of them is a success. */
+export function isKnownOutcome(outcome: string): outcome is KnownOutcome {
+  return (outcomes as readonly string[]).includes(outcome);
+}
+
+/**
+ * A node's statement about a run that has ended. The chain stores its digest as the lease's `result`, so a reader
+ * keeps unknown fields and outcomes as they arrived.
+ */
+export const resultStatementSchema = keepingUnknown({
   taskId: hex32,
   /** The lease's position in the task. */
   index: count(MAX_LEASES - 1),
-  outcome: z.enum(outcomes),
+  outcome: z.string().regex(/^[A-Za-z][A-Za-z0-9]{0,63}$/) as z.ZodType<Outcome, string>,
   /** Exit code of the command, or of the first one that failed if there are several workers. After a signal, 128 plus its number. */
   exitCode: z.int().min(-1).max(255),
   /** When the command began and ended, Unix time. */

@@ -32,7 +32,7 @@ export function ranksOfSite(spread: Pick<Spread, "workers" | "providers">, site:
 }
 
 /** Another site of a run: its number, its node, and its lease on the chain. */
-export const memberSchema = z.strictObject({
+export const memberSchema = z.object({
   site: count(MAX_LEASES - 1),
   node: address,
   taskId: hex32,
@@ -61,7 +61,7 @@ export const linksOfferSchema = z.object({
 export type LinksOffer = z.output<typeof linksOfferSchema>;
 
 /** The link from one site of a run to another, as its node sees it. */
-export const siteLinkSchema = z.strictObject({
+export const siteLinkSchema = z.object({
   /** The other site. */
   site: count(MAX_LEASES - 1),
   isUp: z.boolean(),
@@ -81,7 +81,7 @@ export const siteLinkSchema = z.strictObject({
 export type SiteLink = z.output<typeof siteLinkSchema>;
 
 /** The measured connection between two nodes. */
-export const measuredSchema = z.strictObject({
+export const measuredSchema = z.object({
   /** The slower of the two directions. 0: the nodes reach each other, but one was too busy to be measured. */
   bytesPerSecond: count(2 ** 53 - 1),
   roundTripMs: count(2 ** 31),

@@ -1,7 +1,7 @@
 import { bytesToHex } from "viem";
 import { z } from "zod";
 import { canonicalJson, parseJson } from "./canonical-json.ts";
-import { count, hex32 } from "./codecs.ts";
+import { count, hex32, keepingUnknown } from "./codecs.ts";
 import { destinationsSchema } from "./destinations.ts";
 import { type Digest, saltedDigest } from "./digest.ts";
 import { DekuperError } from "./errors.ts";
@@ -31,7 +31,7 @@ const envName = z
   .refine((name) => !RESERVED_ENV.test(name), "is set by Dekuper");
 
 /** Files from the output of an earlier run. The parts are sealed with that run's key. */
-const runInput = z.strictObject({
+const runInput = keepingUnknown({
   tree: hex32,
   /** Its path below /input. */
   to: z
@@ -68,7 +68,7 @@ const openFields = {
 };
 
 /** Everything about a task. Only the consumer and the hired node can read it. The order contains its salted digest. */
-const taskFields = z.strictObject({
+const taskFields = keepingUnknown({
   ...openFields,
   version: z.literal(1),
   /** Salt of the digest and of the task's key. */
@@ -79,7 +79,7 @@ const taskFields = z.strictObject({
   setup: z.string().min(1).max(65_536).optional(),
   env: z.record(envName, z.string().max(32_768)),
   /** Registry login for a private image. */
-  login: z.strictObject({ username: z.string().max(1024), password: z.string().max(16_384) }).optional(),
+  login: keepingUnknown({ username: z.string().max(1024), password: z.string().max(16_384) }).optional(),
   /** All workers, at all providers. */
   workers: count(MAX_WORKERS).min(1),
   /** The site that the task's only lease replaces: see `siteOf`. */
@@ -89,7 +89,7 @@ const taskFields = z.strictObject({
   /** The consumer's client stops the run if its log is silent for this long, in seconds. 0: never. */
   idle: count(MAX_RUN_SECONDS),
   /** Maximum size of the output of each worker, in bytes. */
-  output: z.strictObject({ maxBytes: count(2 ** 50).min(1) }),
+  output: keepingUnknown({ maxBytes: count(2 ** 50).min(1) }),
   /** Outputs of earlier runs in /input. */
   runInputs: z.array(runInput).min(1).max(8).optional(),
   /** The run that this one replaces because its provider was lost. Both have the same salt, and so the same key. */
@@ -106,7 +106,7 @@ export const taskSpecSchema = taskFields.check(({ value, issues }) => {
 export type TaskSpec = z.output<typeof taskSpecSchema>;
 
 /** What a node must know about a task before it is hired, unencrypted. If the decrypted spec differs, the node ends the lease. */
-export const envelopeSchema = z.strictObject({
+export const envelopeSchema = z.object({
   ...openFields,
   /** The workers of this node's lease. */
   workers: count(MAX_WORKERS).min(1),
@@ -129,7 +129,9 @@ export function specDigest(spec: TaskSpec): Digest {
 
 /** The part of a spec that nodes read before they are hired. */
 export function envelopeOf(spec: TaskSpec): Envelope {
-  const open = Object.entries(spec).filter(([name, value]) => name in openFields && value !== undefined);
+  const open = Object.entries(spec).filter(
+    ([name, value]) => Object.hasOwn(openFields, name) && value !== undefined,
+  );
   return {
     ...(Object.fromEntries(open) as Pick<TaskSpec, keyof typeof openFields>),
     workers: workersOfSite(spec),
@@ -151,19 +153,19 @@ export function leaseSeconds({ duration }: Pick<TaskSpec, "duration">): number {
   return duration + HAND_OVER_SECONDS;
 }
 
-/** Parses a spec and checks it against the digest in the order. */
+/** Parses a spec, and checks its bytes against the digest in the order. Fields that this release does not know mean nothing to it: see `needs`. */
 export function decodeSpec(bytes: Uint8Array, expected: Digest): TaskSpec {
   if (bytes.length > MAX_SPEC_BYTES)
     throw invalid(`it has ${bytes.length} bytes, at most ${MAX_SPEC_BYTES} are allowed`);
-  const parsed = taskSpecSchema.safeParse(parseJson(bytes, "spec"));
+  const json = parseJson(bytes, "spec");
+  const parsed = taskSpecSchema.safeParse(json);
   if (!parsed.success) {
     const issue = parsed.error.issues[0];
     throw invalid(`${issue?.path.join(".") || "root"}: ${issue?.message}`);
   }
   const spec = parsed.data;
-  const canonical = encodeSpec(spec);
-  if (bytesToHex(canonical) !== bytesToHex(bytes)) throw invalid("it is not canonical JSON");
-  const got = saltedDigest(spec.salt, canonical);
+  if (bytesToHex(canonicalJson(json)) !== bytesToHex(bytes)) throw invalid("it is not canonical JSON");
+  const got = saltedDigest(spec.salt, bytes);
   if (got !== expected)
     throw new DekuperError("BLOB_CORRUPT", "The spec's digest differs from the order's.", {
       details: { got, expected },

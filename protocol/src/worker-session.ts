@@ -73,6 +73,10 @@ export class WorkerSession {
         const { exitCode } = JSON.parse(new TextDecoder().decode(await this.#whole(length)));
         return yield { exitCode: Number(exitCode) };
       }
+      if (number !== sessionStreams.stdout && number !== sessionStreams.stderr) {
+        for await (const _ of this.#stream.bytes(length)); // a stream of a newer release
+        continue;
+      }
       const stream = number === sessionStreams.stderr ? "stderr" : "stdout";
       if (length === 0) yield { stream, bytes: new Uint8Array() };
       for await (const bytes of this.#stream.bytes(length)) yield { stream, bytes };

@@ -4,7 +4,7 @@ import { count, printable } from "./codecs.ts";
 const amount = count(2 ** 53 - 1);
 
 /** Resource usage of one worker's container at one moment. Values that the machine does not report are missing. */
-export const workerStatsSchema = z.strictObject({
+export const workerStatsSchema = z.object({
   /** Unix milliseconds, by the worker's clock. */
   at: amount,
   /** Processor time since the container's start, summed over all processors, in milliseconds. */
@@ -15,7 +15,7 @@ export const workerStatsSchema = z.strictObject({
   diskBytes: amount.optional(),
   gpus: z
     .array(
-      z.strictObject({
+      z.object({
         name: printable(64),
         /** GPU utilisation, in percent. */
         loadPercent: count(100),

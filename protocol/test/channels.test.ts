@@ -26,7 +26,6 @@ describe("a request between client and node", () => {
   it("is refused with the name of the field that is wrong", () => {
     const decode = (request: object) => decodeRequest("status", stringToBytes(JSON.stringify(request)));
     assert.throws(() => decode({ taskId, index: 64 }), /^DekuperError: The status request's index: /);
-    assert.throws(() => decode({ taskId, index: 0, more: 1 }), { code: "MESSAGE_INVALID" });
     assert.throws(() => decodeRequest("status", Uint8Array.of(255)), { code: "MESSAGE_INVALID" });
   });
 });

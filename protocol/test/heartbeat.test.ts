@@ -28,7 +28,7 @@ const heartbeat: Heartbeat = {
 describe("a heartbeat", () => {
   it("is read back", () => assert.deepEqual(decodeHeartbeat(encodeHeartbeat(heartbeat)), heartbeat));
 
-  it("is refused when it is too large, no JSON, or has an unknown field", () => {
+  it("is refused when it is too large, no JSON, or has a wrong field", () => {
     const unknown = encodeHeartbeat({ ...heartbeat, x: 1 } as Heartbeat);
     for (const bytes of [new Uint8Array(2000), Uint8Array.of(255), unknown])
       assert.equal(decodeHeartbeat(bytes), undefined);

@@ -22,7 +22,7 @@ export function servePut({ store, desk, count, memory }: Parts) {
     const owner = await desk.requireCustomer(caller.consumer);
     if (!(await desk.offer(owner, request, digest))) {
       await inMemory(memory, owner, call, async (place) => {
-        await stream.writeFrame(encodeAnswer("put", { isThere: false }));
+        await stream.writeFrame(encodeAnswer("put", { isThere: false }, stream));
         const part = new Uint8Array(size);
         let at = 0;
         for await (const bytes of stream.bytes(size, caller.signal)) {
@@ -36,7 +36,7 @@ export function servePut({ store, desk, count, memory }: Parts) {
       });
       desk.given(owner, request, digest);
     }
-    await stream.writeFrame(encodeAnswer("put", { isThere: true }));
+    await stream.writeFrame(encodeAnswer("put", { isThere: true }, stream));
   };
 }
 
@@ -48,7 +48,7 @@ export function serveGet({ store, desk, count, memory }: Parts) {
     await inMemory(memory, reader, call, async (place) => {
       const part = await store.read(digest);
       desk.policy.onRead(digest);
-      await stream.writeFrame(encodeAnswer("get", { size: part.length }));
+      await stream.writeFrame(encodeAnswer("get", { size: part.length }, stream));
       try {
         for (let from = 0; from < part.length; from += STEP_BYTES) {
           const bytes = part.subarray(from, from + STEP_BYTES);

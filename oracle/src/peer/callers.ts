@@ -1,4 +1,4 @@
-import { DekuperError, linkSigner, type RequestOf } from "@dekuper/protocol";
+import { DekuperError, isNewerRelease, linkSigner, type RequestOf } from "@dekuper/protocol";
 import type { PeerId } from "@libp2p/interface";
 import type { Address } from "viem";
 import type { Standing } from "./limits/pools.ts";
@@ -10,6 +10,8 @@ const LOOK_MS = 15_000;
 
 interface Link {
   readonly consumer: Address;
+  /** True if the client has features that this release lacks. */
+  readonly isNewer: boolean;
   isCustomer: boolean;
   lookedAt: number;
 }
@@ -27,11 +29,15 @@ export class Callers {
   }
 
   /** Links a peer to a consumer. Throws `NOT_ALLOWED` unless the consumer's key has signed the peer id. */
-  async hello(peer: PeerId, { consumer, signature }: RequestOf<"hello">, signal: AbortSignal): Promise<void> {
+  async hello(
+    peer: PeerId,
+    { consumer, signature, features }: RequestOf<"hello">,
+    signal: AbortSignal,
+  ): Promise<void> {
     if ((await linkSigner(this.context.deployment, peer.toString(), signature)) !== consumer)
       throw new DekuperError("NOT_ALLOWED", `The link's signature is not one of ${consumer} for this peer.`);
     if (signal.aborted) return; // if the peer has disconnected, nothing would delete its link
-    const link = { consumer, isCustomer: false, lookedAt: 0 };
+    const link = { consumer, isNewer: isNewerRelease(features), isCustomer: false, lookedAt: 0 };
     this.links.set(peer.toString(), link);
     this.look(peer, link);
   }
@@ -43,6 +49,11 @@ export class Callers {
 
   consumerOf(peer: PeerId): Address | undefined {
     return this.links.get(peer.toString())?.consumer;
+  }
+
+  /** Tells whether a peer has said that it runs a newer release. */
+  isNewer(peer: PeerId): boolean {
+    return this.links.get(peer.toString())?.isNewer === true;
   }
 
   /** Returns the pool and the owner whose limits apply to a peer. */

@@ -5,8 +5,11 @@ import {
   decodeRequest,
   encodeAnswer,
   encodeFailure,
+  FEATURES,
   FramedStream,
+  isDekuperError,
   MAX_HEADER_BYTES,
+  nodeTooOld,
   type RequestOf,
   requestBytesOf,
 } from "@dekuper/protocol";
@@ -59,7 +62,7 @@ export class ChannelServer {
     this.serving = {
       hello: async (request, { peer, stream, caller }) => {
         await this.callers.hello(peer, request, caller.signal);
-        await stream.writeFrame(encodeAnswer("hello", {}));
+        await stream.writeFrame(encodeAnswer("hello", { features: [...FEATURES] }, stream));
       },
       shell: serveSession("shell", sessions, count),
       dial: serveSession("dial", sessions, count),
@@ -77,7 +80,7 @@ export class ChannelServer {
     return (stream, connection) =>
       this.take(stream, connection, limits, async (frame, call) => {
         requireCaller(kind, call.caller);
-        await serve(decodeRequest(kind, frame), call);
+        await serve(this.read(kind, frame, call.peer), call);
       });
   }
 
@@ -117,10 +120,20 @@ export class ChannelServer {
       .then(() => linger(stream));
   }
 
+  /** Parses a request. If a newer client sent one that cannot be read, the error says who must upgrade. */
+  private read(kind: ChannelKind, frame: Uint8Array, peer: PeerId): RequestOf<ChannelKind> {
+    try {
+      return decodeRequest(kind, frame);
+    } catch (error) {
+      const isNewer = isDekuperError(error, "MESSAGE_INVALID") && this.callers.isNewer(peer);
+      throw isNewer ? nodeTooOld(`read this ${kind} request`) : error;
+    }
+  }
+
   private answer<Kind extends AnsweredKind>(kind: Kind): Serve<Kind> {
     return async (request, { caller, stream }) => {
       const answer = await this.context.answers[kind](request, caller);
-      await stream.writeFrame(encodeAnswer(kind, answer));
+      await stream.writeFrame(encodeAnswer(kind, answer, stream));
     };
   }
 
@@ -129,7 +142,7 @@ export class ChannelServer {
     const { log } = this.context;
     if (error instanceof DekuperError) log.debug({ ...from, code: error.code }, "request-refused");
     else log.warn({ ...from, err: error }, "request-failed");
-    await stream.writeFrame(encodeFailure(error)).catch(() => undefined);
+    await stream.writeFrame(encodeFailure(error, stream)).catch(() => undefined);
   }
 }
 

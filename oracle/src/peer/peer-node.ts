@@ -4,6 +4,7 @@ import {
   ask,
   type ChannelKind,
   channelName,
+  channelNames,
   channels,
   DekuperError,
   type DirectoryNode,
@@ -119,7 +120,7 @@ export class PeerNode {
   async ask(node: Address, request: RequestOf<"link">, signal: AbortSignal): Promise<AnswerOf<"link">> {
     const { libp2p, peer } = await this.reach(node, signal);
     const raw = await libp2p
-      .dialProtocol(peer, channelName("link", this.context.deployment), { signal })
+      .dialProtocol(peer, channelNames("link", this.context.deployment), { signal })
       .catch((cause: unknown) => {
         throw unreachable(node, "does not answer", cause);
       });
@@ -174,7 +175,7 @@ export class PeerNode {
     const { context, callers, pools, connections } = this;
     const server = new ChannelServer(context, callers, pools, (peer) => connections.touch(peer));
     for (const kind of Object.keys(channels) as ChannelKind[])
-      await libp2p.handle(channelName(kind, this.context.deployment), server.handler(kind), {
+      await libp2p.handle(channelNames(kind, this.context.deployment), server.handler(kind), {
         maxInboundStreams: MAX_STREAMS_PER_CONNECTION,
         runOnLimitedConnection: true,
       });

@@ -23,7 +23,7 @@ export function serveSession<Kind extends SessionKind>(kind: Kind, sessions: Ses
       pod.destroy(); // the client is gone, so the command ends
     });
     try {
-      await stream.writeFrame(encodeAnswer(kind, {} as AnswerOf<Kind>));
+      await stream.writeFrame(encodeAnswer(kind, {} as AnswerOf<Kind>, stream));
       for await (const bytes of pod) {
         await stream.write(bytes, caller.signal);
         moved(bytes);

@@ -32,7 +32,7 @@ const hexBytes = (most: number) =>
     .regex(/^0x(?:[0-9a-f]{2})*$/) as unknown as z.ZodType<Hex>;
 
 const signedHeartbeat = z
-  .strictObject({
+  .object({
     data: hexBytes(1024),
     sequenceNumber: z.string().regex(/^[0-9]{1,20}$/),
     signature: hexBytes(128),
@@ -46,12 +46,10 @@ const signedHeartbeat = z
   );
 
 /** Asks a node for its peers, and for heartbeats with the caller's key. Contains the caller's own last heartbeat. */
-const requestSchema = z.strictObject({ heartbeat: signedHeartbeat.optional() });
-const answerSchema = z.strictObject({
+const requestSchema = z.object({ heartbeat: signedHeartbeat.optional() });
+const answerSchema = z.object({
   peers: z
-    .array(
-      z.strictObject({ node: addressSchema, multiaddrs: z.array(z.string().max(256)).max(MAX_ADDRESSES) }),
-    )
+    .array(z.object({ node: addressSchema, multiaddrs: z.array(z.string().max(256)).max(MAX_ADDRESSES) }))
     .max(MAX_PEERS),
   heartbeat: signedHeartbeat.optional(),
 });
