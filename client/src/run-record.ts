@@ -1,26 +1,112 @@
-import { orderSchema, parseJson, taskSpecSchema } from "@dekuper/protocol";
-import type { HiredLease, Run } from "./run.ts";
+import { isDekuperError, orderSchema, type TaskSpec, taskSpecSchema } from "@dekuper/protocol";
+import {
+  damagedRecord,
+  decodeRecord,
+  encodeRecord,
+  newerRecord,
+  type RecordFormat,
+} from "./record-format.ts";
+import type { HiredLease, Run, RunStore } from "./run.ts";
+
+/** The fields of a run record that are checked. All others pass as they are. */
+export interface RunRecord
+  extends Pick<Run, "taskId" | "orders" | "consumer" | "order" | "spec" | "inputs" | "secrets"> {
+  readonly leases: readonly (Omit<HiredLease, "ratePerHour"> & { readonly ratePerHour: string })[];
+  /** The spec's `needs`. Release 0.1.0 would take a record with this field inside `spec` for no run. */
+  readonly specNeeds?: TaskSpec["needs"];
+}
+
+export const RUN_RECORD: RecordFormat<RunRecord> = {
+  name: "run record",
+  version: 2,
+  fields: {
+    taskId: "string",
+    leases: "array",
+    orders: "array",
+    consumer: "string",
+    order: "object",
+    spec: "object",
+    specNeeds: "array?",
+    inputs: "object?",
+    secrets: "array?",
+  },
+};
 
 /** Encodes a run as text for a store. */
 export function encodeRun(run: Run): string {
-  return JSON.stringify({ version: 2, ...run }, (_, value) =>
-    typeof value === "bigint" ? value.toString() : value,
+  return encodeRecord(RUN_RECORD, recordOf(run)).text;
+}
+
+/**
+ * Decodes the text of `encodeRun`, with the fields that a later release has added. Returns undefined if it is damaged.
+ * @throws `VERSION_UNSUPPORTED` for a version that this release cannot read
+ */
+export function decodeRun(text: string): Run | undefined {
+  try {
+    return runOf(decodeRecord(RUN_RECORD, text));
+  } catch (error) {
+    if (isDekuperError(error, "STATE_DAMAGED")) return undefined;
+    throw error;
+  }
+}
+
+/** A store that can leave out the records that this release cannot read. Its `load` and `all` throw for them. */
+export interface ListableRuns extends RunStore {
+  readable(): Promise<Run[]>;
+}
+
+/**
+ * Returns the runs of a store without those of a newer release, so that a user can always list and stop runs. A decision
+ * to hire needs `all`.
+ */
+export function readableRuns(store: Pick<RunStore, "all"> & Partial<ListableRuns>): Promise<Run[]> {
+  return store.readable?.() ?? store.all();
+}
+
+export function recordOf({ spec: { needs, ...spec }, leases, ...run }: Run): RunRecord {
+  return {
+    ...run,
+    leases: leases.map((lease) => ({ ...lease, ratePerHour: lease.ratePerHour.toString() })),
+    spec,
+    ...(needs && { specNeeds: needs }),
+  };
+}
+
+/** @throws `VERSION_UNSUPPORTED`, `STATE_DAMAGED` */
+export function runOf({ specNeeds, ...record }: RunRecord, path?: string): Run {
+  const spec = specNeeds === undefined ? record.spec : { ...record.spec, needs: specNeeds };
+  // The schemas only check: their output would lack the fields that they do not know.
+  for (const [name, { error }] of [
+    ["order", orderSchema.safeParse(record.order)],
+    ["spec", taskSpecSchema.safeParse(spec)],
+  ] as const) {
+    const issues = error?.issues.filter(({ code }) => code !== "unrecognized_keys") ?? [];
+    const fieldOf = (issue: (typeof issues)[number]) => [name, ...issue.path].join(".");
+    const unknown = issues.find(
+      ({ code, path }) => code === "invalid_value" && isPresent(record[name], path),
+    );
+    if (unknown)
+      throw newerRecord(RUN_RECORD, path, `${fieldOf(unknown)} has a value that this one does not know`);
+    if (issues[0]) throw damagedRecord(RUN_RECORD, path, `${fieldOf(issues[0])} is not valid`);
+  }
+  if (record.leases.length === 0 || !record.leases.every(isLease))
+    throw damagedRecord(RUN_RECORD, path, "leases is not valid");
+  const leases = record.leases.map((lease) => ({ ...lease, ratePerHour: BigInt(lease.ratePerHour) }));
+  return { ...record, spec, leases };
+}
+
+function isPresent(value: unknown, path: readonly PropertyKey[]): boolean {
+  return (
+    path.reduce((inner, key) => (inner as Record<PropertyKey, unknown> | undefined)?.[key], value) !==
+    undefined
   );
 }
 
-/** Decodes the text of `encodeRun`. Returns undefined if it is damaged or has another version. */
-export function decodeRun(text: string): Run | undefined {
-  try {
-    const { version, ...run } = parseJson(new TextEncoder().encode(text), "run") as Record<string, unknown>;
-    if (version !== 2) return undefined;
-    const leases = run.leases as readonly (Omit<HiredLease, "ratePerHour"> & { ratePerHour: string })[];
-    return {
-      ...(run as unknown as Run),
-      order: orderSchema.parse(run.order),
-      spec: taskSpecSchema.parse(run.spec),
-      leases: leases.map((lease) => ({ ...lease, ratePerHour: BigInt(lease.ratePerHour) })),
-    };
-  } catch {
-    return undefined;
-  }
+function isLease(lease: RunRecord["leases"][number] | null): boolean {
+  return (
+    typeof lease?.taskId === "string" &&
+    typeof lease.node === "string" &&
+    Number.isInteger(lease.index) &&
+    /^\d+$/.test(lease.ratePerHour)
+  );
 }

@@ -1,30 +1,54 @@
-import { mkdir, readdir, readFile } from "node:fs/promises";
+import { readdir } from "node:fs/promises";
 import { join } from "node:path";
+import { type DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import type { Run, RunStore } from "../run.ts";
-import { decodeRun, encodeRun } from "../run-record.ts";
-import { writeWhole } from "./write-whole.ts";
+import { isUnreadable } from "../record-format.ts";
+import type { Run } from "../run.ts";
+import { type ListableRuns, RUN_RECORD, recordOf, runOf } from "../run-record.ts";
+import { readRecord, writeRecord } from "./record-file.ts";
 
-/** Keeps runs in a folder, one file each. Only the owner can read them, because a spec may contain passwords. */
-export function runFolder(folder: string): RunStore {
-  const load = async (taskId: Hex): Promise<Run | undefined> => {
-    const text = await readFile(join(folder, `${taskId}.json`), "utf8").catch(() => undefined);
-    return text === undefined ? undefined : decodeRun(text);
+/**
+ * Keeps runs in a folder, one file each. Only the owner can read them, because a spec may contain passwords.
+ * `load`, `all` and `save` throw `VERSION_UNSUPPORTED` for a record of a newer release, which stays as it is.
+ * @param options.onUnreadable is told of each record that is left out: a damaged one, and in `readable` a newer one
+ */
+export function runFolder(
+  folder: string,
+  options: { readonly onUnreadable?: ((error: DekuperError) => void) | undefined } = {},
+): ListableRuns {
+  const pathOf = (taskId: Hex) => join(folder, `${taskId}.json`);
+  const read = (taskId: Hex, isLeftOut: IsLeftOut): Run | undefined => {
+    try {
+      const record = readRecord(RUN_RECORD, pathOf(taskId));
+      return record && runOf(record, pathOf(taskId));
+    } catch (error) {
+      if (!isLeftOut(error)) throw error;
+      options.onUnreadable?.(error);
+      return undefined;
+    }
   };
+  const readAll = async (isLeftOut: IsLeftOut): Promise<Run[]> =>
+    (await taskIdsIn(folder))
+      .flatMap((taskId) => read(taskId, isLeftOut) ?? [])
+      .sort((left, right) => orderedAt(right) - orderedAt(left));
   return {
-    load,
+    load: async (taskId) => read(taskId, isDamaged),
     save: async (run) => {
-      await mkdir(folder, { recursive: true, mode: 0o700 });
-      await writeWhole(join(folder, `${run.taskId}.json`), encodeRun(run)); // synced, because the order is sent next
+      read(run.taskId, isDamaged); // its spec alone may be newer
+      writeRecord(RUN_RECORD, pathOf(run.taskId), recordOf(run));
     },
-    all: async () => {
-      const names = (await readdir(folder).catch(() => [])).filter((name) =>
-        /^0x[0-9a-f]{64}\.json$/.test(name),
-      );
-      const runs = await Promise.all(names.map((name) => load(name.slice(0, -".json".length) as Hex)));
-      return runs.flatMap((run) => run ?? []).sort((left, right) => orderedAt(right) - orderedAt(left));
-    },
+    all: () => readAll(isDamaged),
+    readable: () => readAll(isUnreadable),
   };
+}
+
+type IsLeftOut = (error: unknown) => error is DekuperError;
+
+const isDamaged: IsLeftOut = (error) => isDekuperError(error, "STATE_DAMAGED");
+
+async function taskIdsIn(folder: string): Promise<Hex[]> {
+  const names = await readdir(folder).catch(() => []);
+  return names.flatMap((name) => (/^(0x[0-9a-f]{64})\.json$/.exec(name)?.[1] as Hex | undefined) ?? []);
 }
 
 /** When the newest order of a run was about to expire, Unix time. */

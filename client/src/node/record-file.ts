@@ -1,0 +1,68 @@
+import { randomUUID } from "node:crypto";
+import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import type { DekuperError } from "@dekuper/protocol";
+import {
+  damagedRecord,
+  decodeRecord,
+  encodeRecord,
+  isUnreadable,
+  type RecordFormat,
+} from "../record-format.ts";
+
+/**
+ * Reads a record from a file, and changes nothing. Returns undefined if the file is missing.
+ * @throws `VERSION_UNSUPPORTED`, `STATE_DAMAGED`
+ */
+export function readRecord<Value>(format: RecordFormat<Value>, path: string): Value | undefined {
+  const bytes = readStored(format, path);
+  return bytes === undefined ? undefined : decodeRecord(format, bytes.toString(), path);
+}
+
+/** `readRecord` for callers that can do without the record: reports an unreadable one, and returns undefined. */
+export function tryReadRecord<Value>(
+  format: RecordFormat<Value>,
+  path: string,
+  onUnreadable?: (error: DekuperError) => void,
+): Value | undefined {
+  try {
+    return readRecord(format, path);
+  } catch (error) {
+    if (!isUnreadable(error)) throw error;
+    onUnreadable?.(error);
+    return undefined;
+  }
+}
+
+/**
+ * Writes a record that only this user can read, whole or not at all, and makes its folder. Unknown fields of the stored
+ * record stay. An older or damaged one is first copied to `PATH.v1.backup` or `PATH.damaged.backup`.
+ * @throws `VERSION_UNSUPPORTED` if the stored record is newer. It stays as it is.
+ */
+export function writeRecord<Value>(format: RecordFormat<Value>, path: string, value: Value): void {
+  const stored = readStored(format, path);
+  const { text, backup } = encodeRecord(format, value, stored?.toString(), path);
+  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  if (stored !== undefined && backup !== undefined) replaceFile(`${path}.${backup}.backup`, stored);
+  replaceFile(path, text);
+}
+
+function readStored<Value>(format: RecordFormat<Value>, path: string): Buffer | undefined {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "ENOENT" || code === "ENOTDIR") return undefined;
+    throw damagedRecord(format, path, `the file cannot be read (${code})`);
+  }
+}
+
+function replaceFile(path: string, content: string | Uint8Array): void {
+  const draft = `${path}.${randomUUID()}.part`;
+  try {
+    writeFileSync(draft, content, { flag: "wx", mode: 0o600, flush: true });
+    renameSync(draft, path);
+  } finally {
+    rmSync(draft, { force: true });
+  }
+}

@@ -1,0 +1,134 @@
+import { DekuperError, isDekuperError, tryParseJson } from "@dekuper/protocol";
+
+type Fields = Record<string, unknown>;
+type JsonType = "string" | "number" | "boolean" | "object" | "array";
+
+/**
+ * A kind of JSON record that a client stores. An added field needs no new version: readers ignore it, and keep it when
+ * they rewrite the record. Raise the version only if an older reader would do harm with the new record.
+ */
+export interface RecordFormat<Value> {
+  /** For messages, such as `run record`. */
+  readonly name: string;
+  /** A record without the field `version` has version 1. */
+  readonly version: number;
+  /** The steps from older versions, each under the version that it reaches. */
+  readonly migrations?: Readonly<Record<number, (record: Fields) => Fields>>;
+  /** The type of each known field. `?` marks one that may be missing. */
+  readonly fields: { readonly [Name in keyof Value]-?: JsonType | `${JsonType}?` };
+}
+
+/** A record's fields in the current version, and the version in which it is stored. */
+interface Migrated {
+  readonly fields: Fields;
+  readonly storedVersion: number;
+}
+
+/**
+ * Decodes a record of this or an older version, with its unknown fields.
+ * @param path where it is stored, for errors
+ * @throws `VERSION_UNSUPPORTED`, `STATE_DAMAGED`
+ */
+export function decodeRecord<Value>(format: RecordFormat<Value>, text: string, path?: string): Value {
+  return migrated(format, text, path).fields as Value;
+}
+
+/**
+ * Encodes a record that replaces `stored`, and keeps the unknown fields of that one.
+ * @returns the text, and a name for the backup that `stored` needs first if it is older or damaged: `v1` or `damaged`
+ * @throws `VERSION_UNSUPPORTED` if `stored` must not be replaced
+ */
+export function encodeRecord<Value>(
+  format: RecordFormat<Value>,
+  value: Value,
+  stored?: string,
+  path?: string,
+): { readonly text: string; readonly backup?: string } {
+  const { version } = format;
+  const textWith = (unknown: Fields) =>
+    JSON.stringify({ version, ...unknown, ...value }, (_, inner) =>
+      typeof inner === "bigint" ? inner.toString() : inner,
+    );
+  if (stored === undefined) return { text: textWith({}) };
+  try {
+    const { fields, storedVersion } = migrated(format, stored, path);
+    const unknown = Object.entries(fields).filter(([name]) => !Object.hasOwn(format.fields, name));
+    const text = textWith(Object.fromEntries(unknown));
+    return storedVersion === version ? { text } : { text, backup: `v${storedVersion}` };
+  } catch (error) {
+    if (!isDekuperError(error, "STATE_DAMAGED")) throw error;
+    return { text: textWith({}), backup: "damaged" };
+  }
+}
+
+/** Tells whether an error says that a record is damaged or has a version that this release cannot read. */
+export function isUnreadable(error: unknown): error is DekuperError {
+  return isDekuperError(error, "STATE_DAMAGED") || isDekuperError(error, "VERSION_UNSUPPORTED");
+}
+
+function migrated<Value>(format: RecordFormat<Value>, text: string, path: string | undefined): Migrated {
+  const record = tryParseJson<Fields>(text);
+  if (record === undefined || typeOf(record) !== "object")
+    throw damagedRecord(format, path, "it is not a JSON object");
+  let { version: storedVersion = 1, ...fields } = record;
+  if (typeof storedVersion !== "number" || !Number.isInteger(storedVersion) || storedVersion < 1)
+    throw damagedRecord(format, path, "its version is not a number from 1 on");
+  if (storedVersion > format.version)
+    throw newerRecord(
+      format,
+      path,
+      `it has version ${storedVersion}, and this one reads up to ${format.version}`,
+    );
+  for (let next = storedVersion + 1; next <= format.version; next++) {
+    const step = format.migrations?.[next];
+    if (step !== undefined) fields = step(fields);
+    else if (record.version === undefined) throw damagedRecord(format, path, "it has no version");
+    else throw olderRecord(format, path, storedVersion);
+  }
+  for (const [name, type] of Object.entries<string>(format.fields)) {
+    const found = typeOf(fields[name]);
+    if (type === found || type === `${found}?` || (found === "undefined" && type.endsWith("?"))) continue;
+    throw damagedRecord(
+      format,
+      path,
+      `${name} is ${found === "undefined" ? "missing" : "of the wrong type"}`,
+    );
+  }
+  return { fields, storedVersion };
+}
+
+function typeOf(value: unknown): string {
+  return Array.isArray(value) ? "array" : value === null ? "null" : typeof value;
+}
+
+type Named = Pick<RecordFormat<unknown>, "name">;
+
+const titleOf = ({ name }: Named, path: string | undefined): string =>
+  path === undefined ? name : `${name} ${path}`;
+
+/** `why` is a clause, such as `leases is missing`. */
+export function damagedRecord(format: Named, path: string | undefined, why: string): DekuperError {
+  return new DekuperError("STATE_DAMAGED", `The ${titleOf(format, path)} is damaged: ${why}.`, {
+    details: { path },
+  });
+}
+
+/** `why` is a clause that says what this release does not know. */
+export function newerRecord(format: Named, path: string | undefined, why: string): DekuperError {
+  return new DekuperError(
+    "VERSION_UNSUPPORTED",
+    `A newer Dekuper wrote the ${titleOf(format, path)}: ${why}.`,
+    {
+      details: { path },
+      hint: "Upgrade Dekuper here. The record stays as it is, and you can still list and stop runs.",
+    },
+  );
+}
+
+function olderRecord(format: Named, path: string | undefined, version: number): DekuperError {
+  return new DekuperError(
+    "VERSION_UNSUPPORTED",
+    `A Dekuper from before release 0.1.0 wrote the ${titleOf(format, path)}: version ${version} cannot be migrated.`,
+    { details: { path }, hint: "Finish its run with the program that wrote it. Then move the record away." },
+  );
+}
