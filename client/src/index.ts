@@ -1,3 +1,14 @@
+export {
+  afterStopping,
+  type Commitment,
+  type Commitments,
+  type Demand,
+  readCommitments,
+  type Shortfall,
+  shortfallOf,
+  shortfallOfRunning,
+  shortfallWords,
+} from "./balance.ts";
 export type { AccountInfo, Funds, TokenInfo } from "./chain/account.ts";
 export type { DepositOptions } from "./chain/deposit.ts";
 export { chainError } from "./chain/errors.ts";
@@ -44,6 +55,9 @@ export {
   walletClientOf,
 } from "./network-client.ts";
 export { findRun, type StartOptions, type StartProgress, startRun } from "./order.ts";
+export { commandWords, warningsOf } from "./preview.ts";
+export { isUnreadable, type RecordFormat } from "./record-format.ts";
+export type { ReleasedWork } from "./released-work.ts";
 export { type ReplaceOptions, replaceRun } from "./replace.ts";
 export {
   type HiredLease,
@@ -56,7 +70,7 @@ export {
   workersOf,
 } from "./run.ts";
 export { type EarlierRuns, type RunInputs, runInputsOf } from "./run-inputs.ts";
-export { decodeRun, encodeRun } from "./run-record.ts";
+export { decodeRun, encodeRun, type ListableRuns, readableRuns } from "./run-record.ts";
 export { isSameWork, type Work } from "./same-work.ts";
 export { lineWords, statementCsv } from "./statement/render.ts";
 export type { PayLine, Period, Statement, StatementLine, TransferLine } from "./statement/statement.ts";
@@ -67,7 +81,7 @@ export {
   prepareTask,
   type TaskWarning,
 } from "./task.ts";
-export { endWords } from "./watch/end-words.ts";
+export { endWords, stopWords } from "./watch/end-words.ts";
 export { FOLLOWED_LOGS } from "./watch/logs.ts";
 export { stopRun } from "./watch/stop.ts";
 export { type Notice, type RunEvent, type WatchOptions, watchRun } from "./watch/watch.ts";

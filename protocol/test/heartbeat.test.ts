@@ -29,8 +29,8 @@ describe("a heartbeat", () => {
   it("is read back", () => assert.deepEqual(decodeHeartbeat(encodeHeartbeat(heartbeat)), heartbeat));
 
   it("is refused when it is too large, no JSON, or has a wrong field", () => {
-    const unknown = encodeHeartbeat({ ...heartbeat, x: 1 } as Heartbeat);
-    for (const bytes of [new Uint8Array(2000), Uint8Array.of(255), unknown])
+    const wrong = encodeHeartbeat({ ...heartbeat, seq: -1 });
+    for (const bytes of [new Uint8Array(2000), Uint8Array.of(255), wrong])
       assert.equal(decodeHeartbeat(bytes), undefined);
   });
 

@@ -5,6 +5,7 @@ export { type ForwardOptions, type ForwardState, forwardPort, type PortForward }
 export { readInputs } from "./inputs.ts";
 export { createNodeLinks } from "./links.ts";
 export { openPartLine } from "./part-line.ts";
+export { readRecord, tryReadRecord, writeRecord } from "./record-file.ts";
 export { copyResult } from "./results.ts";
 export { runFolder } from "./run-folder.ts";
 export { loadTask, readTaskFile } from "./task-file.ts";
