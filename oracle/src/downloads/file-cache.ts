@@ -12,7 +12,7 @@ const schema = `
   ) STRICT, WITHOUT ROWID;
   CREATE INDEX IF NOT EXISTS files_by_use ON files (usedAt);
 `;
-const tables: Tables = { file: "downloads.sqlite", schema, version: 1, synchronous: "NORMAL" };
+export const downloadTables: Tables = { file: "downloads.sqlite", schema, version: 1, synchronous: "NORMAL" };
 
 export interface FileCacheOptions {
   /** Folder of its index. */
@@ -33,7 +33,7 @@ export class FileCache {
 
   constructor(options: FileCacheOptions) {
     this.options = options;
-    this.db = new Database(options.dir, tables);
+    this.db = new Database(options.dir, downloadTables);
     this.bytes = Number(this.db.get("SELECT coalesce(sum(size), 0) AS bytes FROM files")?.bytes);
   }
 

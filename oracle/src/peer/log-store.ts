@@ -33,7 +33,7 @@ const schema = `
     PRIMARY KEY (log, at)
   ) STRICT;
 `;
-const tables: Tables = { file: "logs.sqlite", schema, version: 1, synchronous: "NORMAL" };
+export const logTables: Tables = { file: "logs.sqlite", schema, version: 1, synchronous: "NORMAL" };
 
 interface LogRow {
   readonly id: number;
@@ -58,7 +58,7 @@ export function createLogStore(options: {
   readonly secret: Uint8Array;
   readonly bounds?: LogBounds;
 }): LogStore {
-  return new LogStore(new Database(options.dir, tables), options.secret, options.bounds ?? BOUNDS);
+  return new LogStore(new Database(options.dir, logTables), options.secret, options.bounds ?? BOUNDS);
 }
 
 /**

@@ -1,5 +1,5 @@
 import type { Digest } from "@dekuper/protocol";
-import { Database } from "../journal/database.ts";
+import { Database, type Tables } from "../journal/database.ts";
 
 /** The owner of the parts that this node creates. */
 export const SELF = "self";
@@ -35,13 +35,14 @@ const schema = `
   CREATE TRIGGER IF NOT EXISTS loosened AFTER UPDATE OF retainUntil ON parts
     WHEN OLD.retainUntil IS NOT NULL AND ${isLoose("NEW")} BEGIN ${added} END;
 `;
+export const partTables: Tables = { file: "index.sqlite", schema, version: 1, synchronous: "NORMAL" };
 
 /** Owners, sizes and expiry of the stored parts. At the start, the store corrects this index by the files. */
 export class PartIndex {
   private readonly db: Database;
 
   constructor(folder: string) {
-    this.db = new Database(folder, { file: "index.sqlite", schema, version: 1, synchronous: "NORMAL" });
+    this.db = new Database(folder, partTables);
   }
 
   close(): void {

@@ -4,8 +4,12 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { DekuperError } from "@dekuper/protocol";
+import { sweepBackups } from "../journal/backups.ts";
+import { pendingMigrations } from "../journal/migrations.ts";
+import { databasesIn } from "./databases.ts";
 
 const SQLITE_BUSY = 5;
+const SWEEP_EVERY_MS = 3_600_000;
 
 /** A state folder that this process alone uses. */
 export interface StateFolder {
@@ -16,7 +20,8 @@ export interface StateFolder {
 
 /**
  * Takes the state folder. Throws `STATE_LOCKED` if another process has it, also in another container: a
- * rolling update starts the new pod before the old one has ended.
+ * rolling update starts the new pod before the old one has ended. Throws `VERSION_UNSUPPORTED`, before anything
+ * is changed, unless this release can open all its databases. Deletes expired backups until it is released.
  */
 export function openStateFolder(dir: string): StateFolder {
   mkdirSync(dir, { recursive: true, mode: 0o700 });
@@ -34,12 +39,31 @@ export function openStateFolder(dir: string): StateFolder {
       details: { dir },
     });
   }
+  try {
+    for (const { folder, tables } of databasesIn(dir)) pendingMigrations(folder, tables);
+  } catch (error) {
+    lock.close();
+    throw error;
+  }
   writeFileSync(holder, `${process.pid} on ${hostname()}`);
+  deleteExpiredBackups(dir);
+  const sweeping = setInterval(deleteExpiredBackups, SWEEP_EVERY_MS, dir).unref();
   const release = () => {
+    clearInterval(sweeping);
     rmSync(holder, { force: true });
     lock.close();
   };
   return { instanceId: instanceIdOf(dir), release };
+}
+
+function deleteExpiredBackups(dir: string): void {
+  for (const { folder, tables } of databasesIn(dir)) {
+    try {
+      sweepBackups(join(folder, tables.file), Date.now());
+    } catch {
+      // A backup that cannot be deleted is no reason to stop leases. The next round tries again.
+    }
+  }
 }
 
 function instanceIdOf(dir: string): string {

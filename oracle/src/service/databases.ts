@@ -1,0 +1,16 @@
+import { join } from "node:path";
+import { downloadTables } from "../downloads/file-cache.ts";
+import type { Tables } from "../journal/database.ts";
+import { journal } from "../journal/schema.ts";
+import { logTables } from "../peer/log-store.ts";
+import { partTables } from "../peer/part-index.ts";
+
+/** Returns every database of a state folder, and the folder in which it lies. */
+export function databasesIn(stateDir: string): readonly { readonly folder: string; readonly tables: Tables }[] {
+  return [
+    { folder: stateDir, tables: journal },
+    { folder: join(stateDir, "blobs"), tables: partTables },
+    { folder: join(stateDir, "logs"), tables: logTables },
+    { folder: stateDir, tables: downloadTables },
+  ];
+}
