@@ -6,7 +6,9 @@ import { logTables } from "../peer/log-store.ts";
 import { partTables } from "../peer/part-index.ts";
 
 /** Returns every database of a state folder, and the folder in which it lies. */
-export function databasesIn(stateDir: string): readonly { readonly folder: string; readonly tables: Tables }[] {
+export function databasesIn(
+  stateDir: string,
+): readonly { readonly folder: string; readonly tables: Tables }[] {
   return [
     { folder: stateDir, tables: journal },
     { folder: join(stateDir, "blobs"), tables: partTables },
