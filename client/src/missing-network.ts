@@ -37,6 +37,8 @@ const URL =
 const OFFLINE = { HF_HUB_OFFLINE: "huggingface", WANDB_MODE: "wandb" } as const;
 /** Maximum size of a script to search, in bytes. */
 const MAX_SCRIPT_BYTES = 256 * 1024;
+/** Characters to search in each line. The time for a line grows with the square of its length. */
+const MAX_LINE_LENGTH = 4096;
 
 interface Searched extends Pick<TaskSpec, "command" | "env"> {
   readonly setup?: string | undefined;
@@ -56,11 +58,7 @@ export async function missingNetworkOf(
     ["setup", setup],
     ["command", words],
   ];
-  for (const file of inputs?.files ?? []) {
-    const name = file.path.split("/").at(-1) ?? "";
-    if (/\.(py|sh)$/.test(name) && file.size <= MAX_SCRIPT_BYTES && `${setup} ${words}`.includes(name))
-      texts.push([file.path, await textOf(file)]);
-  }
+  for (const { path, text } of await namedScripts(`${setup} ${words}`, inputs)) texts.push([path, text]);
   const offline = Object.entries(OFFLINE).flatMap(([name, set]) => (name in env ? [set] : []));
   const found = texts.flatMap(([place, text]) => signsIn(text).map((sign) => ({ place, ...sign })));
   const missing = found.filter(
@@ -72,6 +70,20 @@ export async function missingNetworkOf(
   return { place: first.place, sign: first.sign, add: needed.has("*") ? ["*"] : [...needed] };
 }
 
+/** Reads the Python and shell scripts among the inputs whose names occur in a command. */
+export async function namedScripts(
+  command: string,
+  inputs: SourceFolder | undefined,
+): Promise<{ readonly path: string; readonly text: string }[]> {
+  const scripts = [];
+  for (const file of inputs?.files ?? []) {
+    const name = file.path.split("/").at(-1) ?? "";
+    if (/\.(py|sh)$/.test(name) && file.size <= MAX_SCRIPT_BYTES && command.includes(name))
+      scripts.push({ path: file.path, text: await textOf(file) });
+  }
+  return scripts;
+}
+
 /** Any host or set of the task's own may be the one that has the packages. */
 function isMissing(needs: string, network: readonly string[]): boolean {
   if (needs === PACKAGES) return network.every((word) => Object.hasOwn(destinationSets, word));
@@ -79,7 +91,8 @@ function isMissing(needs: string, network: readonly string[]): boolean {
 }
 
 function signsIn(text: string): { readonly sign: string; readonly needs: string }[] {
-  return text.split("\n").flatMap((line) => {
+  return text.split("\n").flatMap((whole) => {
+    const line = whole.slice(0, MAX_LINE_LENGTH);
     if (/^\s*#/.test(line)) return [];
     const known = SIGNS.flatMap(([sign, needs]) => {
       const found = sign.exec(line)?.[0];

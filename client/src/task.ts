@@ -1,7 +1,6 @@
 import {
   DekuperError,
   encodeSpec,
-  environmentOf,
   FolderTree,
   hideName,
   type InputLinks,
@@ -36,7 +35,11 @@ import {
 } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
 import type { TokenInfo } from "./chain/account.ts";
+import { scriptSetup } from "./command/interpreter.ts";
+import { commandOf } from "./command/task-command.ts";
+import { commandWarnings } from "./command/warnings.ts";
 import { parentsOf } from "./data/layout.ts";
+import { type EnvFiles, reviewVariables, variablesOf } from "./env/task-variables.ts";
 import type { InputFacts } from "./input-facts.ts";
 import { type SpendingKey, taskKeyOf } from "./keys.ts";
 import { type MissingNetwork, missingNetworkOf } from "./missing-network.ts";
@@ -86,7 +89,6 @@ export interface PreparedTask {
 const DEFAULT_VCPUS = 1;
 const DEFAULT_MEMORY_MIB = 1024;
 const DEFAULT_STORAGE_MIB = 2048;
-const DEFAULT_OUTPUT_BYTES = 1024 ** 3;
 const DEFAULT_GRACE_SECONDS = 30;
 
 /**
@@ -110,6 +112,8 @@ export async function prepareTask(from: {
   readonly login?: RegistryLogin | undefined;
   /** Environment for names in `env` without a value. Default: empty. */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined;
+  /** What the files under `envFile` contain: `loadTask` reads them. Default: nothing. */
+  readonly envFiles?: EnvFiles | undefined;
   /** Salt of an earlier task whose data this one continues with: see `replaceRun`. Default: a random one. */
   readonly salt?: Hex | undefined;
   /** Seals the inputs. Default: this thread. */
@@ -125,21 +129,26 @@ export async function prepareTask(from: {
   const inputs = hasInputs ? new FolderTree(taskKey, folder, from.sealer?.(taskKey)) : undefined;
   const gpu = parseGpu(file.resources.gpu ?? 0);
   const template = templates[file.template ?? "container"];
+  const image = from.image ?? imageOf(file, network);
+  const command = commandOf(file);
+  if (command === undefined) throw invalid("command", "nothing", "a command such as python3 /input/train.py");
+  const setup = file.setup === undefined ? undefined : [file.setup].flat().join("\n");
+  const storageMiB = orDefault(file.resources.storage, parseMiB, DEFAULT_STORAGE_MIB);
   const spec = checked({
     version: 1,
     salt,
     name: file.name,
-    image: from.image ?? imageOf(file, network),
-    command: commandOf(file),
+    image,
+    command: command.words,
     ...(from.login === undefined ? {} : { login: from.login }),
-    ...(file.setup === undefined ? {} : { setup: [file.setup].flat().join("\n") }),
-    env: { ...template.env, ...environmentOf(file, from.env) },
+    ...(setup === undefined ? {} : { setup: scriptSetup(setup) }),
+    env: { ...template.env, ...variablesOf(file, from.env, from.envFiles) },
     resources: {
       gpus: gpu.count,
       gpuModel: gpu.model,
       vCpus: orDefault(file.resources.cpu, parseVCpus, DEFAULT_VCPUS),
       memoryMiB: orDefault(file.resources.memory, parseMiB, DEFAULT_MEMORY_MIB),
-      storageMiB: orDefault(file.resources.storage, parseMiB, DEFAULT_STORAGE_MIB),
+      storageMiB,
       shmMiB: orDefault(file.resources.shm, parseMiB, 0),
       isolation: file.resources.isolation ?? "container",
     },
@@ -151,12 +160,20 @@ export async function prepareTask(from: {
     ...(file.network === undefined ? {} : { network: file.network }),
     ...(from.remoteInputs?.length ? { remoteInputs: from.remoteInputs } : {}),
     ...(from.runInputs?.inputs.length ? { runInputs: from.runInputs.inputs } : {}),
-    output: { maxBytes: orDefault(file.output?.maxSize, parseBytes, DEFAULT_OUTPUT_BYTES) },
+    output: { maxBytes: orDefault(file.output?.maxSize, parseBytes, storageMiB * 2 ** 20) },
   });
   const prepaid = orDefault(file.prepaid, parseSeconds, PREPAID_SECONDS);
+  const work = await sealedWork(key, spec, prepaid);
+  const { secrets, warnings } = reviewVariables(file, from.env, from.envFiles);
   return {
-    ...(await sealedWork(key, spec, prepaid)),
-    missingNetwork: await missingNetworkOf(spec, folder),
+    ...work,
+    missingNetwork: await missingNetworkOf(
+      { ...spec, command: [command.script ?? spec.command.join(" ")], setup },
+      folder,
+    ),
+    commandText: command.text,
+    warnings: [...(await commandWarnings(command, spec, folder)), ...warnings],
+    secrets,
     inputs,
     borrowed: from.runInputs?.parts,
     ...limitsOf(file, token),
@@ -243,14 +260,6 @@ export function imageNameOf(file: TaskFile): string {
     "nothing",
     "an image such as python:3.13, or template: pytorch, which brings its own",
   );
-}
-
-function commandOf(file: TaskFile): readonly string[] {
-  if (typeof file.command === "string") return ["sh", "-c", file.command];
-  const command = file.command ?? templates[file.template ?? "container"].command;
-  if (command === undefined) throw invalid("command", "nothing", "a command such as python3 /input/train.py");
-  // No program's name contains a space, so these are the lines of a script.
-  return /\s/.test(command[0] ?? "") ? ["sh", "-c", ["set -e", ...command].join("\n")] : command;
 }
 
 /** The fields' names in the task file. */

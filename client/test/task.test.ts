@@ -61,7 +61,7 @@ describe("prepareTask", () => {
       shmMiB: 0,
       isolation: "container",
     });
-    deepEqual([spec.duration, spec.idle, spec.output.maxBytes], [600, 0, 1024 ** 3]);
+    deepEqual([spec.duration, spec.idle, spec.output.maxBytes], [600, 0, 2 * 1024 ** 3]);
     deepEqual([spec.workers, spec.grace, spec.inputBytes], [1, 30, 0]);
     deepEqual([rateCap, budget], [undefined, undefined]);
     // A short run is paid ahead as a whole.

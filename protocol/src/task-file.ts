@@ -17,6 +17,9 @@ import {
   parseWorkers,
 } from "./units.ts";
 
+export { isVariableName, MAX_TASK_FILE_BYTES, tooLargeError } from "./task-file/limits.ts";
+export { isListOfLines } from "./task-file/lines.ts";
+
 /** A string that `parse` accepts. The error of `parse` says what it expected. Editors suggest the `examples`. */
 const reads = <Schema extends z.ZodType>(
   schema: Schema,
@@ -55,7 +58,7 @@ const amount = z
 /** A path below /input, with or without that prefix. */
 const place = z
   .string()
-  .transform((text) => text.replace(/^(\/input(?=\/|$)|\.(?=\/|$))\/*/, "").replace(/\/+$/, ""))
+  .transform((text) => text.replace(/^(\/input(?=\/|$)|\.(?=\/|$))\/*/, "").replace(/(?<!\/)\/+$/, ""))
   .refine(
     (text) => text === "" || pathProblem(text) === undefined,
     "expected a place under /input, such as data/train",
@@ -133,7 +136,7 @@ export const taskFileSchema = z
         {
           gpu: reads(
             z.union(
-              [z.int().min(0).max(1024), z.string(), z.array(z.string()).min(1)],
+              [z.int().min(0), z.string(), z.array(z.string()).min(1)],
               "expected GPUs such as 1, H100, 8x H100 or 24GB+",
             ),
             parseGpu,
@@ -200,7 +203,7 @@ export const taskFileSchema = z
         {
           maxSize: reads(z.string("expected a size such as 1Gi"), parseBytes, "1Gi")
             .optional()
-            .describe("Maximum size of the output of each worker. Default: 1Gi."),
+            .describe("Maximum size of the output of each worker. Default: as much as `storage`."),
           to: z
             .string()
             .regex(/^(s3|hf):\/\/[a-z0-9]/i, "expected s3://bucket/results or hf://org/name")

@@ -1,4 +1,3 @@
-import { readFile } from "node:fs/promises";
 import { basename, dirname, parse, resolve } from "node:path";
 import {
   DekuperError,
@@ -13,27 +12,36 @@ import {
 import { registryOf, resolveImage, threadSealer } from "@dekuper/protocol/node";
 import type { Hex } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
+import { variablesOf } from "../env/task-variables.ts";
 import type { SpendingKey } from "../keys.ts";
 import { remoteInputsOf } from "../remote-inputs.ts";
 import { type EarlierRuns, runInputsOf } from "../run-inputs.ts";
 import { imageNameOf, imageOf, type PreparedTask, prepareTask } from "../task.ts";
 import { bucketInputsOf } from "./bucket/inputs.ts";
 import { dockerLogin } from "./docker-login.ts";
-import { withEnvFiles } from "./env-files.ts";
+import { readEnvFiles } from "./env-files.ts";
 import { factsOf, readInputs } from "./inputs.ts";
 import { checkTarget } from "./results.ts";
+import { readSettingsFile, whyUnreadable } from "./settings-file.ts";
 
 /** File names that say nothing about a task. The folder's name is used instead. */
 const GENERIC = /^(task|dekuper|job|config)$/i;
 
 /** Reads and checks a task file; errors name its line and field. */
 export async function readTaskFile(path: string): Promise<TaskFile> {
-  const text = await readFile(path, "utf8").catch((cause) => {
-    throw new DekuperError("TASK_FILE_MISSING", `There is no task file ${path}.`, {
-      details: { path },
-      cause,
-    });
+  return parseAt(path, await textOf(path));
+}
+
+async function textOf(path: string): Promise<string> {
+  return readSettingsFile(path).catch((cause) => {
+    if (isDekuperError(cause)) throw cause;
+    const why = whyUnreadable(cause);
+    const message = why === undefined ? `There is no task file ${path}.` : `The task file ${path} ${why}.`;
+    throw new DekuperError("TASK_FILE_MISSING", message, { details: { path }, cause });
   });
+}
+
+function parseAt(path: string, text: string): TaskFile {
   const { base, name, dir } = parse(resolve(path));
   return parseTaskFile(text, base, GENERIC.test(name) ? basename(dir) : name);
 }
@@ -55,11 +63,13 @@ export async function loadTask(from: {
   readonly signal?: AbortSignal | undefined;
 }): Promise<PreparedTask> {
   const { path, network, key, signal } = from;
-  const read = from.file ?? (await readTaskFile(path));
+  const text = from.file === undefined ? await textOf(path) : "";
+  const read = from.file ?? parseAt(path, text);
   const folder = dirname(resolve(path));
   try {
-    const file = { ...read, env: await withEnvFiles(read, folder, from.env) };
-    const copyTo = file.output?.to?.replace(/\/+$/, "");
+    const envFiles = await readEnvFiles(read, folder, from.env);
+    const file = { ...read, env: variablesOf(read, from.env, envFiles) };
+    const copyTo = file.output?.to?.replace(/(?<!\/)\/+$/, "");
     const [{ image, login }, inputs, remoteInputs, buckets, runInputs] = await Promise.all([
       resolveTaskImage(file, network, from.env),
       readInputs(file, folder, path, signal),
@@ -70,7 +80,8 @@ export async function loadTask(from: {
     ]);
     const task = await prepareTask({
       ...from,
-      file,
+      file: read,
+      envFiles,
       image,
       login,
       inputs,
@@ -81,7 +92,7 @@ export async function loadTask(from: {
     return { ...task, inputFacts: factsOf(inputs), signInputs: buckets?.sign, copyTo };
   } catch (error) {
     if (from.file !== undefined || !isDekuperError(error)) throw error;
-    throw withLine(error, await readFile(path, "utf8"), basename(path));
+    throw withLine(error, text, basename(path));
   }
 }
 

@@ -27,13 +27,15 @@ export interface TaskForm {
   readonly prepaid: string;
   /** Stop the run after this time without output in the log. If empty, never. */
   readonly idle: string;
+  /** If empty, as much as `storage`. */
   readonly maxOutput: string;
 }
 
 /** What is wrong, by field. */
 export type FormProblems = Partial<Record<keyof TaskForm, string>>;
 
-const BATCH = `echo "Started on $(uname -m)"
+const BATCH = `set -e
+echo "Started on $(uname -m)"
 for step in 1 2 3; do
   echo "step $step"
   sleep 1
@@ -73,7 +75,7 @@ const COMMON = {
   budget: "",
   prepaid: "1h",
   idle: "",
-  maxOutput: "1Gi",
+  maxOutput: "",
 };
 
 /** Initial values for each template. */

@@ -1,0 +1,205 @@
+/** A word of a shell script. */
+export interface Word {
+  /** Without its quotes. Variables stay as they are written. */
+  text: string;
+  /** With a `"` in place of each character that is quoted or belongs to a variable. */
+  bare: string;
+}
+
+/** A program with its arguments, or a keyword such as `done`. */
+export interface SimpleCommand {
+  readonly words: readonly Word[];
+  /** The operator behind it, such as `&&` or a line end. Empty at the end of the script. */
+  readonly end: string;
+  /** True inside `$(...)` or backticks. */
+  readonly isNested: boolean;
+}
+
+/** What a script consists of, apart from comments and here-documents. */
+export interface ShellSyntax {
+  readonly commands: readonly SimpleCommand[];
+  /** True if it has an operator or an expansion that POSIX lacks, such as `&>` or `${name:0:3}`. */
+  readonly hasBashOperator: boolean;
+}
+
+/** The script itself, or a command substitution in it. */
+interface Level {
+  readonly closer: "" | ")" | "`";
+  words: Word[];
+  word?: Word | undefined;
+  parentheses: number;
+  isQuoted: boolean;
+}
+
+const OPERATOR = /&&|\|\||\|&|;;&?|;&|[;&|()\n]/y;
+const REDIRECTION = /&>>?|<<<|[<>]&|>>|>\||<>|[<>]/y;
+const HERE_DOCUMENT = /<<-?[ \t]*((?:'[^'\n]*'|"[^"\n]*"|[^\s;&|()<>'"])+)/y;
+const VARIABLE = /\$(?:\{[^}'"`$\n]*\}?|\w+|[#?$!@*-])/y;
+const BASH_VARIABLE =
+  /^\$\{(?:!\w|#?\w+\[|(?:\w+|[@*])(?:[/^,@]|:(?![-=?+])))|^\$\{?(?:RANDOM|SECONDS|PIPESTATUS|EUID|OSTYPE|FUNCNAME|EPOCH(?:SECONDS|REALTIME)|BASHPID|BASH_(?:SOURCE|REMATCH|VERSION|VERSINFO))\b/;
+const BASH_OPERATORS: ReadonlySet<string> = new Set(["&>", "&>>", "<<<", "|&", ";&", ";;&"]);
+
+/**
+ * Splits a shell script into commands, in one pass. It serves warnings and the choice of a shell, so it accepts
+ * every text and never checks the grammar.
+ */
+export function readShell(script: string): ShellSyntax {
+  return new Scanner(script).read();
+}
+
+const KEYWORDS = /^(if|then|elif|else|while|until|do|!|\{)$/;
+
+/** Returns a command's program and arguments, without the keywords and assignments before them. */
+export function argumentsOf({ words }: SimpleCommand): readonly Word[] {
+  const start = words.findIndex(({ bare }) => !KEYWORDS.test(bare) && !/^\w+=/.test(bare));
+  return start < 0 ? [] : words.slice(start);
+}
+
+/** Quotes a word for a shell, unless it needs no quotes. */
+export function shellQuoted(word: string): string {
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
+
+class Scanner {
+  private readonly script: string;
+  private readonly commands: SimpleCommand[] = [];
+  private readonly outer: Level[] = [];
+  private level: Level = { closer: "", words: [], parentheses: 0, isQuoted: false };
+  /** End marks of the here-documents that begin on the next line. */
+  private marks: string[] = [];
+  private hasBashOperator = false;
+  private at = 0;
+
+  constructor(script: string) {
+    this.script = script;
+  }
+
+  read(): ShellSyntax {
+    while (this.at < this.script.length)
+      if (!this.expansion() && !this.quotation() && !this.separator()) this.add(this.next(), false);
+    this.endCommand("");
+    return { commands: this.commands, hasBashOperator: this.hasBashOperator };
+  }
+
+  /** Reads what also works between double quotes. */
+  private expansion(): boolean {
+    if (this.take(/\\\n/y)) return true;
+    if (this.take(/\\/y)) this.add(this.next(), true);
+    else if (this.take(/\$\(\(/y)) this.arithmetic();
+    else if (this.take(/\$\(/y)) this.enter(")");
+    else if (this.take(/`/y)) this.level.closer === "`" ? this.leave() : this.enter("`");
+    else {
+      const variable = this.take(VARIABLE)?.[0];
+      if (variable === undefined) return false;
+      this.hasBashOperator ||= BASH_VARIABLE.test(variable);
+      this.add(variable, true);
+    }
+    return true;
+  }
+
+  private quotation(): boolean {
+    if (this.take(/"/y)) {
+      this.level.isQuoted = !this.level.isQuoted;
+      this.add("", true);
+    } else if (this.level.isQuoted) this.add(this.next(), true);
+    else {
+      const [, plain, escaped] = this.take(/'([^']*)'?|\$'((?:[^'\\]|\\.)*)'?/sy) ?? [];
+      if (plain === undefined && escaped === undefined) return false;
+      this.hasBashOperator ||= escaped !== undefined;
+      this.add(plain ?? escaped ?? "", true);
+    }
+    return true;
+  }
+
+  /** Reads what ends a word. */
+  private separator(): boolean {
+    const { level } = this;
+    if (level.word === undefined && this.take(/#[^\n]*/y)) return true;
+    if (level.word === undefined && this.take(/\(\(/y)) {
+      this.hasBashOperator = true;
+      this.arithmetic();
+      return true;
+    }
+    if (this.take(/[<>]\(/y)) {
+      this.hasBashOperator = true;
+      this.enter(")");
+      return true;
+    }
+    const mark = this.take(HERE_DOCUMENT)?.[1];
+    if (mark !== undefined) this.marks.push(mark.replace(/['"\\]/g, ""));
+    const gap = mark ?? (this.take(/[ \t]+/y) ?? this.take(REDIRECTION))?.[0];
+    const operator = gap === undefined ? this.take(OPERATOR)?.[0] : undefined;
+    this.hasBashOperator ||= BASH_OPERATORS.has(gap ?? operator ?? "");
+    if (gap !== undefined) level.word = undefined;
+    else if (operator !== undefined) this.operator(operator);
+    return gap !== undefined || operator !== undefined;
+  }
+
+  private operator(operator: string): void {
+    const { level } = this;
+    if (operator === ")" && level.closer === ")" && level.parentheses === 0) {
+      this.leave();
+      return;
+    }
+    if (operator === "(") {
+      level.parentheses++;
+      this.hasBashOperator ||= /^\w+\+?=$/.test(level.word?.bare ?? ""); // an array
+    } else if (operator === ")") level.parentheses--;
+    this.endCommand(operator);
+    if (operator !== "\n") return;
+    for (const mark of this.marks)
+      while (this.at < this.script.length && this.take(/[^\n]*\n?/y)?.[0].trim() !== mark);
+    this.marks = [];
+  }
+
+  /** Reads up to the `))` of an arithmetic expression. */
+  private arithmetic(): void {
+    const start = this.at;
+    for (let open = 2; open > 0 && this.at < this.script.length; ) {
+      const character = this.next();
+      open += character === "(" ? 1 : character === ")" ? -1 : 0;
+    }
+    const text = this.script.slice(start, this.at);
+    this.hasBashOperator ||= /\*\*|\+\+|\w--|\w\[|\d#|\bRANDOM\b|\bSECONDS\b/.test(text);
+    this.add(`$((${text}`, true);
+  }
+
+  private enter(closer: Level["closer"]): void {
+    this.add("$()", true);
+    this.outer.push(this.level);
+    this.level = { closer, words: [], parentheses: 0, isQuoted: false };
+  }
+
+  private leave(): void {
+    this.endCommand("");
+    this.level = this.outer.pop() ?? this.level;
+  }
+
+  private endCommand(end: string): void {
+    this.commands.push({ words: this.level.words, end, isNested: this.outer.length > 0 });
+    this.level.words = [];
+    this.level.word = undefined;
+  }
+
+  private add(text: string, isQuoted: boolean): void {
+    const { level } = this;
+    if (level.word === undefined) {
+      level.word = { text: "", bare: "" };
+      level.words.push(level.word);
+    }
+    level.word.text += text;
+    level.word.bare += isQuoted ? '"'.repeat(text.length) : text;
+  }
+
+  private next(): string {
+    return this.script.charAt(this.at++);
+  }
+
+  /** Moves past a sticky pattern if it matches here. */
+  private take(pattern: RegExp): RegExpExecArray | undefined {
+    pattern.lastIndex = this.at;
+    const match = pattern.exec(this.script) ?? undefined;
+    if (match !== undefined) this.at = pattern.lastIndex;
+    return match;
+  }
+}

@@ -1,0 +1,87 @@
+/** A statement of a .env file. */
+export type Statement =
+  | {
+      readonly line: number;
+      readonly name: string;
+      /** Without quotes and escapes, but with `${NAME}`. Undefined if there is no `=`. */
+      readonly value: string | undefined;
+    }
+  | { readonly line: number; readonly name?: undefined };
+
+/** What Python counts as white space, apart from line ends. */
+const BLANK = "\\t\\v\\f\\x1c-\\x20\\x85\\xa0\\u1680\\u2000-\\u200a\\u2028\\u2029\\u202f\\u205f\\u3000";
+const sticky = (source: string): RegExp => new RegExp(source, "y");
+
+const GAP = sticky(`[\\n${BLANK}]*`);
+const BLANKS = sticky(`[${BLANK}]*`);
+const EXPORT = sticky(`export[${BLANK}]+`);
+const NAME = sticky(`'([^']+)'|([^'=#\\n${BLANK}][^=#\\n${BLANK}]*)`);
+const END = sticky(`[${BLANK}]*(?:#[^\\n]*)?(?:\\n|$)`);
+const COMMENT = new RegExp(`[${BLANK}]#`);
+const LAST_BLANKS = new RegExp(`(?<![${BLANK}])[${BLANK}]+$`);
+
+const ESCAPES: Readonly<Record<string, string>> = {
+  ...{ a: "\x07", b: "\b", f: "\f", n: "\n", r: "\r", t: "\t", v: "\v" },
+};
+
+/**
+ * Splits a .env file into statements, by the rules of python-dotenv 1.2. A statement without a name is one that
+ * python-dotenv cannot read, and skips.
+ */
+export function readDotenv(file: string): Statement[] {
+  const text = file.replace(/^\ufeff/, "").replace(/\r\n?/g, "\n");
+  let at = 0;
+  let line = 1;
+  const moveTo = (end: number) => {
+    for (; at < end; at++) if (text[at] === "\n") line++;
+  };
+  const take = (pattern: RegExp) => {
+    pattern.lastIndex = at;
+    const match = pattern.exec(text);
+    if (match !== null) moveTo(pattern.lastIndex);
+    return match;
+  };
+  /** Returns null if a quote is not closed. */
+  const takeValue = (): string | null => {
+    const hasBlanks = take(BLANKS)?.[0] !== "";
+    const quote = text[at];
+    if (hasBlanks && quote === "#") return "";
+    if (quote !== '"' && quote !== "'")
+      return (take(/[^\n]*/y)?.[0].split(COMMENT, 1)[0] ?? "").replace(LAST_BLANKS, "");
+    let end = at + 1;
+    while (end < text.length && text[end] !== quote) end += text[end] === "\\" ? 2 : 1;
+    if (end >= text.length) return null;
+    const inner = text.slice(at + 1, end);
+    moveTo(end + 1);
+    return inner.replace(
+      quote === '"' ? /\\([\\'"abfnrtv])/g : /\\([\\'])/g,
+      (_, sign) => ESCAPES[sign] ?? sign,
+    );
+  };
+  const statements: Statement[] = [];
+  for (take(GAP); at < text.length; take(GAP)) {
+    const first = line;
+    take(EXPORT);
+    if (take(/#[^\n]*/y)) continue;
+    const [, quoted, name = quoted] = take(NAME) ?? [];
+    take(BLANKS);
+    const value = name !== undefined && take(/=/y) ? takeValue() : undefined;
+    if (name !== undefined && value !== null && take(END)) statements.push({ line: first, name, value });
+    else {
+      take(/[^\n]*/y);
+      statements.push({ line: first });
+    }
+  }
+  return statements;
+}
+
+/** Replaces each `${NAME}` and `${NAME:-default}` in a value. A `$` without braces stays. */
+export function expand(
+  value: string,
+  valueFor: (name: string, fallback: string | undefined) => string,
+): string {
+  // The last brace is optional so that the search passes an unclosed reference only once.
+  return value.replace(/\$\{([^}:]*)(?::-([^}]*))?(\})?/g, (all, name, fallback, brace) =>
+    brace === undefined ? all : valueFor(name, fallback),
+  );
+}

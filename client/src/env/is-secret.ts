@@ -1,0 +1,81 @@
+/** Shorter values would match too much of a log. */
+const MIN_PASSWORD_LENGTH = 6;
+const MIN_SECRET_LENGTH = 8;
+
+const SECRET_NAME =
+  /(TOKEN|SECRETS?|PASSWORD|PASSWD|PASSPHRASE|CREDENTIALS?|APIKEY|MNEMONIC)\d*(_|$)|(^|_)(KEYS?|PASS|PW|AUTH|AUTHORIZATION|BEARER|COOKIE|DSN|WEBHOOK|PAT|JWT|CREDS)\d*(_|$)|_PWD$/;
+/** Names of settings, also if they contain a word of `SECRET_NAME`, as `TOKEN_FILE` and `EOS_TOKEN` do. */
+const SETTING_NAME =
+  /(^|_)(FILE|PATH|DIR|FOLDER|ROOT|HOME|NAME|MODEL|DATASET|PROJECT|ENTITY|REPO|BUCKET|REGION|HOST|PORT|ENDPOINT|USER|USERNAME|MODE|TYPE|METHOD|LIMIT|LENGTH|SIZE|COUNT|VERSION|REVISION|COMMIT|SHA|BRANCH|TAGS?|SEED|(RUN|JOB|MODEL|TOKEN)_ID|(EOS|BOS|PAD|UNK|SEP|CLS|MASK|STOP)_TOKEN|(SORT|TEXT|LABEL|METRIC|CACHE)_KEY)$/;
+
+/** Forms that only credentials have: the prefixes of well-known tokens, private keys, and `password=...`. */
+const CREDENTIAL =
+  /(?<![\w-])(hf_[A-Za-z0-9]{20}|sk-[\w-]{20}|[sr]k_(live|test)_\w{8}|gh[pousr]_\w{20}|github_pat_|glpat-|xox[a-z]-|A[KS]IA[A-Z0-9]{16}|AIza[\w-]{20}|eyJ[\w-]{10})|PRIVATE KEY-----|^(Bearer|Basic) \S{8,}$/;
+const NAMED_CREDENTIAL =
+  /(password|passwd|pwd|secret|(?<!(eos|bos|pad|unk)_)token|(api|access|account|private|secret)[-_]?key)["']? ?[=:] ?["']?[^\s"']{4}|[?&](key|sig|auth|code|[\w-]{0,20}signature)=/i;
+
+const SWITCH = /^(true|false|yes|no|on|off|none|null|enabled|disabled|required|optional|default)$/i;
+const NUMBERS = /^[-+]?[\d.][\d.,;:eE +-]*$/;
+const PATH = /^(~|\.{1,2})?\/|^[A-Za-z]:\\/;
+const URL = /^[a-z][a-z0-9+.:-]{0,30}:\/\/([^/]*)(.*)$/is;
+
+/**
+ * Judges by its name and its value whether a variable is a password, a token or a URL with credentials. Short
+ * values and plain settings, such as numbers, paths and names of models, are not.
+ */
+export function isSecret(name: string, value: string): boolean {
+  const text = value.trim();
+  if (text.length < MIN_PASSWORD_LENGTH || SWITCH.test(text)) return false;
+  if (CREDENTIAL.test(text) || NAMED_CREDENTIAL.test(text) || hasLogin(text)) return true;
+  const words = name.replace(/(?<=[a-z])(?=[A-Z])/g, "_").toUpperCase();
+  const [, host, path = ""] = URL.exec(text) ?? [];
+  if (host !== undefined)
+    return hasSecretName(name) && !/_UR[LI]$/.test(words) ? true : isSecretUrl(words, text, path);
+  if (SETTING_NAME.test(words)) return false;
+  // A key in Base64 may begin with a slash.
+  const isPath = PATH.test(text) && !(/^[\w+/=]{16,}$/.test(text) && partsOf(text).some(isRandom));
+  if (SECRET_NAME.test(words)) return !(isPath && /^.+\/|\.\w{2,5}$/s.test(text) && !/[!#$%^&*]/.test(text));
+  if (text.length < MIN_SECRET_LENGTH || isPath || NUMBERS.test(text)) return false;
+  return partsOf(text).some(isRandom) || /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-/i.test(text) || isLikePassword(text);
+}
+
+/** Tells whether the name alone says that a variable is secret. */
+export function hasSecretName(name: string): boolean {
+  const words = name.replace(/(?<=[a-z])(?=[A-Z])/g, "_").toUpperCase();
+  return SECRET_NAME.test(words) && !SETTING_NAME.test(words);
+}
+
+/** `user:password@host` and `https://TOKEN@host`, but not `ssh://git@host`. */
+function hasLogin(text: string): boolean {
+  return /:\/\/[^\s/:@]*:(?!\d+\/)[^\s@]{1,256}@|https?:\/\/[^\s/:@]{16,}@|^[\w.-]+:[^\s/@]+@[\w.-]/.test(
+    text,
+  );
+}
+
+/** Webhooks have their secret in the path. A commit's hash is none. */
+function isSecretUrl(name: string, url: string, path: string): boolean {
+  if (name.includes("WEBHOOK")) return true;
+  const isToken = (part: string) => part.length >= 20 && isRandom(part) && !/^[0-9a-f]{40}$/.test(part);
+  return /^(http|ws)/i.test(url) && partsOf(path).some(isToken);
+}
+
+const partsOf = (text: string): string[] => text.split(/[^A-Za-z0-9]+/);
+
+/** Names such as `resnet50` and `TinyLlama` change between letters, digits and cases far less often than tokens do. */
+function isRandom(part: string): boolean {
+  if (part.length < MIN_SECRET_LENGTH) return false;
+  const digitChanges = part.match(/[A-Za-z](?=\d)|\d(?=[A-Za-z])/g)?.length ?? 0;
+  const caseChanges = part.match(/[a-z](?=[A-Z])/g)?.length ?? 0;
+  const isLong =
+    part.length >= 32 || (part.length >= 16 && digitChanges > 0 && !/^[A-Za-z]+\d{1,4}$/.test(part));
+  return (
+    isLong || digitChanges >= 5 || (part.length >= 12 && (digitChanges + caseChanges) * 4 >= part.length + 2)
+  );
+}
+
+/** One word with letters, digits and signs that names lack, or a text that calls itself a secret. */
+function isLikePassword(text: string): boolean {
+  if (/[\s{[]/.test(text)) return false;
+  const hasSigns = /[!#$%^&]/.test(text) && /\d/.test(text) && /[A-Za-z]/.test(text);
+  return hasSigns || /secret|passw(or)?d|(^|[-_])token[-_]\w*\d/i.test(text);
+}

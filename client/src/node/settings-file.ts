@@ -1,0 +1,52 @@
+import { isUtf8 } from "node:buffer";
+import { createReadStream } from "node:fs";
+import { basename } from "node:path";
+import { DekuperError, MAX_TASK_FILE_BYTES, tooLargeError } from "@dekuper/protocol";
+
+/**
+ * Reads a task file or a .env file in UTF-8 or UTF-16. Reads no more than the size limit, also from a pipe or a
+ * device. Throws `TASK_FILE_INVALID` if it is too large or no text, and the system's error if it cannot be read.
+ */
+export async function readSettingsFile(path: string, name = basename(path)): Promise<string> {
+  const chunks: Buffer[] = await createReadStream(path, { end: MAX_TASK_FILE_BYTES }).toArray();
+  const bytes = Buffer.concat(chunks);
+  if (bytes.length > MAX_TASK_FILE_BYTES) throw tooLargeError(name);
+  const text = decode(bytes, name);
+  const zero = text.indexOf("\0");
+  if (zero >= 0) throw notText(name, text.slice(0, zero).split(/\r\n?|\n/).length);
+  return text;
+}
+
+function decode(bytes: Buffer, name: string): string {
+  const [first, second] = bytes;
+  // Without a byte order mark, the first character tells: it is ASCII in these files.
+  const isLittle = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0);
+  const isBig = (first === 0xfe && second === 0xff) || (first === 0 && second !== 0);
+  if (isLittle || isBig) {
+    if (bytes.length % 2 !== 0) throw notText(name, 1);
+    const text = (isBig ? bytes.swap16() : bytes).toString("utf16le");
+    if (/\p{Surrogate}/u.test(text)) throw notText(name, 1);
+    return text.replace(/^\ufeff/, "");
+  }
+  if (!isUtf8(bytes)) {
+    // A comment in an old encoding changes no value.
+    const lines = bytes.toString("latin1").split(/\r\n?|\n/);
+    const bad = lines.findIndex((line) => !/^[ \t]*#/.test(line) && !isUtf8(Buffer.from(line, "latin1")));
+    if (bad >= 0) throw notText(name, bad + 1);
+  }
+  return bytes.toString("utf8").replace(/^\ufeff/, "");
+}
+
+function notText(name: string, line: number): DekuperError {
+  return new DekuperError("TASK_FILE_INVALID", `${name}:${line}: this is not text in UTF-8 or UTF-16.`, {
+    details: { line },
+    hint: "Save the file with the encoding UTF-8.",
+  });
+}
+
+/** Says why the system could not read a file, such as `is a folder`. Undefined if the file does not exist. */
+export function whyUnreadable(error: unknown): string | undefined {
+  const { code } = error as NodeJS.ErrnoException;
+  if (code === "ENOENT" || code === "ENOTDIR") return undefined;
+  return code === "EISDIR" ? "is a folder" : `cannot be read (${code})`;
+}

@@ -1,0 +1,17 @@
+import { DekuperError } from "../errors.ts";
+
+/** Maximum size of a task file or a .env file, in bytes. */
+export const MAX_TASK_FILE_BYTES = 2 ** 20;
+
+/** The error for a file above `MAX_TASK_FILE_BYTES`. */
+export function tooLargeError(fileName: string): DekuperError {
+  return new DekuperError("TASK_FILE_INVALID", `${fileName} is too large: the limit is 1 MB.`, {
+    details: { limit: MAX_TASK_FILE_BYTES },
+    hint: "Move data into a file of its own, and name that file in `inputs`.",
+  });
+}
+
+/** Tells whether a task can have a variable of this name. JavaScript's objects would lose `__proto__`. */
+export function isVariableName(name: string): boolean {
+  return /^[A-Za-z_][A-Za-z0-9_]{0,127}$/.test(name) && name !== "__proto__";
+}
