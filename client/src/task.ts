@@ -43,6 +43,7 @@ import { type EnvFiles, reviewVariables, variablesOf } from "./env/task-variable
 import type { InputFacts } from "./input-facts.ts";
 import { type SpendingKey, taskKeyOf } from "./keys.ts";
 import { type MissingNetwork, missingNetworkOf } from "./missing-network.ts";
+import { type ReleasedWork, releasedWorkOf } from "./released-work.ts";
 import type { RunInputs } from "./run-inputs.ts";
 import { spreadOf, spreadOver } from "./spread.ts";
 
@@ -67,6 +68,8 @@ export interface PreparedTask {
   readonly inputFacts?: InputFacts | undefined;
   /** Bucket or repository that gets a copy of the result. */
   readonly copyTo?: string | undefined;
+  /** Copies the log too if `copyTo` is public. */
+  readonly publicLog?: boolean | undefined;
   /** Makes links to inputs in buckets, which expire within an hour. Undefined: it has none. */
   readonly signInputs?: ((wanted: WantedLinks) => Promise<InputLinks>) | undefined;
   /** Maximum price per hour, in token base units. */
@@ -77,6 +80,8 @@ export interface PreparedTask {
   readonly prepaid: number;
   /** Network access that the task seems to need but does not have. Undefined if it has all that it needs. */
   readonly missingNetwork?: MissingNetwork | undefined;
+  /** The work that release 0.1.0 makes of the same task file: see `isSameWork`. */
+  readonly asReleased?: ReleasedWork | undefined;
   /** What to tell the user before the hire. */
   readonly warnings?: readonly TaskWarning[] | undefined;
   /** The command as its author wrote it, for people. */
@@ -126,7 +131,8 @@ export async function prepareTask(from: {
   const salt = from.salt ?? bytesToHex(crypto.getRandomValues(new Uint8Array(32)));
   const taskKey = taskKeyOf(key, salt);
   const hasInputs = folder !== undefined && Object.values(folder).some((entries) => entries.length > 0);
-  const inputs = hasInputs ? new FolderTree(taskKey, folder, from.sealer?.(taskKey)) : undefined;
+  const treeOf = (files: SourceFolder) => new FolderTree(taskKey, files, from.sealer?.(taskKey));
+  const inputs = hasInputs ? treeOf(folder) : undefined;
   const gpu = parseGpu(file.resources.gpu ?? 0);
   const template = templates[file.template ?? "container"];
   const image = from.image ?? imageOf(file, network);
@@ -174,6 +180,7 @@ export async function prepareTask(from: {
     commandText: command.text,
     warnings: [...(await commandWarnings(command, spec, folder)), ...warnings],
     secrets,
+    asReleased: releasedWorkOf({ file, spec, folder, treeOf }),
     inputs,
     borrowed: from.runInputs?.parts,
     ...limitsOf(file, token),

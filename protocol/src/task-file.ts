@@ -190,7 +190,7 @@ export const taskFileSchema = z
       .max(1024)
       .optional()
       .describe(
-        "Files and folders beside the task file, such as [train.py, data], and others such as hf://org/model, s3://bucket/data, run://earlier-run/model or git+https://host/repository@v1. The task starts in the folder that contains them.",
+        "Files and folders beside the task file, such as [train.py, data/train], and others such as hf://org/model, s3://bucket/data, run://earlier-run/model or git+https://host/repository@v1. Each arrives at its own path in the folder where the task starts; { from: data/v2, to: data } gives another. A named path is sent even if git ignores it; `.` leaves out what git ignores.",
       ),
     network: z
       .union([destinationsSchema, destinationSchema.transform((one) => [one])], DESTINATIONS)
@@ -212,6 +212,10 @@ export const taskFileSchema = z
             .describe(
               "Folder in your bucket, or repository of Hugging Face, that gets a copy of the result, with your own login.",
             ),
+          publicLog: z
+            .boolean("expected true or false")
+            .optional()
+            .describe("Copies the log to `output.to` even if everyone can read it there. Default: false."),
         },
         "expected { maxSize: 1Gi, to: s3://bucket/results }; `dekuper run --to` names a folder of this machine",
       )

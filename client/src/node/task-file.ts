@@ -89,7 +89,13 @@ export async function loadTask(from: {
       runInputs,
       sealer: threadSealer,
     });
-    return { ...task, inputFacts: factsOf(inputs), signInputs: buckets?.sign, copyTo };
+    return {
+      ...task,
+      inputFacts: factsOf(inputs),
+      signInputs: buckets?.sign,
+      copyTo,
+      publicLog: file.output?.publicLog,
+    };
   } catch (error) {
     if (from.file !== undefined || !isDekuperError(error)) throw error;
     throw withLine(error, text, basename(path));
