@@ -4,7 +4,9 @@ import {
   type InputLinks,
   isDekuperError,
   type LeaseRef,
+  lacksFeatures,
   loadingSeconds,
+  missingFeatures,
   refusalWords,
   type TreePart,
 } from "@dekuper/protocol";
@@ -31,7 +33,10 @@ export interface Preparation {
   readonly links: Pick<Links, "ask" | "put">;
   readonly offer: FoundOffer;
   readonly lease: LeaseRef;
-  readonly task: Pick<PreparedTask, "order" | "spec" | "sealedSpec" | "inputs" | "borrowed" | "signInputs">;
+  readonly task: Pick<
+    PreparedTask,
+    "order" | "spec" | "sealedSpec" | "inputs" | "borrowed" | "signInputs" | "secrets"
+  >;
   /** Parts of the checkpoint from which the task continues. */
   readonly held?: readonly TreePart[];
   readonly onProgress?: ((progress: StartProgress) => void) | undefined;
@@ -137,6 +142,7 @@ async function waitUntilReady(from: Preparation, upload: Upload): Promise<void> 
         until,
       );
       if ("refused" in answer) throw unready(offer, refusalWords(answer.refused));
+      requireMasking(from, answer.features);
       reachedAt = Date.now();
       if (answer.isQueued === true)
         began = reachedAt; // that is not the node's fault
@@ -160,6 +166,13 @@ async function waitUntilReady(from: Preparation, upload: Upload): Promise<void> 
     }
     await Promise.race([pause(wait, signal), ...(upload.running ? [upload.running] : [])]);
   }
+}
+
+/** Gives up a node that offered to mask the task's secrets, and whose pods turn out to have an agent that cannot. */
+function requireMasking({ offer, task }: Preparation, features: readonly string[] | undefined): void {
+  const isPromised = Boolean(task.secrets?.length) && offer.features?.includes("mask-secrets") === true;
+  const missing = isPromised && features ? missingFeatures(["mask-secrets"], features) : [];
+  if (missing.length > 0) throw lacksFeatures("pod agent", missing);
 }
 
 /** Makes the error for a node that fails before the order. */

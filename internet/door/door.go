@@ -78,7 +78,7 @@ func Run(listen string, isPrivate bool, orders io.Reader, reports io.Writer) err
 		defer writing.Unlock()
 		json.NewEncoder(reports).Encode(line)
 	}}
-	d.tell(map[string]int{"port": listener.Addr().(*net.TCPAddr).Port})
+	d.tell(map[string]any{"port": listener.Addr().(*net.TCPAddr).Port, "features": features})
 	go d.accept(ctx, listener)
 	go d.report(ctx)
 	for lines := json.NewDecoder(orders); ; {

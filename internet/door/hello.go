@@ -25,6 +25,9 @@ type hello struct {
 	From, To int
 	Control  bool `json:",omitempty"`
 	Measure  bool `json:",omitempty"`
+
+	// Needs names the features without which the connection is useless. Doors of release 0.1.0 name none.
+	Needs []string `json:",omitempty"`
 }
 
 const (
@@ -47,6 +50,7 @@ func greet(far *net.TCPConn, first hello, token string) error {
 		return fmt.Errorf("no door answers there: %w", err)
 	}
 	first.Proof = prove(token, nonce)
+	first.Needs = append(first.Needs, first.feature())
 	if err := json.NewEncoder(far).Encode(first); err != nil {
 		return err
 	}
@@ -118,6 +122,9 @@ func hearHello(far *net.TCPConn) (first hello, nonce []byte, err error) {
 
 // answer serves a connection from another door until its end. An error is for the caller.
 func (d *door) answer(far *net.TCPConn, first hello, nonce []byte) error {
+	if err := requireFeatures(first.Needs); err != nil {
+		return err
+	}
 	if first.Measure {
 		return d.gauge.answer(far)
 	}

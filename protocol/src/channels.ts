@@ -192,6 +192,8 @@ export const channels = {
         wantsLinks: wantedLinksSchema.optional(),
         /** True if the node has none of the order's data. The client sends it, again if it has done so before. */
         lacksData: z.boolean().optional(),
+        /** What the node can do with the agents in this order's pods. Missing until they have said so. */
+        features: featuresSchema.optional(),
         ratePerHour: uint(96),
       }),
       refused,

@@ -36,6 +36,8 @@ export function describeFeatures(features: readonly string[]): string {
   return new Intl.ListFormat("en").format(words);
 }
 
+const PROVIDER_HINT = "Choose another provider, or ask this one to upgrade Dekuper.";
+
 const needsSchema = z.object({ envelope: z.object({ needs: featuresSchema }) });
 
 /** Returns the features that the task in a request needs. The rest of the request may be unreadable. */
@@ -47,15 +49,14 @@ export function neededBy(request: unknown): readonly string[] {
 export function lacksFeatures(
   program: "node" | "pod agent" | "mesh relay",
   features: readonly string[],
+  hint: string = PROVIDER_HINT,
 ): DekuperError {
   return new DekuperError(
     "VERSION_UNSUPPORTED",
     `The provider must upgrade: its ${program} does not support ${describeFeatures(features)}.`,
-    { details: { upgrade: "provider", features: features.join(" ") }, hint: PROVIDER_HINT },
+    { details: { upgrade: "provider", features: features.join(" ") }, hint },
   );
 }
-
-const PROVIDER_HINT = "Choose another provider, or ask this one to upgrade Dekuper.";
 
 /** Makes the error for a request that only a newer node can serve. `what` completes "its node cannot ...". */
 export function nodeTooOld(what: string): DekuperError {

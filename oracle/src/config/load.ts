@@ -62,6 +62,9 @@ function invalid(name: string, { key, got, expected }: ConfigProblem): DekuperEr
   const problem = expected === NO_SUCH_KEY ? "there is no such key" : `got ${got}, expected ${expected}`;
   return new DekuperError("CONFIG_INVALID", `${name}: ${key}: ${problem}.`, {
     details: { key, got, expected },
+    ...(expected === NO_SUCH_KEY && {
+      hint: "Correct the key's name. If a newer release added it, upgrade the node or remove the key.",
+    }),
   });
 }
 

@@ -27,9 +27,14 @@ const measuredSchema = z.object({
 });
 export type DoorMeasured = Omit<z.output<typeof measuredSchema>, "id">;
 
+/** What the door of release 0.1.0 can do. It does not say so itself. */
+const RELEASED_FEATURES = ["pipe", "control", "measure"] as const;
+/** What this daemon asks of its door. */
+export const NEEDED_FEATURES: readonly string[] = RELEASED_FEATURES;
+
 /** A line that the door writes: see internet/README.md. */
 export const doorLineSchema = z.union([
-  z.object({ port: z.int() }),
+  z.object({ port: z.int(), features: z.array(z.string()).default([...RELEASED_FEATURES]) }),
   z.object({ lease: z.string(), links: z.array(doorLinkSchema) }),
   z.object({ id: z.int(), error: z.string() }),
   measuredSchema,

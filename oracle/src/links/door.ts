@@ -2,8 +2,14 @@ import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { DekuperError, tryParseJson } from "@dekuper/protocol";
-import { type DoorLease, type DoorLink, type DoorMeasured, doorLineSchema } from "./door-lines.ts";
+import { DekuperError, lacksFeatures, missingFeatures, tryParseJson } from "@dekuper/protocol";
+import {
+  type DoorLease,
+  type DoorLink,
+  type DoorMeasured,
+  doorLineSchema,
+  NEEDED_FEATURES,
+} from "./door-lines.ts";
 
 export interface DoorOptions {
   /** Path of the program `internet`. */
@@ -52,14 +58,22 @@ export class Door {
     return this.process?.pid;
   }
 
-  /** Resolves when the door listens. Throws `PORT_TAKEN` with the program's error message. */
+  /** Resolves when the door listens. Throws `PORT_TAKEN` with the program's error message, or `VERSION_UNSUPPORTED`. */
   async start(): Promise<void> {
-    const { promise: listening, resolve, reject } = Promise.withResolvers<void>();
+    const { promise: listening, resolve, reject } = Promise.withResolvers<readonly string[]>();
     const first = this.run(resolve);
     void first.then((words) =>
       reject(new DekuperError("PORT_TAKEN", `links: nothing can listen on port ${this.port}: ${words}`)),
     );
-    await listening;
+    const missing = missingFeatures(NEEDED_FEATURES, await listening);
+    if (missing.length > 0) {
+      this.process?.kill();
+      throw lacksFeatures(
+        "mesh relay",
+        missing,
+        "Remove `links.program`, or name the program of this release.",
+      );
+    }
     this.running = this.keepRunning(first);
   }
 
@@ -113,7 +127,7 @@ export class Door {
   }
 
   /** Runs the process until it ends. Returns its last error output. */
-  private async run(onListening: () => void): Promise<string> {
+  private async run(onListening: (features: readonly string[]) => void): Promise<string> {
     const { program, host = "", isLocalNetwork } = this.options;
     const address = host.includes(":") ? `[${host}]` : host;
     const words = ["door", ...(isLocalNetwork ? ["--private"] : []), "--listen", `${address}:${this.port}`];
@@ -132,14 +146,14 @@ export class Door {
     return lastWords.trim();
   }
 
-  private hear(text: string, onListening: () => void): void {
+  private hear(text: string, onListening: (features: readonly string[]) => void): void {
     const { data: line } = doorLineSchema.safeParse(tryParseJson(text));
     if (line === undefined) this.options.onProblem({ unreadable: text.slice(0, MOST_WORDS) });
     else if ("port" in line) {
       this.port = line.port;
       this.pause = FIRST_PAUSE_MS;
       for (const [name, lease] of this.leases) this.write({ lease: name, ...lease });
-      onListening();
+      onListening(line.features);
     } else if ("links" in line) this.options.onLinks(line.lease, line.links);
     else if ("error" in line)
       this.measuring.get(line.id)?.reject(new DekuperError("PEER_UNREACHABLE", line.error));

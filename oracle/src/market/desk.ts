@@ -6,6 +6,8 @@ import {
   FEATURES,
   isDekuperError,
   type LinksOffer,
+  lacksFeatures,
+  missingFeatures,
   QUOTE_SECONDS,
   quoteTypedData,
   type Refusal,
@@ -35,7 +37,10 @@ export interface DeskDeps {
   readonly capacity: Pick<Capacity, "read">;
   readonly images: Pick<ImageChecker, "find" | "check">;
   readonly slots: Pick<Slots, "choose">;
-  readonly pods: Pick<WaitingPods, "waiting" | "ask" | "lastAsked" | "dismiss" | "standingOf" | "look">;
+  readonly pods: Pick<
+    WaitingPods,
+    "waiting" | "ask" | "lastAsked" | "dismiss" | "standingOf" | "look" | "features"
+  >;
   readonly settings: Pick<SellingFacts, "rates" | "maxInputBytes" | "network">;
   /** Returns undefined if the node cannot connect its workers to other providers. */
   readonly links: () => LinksOffer | undefined;
@@ -71,7 +76,13 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     if ("refused" in image) return this.refuse(image.refused);
     const { workers, ratePerHour, room } = judged;
     const links = room.links === undefined ? {} : { links: room.links };
-    return { workers, ratePerHour, hasImage: image.isHere, features: [...FEATURES], ...links };
+    return {
+      workers,
+      ratePerHour,
+      hasImage: image.isHere,
+      features: [...(this.deps.pods.features() ?? FEATURES)],
+      ...links,
+    };
   }
 
   async prepare(request: RequestOf<"prepare">, caller: Caller): Promise<AnswerOf<"prepare">> {
@@ -101,7 +112,10 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     pods.ask(record, inputLinks);
     await pods.look(signal);
     const standing = this.standingOf(journal.find(lease) ?? record);
-    return "refused" in standing ? this.refuse(standing.refused) : { ...standing, ratePerHour };
+    if ("refused" in standing) return this.refuse(standing.refused);
+    this.requireFeatures(envelope); // the pods' agents may have just said what they can do
+    const features = pods.features();
+    return { ...standing, ...(features && { features: [...features] }), ratePerHour };
   }
 
   async quote(lease: RequestOf<"quote">, caller: Caller): Promise<AnswerOf<"quote">> {
@@ -131,6 +145,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
 
   private async judge(envelope: Envelope): Promise<Judged> {
     const { capacity, settings, links, problem, signal } = this.deps;
+    this.requireFeatures(envelope);
     const blocked = problem();
     if (blocked !== undefined) return { refused: { reason: blocked } };
     try {
@@ -141,6 +156,12 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
       if (isDekuperError(error, "CLUSTER_UNREACHABLE")) return { refused: { reason: "cluster-unreachable" } };
       throw error;
     }
+  }
+
+  /** Throws `VERSION_UNSUPPORTED` if the pod agent is too old for a task. */
+  private requireFeatures({ needs }: Envelope): void {
+    const missing = missingFeatures(needs, this.deps.pods.features() ?? FEATURES);
+    if (missing.length > 0) throw lacksFeatures("pod agent", missing);
   }
 
   /** Returns the money that a consumer has for one lease, besides those already waiting here. */

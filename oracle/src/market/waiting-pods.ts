@@ -1,8 +1,10 @@
 import {
   type Digest,
+  FEATURES,
   type InputLinks,
   isDekuperError,
   type LeaseRef,
+  missingFeatures,
   type Refusal,
   type WantedLinks,
 } from "@dekuper/protocol";
@@ -36,6 +38,8 @@ const PROBLEM_SECONDS = 30;
 interface Entry {
   askedAt: number;
   fate?: Fate;
+  /** True if this process has created the pods. */
+  isNew?: boolean;
   problemSince?: number | undefined;
   refused?: Refusal;
   download?: DownloadStanding;
@@ -57,6 +61,7 @@ export class WaitingPods {
   private readonly entries = new Map<string, Entry>();
   private readonly busy = new Map<string, Promise<void>>();
   private readonly startedAt: number;
+  private agentFeatures: readonly string[] | undefined;
 
   constructor(deps: WaitingPodsDeps) {
     this.deps = deps;
@@ -66,6 +71,11 @@ export class WaitingPods {
   /** Leases that were prepared but not hired. */
   waiting(): LeaseRecord[] {
     return this.deps.journal.live().filter(({ steps }) => !steps.has("hired"));
+  }
+
+  /** What the node can do with the agent of `agentImage`. Undefined until a new pod has shown it. */
+  features(): readonly string[] | undefined {
+    return this.agentFeatures;
   }
 
   /** Time of the last request of each lease's client, in Unix seconds. After a restart, the time of the start. */
@@ -145,6 +155,8 @@ export class WaitingPods {
     const entry = this.entryOf(record);
     entry.fate = fate;
     this.watch(entry, seen);
+    // Pods from before a restart may have the agent of an earlier configuration.
+    if (entry.isNew === true && seen?.features !== undefined) this.learn(seen.features);
     if (fate === "forget" && seen === undefined) {
       this.deps.journal.forget(record);
       this.entries.delete(leaseName(record));
@@ -154,6 +166,13 @@ export class WaitingPods {
     else if (seen.stage === "gone")
       this.tearDown(record, signal); // a later round creates the pods again
     else if (seen.stage === "ready") this.load(seen, entry, signal);
+  }
+
+  private learn(features: readonly string[]): void {
+    const missing = missingFeatures(FEATURES, features);
+    if (this.agentFeatures === undefined && missing.length > 0)
+      this.deps.log.warn({ missing, hint: "Set agentImage to the agent of this release." }, "agent-too-old");
+    this.agentFeatures = features;
   }
 
   /** Gives up pods that the cluster cannot start. */
@@ -170,6 +189,7 @@ export class WaitingPods {
   private make(record: LeaseRecord, entry: Entry, signal: AbortSignal): void {
     const { driver } = this.deps;
     const { taskId, index, envelope } = record;
+    entry.isNew = true;
     this.inBackground("pod-not-made", record, () =>
       driver.prepare({ taskId, index, envelope }, signal).catch((error: unknown) => {
         if (!isDekuperError(error, "CLUSTER_REFUSED")) throw error;
