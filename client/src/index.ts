@@ -16,11 +16,13 @@ export type { LeaseState, TaskState } from "./chain/leases.ts";
 export type { MarketNode, NodeDirectory } from "./chain/nodes.ts";
 export type { LeaseSummary, RunState, RunSummary } from "./chain/runs.ts";
 export type { SentTransaction } from "./chain/send.ts";
+export { scriptStarter } from "./command/interpreter.ts";
 export type { CheckpointStore, Checkpoints, HeldCheckpoint } from "./data/checkpoint.ts";
 export type { Delivered } from "./data/download.ts";
 export type { Skipped } from "./data/layout.ts";
 export { type ByteSink, type MemorySink, memorySink, type ResultFile, type ResultSink } from "./data/sink.ts";
 export { blobFile, bytesFile } from "./data/sources.ts";
+export type { EnvFiles } from "./env/task-variables.ts";
 export { type FetchedRun, fetchRun, type SignedResult } from "./fetch.ts";
 export { fetchCheckpoint } from "./fetch-checkpoint.ts";
 export { type DeclinedOffer, type FoundOffer, type FoundOffers, findOffers } from "./find.ts";
@@ -56,7 +58,7 @@ export {
 } from "./network-client.ts";
 export { findRun, type StartOptions, type StartProgress, startRun } from "./order.ts";
 export { commandWords, warningsOf } from "./preview.ts";
-export { isUnreadable, type RecordFormat } from "./record-format.ts";
+export { decodeRecord, encodeRecord, isUnreadable, type RecordFormat } from "./record-format.ts";
 export type { ReleasedWork } from "./released-work.ts";
 export { type ReplaceOptions, replaceRun } from "./replace.ts";
 export {

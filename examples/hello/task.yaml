@@ -2,6 +2,7 @@
 name: hello
 template: batch
 command: |
+  set -e
   echo "hello from $(hostname)"
   echo 42 > /output/answer.txt
 resources:

@@ -138,10 +138,7 @@ describe("a message of a newer release", () => {
     });
     const pieces = [];
     for await (const piece of session.pieces()) pieces.push(piece);
-    assert.deepEqual(pieces, [
-      { stream: "stdout", bytes: text("out") },
-      { exitCode: 0 },
-    ]);
+    assert.deepEqual(pieces, [{ stream: "stdout", bytes: text("out") }, { exitCode: 0 }]);
   });
 });
 

@@ -8,4 +8,5 @@ export { openPartLine } from "./part-line.ts";
 export { readRecord, tryReadRecord, writeRecord } from "./record-file.ts";
 export { copyResult } from "./results.ts";
 export { runFolder } from "./run-folder.ts";
+export { readSettingsFile } from "./settings-file.ts";
 export { loadTask, readTaskFile } from "./task-file.ts";
