@@ -1,5 +1,7 @@
-import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, rmdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import type { RecordFormat } from "@dekuper/client";
+import { readRecord, writeRecord } from "@dekuper/client/node";
 import { DekuperError, type Network } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
@@ -47,6 +49,21 @@ export interface LocalNetwork {
   readonly dappUrl?: string;
 }
 
+const FORMAT: RecordFormat<LocalNetwork> = {
+  name: "record of the local market",
+  version: 1,
+  fields: {
+    startedAt: "string",
+    network: "object?",
+    accounts: "object",
+    deposit: "object?",
+    providers: "array",
+    processes: "array",
+    clusterDirs: "array",
+    dappUrl: "string?",
+  },
+};
+
 /** A local network that has started. */
 export type StartedNetwork = LocalNetwork & { readonly network: Network };
 
@@ -72,8 +89,7 @@ export class NetworkState {
   }
 
   load(): LocalNetwork | undefined {
-    if (!existsSync(this.recordFile)) return undefined;
-    return JSON.parse(readFileSync(this.recordFile, "utf8")) as LocalNetwork;
+    return readRecord(FORMAT, this.recordFile);
   }
 
   /** The started network, or `NETWORK_UNKNOWN`. */
@@ -86,7 +102,7 @@ export class NetworkState {
   }
 
   save(record: LocalNetwork): LocalNetwork {
-    writeWhole(this.recordFile, JSON.stringify(record, null, 2));
+    writeRecord(FORMAT, this.recordFile, record);
     if (record.network !== undefined) {
       const burnerKey = record.accounts.consumer.privateKey;
       writeWhole(this.networkFile, `${JSON.stringify({ ...record.network, burnerKey }, null, 2)}\n`);
