@@ -1,0 +1,90 @@
+/** Installs releases from the git history into the cache. As a program, it installs all of them and builds their pod agents. */
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { type ClusterImage, defaultCacheDir, printProgress } from "@dekuper/kubernetes";
+import { type CacheOptions, makeOnce } from "../../kubernetes/src/build/make-once.ts";
+import { runCommand } from "../../kubernetes/src/machine/command.ts";
+import { root } from "../lib/run-suite.ts";
+import { type Release, releases } from "./releases.ts";
+
+/** The workspaces that run. The app and the development tools are left out. */
+export const WORKSPACES: readonly string[] = ["protocol", "client", "oracle", "cli", "kubernetes"];
+
+/**
+ * Returns the folder with a release's sources and the packages of its own lock file. The folder appears only when it is
+ * complete, so an interrupted installation starts again. `repository`: the clone whose history has the release.
+ */
+export function installRelease(
+  release: Release,
+  { repository = root, ...cache }: Partial<CacheOptions> & { readonly repository?: string } = {},
+): Promise<string> {
+  const { cacheDir = defaultCacheDir() } = cache;
+  const folder = join(cacheDir, "releases", release.commit);
+  return makeOnce(
+    folder,
+    { ...cache, cacheDir, lockFile: `${folder}.lock` },
+    async (draft, tell, scratch) => {
+      tell(`installing release ${release.version}`);
+      await ensureCommit(release, repository);
+      const archive = join(scratch, "sources.tar");
+      const options = { endsWithUs: true, signal: cache.signal };
+      await runCommand("git", ["archive", "--output", archive, release.commit], {
+        ...options,
+        cwd: repository,
+      });
+      await runCommand("tar", ["--extract", "--no-same-owner", "--file", archive], {
+        ...options,
+        cwd: draft,
+      });
+      const workspaces = WORKSPACES.map((name) => `--workspace=${name}`);
+      const flags = ["--omit=dev", "--ignore-scripts", "--prefer-offline", `--prefix=${draft}`];
+      await runCommand("npm", ["ci", ...flags, ...workspaces], { ...options, cwd: draft });
+    },
+  );
+}
+
+/** Fetches the release's commit if the clone lacks it, as a shallow one does. */
+export async function ensureCommit({ version, commit }: Release, repository: string): Promise<void> {
+  const env = { ...process.env, GIT_TERMINAL_PROMPT: "0" };
+  const git = (...args: string[]): Promise<string> =>
+    runCommand("git", args, { cwd: repository, env, endsWithUs: true });
+  try {
+    await git("cat-file", "-e", `${commit}^{tree}`).catch(async () => {
+      // `--depth` would make a complete clone shallow.
+      const isShallow = (await git("rev-parse", "--is-shallow-repository")).trim() === "true";
+      await git("fetch", "--no-tags", ...(isShallow ? ["--depth=1"] : []), "origin", commit);
+    });
+  } catch (cause) {
+    throw new Error(
+      `Release ${version} is commit ${commit}, which ${repository} lacks and cannot fetch from origin. ` +
+        "Run `git fetch --unshallow`, or clone the repository with its history.",
+      { cause },
+    );
+  }
+}
+
+/** The Go programs of one version. */
+export interface PodPrograms {
+  readonly agentImage: ClusterImage;
+  /** Path of the mesh relay. */
+  readonly linksProgram: string;
+}
+
+/** Builds the Go programs of the sources in `folder` by their own recipe, or finds them in the cache. */
+export async function buildPodPrograms(folder: string): Promise<PodPrograms> {
+  const entry = pathToFileURL(join(folder, "kubernetes/src/index.ts")).href;
+  const { buildAgent, ensureImage }: typeof import("@dekuper/kubernetes") = await import(entry);
+  const [cacheDir, onProgress] = [defaultCacheDir(), printProgress()];
+  return {
+    linksProgram: join(await buildAgent(cacheDir, onProgress), "internet"),
+    agentImage: await ensureImage("agent", { cacheDir, onProgress }),
+  };
+}
+
+if (import.meta.main) {
+  for (const release of releases) {
+    const folder = await installRelease(release, { onProgress: printProgress() });
+    console.log(`${release.version}: ${folder}`);
+    await buildPodPrograms(folder);
+  }
+}

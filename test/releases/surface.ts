@@ -1,0 +1,155 @@
+/** Reads what a version offers to programs from that version's own code. Each function returns facts for a snapshot. */
+import { globSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { pathToFileURL } from "node:url";
+import type { Command } from "commander";
+import ts from "typescript";
+import type { Version } from "./version.ts";
+
+/** The folders of the published packages. */
+const PACKAGES = ["protocol", "client", "oracle", "cli"];
+
+const load = <Module>({ folder }: Version, path: string): Promise<Module> =>
+  import(pathToFileURL(join(folder, path)).href);
+const readJson = <Value>({ folder }: Version, path: string): Value =>
+  JSON.parse(readFileSync(join(folder, path), "utf8"));
+
+/** The programs of the packages, and each entry point's values, types and members of types. */
+async function exportsOf(version: Version): Promise<string[]> {
+  type Manifest = { name: string; bin?: object; exports?: Record<string, string> };
+  const manifests = PACKAGES.map((at) => ({ at, ...readJson<Manifest>(version, `${at}/package.json`) }));
+  const entries = manifests.flatMap(({ at, name, exports = {} }) =>
+    Object.entries(exports).map(([subpath, file]) => ({
+      name: name + subpath.slice(1),
+      path: join(at, file),
+    })),
+  );
+  const program = ts.createProgram(
+    entries.map(({ path }) => join(version.folder, path)),
+    { module: ts.ModuleKind.NodeNext, target: ts.ScriptTarget.ESNext, strict: true, types: [] },
+  );
+  const checker = program.getTypeChecker();
+  const facts = manifests.flatMap(({ name, bin = {} }) =>
+    Object.keys(bin).map((each) => `${name}: program ${each}`),
+  );
+  for (const { name, path } of entries) {
+    for (const value of Object.keys(await load<object>(version, path))) facts.push(`${name}: value ${value}`);
+    const source = program.getSourceFile(join(version.folder, path));
+    const module = source && checker.getSymbolAtLocation(source);
+    for (const symbol of module ? checker.getExportsOfModule(module) : [])
+      facts.push(...typeFacts(checker, symbol).map((fact) => `${name}: type ${fact}`));
+  }
+  return facts;
+}
+
+/** An exported type with the public members that Dekuper's own sources declare. Empty for a mere value. */
+function typeFacts(checker: ts.TypeChecker, exported: ts.Symbol): string[] {
+  const symbol = exported.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(exported) : exported;
+  if (!(symbol.flags & ts.SymbolFlags.Type)) return [];
+  const isPublic = (declaration: ts.Declaration): boolean =>
+    !declaration.getSourceFile().isDeclarationFile &&
+    !(ts.getCombinedModifierFlags(declaration) & ts.ModifierFlags.NonPublicAccessibilityModifier);
+  const type = checker.getDeclaredTypeOfSymbol(symbol);
+  const members = (type.isUnion() ? type.types : [type]).flatMap((each) =>
+    each.isStringLiteral()
+      ? [` "${each.value}"`]
+      : checker
+          .getPropertiesOfType(each)
+          .filter(({ name, declarations }) => /^[a-z]/i.test(name) && declarations?.some(isPublic))
+          .map(({ name }) => `.${name}`),
+  );
+  return ["", ...members].map((member) => exported.name + member);
+}
+
+/** Each command with the numbers of arguments that it takes, its flags, and their defaults. */
+async function commandsOf(version: Version): Promise<string[]> {
+  const { buildProgram } = await load<typeof import("../../cli/src/program.ts")>(
+    version,
+    "cli/src/program.ts",
+  );
+  const { runtimeOf } = await load<typeof import("../../cli/src/run.ts")>(version, "cli/src/run.ts");
+  const factsOf = (command: Command, name: string): string[] => {
+    const args = command.registeredArguments;
+    const counts = [...Array(args.length + 1).keys()].slice(args.filter(({ required }) => required).length);
+    const flags = command.options.flatMap(({ long, short, required, optional, variadic, defaultValue }) =>
+      [long, short].flatMap((flag) =>
+        flag === undefined
+          ? []
+          : [
+              ...(required ? [] : [flag]),
+              ...(required || optional ? [`${flag} VALUE`] : []),
+              ...(variadic ? [`${flag} VALUE...`] : []),
+              ...(defaultValue === undefined ? [] : [`${flag} is ${defaultValue} by default`]),
+            ],
+      ),
+    );
+    return [
+      ...counts.map((count) => name + " ARGUMENT".repeat(count)),
+      ...(args.at(-1)?.variadic ? [`${name} ARGUMENT...`] : []),
+      ...flags.map((flag) => `${name} ${flag}`),
+      ...command.commands.flatMap((child) => factsOf(child, `${name} ${child.name()}`)),
+    ];
+  };
+  return factsOf(buildProgram(runtimeOf(AbortSignal.abort())), "dekuper");
+}
+
+async function errorCodesOf(version: Version): Promise<string[]> {
+  const { catalogue } = await load<typeof import("@dekuper/protocol")>(version, "protocol/src/index.ts");
+  return Object.keys(catalogue);
+}
+
+interface JsonSchema {
+  readonly type?: string | readonly string[];
+  readonly enum?: readonly unknown[];
+  readonly const?: unknown;
+  readonly properties?: Readonly<Record<string, JsonSchema>>;
+  readonly required?: readonly string[];
+  readonly additionalProperties?: JsonSchema | boolean;
+  readonly items?: JsonSchema;
+  readonly anyOf?: readonly JsonSchema[];
+  readonly oneOf?: readonly JsonSchema[];
+}
+
+/** Each field of a task file, with the types and the choices that it takes, and whether it can be left out. */
+async function taskFieldsOf(version: Version): Promise<string[]> {
+  const factsOf = (schema: JsonSchema, path: string): string[] => [
+    ...[schema.type ?? []].flat().map((type) => `${path} takes ${type}`),
+    ...[schema.enum ?? schema.const ?? []].flat().map((choice) => `${path} takes ${JSON.stringify(choice)}`),
+    ...[...(schema.anyOf ?? []), ...(schema.oneOf ?? [])].flatMap((each) => factsOf(each, path)),
+    ...(schema.items ? factsOf(schema.items, `${path}[]`) : []),
+    ...(typeof schema.additionalProperties === "object"
+      ? factsOf(schema.additionalProperties, `${path}.*`)
+      : []),
+    ...Object.entries(schema.properties ?? {}).flatMap(([key, field]) => [
+      ...(schema.required?.includes(key) ? [] : [`${path}.${key} is optional`]),
+      ...factsOf(field, `${path}.${key}`),
+    ]),
+  ];
+  return factsOf(readJson(version, "protocol/task.schema.json"), "task");
+}
+
+/** Each key of node.yaml with its variable, and whether it can be left out. */
+async function nodeSettingsOf(version: Version): Promise<string[]> {
+  type Settings = typeof import("../../oracle/src/config/settings.ts");
+  const { oracleSettings } = await load<Settings>(version, "oracle/src/config/settings.ts");
+  return oracleSettings().flatMap(({ key, environment, required }) => [
+    `${key} is set by ${environment}`,
+    ...(required ? [] : [`${key} is optional`]),
+  ]);
+}
+
+/** The app's routes, which Next.js takes from the names of folders. */
+async function routesOf({ folder }: Version): Promise<string[]> {
+  const files = globSync("**/{page.tsx,route.ts}", { cwd: join(folder, "frontend/app") });
+  return files.map((file) => dirname(`/${file}`).replace(/\[\w+\]/g, "*"));
+}
+
+/** The snapshots that need no market, by name. */
+export const surfaces: Readonly<Record<string, (version: Version) => Promise<string[]>>> = {
+  exports: exportsOf,
+  commands: commandsOf,
+  "error-codes": errorCodesOf,
+  "task-fields": taskFieldsOf,
+  "node-settings": nodeSettingsOf,
+  routes: routesOf,
+};
