@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 import { DekuperError } from "@dekuper/protocol";
 import { invalid } from "../task.ts";
 import type { Env } from "./bucket/login.ts";
-import type { ResultCopy } from "./result-files.ts";
+import { type CopiedResult, isLog, type ResultCopy } from "./result-files.ts";
 
 /** Time limit for the first answer of Hugging Face, in milliseconds. */
 const CHECK_MS = 20_000;
@@ -23,8 +23,13 @@ function placeOf(address: string): HubPlace {
   throw invalid("output.to", address, "hf://ORG/NAME or hf://datasets/ORG/NAME");
 }
 
+interface HubLogin {
+  readonly accessToken: string;
+  readonly hubUrl: string;
+}
+
 /** Address and token that other programs use for Hugging Face on this machine. Throws `LOGIN_MISSING`. */
-async function loginOf(env: Env = process.env) {
+async function loginOf(env: Env = process.env): Promise<HubLogin> {
   const home = env.HF_HOME || join(env.HOME || homedir(), ".cache", "huggingface");
   const kept = await readFile(env.HF_TOKEN_PATH || join(home, "token"), "utf8").catch(() => "");
   const accessToken = env.HF_TOKEN || kept.trim();
@@ -49,10 +54,14 @@ export async function checkHubTarget(address: string, env?: Env, signal?: AbortS
 }
 
 /** Uploads the files of a result as one commit, with the user's own token. Throws `BUCKET_REFUSED`. */
-export async function copyToHub(options: ResultCopy): Promise<void> {
-  const { files, to, env, signal } = options;
+export async function copyToHub(options: ResultCopy): Promise<CopiedResult> {
+  const { to, env, signal } = options;
   const { repo, path } = placeOf(to);
   const login = await loginOf(env);
+  const isLogWithheld =
+    options.files.some(isLog) && !options.publicLog && !(await isPrivate(to, login, signal));
+  const files = options.files.filter((file) => !(isLogWithheld && isLog(file)));
+  if (isLogWithheld && files.length === 0) return { isLogWithheld };
   const { uploadFiles } = await import("@huggingface/hub");
   const entries = files.map((file) => ({
     path: [path, ...file.path].filter(Boolean).join("/"),
@@ -66,6 +75,23 @@ export async function copyToHub(options: ResultCopy): Promise<void> {
     signal?.throwIfAborted();
     throw refused(to, error, "The token needs the right to write to the repository.");
   });
+  return { isLogWithheld };
+}
+
+/** Tells whether Hugging Face calls a repository private. A gated one is not: strangers can get access. Throws `BUCKET_REFUSED`. */
+async function isPrivate(address: string, login: HubLogin, signal?: AbortSignal): Promise<boolean> {
+  const { repo } = placeOf(address);
+  try {
+    const answer = await fetch(`${login.hubUrl}/api/${repo.type}s/${repo.name}`, {
+      headers: { authorization: `Bearer ${login.accessToken}` },
+      signal: AbortSignal.any([AbortSignal.timeout(CHECK_MS), ...(signal ? [signal] : [])]),
+    });
+    if (!answer.ok) throw new Error(`Hugging Face answers ${answer.status}`);
+    return ((await answer.json()) as { readonly private?: unknown }).private === true;
+  } catch (error) {
+    signal?.throwIfAborted();
+    throw refused(address, error, "Check that the repository exists and that the token may read it.");
+  }
 }
 
 const refused = (address: string, cause: unknown, hint: string) =>

@@ -17,11 +17,22 @@ export interface ResultCopy {
   readonly files: readonly ResultFile[];
   /** For example `s3://bucket/results` or `hf://org/name`. */
   readonly to: string;
+  /** Copies the logs even if everyone can read them at `to`. Default: false. */
+  readonly publicLog?: boolean | undefined;
   readonly env?: Env | undefined;
   /** Both in bytes. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
+
+/** What a copy of a result lacks. */
+export interface CopiedResult {
+  /** The logs were not copied, because everyone can read the copy. */
+  readonly isLogWithheld: boolean;
+}
+
+/** Tells whether a file is a worker's log: `log`, or one in `logs/`. The task's own files are in `output/`. */
+export const isLog = ({ path: [first] }: ResultFile): boolean => first === "log" || first === "logs";
 
 /** Lists the files in a result's folder. Links are left out, because buckets have none. */
 export async function resultFiles(folder: string): Promise<readonly ResultFile[]> {

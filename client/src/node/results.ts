@@ -1,7 +1,7 @@
 import type { Env } from "./bucket/login.ts";
 import { checkBucketTarget, copyToBucket } from "./bucket/results.ts";
 import { checkHubTarget, copyToHub } from "./hub-results.ts";
-import { type ResultCopy, resultFiles } from "./result-files.ts";
+import { type CopiedResult, type ResultCopy, resultFiles } from "./result-files.ts";
 
 const isHub = (address: string) => address.startsWith("hf://");
 
@@ -11,12 +11,12 @@ export function checkTarget(address: string, env?: Env, signal?: AbortSignal): P
 }
 
 /**
- * Copies a run's folder to a bucket or a repository of Hugging Face, with the user's own login. Files keep their paths. Throws
- * `BUCKET_REFUSED`.
+ * Copies a run's folder to a bucket or a repository of Hugging Face, with the user's own login. Files keep their paths. A public
+ * place gets no logs without `publicLog`. Throws `BUCKET_REFUSED`.
  */
 export async function copyResult(
   options: Omit<ResultCopy, "files"> & { readonly folder: string },
-): Promise<void> {
+): Promise<CopiedResult> {
   const files = await resultFiles(options.folder);
-  await (isHub(options.to) ? copyToHub : copyToBucket)({ ...options, files });
+  return (isHub(options.to) ? copyToHub : copyToBucket)({ ...options, files });
 }

@@ -1,5 +1,6 @@
 import { text } from "node:stream/consumers";
 import { type InputLinks, pathProblem } from "@dekuper/protocol";
+import { z } from "zod";
 import { type Get, HUB, nameOf, Unfit } from "./get.ts";
 
 /** Maximum number of pages of a repository's list. Each has about 1,000 files. */
@@ -33,14 +34,23 @@ export async function filesOf(
   const [url = "", sum = ""] = from.split("#");
   const [kind, hex = ""] = sum.split("=");
   if (kind === "sha256") return [{ path: "", url, hash: { kind, hex }, key: `sha256:${hex}` }];
+  return bucketFiles(url, links);
+}
+
+/** Collects the pages of links. Throws `Unfit` unless they hold each file once. */
+async function bucketFiles(url: string, links: AskLinks): Promise<RemoteFile[]> {
   const files: RemoteFile[] = [];
-  for (let total = 1; files.length < total; ) {
+  let total: number | undefined;
+  do {
     const page = await links(files.length);
-    total = page.total;
+    total ??= page.total;
     if (total > MAX_FILES) throw new Unfit(`it has ${total} files, at most ${MAX_FILES} are possible`);
+    const end = files.length + page.files.length;
+    if (page.total !== total || page.first !== files.length || end === files.length || end > total)
+      throw new Unfit(`its pages of links do not add up to ${total} files`);
     files.push(...linkedFiles(url, page));
-  }
-  return files;
+  } while (files.length < total);
+  return distinct(files);
 }
 
 /** The files that links lead to. */
@@ -56,24 +66,35 @@ export function linkedFiles(base: string, { query, files }: InputLinks): RemoteF
   }));
 }
 
-interface HubEntry {
-  readonly type: string;
-  readonly path: string;
-  readonly oid: string;
-  readonly size: number;
-  readonly lfs?: { readonly oid: string };
-}
+/** A page of a repository's list. Only files need a size and a hash. */
+const hubPageSchema = z.array(
+  z.union([
+    z.object({
+      type: z.literal("file"),
+      path: z.string().min(1),
+      oid: z.string(),
+      size: z.int().nonnegative(),
+      lfs: z.object({ oid: z.string() }).nullish(),
+    }),
+    z.object({ type: z.string().refine((type) => type !== "file") }).transform(() => undefined),
+  ]),
+);
 
 async function repositoryFiles(source: string, get: Get, signal: AbortSignal): Promise<RemoteFile[]> {
   const [name = "", commit = ""] = source.split("@");
   const kind = name.startsWith("datasets/") ? "" : "models/";
   const files: RemoteFile[] = [];
   let url: string | undefined = `${HUB}/api/${kind}${name}/tree/${commit}?recursive=true`;
-  for (let pages = 0; url !== undefined; pages++) {
-    if (pages === MAX_PAGES) throw new Unfit(`${name} has too many files`);
+  const asked = new Set<string>();
+  while (url !== undefined) {
+    if (asked.size === MAX_PAGES) throw new Unfit(`${name} has too many files`);
+    if (asked.has(url)) throw new Unfit(`the listing of ${name} repeats a page`);
+    asked.add(url);
     const answer = await get({ url, signal });
-    for (const { type, path, oid, size, lfs } of JSON.parse(await text(answer)) as HubEntry[]) {
-      if (type !== "file") continue;
+    // A page that is cut off is no JSON. That error is not `Unfit`, so the node lists again.
+    const page = hubPageSchema.safeParse(JSON.parse(await text(answer)));
+    if (!page.success) throw new Unfit(`the answer for ${name} is no listing`);
+    for (const { path, oid, size, lfs } of page.data.filter((entry) => entry !== undefined)) {
       const hex = lfs?.oid ?? oid;
       files.push({
         path: checked(path),
@@ -84,7 +105,30 @@ async function repositoryFiles(source: string, get: Get, signal: AbortSignal): P
         key: `${lfs ? "sha256" : "git"}:${hex}`,
       });
     }
-    url = /<([^>]+)>\s*;\s*rel="next"/.exec(String(answer.headers.link))?.[1];
+    url = nextPageOf(String(answer.headers.link ?? ""), url);
+  }
+  return distinct(files);
+}
+
+/** Finds the next page in a `Link` header (RFC 8288). Returns undefined on the last page. */
+function nextPageOf(header: string, url: string): string | undefined {
+  for (const [, target = "", parameters = ""] of header.matchAll(/<([^>]*)>([^<]*)/g)) {
+    const [, quoted, bare] = /;\s*rel\s*=\s*(?:"([^"]*)"|([^\s;,]+))/i.exec(parameters) ?? [];
+    const relations = (quoted ?? bare ?? "").toLowerCase().split(/\s+/);
+    if (!relations.includes("next")) continue;
+    const next = URL.parse(target, url);
+    if (next === null) throw new Unfit("its listing has a next page without an address");
+    return next.href;
+  }
+  return undefined;
+}
+
+/** Throws `Unfit` if a path occurs twice: then pages overlap, and others may be missing. */
+function distinct(files: RemoteFile[]): RemoteFile[] {
+  const paths = new Set<string>();
+  for (const { path } of files) {
+    if (paths.has(path)) throw new Unfit(`its listing repeats ${JSON.stringify(nameOf(path))}`);
+    paths.add(path);
   }
   return files;
 }

@@ -1,15 +1,9 @@
 import { open } from "node:fs/promises";
 import { DekuperError } from "@dekuper/protocol";
 import { AwsClient, AwsV4Signer } from "aws4fetch";
+import { type BucketFile, IncompleteListing, listFiles } from "./listing.ts";
 import { type BucketLogin, bucketLogin, type Env } from "./login.ts";
-
-/** A file in a bucket. */
-export interface BucketFile {
-  readonly key: string;
-  /** Bytes. */
-  readonly size: number;
-  readonly etag: string;
-}
+import { textOf } from "./xml.ts";
 
 /** How long links are valid, in seconds. */
 const LINK_SECONDS = 3_600;
@@ -61,22 +55,44 @@ export class Bucket {
     return `${this.base}/${encodeKey(key)}`;
   }
 
-  /** The first files whose keys begin with a prefix, in order. */
+  /** The first files whose keys begin with a prefix, in order. Throws `BUCKET_REFUSED` if some may be missing. */
   async list(prefix: string, most: number): Promise<BucketFile[]> {
-    const files: BucketFile[] = [];
-    for (let next: string | undefined = ""; next !== undefined && files.length < most; ) {
-      const query = new URLSearchParams({ "list-type": "2", "encoding-type": "url", prefix });
-      if (next !== "") query.set("continuation-token", next);
-      const page = await (await this.ask("", { query })).text();
-      for (const [, entry = ""] of page.matchAll(/<Contents>(.*?)<\/Contents>/gs)) {
-        const key = decodeURIComponent(textOf(entry, "Key").replaceAll("+", " "));
-        const etag = textOf(entry, "ETag").replace(/^(&quot;|"|&#34;)|(&quot;|"|&#34;)$/g, "");
-        // Consoles show folders with the help of empty files.
-        if (!key.endsWith("/")) files.push({ key, size: Number(textOf(entry, "Size")), etag });
-      }
-      next = textOf(page, "NextContinuationToken") || undefined;
-    }
-    return files.slice(0, most);
+    const page = async (query: URLSearchParams): Promise<string> =>
+      (await this.ask("", { query })).text().catch((cause: unknown) => {
+        this.signal?.throwIfAborted();
+        throw new IncompleteListing("a page is cut off", { cause });
+      });
+    return listFiles(page, prefix, most).catch((cause: unknown) => {
+      if (!(cause instanceof IncompleteListing)) throw cause;
+      const { name } = this;
+      const message = `s3://${name}/${prefix}: the listing is not complete: ${cause.message}.`;
+      throw new DekuperError("BUCKET_REFUSED", message, {
+        details: { bucket: name, key: prefix, reason: "IncompleteListing" },
+        hint: "Try again. If it fails again, check that AWS_ENDPOINT_URL names a store that has ListObjectsV2.",
+        cause,
+      });
+    });
+  }
+
+  /** Tells whether a file can be read without a login. Throws `BUCKET_REFUSED` if the bucket does not answer. */
+  async isPublic(key: string): Promise<boolean> {
+    const { signal = null } = this;
+    const url = this.addressOf(key);
+    const answer = await fetch(url, { signal, redirect: "manual" }).catch((cause: unknown) => {
+      signal?.throwIfAborted();
+      throw this.refused(key, `${new URL(url).host} does not answer`, "", cause);
+    });
+    await answer.body?.cancel();
+    return answer.ok;
+  }
+
+  /** Makes an empty file. */
+  async putEmpty(key: string): Promise<void> {
+    await this.ask(key, { method: "PUT", body: "" });
+  }
+
+  async remove(key: string): Promise<void> {
+    await this.ask(key, { method: "DELETE" });
   }
 
   /** Signs links to files. They differ in their path and signature only. */
@@ -193,7 +209,3 @@ export const encodeKey = (key: string): string =>
   encodeURIComponent(key)
     .replaceAll("%2F", "/")
     .replace(/[!'()*]/g, (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`);
-
-/** Returns the text of an XML element, or an empty text if the element is missing. */
-const textOf = (xml: string, name: string): string =>
-  new RegExp(`<${name}>(.*?)</${name}>`, "s").exec(xml)?.[1] ?? "";

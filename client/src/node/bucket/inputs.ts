@@ -8,7 +8,8 @@ import {
   type TaskFile,
   type WantedLinks,
 } from "@dekuper/protocol";
-import { Bucket, type BucketFile, encodeKey, parseBucketAddress } from "./bucket.ts";
+import { Bucket, encodeKey, parseBucketAddress } from "./bucket.ts";
+import type { BucketFile } from "./listing.ts";
 import type { Env } from "./login.ts";
 
 export type SignLinks = (wanted: WantedLinks) => Promise<InputLinks>;

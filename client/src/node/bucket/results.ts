@@ -1,5 +1,5 @@
 import { isDekuperError } from "@dekuper/protocol";
-import type { ResultCopy } from "../result-files.ts";
+import { type CopiedResult, isLog, type ResultCopy, type ResultFile } from "../result-files.ts";
 import { Bucket, parseBucketAddress } from "./bucket.ts";
 import type { Env } from "./login.ts";
 
@@ -19,26 +19,48 @@ export async function checkBucketTarget(address: string, env?: Env, signal?: Abo
 }
 
 /** Copies the files of a result into a bucket, with the user's own login. Throws `BUCKET_REFUSED`. */
-export async function copyToBucket(options: ResultCopy): Promise<void> {
+export async function copyToBucket(options: ResultCopy): Promise<CopiedResult> {
   const { files, env, onProgress } = options;
   const { name, path } = parseBucketAddress(options.to, "output.to");
   const failed = new AbortController();
   const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])]);
   const bucket = await Bucket.open(name, env, signal);
+  const keyOf = (file: ResultFile): string => [path, ...file.path].filter(Boolean).join("/");
   const total = files.reduce((sum, { size }) => sum + size, 0);
   let done = 0;
-  const waiting = files.values();
-  const copy = async () => {
-    for (const { absolute, path: own, size } of waiting)
-      await bucket.put([path, ...own].filter(Boolean).join("/"), absolute, size, (bytes) => {
-        done += bytes;
-        onProgress?.(done, total);
-      });
+  const copy = async (some: readonly ResultFile[]): Promise<void> => {
+    const waiting = some.values();
+    const next = async (): Promise<void> => {
+      for (const file of waiting)
+        await bucket.put(keyOf(file), file.absolute, file.size, (bytes) => {
+          done += bytes;
+          onProgress?.(done, total);
+        });
+    };
+    await Promise.all(Array.from({ length: AT_ONCE }, next));
   };
+  const [logs, others] = [files.filter(isLog), files.filter((file) => !isLog(file))];
   try {
-    await Promise.all(Array.from({ length: AT_ONCE }, copy));
+    await copy(others);
+    const [log] = logs.map(keyOf);
+    const isLogWithheld =
+      log !== undefined && !options.publicLog && (await wouldBePublic(bucket, log, others.map(keyOf)[0]));
+    if (!isLogWithheld) await copy(logs);
+    return { isLogWithheld };
   } catch (error) {
     failed.abort(error);
     throw error;
   }
+}
+
+/**
+ * Tells whether a new file could be read without a login. Stores grant that in many ways, so it tries to read a file: `sibling`,
+ * which was just copied, or else an empty one at `key`.
+ */
+async function wouldBePublic(bucket: Bucket, key: string, sibling: string | undefined): Promise<boolean> {
+  if (sibling !== undefined) return bucket.isPublic(sibling);
+  await bucket.putEmpty(key);
+  if (!(await bucket.isPublic(key))) return false;
+  await bucket.remove(key).catch(() => undefined); // a login that may only write leaves the empty file
+  return true;
 }
