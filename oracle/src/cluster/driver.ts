@@ -84,8 +84,10 @@ export interface LeaseObservation extends LeaseRef {
   readonly reason?: string;
   /** What a pending lease is waiting for, or why it is gone, as a sentence for people. */
   readonly message?: string;
-  /** A worker exceeded its storage. The kubelet then deletes the pod with its output. */
+  /** A worker exceeded its storage. Its agent has ended the command, or the kubelet has deleted the pod with its files. */
   readonly diskFull?: boolean;
+  /** What the daemon can do with these pods, whose agents may be older. Missing until an agent has reported. */
+  readonly features?: readonly string[];
   /** Bytes that the workers have exchanged with the Internet. */
   readonly traffic?: Traffic;
   /** sha-256 of the image's manifest, as the container runtime resolved it. */
@@ -143,8 +145,10 @@ export interface RunOrder {
   readonly trees?: readonly KeyedTree[] | undefined;
   /** Roots of the checkpoint's trees, by rank. Every worker gets the files of all. */
   readonly checkpoint?: readonly Digest[];
-  /** Roots of what earlier attempts wrote to /output, by `NODE_RANK`. A pod that takes over a rank gets its files. */
+  /** Roots of what earlier attempts wrote to /output and the working folder, by `NODE_RANK`. A pod that takes over a rank gets its files. */
   readonly outputs?: readonly (Digest | undefined)[] | undefined;
+  /** Names of the variables whose values the agents mask in the log. */
+  readonly masked?: readonly string[] | undefined;
   /** Seconds until the commands get SIGTERM. Their output can still be read afterwards. */
   readonly runSeconds: number;
   /** Minimum number of workers for the start. Default: all. */

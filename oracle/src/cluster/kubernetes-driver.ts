@@ -16,7 +16,7 @@ import { type AgentLink, AgentRefusal } from "./agents/agent-link.ts";
 import { Agents } from "./agents/agents.ts";
 import { type ReadyWorker, startAttempt } from "./agents/attempt.ts";
 import { connectAgents } from "./agents/mesh.ts";
-import { openSession } from "./agents/session.ts";
+import { openSession, replacement } from "./agents/session.ts";
 import { receiveSnapshot } from "./agents/snapshot.ts";
 import { openTrees, PODS_AT_A_TIME, sendParts } from "./agents/trees.ts";
 import { asDekuperError } from "./api/api-errors.ts";
@@ -240,8 +240,14 @@ class KubernetesDriver implements ClusterDriver {
 
   join(key: LeaseRef, rank: number, target: SessionTarget, signal: AbortSignal): Promise<Duplex> {
     return this.guard("open the session", async () => {
-      const link = await this.knownWorker(key, rank, signal);
-      return openSession(this.agents.sessionsOf(link) ?? link, target, signal);
+      try {
+        const link = await this.knownWorker(key, rank, signal);
+        return await openSession(this.agents.sessionsOf(link) ?? link, target, signal);
+      } catch (error) {
+        if (!("isAgain" in target && target.isAgain)) throw error;
+        const pod = podsByRank(await this.running(key, signal), rank + 1)[rank];
+        throw replacement(pod, this.agents.stateOf) ?? error;
+      }
     });
   }
 

@@ -1,5 +1,6 @@
 import type {
   Digest,
+  EndReason,
   Envelope,
   Member,
   Order,
@@ -40,6 +41,10 @@ export interface LeaseSecrets {
   readonly inputs?: Digest | undefined;
   /** Name of the checkpoint bundle from which the commands continue. */
   readonly checkpoint?: Digest | undefined;
+  /** Name of the output bundle whose files return to their places. */
+  readonly output?: Digest | undefined;
+  /** Names of the variables whose values are masked in the log. */
+  readonly masked?: readonly string[] | undefined;
 }
 
 /** A worker's folder in a bundle. */
@@ -86,7 +91,7 @@ export interface SignedResult {
 }
 
 /** Why the node stopped a running command. */
-export type StopCause = "consumer" | "money" | "time" | "cut-off";
+export type StopCause = "consumer" | "money" | "time" | "cut-off" | "disk-full";
 
 /** The journal's record of a prepared or hired lease. */
 export interface LeaseRecord {
@@ -120,18 +125,24 @@ export interface LeaseRecord {
   readonly attemptAt?: number;
   /** Time at which the node decided on this attempt, in Unix seconds of the chain's time. Undefined for the first one. */
   readonly restartedAt?: number;
-  /** Number of consecutive attempts that ended within a minute or without a new checkpoint. */
+  /** Number of consecutive attempts that ended within a minute or without saving anything new. */
   readonly strikes: number;
   /** The checkpoint from which this attempt continues. Undefined: the one from the consumer, if any. */
   readonly resume?: Digest;
+  /** The output with which this attempt began, if an earlier attempt wrote it. */
+  readonly resumeOutput?: Digest;
   /** The attempt whose last checkpoint was taken, after it had ended. */
   readonly savedAttempt?: number;
   readonly stopCause?: StopCause;
+  /** What the consumer gave as the reason for its stop. */
+  readonly stopReason?: EndReason;
   /** When the command was last told to end, Unix seconds. */
   readonly stopSentAt?: number;
   readonly run?: EndedRun;
   /** The last copy of all workers' CHECKPOINT_DIR. */
   readonly checkpoint?: StoredBundle;
+  /** The copy before `checkpoint`. */
+  readonly previousCheckpoint?: StoredBundle;
   /** The last copy of all workers' /output. */
   readonly output?: StoredBundle;
   /** The newest checkpoint of which a client has a copy. */

@@ -1,4 +1,4 @@
-import type { Digest, LeaseRef, Member, Refusal } from "@dekuper/protocol";
+import type { Digest, EndReason, LeaseRef, Member, Refusal } from "@dekuper/protocol";
 import { type Address, getAddress, type Hex } from "viem";
 import type { Database, Row } from "./database.ts";
 import { fromJson, toJson } from "./json.ts";
@@ -141,18 +141,24 @@ export class LeaseJournal {
 
   /**
    * All commands are to start again, from the newest checkpoint. `at` in Unix seconds of the chain's time. A restart counts as a
-   * strike if the attempt made no progress, or if its command failed soon.
+   * strike if the attempt made no progress, or if its command failed soon. Progress is a new checkpoint, or new output of a worker
+   * that was lost after some time.
    */
   recordRestart(lease: LeaseRef, at: number, cause: RestartCause): void {
-    this.change(lease, ({ steps, attempt, attemptAt = at, strikes, checkpoint, resume }) => {
-      const hasProgress = checkpoint !== undefined && checkpoint.digest !== resume;
-      const isFine = hasProgress && (cause !== "command-failed" || at - attemptAt >= SHORT_SECONDS);
+    this.change(lease, (facts) => {
+      const { steps, attempt, attemptAt = at, strikes, checkpoint, resume, output, resumeOutput } = facts;
+      const hasCheckpoint = checkpoint !== undefined && checkpoint.digest !== resume;
+      const hasOutput = output !== undefined && output.digest !== resumeOutput;
+      const hasLasted = at - attemptAt >= SHORT_SECONDS;
+      const isFine =
+        cause === "command-failed" ? hasCheckpoint && hasLasted : hasCheckpoint || (hasOutput && hasLasted);
       return {
         steps: steps.filter((step) => step !== "started"),
         attempt: attempt + 1,
         restartedAt: at,
         strikes: isFine ? 0 : strikes + Number(cause !== "worker-back"),
         ...(checkpoint === undefined ? {} : { resume: checkpoint.digest }),
+        ...(output === undefined ? {} : { resumeOutput: output.digest }),
       };
     });
     this.did("restarted");
@@ -164,12 +170,14 @@ export class LeaseJournal {
     this.did("saved");
   }
 
-  /** Records that the command must end and never start again. Later causes are ignored. */
-  recordStop(lease: LeaseRef, cause: StopCause): void {
-    this.change(lease, (facts) => ({
-      ...withStep(facts, "stop_asked"),
-      stopCause: facts.stopCause ?? cause,
-    }));
+  /** Records that the command must end and never start again. Later causes and reasons are ignored. */
+  recordStop(lease: LeaseRef, cause: StopCause, reason?: EndReason): void {
+    this.change(lease, (facts) => {
+      const stopCause = facts.stopCause ?? cause;
+      // The chain may show a consumer's stop before the consumer says why.
+      const stopReason = facts.stopReason ?? (stopCause === cause ? reason : undefined);
+      return { ...withStep(facts, "stop_asked"), stopCause, ...(stopReason && { stopReason }) };
+    });
     this.did("stop_asked");
   }
 
@@ -198,7 +206,8 @@ export class LeaseJournal {
       const before = this.find(lease)?.[kind];
       const kept = [before, bundle].flatMap((one) => (one === undefined ? [] : holdersOf(one)));
       this.parts.keepOnly(lease, kind, kept);
-      this.change(lease, () => ({ [kind]: bundle }));
+      const previous = kind === "checkpoint" && before !== undefined ? { previousCheckpoint: before } : {};
+      this.change(lease, () => ({ [kind]: bundle, ...previous }));
       this.parts.add(lease, kind, bundle.digest, [bundle.digest]);
       for (const [root, names] of parts) this.parts.add(lease, kind, root, names);
     });

@@ -1,6 +1,7 @@
 import {
   DekuperError,
   type Deployment,
+  type Digest,
   fewestOf,
   isDekuperError,
   needsToken,
@@ -15,7 +16,7 @@ import type { ChainReader } from "../chain/reader.ts";
 import type { TransactionQueue } from "../chain/transactions.ts";
 import type { ClusterDriver, LeaseObservation } from "../cluster/driver.ts";
 import type { Downloads } from "../downloads/downloads.ts";
-import type { LeaseJournal, LeaseRecord, RestartCause, StopCause } from "../journal/leases.ts";
+import type { LeaseJournal, LeaseRecord, LeaseSecrets, RestartCause, StopCause } from "../journal/leases.ts";
 import type { BlobStore } from "../peer/peer.ts";
 import { REFUSED_SECONDS } from "../plan/lease.ts";
 import type { LeaseAction } from "../plan/plan.ts";
@@ -56,6 +57,8 @@ export interface LeaseContext {
 const HOLD_SECONDS = 3_600;
 /** Interval between looks at a download, in milliseconds. */
 const DOWNLOAD_MS = 2_000;
+/** Maximum time for the last copies of a lease that ends without a result, in milliseconds. Nobody may be paying for it. */
+const LAST_COPY_MS = 60_000;
 
 /** Carries out the planner's steps. Each is safe to repeat, because it skips what is already done. */
 export class LeaseActions {
@@ -87,6 +90,7 @@ export class LeaseActions {
         if (context.seen !== undefined) await sealResult(record, context.seen, this.deps, limit);
         return;
       case "leave":
+        await this.copyLast(context, signal);
         return journal.recordLeft(record, action.left);
       case "complete": {
         const digest = result === undefined ? zeroHash : resultDigest(result.statement);
@@ -130,7 +134,8 @@ export class LeaseActions {
         if (!(await this.fetchPrivate(record, spec.env.HF_TOKEN, limit.signal))) return;
         await material.retain(record, secrets, startedAt + HOLD_SECONDS);
         const { checkpoint: bundle } = secrets;
-        const checkpoint = bundle && (await material.treesOf(bundle, secrets));
+        const checkpoint =
+          bundle && (await material.treesOf(bundle, secrets)).filter((root) => root !== undefined);
         const leaseSeconds = terms.endsAt - this.now() - lastSeconds(order.duration);
         const run = {
           attempt,
@@ -142,7 +147,8 @@ export class LeaseActions {
             ...(spec.runInputs ?? []).map(({ tree, to, seed, salt }) => ({ root: tree, to, seed, salt })),
           ],
           ...(checkpoint === undefined ? {} : { checkpoint }),
-          outputs: journal.find(record)?.output?.trees.map((tree) => tree?.root),
+          outputs: await this.outputsOf(record, key),
+          masked: key.masked,
           runSeconds: Math.max(1, Math.min(spec.duration, leaseSeconds)),
           // The first attempt needs all workers that were sold. Later ones continue with those that are left.
           fewest: attempt === 1 ? envelope.workers : fewestOf(envelope),
@@ -157,6 +163,24 @@ export class LeaseActions {
     }
     journal.recordStart(record, startedAt, this.now());
     logs.follow(record, seen.workers, signal); // at once: the consumer waits for the first line
+  }
+
+  /** Returns the newest output of each rank: that of an earlier attempt, or else the one from the consumer. */
+  private async outputsOf(record: LeaseRecord, key: LeaseSecrets): Promise<readonly (Digest | undefined)[]> {
+    const { journal, material } = this.deps;
+    const given = key.output === undefined ? [] : await material.treesOf(key.output, key);
+    const own = journal.find(record)?.output?.trees ?? [];
+    return Array.from({ length: record.envelope.workers }, (_, place) => own[place]?.root ?? given[place]);
+  }
+
+  /** Copies the folders of the workers that are still there, so that the consumer can fetch them without a result. */
+  private async copyLast({ record, seen }: LeaseContext, signal: AbortSignal): Promise<void> {
+    const places = placesOf(seen);
+    if (!record.steps.has("started") || places.every((rank) => rank === undefined)) return;
+    const { snapshots } = this.deps;
+    await snapshots.interrupt(record);
+    await snapshots.save(record, places, AbortSignal.any([signal, AbortSignal.timeout(LAST_COPY_MS)]));
+    signal.throwIfAborted();
   }
 
   /** Downloads the inputs that need the consumer's token. Returns false until they are here, so that the planner can decide again. */

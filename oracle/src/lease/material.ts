@@ -38,11 +38,13 @@ export class Material {
    * `BLOB_NOT_FOUND` if one is missing.
    */
   async retain(lease: LeaseRef, secrets: LeaseSecrets, until?: number): Promise<void> {
-    const { spec, inputs, checkpoint } = secrets;
+    const { spec, inputs, checkpoint, output } = secrets;
     const names = new Set([spec, ...this.parts.inputsOf(lease)]);
     if (inputs !== undefined) names.add(inputs);
-    if (checkpoint !== undefined)
-      for (const name of [checkpoint, ...(await this.treesOf(checkpoint, secrets))]) names.add(name);
+    for (const bundle of [checkpoint, output])
+      if (bundle !== undefined)
+        for (const name of [bundle, ...(await this.treesOf(bundle, secrets))])
+          if (name !== undefined) names.add(name);
     const here = new Set(await this.blobs.touch([...names]));
     for (const name of names)
       if (!here.has(name))
@@ -50,10 +52,10 @@ export class Material {
     if (until !== undefined) await this.blobs.retain([...names], until);
   }
 
-  /** The roots of a checkpoint's trees, by rank. Throws `BLOB_NOT_FOUND`, or `BLOB_CORRUPT` if the key does not open it. */
-  async treesOf(bundle: Digest, secrets: LeaseSecrets): Promise<readonly Digest[]> {
+  /** The roots of a bundle's trees, by rank. Throws `BLOB_NOT_FOUND`, or `BLOB_CORRUPT` if the key does not open it. */
+  async treesOf(bundle: Digest, secrets: LeaseSecrets): Promise<readonly (Digest | undefined)[]> {
     const { workers } = await openBundle(keyOf(secrets), await this.blobs.read(bundle));
-    return workers.flatMap(({ tree }) => (tree === undefined ? [] : [tree]));
+    return workers.map(({ tree }) => tree);
   }
 }
 

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import {
   DekuperError,
   destinationsOf,
+  type EndReason,
   isDekuperError,
   type LeaseRef,
   type Member,
@@ -54,8 +55,8 @@ export class Runs implements Pick<Answers, "start" | "status" | "stop" | "kept">
     const isOver = record.isClosed || record.result !== undefined || record.left !== undefined;
     const { members = [] } = named;
     if (record.key === undefined && !isOver) {
-      const { key: seed, salt, spec, inputs, checkpoint } = named;
-      await this.take(record, { seed, salt, spec, inputs, checkpoint }, members);
+      const { key: seed, salt, spec, inputs, checkpoint, output, secrets: masked } = named;
+      await this.take(record, { seed, salt, spec, inputs, checkpoint, output, masked }, members);
     } else if (record.site !== undefined && !isDeepStrictEqual(record.members, members))
       this.deps.journal.recordMembers(record, record.site, members);
     this.deps.hurry();
@@ -64,7 +65,9 @@ export class Runs implements Pick<Answers, "start" | "status" | "stop" | "kept">
 
   async status(lease: LeaseRef, caller: Caller): Promise<RunStatus> {
     const record = this.find(lease, caller);
-    const { steps, startedAt, attempt, envelope, run, checkpoint, output, result, left } = record;
+    const { steps, startedAt, attempt, envelope, run, checkpoint, previousCheckpoint, output, result, left } =
+      record;
+    const ended = endReasonOf(record);
     const lastLogAt = await this.deps.logs.lastWrite(lease, envelope.workers);
     const fundedUntil = this.deps.termsOf(lease)?.fundedUntil;
     const traffic = (run ?? this.deps.seen(lease))?.traffic;
@@ -77,17 +80,19 @@ export class Runs implements Pick<Answers, "start" | "status" | "stop" | "kept">
       ...(fundedUntil === undefined ? {} : { fundedUntil }),
       ...(traffic === undefined || destinationsOf(envelope).length === 0 ? {} : { traffic }),
       ...(checkpoint === undefined ? {} : { checkpoint: infoOf(checkpoint) }),
+      ...(previousCheckpoint === undefined ? {} : { previousCheckpoint: infoOf(previousCheckpoint) }),
       ...(output === undefined ? {} : { output: infoOf(output) }),
       ...(envelope.providers === undefined ? {} : { links: [...this.deps.linksOf(lease)] }),
       ...(result === undefined ? {} : { result }),
       ...(left === undefined ? {} : { left }),
+      ...(ended === undefined ? {} : { ended }),
     };
   }
 
   /** Stops the commands. The node delivers their output so far. */
-  async stop(lease: LeaseRef, caller: Caller): Promise<RunStatus> {
+  async stop({ why, ...lease }: RequestOf<"stop">, caller: Caller): Promise<RunStatus> {
     const record = this.find(lease, caller);
-    if (!record.isClosed) this.deps.journal.recordStop(lease, "consumer");
+    if (!record.isClosed && record.result === undefined) this.deps.journal.recordStop(lease, "consumer", why);
     this.deps.hurry();
     return this.status(lease, caller);
   }
@@ -136,6 +141,11 @@ export function phaseOf({ steps, key, run, result, left }: LeaseRecord): RunStat
   if (!steps.has("hired") || key === undefined) return "waiting";
   if (!steps.has("started")) return "starting";
   return run === undefined ? "running" : "ending";
+}
+
+/** Returns why the commands were ended, if the outcome does not say it. */
+function endReasonOf({ stopCause, stopReason }: LeaseRecord): EndReason | undefined {
+  return stopCause === "disk-full" ? { reason: "task-disk-full" } : stopReason;
 }
 
 const infoOf = ({ digest, size, takenAt }: StoredBundle) => ({ digest, size, takenAt });

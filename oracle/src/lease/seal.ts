@@ -1,3 +1,4 @@
+import type { Envelope } from "@dekuper/protocol";
 import { zeroHash } from "viem";
 import type { LeaseObservation } from "../cluster/driver.ts";
 import type { EndedRun, LeaseRecord } from "../journal/leases.ts";
@@ -9,7 +10,10 @@ import { placesOf } from "./places.ts";
 import type { SilenceLimit } from "./silence.ts";
 import { workerStatesOf } from "./worker-states.ts";
 
-/** Stores the outputs and logs of all workers, then signs the result. Afterwards the pods are no longer needed. */
+/** Exit code after SIGTERM. */
+const TERMINATED = 128 + 15;
+
+/** Stores the checkpoints, outputs and logs of all workers, then signs the result. Afterwards the pods are no longer needed. */
 export async function sealResult(
   record: LeaseRecord,
   seen: LeaseObservation,
@@ -22,15 +26,30 @@ export async function sealResult(
   const ended = runOf(record, seen, Math.floor(clock.now() / 1000));
   journal.recordRun(record, ended);
   const { run = ended } = journal.find(record) ?? {};
+  await snapshots.lastCheckpoint(record, placesOf(seen), limit);
   const output = await snapshots.lastOutput(record, placesOf(seen), limit);
   const resultOf = async (rank: number) => {
     limit.touch();
     const log = await logs.finish(record, seen.workers[rank] ?? { rank }, limit.signal);
-    return { tree: output?.trees[rank] ?? null, log };
+    // An agent that notices the full disk writes its own line.
+    const isEvicted = record.stopCause === "disk-full" && seen.workers[rank]?.state !== "ended";
+    return { tree: output?.trees[rank] ?? null, log: isEvicted ? withEviction(log, envelope) : log };
   };
   const delivery = await sealDelivery(keyOf(key), envelope.workers, resultOf, blobs);
   const result = await signResult({ ...record, inputs: key.inputs }, run, delivery, deps);
   journal.recordResult(record, result, delivery);
+}
+
+/** Ends the log of a worker whose pod the kubelet has deleted for its full disk. */
+async function* withEviction(
+  log: AsyncIterable<Uint8Array>,
+  { resources }: Envelope,
+): AsyncIterable<Uint8Array> {
+  yield* log;
+  yield Buffer.from(
+    `dekuper: The task's files exceeded its storage of ${resources.storageMiB} MiB, so its pod was deleted. ` +
+      "The result has the last copy of its files. Raise `resources.storage`.\n",
+  );
 }
 
 /** Describes how a run ended. `now` (Unix seconds) is its end if it was stopped while a worker was missing. */
@@ -41,8 +60,10 @@ function runOf(
 ): EndedRun {
   const { end, imageDigest = zeroHash } = seen;
   const endedAt = end?.finishedAt ?? now;
+  const exitCode = end?.exitCode ?? -1;
   return {
-    exitCode: end?.exitCode ?? -1,
+    // A full disk is reported as a failure, and clients take the code 0 for a success.
+    exitCode: stopCause === "disk-full" && exitCode === 0 ? TERMINATED : exitCode,
     outOfMemory: end?.outOfMemory ?? false,
     timeLimit: end?.timeLimit ?? false,
     imageDigest,

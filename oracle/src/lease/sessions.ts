@@ -21,7 +21,9 @@ export class WorkerSessions implements Sessions, Pick<Answers, "stats"> {
   }
 
   async shell({ taskId, index, rank, ...target }: RequestOf<"shell">, caller: Caller): Promise<Duplex> {
-    return this.driver.join(this.running({ taskId, index }, rank, caller), rank, target, caller.signal);
+    // A shell that comes back during a restart learns from the cluster what has become of its command.
+    const key = this.running({ taskId, index }, rank, caller, target.isAgain ? undefined : "WRONG_STATE");
+    return this.driver.join(key, rank, target, caller.signal);
   }
 
   async dial({ rank, port, ...lease }: RequestOf<"dial">, caller: Caller): Promise<Duplex> {
@@ -30,21 +32,17 @@ export class WorkerSessions implements Sessions, Pick<Answers, "stats"> {
   }
 
   async stats({ rank, ...lease }: RequestOf<"stats">, caller: Caller): Promise<WorkerStats> {
-    return this.driver.stats(this.running(lease, rank, caller), rank, caller.signal);
+    return this.driver.stats(this.running(lease, rank, caller, "WRONG_STATE"), rank, caller.signal);
   }
 
-  /** Throws `WRONG_STATE` if the run has ended, and `notYet` if its commands have not started. */
-  private running(
-    lease: LeaseRef,
-    rank: number,
-    caller: Caller,
-    notYet: ErrorCode = "WRONG_STATE",
-  ): LeaseRef {
+  /** Throws `WRONG_STATE` if the run has ended, and `notYet`, if given, while its commands have not started. */
+  private running(lease: LeaseRef, rank: number, caller: Caller, notYet: ErrorCode | undefined): LeaseRef {
     const record = this.runs.find(lease, caller);
     const phase = phaseOf(record);
     const { workers } = record.envelope;
     if (phase === "over" || phase === "ending") throw new DekuperError("WRONG_STATE", "The run has ended.");
-    if (phase !== "running") throw new DekuperError(notYet, "The run's command has not started yet.");
+    if (phase !== "running" && notYet !== undefined)
+      throw new DekuperError(notYet, "The run's command has not started yet.");
     if (rank < workers) return lease;
     throw new DekuperError("NOT_FOUND", `The run has no worker ${rank}: its last is ${workers - 1}.`);
   }

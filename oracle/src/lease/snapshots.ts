@@ -35,6 +35,9 @@ const HOLD_SECONDS = 24 * 3600;
 /** Number of workers whose folders are copied at the same time. Each may transfer a few parts of 8 MiB at once. */
 const WORKERS_AT_A_TIME = 8;
 
+/** Number of tries for the last checkpoint. */
+const LAST_TRIES = 3;
+
 interface Taking {
   readonly stop: AbortController;
   readonly done: Promise<unknown>;
@@ -70,6 +73,20 @@ export class Snapshots {
     }
   }
 
+  /** Takes the last checkpoint, after the commands have ended. A checkpoint that cannot be read must not cost the result. */
+  async lastCheckpoint(lease: LeaseRecord, places: Places, limit: SilenceLimit): Promise<void> {
+    await this.taking.get(nameOf(lease, "checkpoint"))?.done;
+    for (let tries = 1; ; tries++) {
+      try {
+        return void (await this.take(lease, "checkpoint", places, limit));
+      } catch (error) {
+        limit.signal.throwIfAborted();
+        this.warn(lease, "checkpoint", error);
+        if (tries === LAST_TRIES) return;
+      }
+    }
+  }
+
   /** Takes the last output, after the commands have ended. Undefined: no worker has written any. Throws the driver's errors. */
   async lastOutput(
     lease: LeaseRecord,
@@ -80,12 +97,19 @@ export class Snapshots {
     return this.take(lease, "output", places, limit);
   }
 
-  /** Aborts current snapshots before the pods are deleted or get other files. */
-  async stop(lease: LeaseRef): Promise<void> {
+  /** Aborts current snapshots. The next ones continue where they broke off. */
+  async interrupt(lease: LeaseRef): Promise<void> {
     for (const folder of FOLDERS) {
       const current = this.taking.get(nameOf(lease, folder));
       current?.stop.abort(new DekuperError("TIMED_OUT", "The attempt is over."));
       await current?.done;
+    }
+  }
+
+  /** Aborts current snapshots before the pods are deleted or get other files. */
+  async stop(lease: LeaseRef): Promise<void> {
+    await this.interrupt(lease);
+    for (const folder of FOLDERS) {
       this.dueAt.delete(nameOf(lease, folder));
       this.arrived.delete(nameOf(lease, folder));
     }
@@ -125,12 +149,29 @@ export class Snapshots {
     try {
       await this.take(lease, folder, places, limit);
     } catch (error) {
-      const { taskId, index } = lease;
-      if (!signal.aborted)
-        this.deps.log.warn({ taskId, index, folder, error: errorFields(error) }, "snapshot-not-taken");
+      if (!signal.aborted) this.warn(lease, folder, error);
     } finally {
       limit.end();
     }
+  }
+
+  private warn({ taskId, index }: LeaseRef, folder: Folder, error: unknown): void {
+    this.deps.log.warn({ taskId, index, folder, error: errorFields(error) }, "snapshot-not-taken");
+  }
+
+  /**
+   * Returns the parts of the files that a worker saved or got last. The agent does not send them again, and puts
+   * them in the place of a half-written file.
+   */
+  private knownParts(lease: LeaseRecord, folder: Folder, place: number): readonly Digest[] {
+    const { journal } = this.deps;
+    const { trees = [] } = journal.find(lease)?.[folder] ?? {};
+    const own = trees[place] ?? null;
+    // After a restart, each worker has the checkpoint files of all.
+    const roots = (folder === "checkpoint" && lease.attempt > 1 ? trees : [own]).map((tree) => tree?.root);
+    const saved = [...new Set(roots)].flatMap((root) => (root ? journal.parts.partsOf(lease, root) : []));
+    const isGiven = own === null && lease.key?.[folder] !== undefined;
+    return isGiven ? [...saved, ...journal.parts.inputsOf(lease)] : saved;
   }
 
   private async take(
@@ -166,8 +207,7 @@ export class Snapshots {
         trees[place] = last; // keep the last copy of a lost worker
         return;
       }
-      const known = last === null ? [] : journal.parts.partsOf(lease, last.root);
-      const have = [...known, ...arrived];
+      const have = [...new Set([...this.knownParts(lease, folder, place), ...arrived])];
       const options = { folder, maxBytes, have };
       const taken = await driver.snapshot(lease, rank, options, { ...store, put }, limit.signal);
       limit.touch();

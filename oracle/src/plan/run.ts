@@ -35,8 +35,11 @@ export function planRun(facts: LeaseFacts, now: Seconds): Plan {
   if (lease === undefined) return missingFor < MISSING_SECONDS ? wait("workers") : planLost(record, lease);
   const { stage, reason, attempt } = lease;
   const cause = causeOf(facts, now);
+  // The commands would fill their storage again, so they are not restarted.
+  if (lease.diskFull === true && stage !== "ended")
+    return planStopped(facts, lease, cause ?? "disk-full", now);
+  if (lease.diskFull === true && record.stopCause === undefined) return stop(cause ?? "disk-full");
   if (stage === "pending" && !lease.terminating) {
-    if (lease.diskFull === true) return leave("task-disk-full");
     if (cause !== undefined) return planStopped(facts, lease, cause, now);
     const hasRoom = reason === undefined;
     if (
@@ -101,12 +104,8 @@ export function isEnough({ envelope }: Pick<RecordFacts, "envelope">, { workers 
   return there < workers.length && there >= fewestOf(envelope);
 }
 
-/**
- * Decides what to do after the loss of a worker. All commands start again, unless they were told to stop or
- * have exceeded their storage, which they would do again.
- */
+/** Decides what to do after the loss of a worker. All commands start again, unless they were told to stop. */
 function planLost(record: RecordFacts, lease: SeenLease | undefined): Plan {
-  if (lease?.diskFull === true) return leave("task-disk-full");
   return mayRestart(record) ? act("restart") : lost(lease?.reason);
 }
 

@@ -9,6 +9,7 @@ export function outcomeOf(run: EndedRun, stopped: StopCause | undefined): Outcom
   if (stopped === "consumer") return "Stopped";
   if (stopped === "money") return "OutOfMoney";
   if (stopped === "cut-off") return "CutOff";
+  if (stopped === "disk-full") return "NonZeroExit";
   if (stopped === "time" || run.timeLimit) return "TimeLimit";
   if (run.outOfMemory) return "OutOfMemory";
   return run.exitCode === 0 ? "Success" : "NonZeroExit";

@@ -210,10 +210,17 @@ describe("a lost worker", () => {
       leaves({ record: aRun({ checkpoint, ...change }), cluster }, "pod-lost", T0 + 20, "Evicted");
   });
 
-  it("ends the lease if it has filled its own storage", () => {
-    for (const stage of ["gone", "pending"] as const) {
-      const cluster = workers(stage, { reason: "Evicted", diskFull: true });
-      leaves({ record: aRun({ checkpoint }), cluster }, "task-disk-full");
+  it("delivers the last copies if it has filled its own storage", () => {
+    for (const stage of ["gone", "pending", "ended"] as const) {
+      const full = { workers: crew(stage === "ended" ? "ended" : "lost"), diskFull: true };
+      const cluster = workers(stage, { ...full, pendingFor: IRREPLACEABLE_SECONDS });
+      const actionOf = (record: LeaseFacts["record"]) => planLease(facts({ record, cluster }), T0 + 20);
+      assert.deepEqual(actionOf(aRun({ checkpoint })), {
+        kind: "act",
+        action: { kind: "stop", cause: "disk-full" },
+      });
+      const stopped = aRun({ checkpoint, stopCause: "disk-full", savedAttempt: 1 });
+      assert.deepEqual(actionOf(stopped), { kind: "act", action: { kind: "seal" } });
     }
   });
 });

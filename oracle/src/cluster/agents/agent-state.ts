@@ -1,3 +1,4 @@
+import { FEATURES, type Feature } from "@dekuper/protocol";
 import { z } from "zod";
 
 const time = z.number().int().min(0);
@@ -7,7 +8,8 @@ const time = z.number().int().min(0);
  * milliseconds by the pod's clock.
  */
 export const agentStateSchema = z.object({
-  phase: z.enum(["waiting", "running", "ended"]),
+  /** A phase of a newer agent counts as `running`, in which the daemon leaves the pod alone. */
+  phase: z.string().pipe(z.enum(["waiting", "running", "ended"]).catch("running")),
   /** True if the task's container is running, so a command can start. */
   ready: z.boolean(),
   /** Number of the newest attempt; 0: none. */
@@ -18,12 +20,29 @@ export const agentStateSchema = z.object({
   endedAt: time.optional(),
   /** 128 + the signal's number after a signal. */
   exitCode: z.number().int().min(0).max(255).optional(),
-  /** `peer`: another worker's command ended first. `killed`: the whole container died under the command. */
-  reason: z.enum(["exited", "stopped", "time-limit", "peer", "out-of-memory", "killed"]).optional(),
+  /**
+   * `exited`, `stopped`, `time-limit`, `out-of-memory` or `disk-full`. `peer`: another worker's command ended first.
+   * `killed`: the whole container died under the command. After any other reason, the exit code decides.
+   */
+  reason: z.string().optional(),
   /** Bytes that the command wrote to stdout and stderr. */
   logBytes: z.number().int().min(0),
   /** Bytes to and from the Internet. */
   sent: z.number().int().min(0).optional(),
   received: z.number().int().min(0).optional(),
+  /** What the agent can do. That of release 0.1.0 names nothing. */
+  features: z.array(z.string()).optional(),
 });
 export type AgentState = z.output<typeof agentStateSchema>;
+
+/** The features that need the agent's help. */
+const AGENT_FEATURES: readonly Feature[] = ["restore", "mask-secrets"];
+
+/** Returns what the daemon can do with these agents, or undefined if none has reported. */
+export function featuresWith(states: readonly (AgentState | undefined)[]): readonly Feature[] | undefined {
+  const reported = states.filter((state) => state !== undefined);
+  if (reported.length === 0) return undefined;
+  return FEATURES.filter(
+    (name) => !AGENT_FEATURES.includes(name) || reported.every(({ features }) => features?.includes(name)),
+  );
+}

@@ -58,6 +58,8 @@ export async function startAttempt(
         runSeconds,
         graceSeconds: spec.grace,
         processes,
+        storageBytes: spec.resources.storageMiB * 2 ** 20,
+        secrets: order.masked,
         slots: spec.resources.gpus || spec.resources.vCpus,
       };
       return link.ask({ method: "POST", path: "/start", body }, signal);

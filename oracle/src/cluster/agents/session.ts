@@ -1,6 +1,8 @@
 import type { Duplex } from "node:stream";
 import { DekuperError } from "@dekuper/protocol";
+import type { WirePod } from "../api/kubernetes-api.ts";
 import type { SessionTarget } from "../driver.ts";
+import type { StateOf } from "../workers/observe.ts";
 import { type AgentLink, AgentRefusal } from "./agent-link.ts";
 
 const NOTHING_LISTENS = 404;
@@ -20,6 +22,15 @@ export async function openSession(
       cause: error,
     });
   }
+}
+
+/**
+ * Returns the error for a shell that comes back to a worker whose pod was replaced: it has no pod with an agent, or
+ * one in which no command ever ran. Once a command has started there, the agent says it itself.
+ */
+export function replacement(pod: WirePod | undefined, stateOf: StateOf): DekuperError | undefined {
+  if (pod !== undefined && stateOf(pod.metadata?.uid ?? "")?.attempt !== 0) return undefined;
+  return new DekuperError("WRONG_STATE", "The command has ended meanwhile: its pod was replaced.");
 }
 
 function pathOf(target: SessionTarget): string {

@@ -1,6 +1,6 @@
 import { isAbsent } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import type { AgentState } from "../agents/agent-state.ts";
+import { type AgentState, featuresWith } from "../agents/agent-state.ts";
 import type { WireJob, WireNamespace, WirePod } from "../api/kubernetes-api.ts";
 import type { LeaseEnd, LeaseObservation, LeaseStage, WorkerObservation } from "../driver.ts";
 import { gatewayOf, wayOf } from "../objects/gateway.ts";
@@ -59,6 +59,8 @@ export function observationOf(lease: LeaseObjects, stateOf: StateOf): LeaseObser
     workers: seen,
     end: stage === "ended" ? endOf(crew) : undefined,
     ...(gone ?? (isClosed ? reasonPending(gateway) : isShort ? missing(workers, seen) : {})),
+    ...(crew.some(({ state }) => state?.reason === "disk-full") ? { diskFull: true } : {}),
+    features: featuresWith(workers.map(({ state }) => state)),
     traffic: trafficOf(workers.map(({ state }) => state)),
     imageDigest: lease.pods.map(imageOf).find((digest) => digest !== undefined),
     terminating: metadata.deletionTimestamp !== undefined,
@@ -116,12 +118,19 @@ function endOf(workers: readonly Worker[]): LeaseEnd {
     );
   const first = failed[0];
   const main = first?.pod === undefined ? undefined : containerOf(first.pod, names.main);
+  // A command that saves on SIGTERM may exit with 0, but it has not finished its work.
+  const late = ends.find(({ state }) => state.reason === "time-limit");
+  const hasFailedBefore =
+    first !== undefined &&
+    late !== undefined &&
+    !["time-limit", "peer"].includes(first.state.reason ?? "") &&
+    endedAt(first) < endedAt(late);
   return {
     exitCode: first === undefined ? 0 : (first.state.exitCode ?? 137),
     finishedAt: Math.floor(Math.max(...ends.map(endedAt)) / 1000),
     // In most clusters the kernel then kills the whole container, and only the kubelet knows the reason.
     outOfMemory: first?.state.reason === "out-of-memory" || main?.state?.terminated?.reason === "OOMKilled",
-    timeLimit: first?.state.reason === "time-limit",
+    timeLimit: late !== undefined && !hasFailedBefore,
     rank: first?.rank ?? 0,
   };
 }
