@@ -4,6 +4,9 @@ import { DatabaseSync } from "node:sqlite";
 import { DekuperError } from "@dekuper/protocol";
 import type { Database, Tables } from "./database.ts";
 
+/** `SQLITE_CORRUPT` and `SQLITE_NOTADB`. */
+const DAMAGED: ReadonlySet<number | undefined> = new Set([11, 26]);
+
 /**
  * One step of a schema: SQL, or a function that starts no transaction of its own. Foreign keys are off while it runs,
  * so that it can rebuild a table, and are checked afterwards.
@@ -34,6 +37,13 @@ function storedVersion(path: string): number {
   const db = new DatabaseSync(path, { readOnly: existsSync(`${path}-wal`), timeout: 5_000 });
   try {
     return Number(db.prepare("PRAGMA user_version").get()?.user_version);
+  } catch (cause) {
+    if (!DAMAGED.has((cause as { errcode?: number }).errcode)) throw cause;
+    throw new DekuperError("STATE_DAMAGED", `The database ${path} is damaged.`, {
+      cause,
+      details: { path },
+      hint: "Nothing was changed. Restore the file from a copy, or repair it with `sqlite3 FILE .recover`.",
+    });
   } finally {
     db.close();
   }
@@ -44,7 +54,7 @@ function tooNew(path: string, version: number, expected: number): DekuperError {
     "VERSION_UNSUPPORTED",
     `A newer daemon wrote ${path}: it has version ${version}, and this daemon reads up to ${expected}.`,
     {
-      details: { stateDir: dirname(path), path, version, expected },
+      details: { stateDir: dirname(path), path, version, expected, upgrade: "this" },
       hint: 'Upgrade this daemon. Nothing was changed. To go back to this release, restore the backup: see "Upgrading a node" in docs/compatibility.md.',
     },
   );

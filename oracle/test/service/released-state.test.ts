@@ -1,0 +1,162 @@
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
+import { join, relative } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { describe, it } from "node:test";
+import { digestOf } from "@dekuper/protocol";
+import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import { FileCache } from "../../src/downloads/file-cache.ts";
+import { BACKUP_KEPT_MS } from "../../src/journal/backups.ts";
+import { Database, type Row } from "../../src/journal/database.ts";
+import { fromJson } from "../../src/journal/json.ts";
+import { LeaseJournal, type LeaseRecord } from "../../src/journal/leases.ts";
+import { type JournalledTransaction, TransactionJournal } from "../../src/journal/transactions.ts";
+import { createBlobStore } from "../../src/peer/blob-store.ts";
+import { createLogStore } from "../../src/peer/log-store.ts";
+import { databasesIn } from "../../src/service/databases.ts";
+import { openStateFolder } from "../../src/service/state-folder.ts";
+import { filesOf } from "../journal/files-of.ts";
+
+/** A folder for each release: dumps of the databases that its code wrote, and what its readers returned for them. */
+const FIXTURES = join(import.meta.dirname, "../fixtures");
+/** The fixtures' secret, and their time in milliseconds. */
+const SECRET = new Uint8Array(32).fill(7);
+const now = () => 1_790_000_000_000;
+
+interface Expected {
+  readonly leases: readonly LeaseRecord[];
+  readonly transactions: readonly JournalledTransaction[];
+  readonly parts: readonly string[];
+  readonly log: string;
+}
+
+const expectedOf = (release: string): Expected =>
+  fromJson(readFileSync(join(FIXTURES, release, "expected.json"), "utf8"));
+
+function inDatabase<Result>(path: string, work: (db: DatabaseSync) => Result): Result {
+  const db = new DatabaseSync(path);
+  try {
+    return work(db);
+  } finally {
+    db.close();
+  }
+}
+
+function stateFolderOf(release: string): string {
+  const dir = scratchFolder({ "lock.sqlite": "", "instance-id": "ab".repeat(16) });
+  for (const { folder, tables } of databasesIn(dir)) {
+    const dump = join(FIXTURES, release, tables.file.replace(/\.sqlite$/, ".sql"));
+    mkdirSync(folder, { recursive: true });
+    if (existsSync(dump)) inDatabase(join(folder, tables.file), (db) => db.exec(readFileSync(dump, "utf8")));
+  }
+  mkdirSync(join(dir, "blobs/parts"));
+  for (const part of expectedOf(release).parts)
+    writeFileSync(join(dir, "blobs/parts", digestOf(Buffer.from(part)).slice(2)), part);
+  return dir;
+}
+
+/** The rows of each table. */
+function contentOf(db: DatabaseSync): Record<string, Row[]> {
+  const tables = db.prepare("SELECT name FROM sqlite_schema WHERE type = 'table'").all();
+  const rowsOf = (name: unknown) =>
+    db
+      .prepare(`SELECT * FROM ${name}`)
+      .all()
+      .map((row) => ({ ...row }));
+  return Object.fromEntries(tables.map(({ name }) => [name, rowsOf(name)]));
+}
+
+/** Tables, indexes and triggers, and the columns of the tables. */
+function layoutOf(db: DatabaseSync): unknown {
+  return db
+    .prepare(
+      `SELECT o.type, o.name, c.name AS column, c.type AS kind, c."notnull", c.dflt_value, c.pk
+       FROM sqlite_schema o LEFT JOIN pragma_table_info(o.name) c ORDER BY 1, 2, 3`,
+    )
+    .all();
+}
+
+for (const release of readdirSync(FIXTURES)) {
+  describe(`a state folder of release ${release}`, () => {
+    it("keeps every row, and gets the layout of a new one", () => {
+      const dir = stateFolderOf(release);
+      openStateFolder(dir).release();
+      for (const { folder, tables } of databasesIn(dir)) {
+        const [path, fresh] = [join(folder, tables.file), scratchFolder()];
+        const before = inDatabase(path, contentOf);
+        for (const place of [folder, fresh]) new Database(place, tables).close();
+        const after = inDatabase(path, contentOf);
+        for (const [name, rows] of Object.entries(before)) {
+          assert.notEqual(rows.length, 0, `the fixture has rows in ${name}`);
+          assert.equal(after[name]?.length, rows.length, name);
+          assert.partialDeepStrictEqual(after[name], rows, name);
+        }
+        assert.deepEqual(inDatabase(path, layoutOf), inDatabase(join(fresh, tables.file), layoutOf));
+      }
+    });
+
+    it("gives the same leases, task keys and transactions", (t) => {
+      const expected = expectedOf(release);
+      const db = new Database(stateFolderOf(release));
+      t.after(() => db.close());
+      const leases = new LeaseJournal(db, SECRET, now);
+      for (const lease of expected.leases) {
+        const found = leases.find(lease);
+        assert.partialDeepStrictEqual({ ...found, steps: [...(found?.steps ?? [])] }, lease);
+      }
+      assert.equal(leases.live().length, expected.leases.filter(({ isClosed }) => !isClosed).length);
+      const transactions = new TransactionJournal(db, now);
+      for (const sent of expected.transactions)
+        assert.partialDeepStrictEqual(transactions.get(sent.id), sent);
+    });
+
+    it("gives the same parts, downloads and logs", async (t) => {
+      const { parts, leases, log } = expectedOf(release);
+      const dir = stateFolderOf(release);
+      const blobs = await createBlobStore({ dir: join(dir, "blobs"), clock: { now } });
+      const cache = new FileCache({ dir, blobs, maxBytes: 1e6, now: () => now() / 1000 });
+      const logs = createLogStore({ dir: join(dir, "logs"), secret: SECRET });
+      t.after(() => Promise.all([cache.close(), logs.close(), blobs.close()]));
+      for (const part of parts)
+        assert.equal(`${Buffer.from(await blobs.read(digestOf(Buffer.from(part))))}`, part);
+      assert.deepEqual(
+        (await cache.find(["weights"])).map(({ size }) => size),
+        [10],
+      );
+      const running = leases.find(({ key }) => key !== undefined);
+      assert.ok(running);
+      const pieces = await Array.fromAsync(logs.whole({ taskId: running.taskId, index: 0, rank: 0 }));
+      assert.equal(`${Buffer.concat(pieces)}`, log);
+    });
+  });
+}
+
+describe("a state folder with a database of a newer daemon", () => {
+  for (const { folder, tables } of databasesIn("/")) {
+    const file = relative("/", join(folder, tables.file));
+    it(`is refused before any file changes, and is not left locked: ${file}`, () => {
+      const dir = stateFolderOf("0.1.0");
+      const expired = join(dir, "oracle.sqlite.v2.backup");
+      writeFileSync(expired, "");
+      utimesSync(expired, 0, 0);
+      inDatabase(join(dir, file), (db) => db.exec(`PRAGMA user_version = ${tables.version + 1}`));
+      const before = filesOf(dir);
+      for (const _ of ["first", "again"])
+        assert.throws(() => openStateFolder(dir), { code: "VERSION_UNSUPPORTED", message: new RegExp(file) });
+      assert.deepEqual(filesOf(dir), before);
+    });
+  }
+});
+
+it("deletes backups after a week, also while the daemon runs, and no file of the operator", (t) => {
+  const names = ["oracle.sqlite.v2.backup", "logs/logs.sqlite.v1.backup.draft", "oracle.sqlite.mine"];
+  const dir = scratchFolder(Object.fromEntries(names.map((name) => [name, ""])));
+  const present = () => names.filter((name) => existsSync(join(dir, name)));
+  t.mock.timers.enable({ apis: ["Date", "setInterval"], now: Date.now() });
+  const folder = openStateFolder(dir);
+  t.after(() => folder.release());
+  t.mock.timers.tick(BACKUP_KEPT_MS - 3_600_000);
+  assert.deepEqual(present(), names);
+  t.mock.timers.tick(2 * 3_600_000);
+  assert.deepEqual(present(), ["oracle.sqlite.mine"]);
+});
