@@ -1,7 +1,22 @@
-const DATABASE = "dekuper";
-/** Version of the stored data. Increase it when the format changes; data of earlier versions is deleted. */
-export const VERSION = 2;
+import type { DekuperError } from "@dekuper/protocol";
+import { type Layout, openDatabase } from "./open-database.ts";
+import { reportProblem } from "./storage-problems.ts";
+
 const stores = ["drafts", "runs", "endings", "histories", "results"] as const;
+const toBackupOnly = () => undefined;
+
+/** An added field needs no new version. Raise it for a new store, or if an older app would misread the values. */
+const LAYOUT: Layout = {
+  name: "dekuper",
+  version: 2,
+  stores,
+  migrations: {
+    // Version 1 is older than release 0.1.0. No node can serve its runs.
+    2: { drafts: toBackupOnly, runs: toBackupOnly, endings: toBackupOnly, results: toBackupOnly },
+  },
+};
+/** Version of the stored data. */
+export const VERSION = LAYOUT.version;
 
 /**
  * Opens a store in IndexedDB, whose values may hold files, bytes and big numbers. Data that the browser refuses to
@@ -30,18 +45,20 @@ export function browserStore<Value>(name: (typeof stores)[number]) {
 }
 
 let database: Promise<IDBDatabase> | undefined;
+let problem: DekuperError | undefined;
 
 function open(): Promise<IDBDatabase> {
-  database ??= new Promise((resolve, reject) => {
-    const request = indexedDB.open(DATABASE, VERSION);
-    request.onupgradeneeded = () => {
-      for (const name of [...request.result.objectStoreNames]) request.result.deleteObjectStore(name);
-      for (const name of stores) request.result.createObjectStore(name);
-    };
-    request.onsuccess = () => resolve(request.result);
-    request.onerror = () => reject(request.error);
+  database ??= openDatabase(LAYOUT, (found) => {
+    problem = found;
+    reportProblem("database", found);
   });
   return database;
+}
+
+/** Opens the database. Returns why this app must not use the stored data, or undefined. */
+export async function databaseProblem(): Promise<DekuperError | undefined> {
+  await open().catch(() => undefined); // a browser that stores nothing is no problem
+  return problem;
 }
 
 /** Waits for the commit, because a full disk or a reload can still undo a request that has succeeded. */

@@ -1,0 +1,112 @@
+import { DekuperError } from "@dekuper/protocol";
+
+/** One step of a layout: a function for each store whose values change. A result of undefined removes the value. */
+export type Migration = Readonly<Record<string, (value: unknown) => unknown>>;
+
+/** An IndexedDB database. */
+export interface Layout {
+  readonly name: string;
+  readonly version: number;
+  /** An upgrade creates those that are missing, and never deletes one. */
+  readonly stores: readonly string[];
+  /** The steps from older versions, each under the version that it reaches. A version that only adds stores needs none. */
+  readonly migrations: Readonly<Record<number, Migration>>;
+}
+
+/** The store that holds each value as it was before a step, under the key `[version, store, key]`. */
+export const BACKUPS = "backups";
+
+/**
+ * Opens a database, and migrates an older one in one transaction, so that a failure leaves it as it was. Waits while
+ * another tab blocks the upgrade. Closes it when a newer app asks for that.
+ * @param onProblem gets what the user must know, and undefined when a blocked upgrade has gone on
+ */
+export function openDatabase(
+  layout: Layout,
+  onProblem: (problem: DekuperError | undefined) => void,
+): Promise<IDBDatabase> {
+  return new Promise((resolve, reject) => {
+    const request = indexedDB.open(layout.name, layout.version);
+    let isUpgrading = false;
+    let failure: unknown;
+    request.onblocked = () => onProblem(blocked());
+    request.onupgradeneeded = ({ oldVersion }) => {
+      const transaction = request.transaction as IDBTransaction;
+      isUpgrading = oldVersion > 0;
+      transaction.onabort = () => {
+        failure ??= transaction.error;
+      };
+      upgrade(transaction, layout, oldVersion).catch((error: unknown) => {
+        failure ??= error;
+        if (transaction.error === null) transaction.abort();
+      });
+    };
+    request.onsuccess = () => {
+      const database = request.result;
+      database.onversionchange = ({ newVersion }) => {
+        database.close();
+        if (newVersion !== null) onProblem(newer());
+      };
+      onProblem(undefined);
+      resolve(database);
+    };
+    request.onerror = (event) => {
+      event.preventDefault();
+      if (request.error?.name === "VersionError") onProblem(newer());
+      else if (isUpgrading) onProblem(notMigrated(failure ?? request.error));
+      reject(request.error);
+    };
+  });
+}
+
+/** It may await only requests of `transaction`: the browser commits as soon as none is pending. */
+async function upgrade(transaction: IDBTransaction, layout: Layout, from: number): Promise<void> {
+  const storeOf = (name: string) =>
+    transaction.db.objectStoreNames.contains(name)
+      ? transaction.objectStore(name)
+      : transaction.db.createObjectStore(name);
+  for (const name of layout.stores) storeOf(name);
+  for (let version = from; from > 0 && version < layout.version; version++) {
+    for (const [name, migrate] of Object.entries(layout.migrations[version + 1] ?? {})) {
+      const store = storeOf(name);
+      for (const key of await answerOf(store.getAllKeys())) {
+        const value: unknown = await answerOf(store.get(key));
+        await answerOf(storeOf(BACKUPS).put(value, [version, name, key]));
+        const migrated = migrate(value);
+        await (migrated === undefined ? answerOf(store.delete(key)) : answerOf(store.put(migrated, key)));
+      }
+    }
+  }
+}
+
+function answerOf<Result>(request: IDBRequest<Result>): Promise<Result> {
+  return new Promise((resolve, reject) => {
+    request.onsuccess = () => resolve(request.result);
+    request.onerror = () => reject(request.error);
+  });
+}
+
+function newer(): DekuperError {
+  return new DekuperError("VERSION_UNSUPPORTED", "A newer Dekuper app has stored its data in this browser.", {
+    hint: "Reload the page to get that app. Until then the data stays as it is: you can save your key and stop runs, but start none.",
+  });
+}
+
+function blocked(): DekuperError {
+  return new DekuperError(
+    "STATE_LOCKED",
+    "Another tab with an older Dekuper app is using this browser's data.",
+    {
+      hint: "Close or reload the other tabs of this site. This page then upgrades the data and goes on.",
+    },
+  );
+}
+
+function notMigrated(cause: unknown): DekuperError {
+  const isFull = cause instanceof DOMException && cause.name === "QuotaExceededError";
+  const next = isFull ? "Free some disk space and reload the page." : "Please report this.";
+  return new DekuperError(isFull ? "DISK_FULL" : "INTERNAL", "This browser's data could not be upgraded.", {
+    cause,
+    hint: `${next} The data stays as it is: you can save your key and stop runs, but start none.`,
+  });
+}
