@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { parseNetwork } from "@dekuper/client";
-import { DekuperError, type Network } from "@dekuper/protocol";
+import { DekuperError, type Network, newerThanThis } from "@dekuper/protocol";
 import { type Hex, isHex, size } from "viem";
 import { stateFolder } from "./folders.ts";
 
@@ -47,9 +47,19 @@ export async function findNetwork(named: string | undefined, env: NodeJS.Process
       cause,
     });
   }
-  const network = parseNetwork(content, path);
+  const network = networkOf(content, path);
   if (!network.local) return { network, stateDir };
   const { burnerKey } = content as { burnerKey?: unknown };
   const isKey = isHex(burnerKey) && size(burnerKey) === 32;
   return { network, stateDir: dirname(resolve(path)), burnerKey: isKey ? burnerKey : undefined };
+}
+
+/** A file with the fields of this release counts, whatever else it holds. */
+function networkOf(content: unknown, path: string): Network {
+  try {
+    return parseNetwork(content, path);
+  } catch (error) {
+    const { version } = (content ?? {}) as { version?: unknown };
+    throw typeof version === "number" && version > 1 ? newerThanThis(`The network file ${path}`) : error;
+  }
 }

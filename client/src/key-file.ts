@@ -1,4 +1,4 @@
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, newerThanThis } from "@dekuper/protocol";
 import { bytesToHex, type Hex, isAddressEqual } from "viem";
 import { type SpendingKey, spendingKeyOf } from "./keys.ts";
 
@@ -12,12 +12,17 @@ export function writeKeyFile(key: SpendingKey): string {
   ].join("\n");
 }
 
-/** Reads a spending key from the text of a key file. `KEYSTORE_INVALID` if it holds none, or a damaged one. */
+/**
+ * Reads a spending key from the text of a key file, and ignores other lines.
+ * @throws `KEYSTORE_INVALID` if it holds none, or a damaged one; `VERSION_UNSUPPORTED` if it holds it in a newer form
+ */
 export function readKeyFile(text: string): SpendingKey {
   const secret = /^key:\s*(0x[0-9a-f]{64})\s*$/im.exec(text)?.[1];
   const account = /^account:\s*(0x[0-9a-f]{40})\s*$/im.exec(text)?.[1];
-  if (secret === undefined || account === undefined)
+  if (secret === undefined || account === undefined) {
+    if (Number(/^version:\s*(\d+)\s*$/im.exec(text)?.[1]) > 1) throw newerThanThis("The key file");
     throw invalid("The key file has no lines `account: 0x…` and `key: 0x…`.");
+  }
   const key = spendingKeyOf(secret.toLowerCase() as Hex);
   if (isAddressEqual(key.account.address, account as Hex)) return key;
   throw invalid(`The key in the file is damaged: it belongs to ${key.account.address}, not to ${account}.`);

@@ -119,7 +119,7 @@ export function newerRecord(format: Named, path: string | undefined, why: string
     "VERSION_UNSUPPORTED",
     `A newer Dekuper wrote the ${titleOf(format, path)}: ${why}.`,
     {
-      details: { path },
+      details: { path, upgrade: "this" },
       hint: "Upgrade Dekuper here. The record stays as it is, and you can still list and stop runs.",
     },
   );
