@@ -3,6 +3,7 @@ import { type RunSummary, totalOf } from "./chain/runs.ts";
 import { runName, type SpendingKey } from "./keys.ts";
 import type { Market } from "./market.ts";
 import type { RunStore } from "./run.ts";
+import { readableRuns } from "./run-record.ts";
 
 /** A run with its decrypted name. */
 export interface NamedRun extends RunSummary {
@@ -19,7 +20,10 @@ export async function listRuns(from: {
   readonly runs?: Pick<RunStore, "all"> | undefined;
 }): Promise<NamedRun[]> {
   const { market, key, runs } = from;
-  const [tasks, own] = await Promise.all([market.runs(key.account.address), runs?.all() ?? []]);
+  const [tasks, own] = await Promise.all([
+    market.runs(key.account.address),
+    runs === undefined ? [] : readableRuns(runs),
+  ]);
   const recordOf = (taskId: Hex) => own.find(({ orders }) => orders.includes(taskId));
   const groups = Map.groupBy(tasks.toReversed(), ({ taskId }) => recordOf(taskId)?.taskId ?? taskId);
   return [...groups].reverse().flatMap(([taskId, same]) => {

@@ -1,12 +1,12 @@
 import {
   type EndReason,
-  type Outcome,
+  type KnownOutcome,
   type Refusal,
   type ResultStatement,
   refusalWords,
 } from "@dekuper/protocol";
 
-const words: Readonly<Record<Outcome, string>> = {
+const words: Readonly<Record<KnownOutcome, string>> = {
   Success: "The command succeeded.",
   NonZeroExit: "The command failed with exit code {exitCode}.",
   OutOfMemory: "The command was killed: it needed more memory than the task has.",

@@ -1,5 +1,6 @@
 "use client";
 
+import { readCommitments } from "@dekuper/client";
 import type { Token } from "@dekuper/protocol";
 import { type SkipToken, skipToken, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
@@ -47,6 +48,14 @@ export function useAccountInfo(of?: Address) {
   const { key } = useKey();
   const address = of ?? key?.account.address;
   return usePolled(["account", address], address ? () => market.account(address) : skipToken, 2_000, 8_000);
+}
+
+/** The spending key's free balance, and its running leases. */
+export function useCommitments() {
+  const market = useMarket();
+  const address = useKey().key?.account.address;
+  const read = address ? () => readCommitments(market, address) : skipToken;
+  return usePolled(["commitments", address], read, 2_000, 12_000);
 }
 
 /** What the spending key has ordered, newest first. */

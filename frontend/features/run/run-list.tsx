@@ -14,6 +14,7 @@ import { KeyReminder } from "../key/key-file.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { SignInDialog } from "../key/sign-in-dialog.tsx";
 import { useRuns, useToken } from "../market/market-queries.ts";
+import { keptEndReason } from "../watch/end-reasons.ts";
 import { useRunView } from "../watch/watches-provider.tsx";
 import styles from "./run-list.module.css";
 import { costSoFar, endingWords, runWords } from "./run-words.ts";
@@ -97,7 +98,7 @@ function Row({ run, name, token }: { run: RunSummary; name: string; token: Token
       <span className={styles.when}>{new Date(run.orderedAt * 1000).toLocaleString()}</span>
       <span className={styles.money}>{formatMoney(costSoFar(run, now), token)}</span>
       <span className={styles.badge}>
-        <Words run={run} ending={ending && endingWords(ending)} now={now} />
+        <Words run={run} ending={ending && endingWords(ending, keptEndReason(run.taskId))} now={now} />
       </span>
     </Link>
   );
@@ -110,7 +111,7 @@ interface BadgeProps {
 }
 
 function LiveBadge({ run, now }: BadgeProps) {
-  const { title, tone, isLive } = runWords(run, useRunView(run.taskId), now);
+  const { title, tone, isLive } = runWords(run, useRunView(run.taskId), now, keptEndReason(run.taskId));
   return (
     <Badge tone={tone} pulse={isLive}>
       {title}
@@ -119,6 +120,6 @@ function LiveBadge({ run, now }: BadgeProps) {
 }
 
 function EndedBadge({ run, ending, now }: BadgeProps) {
-  const { title, tone } = ending ?? runWords(run, {}, now);
+  const { title, tone } = ending ?? runWords(run, {}, now, keptEndReason(run.taskId));
   return <Badge tone={tone}>{title}</Badge>;
 }

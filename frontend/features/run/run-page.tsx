@@ -14,6 +14,7 @@ import { useNow } from "../../ui/use-now.ts";
 import { Charts } from "../charts/charts.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { useRun, useToken } from "../market/market-queries.ts";
+import { keptEndReason } from "../watch/end-reasons.ts";
 import type { RunView } from "../watch/run-view.ts";
 import { useRunView } from "../watch/watches-provider.tsx";
 import { WorkerLogs } from "../workers/worker-logs.tsx";
@@ -64,7 +65,7 @@ function RunDetails({ run, token }: { run: RunSummary; token: Token }) {
   const now = useNow();
   const isMine = key?.account.address === run.consumer;
   const view = useRunView(isMine ? run.taskId : undefined);
-  const words = runWords(run, view, now);
+  const words = runWords(run, view, now, keptEndReason(run.taskId));
   return (
     <>
       <PageHeader title={isMine ? runName(key, run.order) : "Run"} lead={`At ${provider}`} />

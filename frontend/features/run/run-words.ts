@@ -1,7 +1,10 @@
-import type { RunSummary } from "@dekuper/client";
+import { type RunSummary, stopWords } from "@dekuper/client";
 import {
+  type EndReason,
   formatSeconds,
   HAND_OVER_SECONDS,
+  isKnownOutcome,
+  type KnownOutcome,
   type Outcome,
   type ResultStatement,
   worth,
@@ -19,23 +22,38 @@ export interface RunWords {
   readonly hasFailed: boolean;
 }
 
-const endingTitles: Readonly<Record<Outcome, (exitCode: number) => string>> = {
+const endingTitles: Readonly<Record<KnownOutcome, (exitCode: number) => string>> = {
   Success: () => "Done",
   NonZeroExit: (exitCode) => `Failed with exit code ${exitCode}`,
   OutOfMemory: () => "Failed: out of memory",
   TimeLimit: () => "Stopped at its time limit",
-  Stopped: () => "Stopped by you",
+  Stopped: () => "Stopped",
   OutOfMoney: () => "Stopped: the balance was empty",
   CutOff: () => "Stopped: its providers lost each other",
 };
 
 const failures: readonly Outcome[] = ["NonZeroExit", "OutOfMemory"];
 
-/** How a run ended, as its provider signed it. */
-export function endingWords({ outcome, exitCode }: ResultStatement): RunWords {
+/** Says who stopped a run and why, as far as that is known. */
+function stoppedWords(ended: EndReason | undefined): RunWords {
+  const isByUser = ended?.reason === "requested" && (ended.by === "app" || ended.by === "command");
+  const title = isByUser ? "Stopped by you" : "Stopped";
+  return { title, text: ended && stopWords(ended), tone: "warning", isLive: false, hasFailed: false };
+}
+
+/** How a run ended, as its provider signed it. `ended` says why, if the outcome does not. */
+export function endingWords(
+  { outcome, exitCode }: Pick<ResultStatement, "outcome" | "exitCode">,
+  ended?: EndReason,
+): RunWords {
+  if (outcome !== "Success" && ended?.reason === "task-disk-full") {
+    const text = "The task wrote more than its storage holds. Raise Storage under More options.";
+    return { title: "Failed: the disk was full", text, tone: "bad", isLive: false, hasFailed: true };
+  }
+  if (outcome === "Stopped") return stoppedWords(ended);
   const hasFailed = failures.includes(outcome);
   return {
-    title: endingTitles[outcome](exitCode),
+    title: isKnownOutcome(outcome) ? endingTitles[outcome](exitCode) : `Ended: ${outcome}`,
     tone: hasFailed ? "bad" : outcome === "Success" ? "good" : "warning",
     isLive: false,
     hasFailed,
@@ -45,13 +63,15 @@ export function endingWords({ outcome, exitCode }: ResultStatement): RunWords {
 /** Usual maximum time from the order to the start of the command, in seconds. */
 const STARTED_SECONDS = 60;
 
-/** Describes the state of a run. `now` is Unix time in seconds. */
+/** Describes the state of a run. `now` is Unix time in seconds. `kept`: why it was stopped, as this browser remembers it. */
 export function runWords(
   { state, orderedAt }: Pick<RunSummary, "state" | "orderedAt">,
   { status, ending, isLost }: Pick<RunView, "status" | "ending" | "isLost">,
   now: number,
+  kept?: EndReason,
 ): RunWords {
-  if (status?.result !== undefined) return endingWords(status.result.statement);
+  const ended = status?.ended ?? kept;
+  if (status?.result !== undefined) return endingWords(status.result.statement, ended);
   const live = (title: string, tone: Tone, text?: string): RunWords => ({
     title,
     tone,
@@ -61,22 +81,21 @@ export function runWords(
   });
   const attempt = status === undefined || status.attempt < 2 ? undefined : `Attempt ${status.attempt}`;
   const over = { isLive: false, hasFailed: false };
-  if (state === "completed") return { ...over, title: "Ended", tone: "neutral" };
+  if (state === "completed")
+    return { ...over, title: "Ended", tone: "neutral", text: ended && stopWords(ended) };
   if (isLost === true)
     return { ...over, title: "The provider was lost", tone: "bad", text: ending, hasFailed: true };
   if (state === "left" || status?.left !== undefined)
     return { ...over, title: "Ended without a result", tone: "bad", text: ending, hasFailed: true };
-  if (state === "stopped")
-    return {
-      ...over,
-      title: "Stopped",
-      tone: "warning",
-      text: "The provider has a day to hand over the files.",
-    };
+  if (state === "stopped") {
+    const { text = "", ...stopped } = stoppedWords(ended);
+    return { ...stopped, text: `${text} The provider has a day to hand over the files.`.trim() };
+  }
   if (status?.phase === "running" && status.startedAt !== undefined)
     return live(`Running for ${formatSeconds(Math.max(1, now - status.startedAt))}`, "good", attempt);
   if (status?.phase === "starting" && status.attempt > 0) return live("Starting again", "warning", attempt);
   if (status?.phase === "ending" || status?.phase === "over") return live("Saving the result", "info");
+  if (status?.phase === "unknown") return live("In a state that this app does not know", "info");
   // The provider does not tell: it is unreachable, or the run belongs to another account.
   if (status === undefined && now - orderedAt > STARTED_SECONDS) return live("Running", "good");
   return live("Starting", "info");

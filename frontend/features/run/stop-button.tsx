@@ -6,12 +6,17 @@ import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 import { useAction } from "../market/use-action.ts";
 import { useLinks } from "../peers/links-provider.tsx";
+import { keepEndReason } from "../watch/end-reasons.ts";
 
 /** Ends a run: the provider saves what was written. No wallet window opens. */
 export function StopButton({ run }: { run: RunRef }) {
   const market = useMarket();
   const links = useLinks();
-  const stop = useAction(() => stopRun({ market, links, run }));
+  const stop = useAction(() => {
+    const why = { reason: "requested", by: "app" };
+    keepEndReason(run.taskId, why);
+    return stopRun({ market, links, run, why });
+  });
   return (
     <>
       <Button variant="danger" busy={stop.isPending} onClick={() => stop.mutate()}>

@@ -4,6 +4,7 @@ import { type RunSummary, wholeStatus } from "@dekuper/client";
 import type { ResultStatement } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import { useLinks } from "../peers/links-provider.tsx";
+import { keepEndReason } from "../watch/end-reasons.ts";
 import { endings } from "../watch/run-view.ts";
 
 /** Returns how a run ended, from this browser's storage or else from its provider. */
@@ -18,7 +19,8 @@ export function useEnding({ taskId, leases, state }: RunSummary): ResultStatemen
       const asked = leases.map(({ node, taskId, index }) =>
         links.ask(node, "status", { taskId, index }, until),
       );
-      const result = wholeStatus(await Promise.all(asked))?.result;
+      const { result, ended } = wholeStatus(await Promise.all(asked)) ?? {};
+      keepEndReason(taskId, ended);
       if (result !== undefined) await endings.put(taskId, result.statement);
       return result?.statement ?? null;
     },

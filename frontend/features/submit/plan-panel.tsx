@@ -5,7 +5,9 @@ import { costOf, formatCost, type Token } from "@dekuper/protocol";
 import type { ReactNode } from "react";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Skeleton } from "../../ui/page.tsx";
+import { BriefingPanel } from "./briefing-panel.tsx";
 import styles from "./plan-panel.module.css";
+import type { Briefing } from "./use-briefing.ts";
 import type { LiveOffers } from "./use-offers.ts";
 
 /** Offers that are shown; the others are counted. */
@@ -14,6 +16,7 @@ const SHOWN = 4;
 interface PlanPanelProps {
   readonly live: LiveOffers;
   readonly missing: MissingNetwork | undefined;
+  readonly briefing: Briefing | undefined;
   readonly token: Token | undefined;
   /** Longest time that the run can last, seconds. */
   readonly seconds: number | undefined;
@@ -23,7 +26,7 @@ interface PlanPanelProps {
 }
 
 /** Shows the cost of the run and the available providers while the user types. */
-export function PlanPanel({ live, missing, token, seconds, workers, budget }: PlanPanelProps) {
+export function PlanPanel({ live, missing, briefing, token, seconds, workers, budget }: PlanPanelProps) {
   if (live.error !== null) return <ErrorNotice error={live.error} onRetry={live.askAgain} />;
   if (seconds === undefined) return <Waiting>The price appears when the form is complete.</Waiting>;
   if (live.found === undefined || token === undefined)
@@ -52,6 +55,7 @@ export function PlanPanel({ live, missing, token, seconds, workers, budget }: Pl
           More options, Internet.
         </p>
       )}
+      {briefing !== undefined && <BriefingPanel {...briefing} />}
       {offers.length > 0 && <Offers offers={offers} token={token} />}
       {declined.length > 0 && (
         <details className={styles.declined} open={best === undefined}>

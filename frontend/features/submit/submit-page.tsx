@@ -14,6 +14,7 @@ import { PlanPanel } from "./plan-panel.tsx";
 import { RateDialog } from "./rate-dialog.tsx";
 import styles from "./submit.module.css";
 import { TaskFormFields } from "./task-form.tsx";
+import { useBriefing } from "./use-briefing.ts";
 import { type Draft, useDraft } from "./use-draft.ts";
 import { useMissingNetwork } from "./use-missing-network.ts";
 import { useOffers } from "./use-offers.ts";
@@ -45,6 +46,7 @@ function Order({ draft, onChange }: { draft: Draft; onChange: (draft: Draft) => 
   const start = useStart((taskId) => router.push(`/runs/${taskId}`));
   const offers = live.found?.offers;
   const rate = offers?.[0]?.ratePerHour;
+  const briefing = useBriefing(form, file, draft.files, offers?.[0]);
   const seconds = file && leaseSeconds({ duration: parseSeconds(file.resources.duration) });
   const needed =
     rate === undefined || seconds === undefined
@@ -81,6 +83,7 @@ function Order({ draft, onChange }: { draft: Draft; onChange: (draft: Draft) => 
             <PlanPanel
               live={live}
               missing={missing}
+              briefing={briefing}
               token={token}
               seconds={seconds}
               workers={parseWorkers(file?.workers ?? 1).most}

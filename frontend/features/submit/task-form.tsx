@@ -78,7 +78,7 @@ export function TaskFormFields({ draft, problems, token, onChange }: TaskFormPro
           <summary>More options</summary>
           <div className={styles.fields}>
             <TextField label="Storage" {...field("storage")} hint="Such as 10Gi" />
-            <TextField label="Largest output" {...field("maxOutput")} hint="Such as 1Gi" />
+            <TextField label="Largest output" {...field("maxOutput")} hint="Default: the storage" />
             <SelectField label="Isolation, at least" {...field("isolation")}>
               {isolationClasses.map((name) => (
                 <option key={name} value={name}>

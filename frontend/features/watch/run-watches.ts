@@ -13,6 +13,7 @@ import {
 import type { RunStatus } from "@dekuper/protocol";
 import { formatBytes } from "@dekuper/protocol";
 import type { Hex } from "viem";
+import { keepEndReason } from "./end-reasons.ts";
 import { figuresIn, figuresSink } from "./figures.ts";
 import { withStatus } from "./history.ts";
 import { LogBook } from "./log-book.ts";
@@ -127,6 +128,7 @@ export class RunWatches {
     watch.book = new LogBook();
     const output = figuresSink();
     for await (const event of watchRun({ market, links, key, run, output, signal })) {
+      if (event.kind === "status" || event.kind === "over") keepEndReason(taskId, event.status?.ended);
       if (event.kind === "status") await this.#remember(taskId, event.status);
       if (event.kind === "output") this.#update(taskId, { figures: figuresIn(output.files) });
       else this.#update(taskId, changeOf(event, watch.book));

@@ -9,6 +9,7 @@ export const workerWords: Readonly<Record<WorkerState, { readonly word: string; 
   ended: { word: "Ended", tone: "neutral" },
   failed: { word: "Failed", tone: "bad" },
   lost: { word: "Lost", tone: "bad" },
+  unknown: { word: "Unknown", tone: "neutral" },
 };
 
 /** How many workers are in which state, such as `7 running, 1 lost`. */
