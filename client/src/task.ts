@@ -279,11 +279,27 @@ const fieldOfSpec: Readonly<Record<string, string>> = {
 /** Checks a spec against its schema. Every node would refuse a spec that fails here. */
 function checked(unchecked: unknown): TaskSpec {
   const parsed = taskSpecSchema.safeParse(unchecked);
-  if (parsed.success) return parsed.data;
+  if (parsed.success) return withPassableTexts(parsed.data);
   const issue = parsed.error.issues[0];
   const field = issue?.path.join(".") ?? "(whole file)";
   const expected = issue?.message.replace(/^expected /, "") ?? "another";
   throw invalid(fieldOfSpec[field] ?? field, "a value that nodes refuse", expected);
+}
+
+/** Programs get their arguments and variables as UTF-8 that ends at the first zero byte. */
+function withPassableTexts(spec: TaskSpec): TaskSpec {
+  const texts = [
+    ["command", spec.command.join(" ")],
+    ["setup", spec.setup ?? ""],
+    ...Object.entries(spec.env).map(([name, value]) => [`env.${name}`, value]),
+  ];
+  const [field] = texts.find(([, text = ""]) => text.includes("\0") || /\p{Surrogate}/u.test(text)) ?? [];
+  if (field === undefined) return spec;
+  throw invalid(
+    field,
+    "a character that programs cannot receive",
+    "single quotes around a text with backslashes",
+  );
 }
 
 /** Checks that the paths in `places` overlap neither each other nor the local files. */

@@ -23,6 +23,9 @@ export interface GpuWish {
   readonly model: string;
 }
 
+const EXAMPLES = "GPUs such as 1, H100, 8x H100, 24GB+ or [H100, A100]";
+/** Maximum length of a wish, in characters. */
+const MAX_LENGTH = 2048;
 const OR = " or ";
 /** Maximum number of GPUs. A higher number is the name of a model, such as `4090`. */
 const MAX_GPUS = 1024;
@@ -38,18 +41,14 @@ const MEMORY = /(^|[-_\s:(])(\d{1,4})\s*gi?b?(?:\+|\.\.)?\)?(?=$|[-_\s:])/i;
  * be product labels, such as `NVIDIA-H100-80GB-HBM3`. Throws `UNIT_INVALID`.
  */
 export function parseGpu(wish: string | number | readonly string[]): GpuWish {
+  if (String(wish).length > MAX_LENGTH) throw unreadable(`${String(wish).slice(0, 57)}...`, EXAMPLES);
   const kinds = typeof wish === "object" ? wish : String(wish).split(/\s*(?:,|\||\bor\b)\s*/i);
   const read = kinds.map((kind) => parseKind(kind.trim()));
   const [count = 1, ...others] = new Set(read.flatMap((kind) => kind?.count ?? []));
   const models = read.flatMap((kind) => (kind?.model ? [kind.model] : []));
   const isAny = models.length < read.length;
   if (read.includes(undefined) || others.length > 0 || count > MAX_GPUS || (isAny && read.length > 1))
-    throw unreadable(
-      String(wish),
-      others.length > 0
-        ? "the same number of each kind"
-        : "GPUs such as 1, H100, 8x H100, 24GB+ or [H100, A100]",
-    );
+    throw unreadable(String(wish), others.length > 0 ? "the same number of each kind" : EXAMPLES);
   return { count, model: count === 0 ? "" : [...new Set(models)].join(OR) };
 }
 

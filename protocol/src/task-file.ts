@@ -98,12 +98,12 @@ export const taskFileSchema = z
       .optional()
       .meta({ examples: ["torchrun train.py", ["python3", "train.py"]] })
       .describe(
-        "A string runs in `sh -c`, a list of arguments runs as it is, and a list of lines runs as a script.",
+        "A string is a shell script. A list of arguments runs as it is, and a list of lines runs as a script that ends at the first failure.",
       ),
     setup: z
       .union([z.string().min(1), z.array(z.string()).min(1)], "expected lines such as pip install peft")
       .optional()
-      .describe("Shell lines that run once in each worker before the command."),
+      .describe("Shell lines that run once in each worker before the command, and end at the first failure."),
     env: z
       .union(
         [z.record(z.string(), z.union([z.string(), z.number(), z.boolean(), z.null()])), z.array(z.string())],
@@ -124,7 +124,9 @@ export const taskFileSchema = z
         "expected a file such as .env",
       )
       .optional()
-      .describe("Files with environment variables, such as .env. Values under `env` take precedence."),
+      .describe(
+        "Files with environment variables, such as .env, as python-dotenv reads them. Values under `env` take precedence.",
+      ),
     login: z
       .boolean("expected true or nothing")
       .optional()
@@ -140,10 +142,10 @@ export const taskFileSchema = z
               "expected GPUs such as 1, H100, 8x H100 or 24GB+",
             ),
             parseGpu,
-            ...[1, "H100", "8x H100", "24GB+", "H100 or A100 80GB"],
+            ...[1, "H100", 4090, "8x H100", "24GB+", "H100 or A100 80GB"],
           )
             .optional()
-            .describe("Number, model or memory of the GPUs. Default: none."),
+            .describe("Number, model or memory of the GPUs. A number above 1024 is a model. Default: none."),
           cpu: reads(z.union([z.number(), z.string()], "expected a number of vCPUs such as 4"), parseVCpus, 4)
             .optional()
             .describe("vCPUs, rounded up to whole ones. Default: 1."),

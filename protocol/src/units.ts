@@ -84,7 +84,8 @@ export function parseProviders(text: string | number): { fewest: number; most?: 
  */
 export function parseAmount(text: string | number, token: { symbol: string; decimals: number }): bigint {
   const [, sign, digits, symbol = sign] = AMOUNT.exec(String(text).trim()) ?? [];
-  if (digits === undefined) throw unreadable(String(text), `an amount such as 40 ${token.symbol}`);
+  if (digits === undefined || digits.length > MAX_LENGTH)
+    throw unreadable(String(text), `an amount such as 40 ${token.symbol}`);
   const isDollars = /^(\$|usd|dollars?)$/i.test(symbol ?? "") && /usd/i.test(token.symbol);
   if (symbol !== undefined && !isDollars && symbol.toLowerCase() !== token.symbol.toLowerCase())
     throw unreadable(String(text), `an amount in ${token.symbol}, this network's payment token`);

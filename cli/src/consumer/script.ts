@@ -1,14 +1,19 @@
-import { readdir, readFile, writeFile } from "node:fs/promises";
+import { open, readdir, readFile, writeFile } from "node:fs/promises";
 import { basename, dirname, join, parse as parsePath } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { scriptStarter } from "@dekuper/client";
+import { readSettingsFile } from "@dekuper/client/node";
 import { DekuperError, parseGpu, parseTaskFile, type TaskFile } from "@dekuper/protocol";
-import { Document, parseDocument } from "yaml";
+import { Document, parseDocument, visit } from "yaml";
 import { quoted } from "../invocation.ts";
 
-/** Programs that run scripts, by file extension. */
-const KINDS: Readonly<Record<string, { readonly template: string; readonly program: string }>> = {
-  ".py": { template: "pytorch", program: "python3" },
-  ".sh": { template: "batch", program: "sh" },
-};
+/** Templates for scripts, by file extension. */
+const TEMPLATES: Readonly<Record<string, string>> = { ".py": "pytorch", ".sh": "batch" };
+
+/** What `scriptStarter` returns, at the beginning of a saved command. */
+const STARTER = /^(sh|"\$\(command -v [^)]*\)"( -\S+( pipefail)?)*) $/;
+/** Bytes of a shell script that decide which shell runs it. */
+const SEARCHED_BYTES = 256 * 1024;
 
 /** If one of these is beside a script, its folder is a project, and the whole folder is sent. Otherwise the script and its modules are. */
 const PROJECT = [".git", "pyproject.toml", "requirements.txt", "setup.py", "environment.yml"];
@@ -39,8 +44,8 @@ export async function findTask(
   { gpu }: ScriptOptions,
 ): Promise<NamedTask> {
   const { name, ext } = parsePath(named);
-  const kind = KINDS[ext];
-  if (kind === undefined) {
+  const template = TEMPLATES[ext];
+  if (template === undefined) {
     const given = gpu === undefined ? args[0] : "--gpu";
     if (given === undefined) return { path: named };
     throw new DekuperError("USAGE", `${given} goes with a script, such as train.py.`, {
@@ -56,16 +61,84 @@ export async function findTask(
       hint: "Correct the path; it is relative to the folder in which you are.",
     });
   const path = join(dirname(named), `${name}.task.yaml`);
-  const before = await readFile(path, "utf8").catch((error: NodeJS.ErrnoException) => {
+  const before = await readSettingsFile(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== "ENOENT") throw error;
   });
-  const inputs = PROJECT.some((mark) => beside.includes(mark)) ? ["."] : await withModules(named, beside);
-  const document = before === undefined ? newTask({ name, script, inputs, ...kind }) : parseDocument(before);
-  if (args.length > 0) document.set("command", [kind.program, script, ...args].map(quoted).join(" "));
-  if (gpu !== undefined) document.setIn(["resources", "gpu"], gpu);
-  const text = document.toString({ lineWidth: 0 });
-  return text === before ? { path } : { path, text, file: parseTaskFile(text, basename(path)) };
+  const program = ext === ".py" ? "python3" : scriptStarter(await beginningOf(named));
+  const command = [program, ...[script, ...args].map(quoted)].join(" ");
+  if (before === undefined) {
+    const inputs = PROJECT.some((mark) => beside.includes(mark)) ? ["."] : await withModules(named, beside);
+    const text = textOf(newTask({ name, script, inputs, template, command }), { gpu });
+    return { path, text, file: parseTaskFile(text, basename(path)) };
+  }
+  const saved = parseTaskFile(before, basename(path));
+  const wanted =
+    args.length > 0 ? command : withStarter(saved.command, script, ext === ".sh" ? program : undefined);
+  const changes = {
+    ...(wanted !== undefined && wanted !== saved.command && { command: wanted }),
+    ...(gpu !== undefined && gpu !== String(saved.resources.gpu) && { gpu }),
+  };
+  return Object.keys(changes).length === 0 ? { path } : changed(path, before, saved, changes);
 }
+
+/** Fields of a task file that the command line sets. */
+interface Changes {
+  readonly command?: string | undefined;
+  readonly gpu?: string | undefined;
+}
+
+async function beginningOf(script: string): Promise<string> {
+  await using file = await open(script);
+  const { buffer, bytesRead } = await file.read(Buffer.alloc(SEARCHED_BYTES));
+  return buffer.toString("utf8", 0, bytesRead);
+}
+
+/** Lets a saved command follow the script's `#!` line. Returns undefined if people have chosen another way to start it. */
+function withStarter(
+  command: TaskFile["command"],
+  script: string,
+  starter: string | undefined,
+): string | undefined {
+  if (typeof command !== "string" || starter === undefined) return undefined;
+  const at = `${command} `.indexOf(` ${quoted(script)} `) + 1;
+  return STARTER.test(command.slice(0, at)) ? `${starter} ${command.slice(at)}` : undefined;
+}
+
+function textOf(document: Document, { command, gpu }: Changes): string {
+  if (command !== undefined) document.set("command", command);
+  if (gpu !== undefined) document.setIn(["resources", "gpu"], gpu);
+  return document.toString({ lineWidth: 0 });
+}
+
+/** Writes changes into a task file's text. Throws `USAGE` if that would change another value too. */
+function changed(path: string, before: string, saved: TaskFile, changes: Changes): NamedTask {
+  const { command = saved.command, gpu } = changes;
+  const wanted = { ...saved, command, resources: { ...saved.resources, ...(gpu !== undefined && { gpu }) } };
+  try {
+    const document = parseDocument(before, { uniqueKeys: false, prettyErrors: false });
+    visit(document, {
+      // YAML would write 007 as 7.
+      Scalar: (_, scalar) => {
+        if (typeof scalar.value === "number" && String(scalar.value) !== scalar.source)
+          scalar.value = scalar.source;
+      },
+    });
+    const text = textOf(document, changes);
+    const file = parseTaskFile(text, basename(path));
+    if (isDeepStrictEqual(withoutTypes(file), withoutTypes(wanted))) return { path, text, file };
+  } catch {
+    // Task files may be looser than the YAML that the library writes.
+  }
+  const lines = Object.entries(changes).map(([field, value]) => `${field}: ${JSON.stringify(value)}`);
+  throw new DekuperError("USAGE", `Dekuper cannot edit ${path} without changing its other values.`, {
+    details: { path },
+    hint: `Write this into it yourself: ${lines.join(" and ")}`,
+  });
+}
+
+/** Makes `4` and `"4"` equal. */
+const withoutTypes = (file: object): unknown =>
+  JSON.parse(JSON.stringify(file, (_, value) => (typeof value === "number" ? String(value) : value)));
 
 /** Returns the `dekuper run` command line for these arguments. */
 export function runCommand(args: readonly string[], { gpu }: ScriptOptions): string {
@@ -93,13 +166,13 @@ async function withModules(script: string, beside: readonly string[]): Promise<s
 }
 
 function newTask(
-  task: Record<"name" | "script" | "template" | "program", string> & { inputs: string[] },
+  task: Record<"name" | "script" | "template" | "command", string> & { inputs: string[] },
 ): Document {
-  const { name, script, inputs, template, program } = task;
+  const { name, script, inputs, template, command } = task;
   const document = new Document({
     name,
     template,
-    command: [program, script].map(quoted).join(" "),
+    command,
     inputs,
     resources: { cpu: 2, memory: "8Gi", storage: "10Gi", duration: "1h" },
   });

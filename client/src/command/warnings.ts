@@ -89,7 +89,9 @@ async function separateModels(
   const isAny = providers === undefined && minProviders !== undefined && workers > 1;
   if (providers === undefined && !isAny) return undefined;
   const scripts = await namedScripts(command.text, inputs);
-  if (scripts.some(({ text }) => JOINS_PROVIDERS.test(text))) return undefined;
+  const modules = scripts.flatMap(({ text }) => text.match(/(?<=^(?:from|import) )\w+/gm) ?? []);
+  const imported = await namedScripts(modules.map((name) => `${name}.py`).join(" "), inputs);
+  if ([...scripts, ...imported].some(({ text }) => JOINS_PROVIDERS.test(text))) return undefined;
   const texts = [
     shellScriptOf(command)?.script ?? command.text,
     ...scripts.filter(({ path }) => path.endsWith(".sh")).map(({ text }) => text),

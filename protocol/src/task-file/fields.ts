@@ -56,12 +56,20 @@ export function fieldOf(name: string): string | undefined {
 /** The names of all top-level fields. */
 export const fieldNames: readonly string[] = Object.keys(taskFileSchema.shape);
 
+/** Maximum number of a section's fields to look at. With more, some are unknown, and the file is refused anyway. */
+const MAX_FIELDS = 100;
+
+/** Tells whether the command has a name under which other tools expect a list of lines. Call it before `placeFields`. */
+export function hasPluralCommand(root: YAMLMap): boolean {
+  return root.items.some((pair) => ["commands", "run", "script"].includes(plain(nameOf(pair))));
+}
+
 /** Renames and moves fields that have another tool's name or are at the wrong level. */
 export function placeFields(root: YAMLMap): void {
   for (const section of ["", ...Object.keys(sections)]) {
     const from = section === "" ? root : joined(root, section);
     if (!isMap(from)) continue;
-    for (const pair of [...from.items]) {
+    for (const pair of from.items.slice(0, MAX_FIELDS)) {
       const name = nameOf(pair);
       const path = fieldOf(name);
       if (path === undefined || path === (section === "" ? name : `${section}.${name}`)) continue;
@@ -81,6 +89,8 @@ function joined(root: YAMLMap, name: string): unknown {
   if (!isSeq(section) || !section.items.every((item) => isMap(item))) return section;
   const map = new YAMLMap();
   map.items = section.items.flatMap((item) => (isMap(item) ? item.items : []));
+  // Of a field that occurs twice, one value would be lost.
+  if (new Set(map.items.map(nameOf)).size < map.items.length) return section;
   root.set(name, Object.assign(map, { range: section.range }));
   return map;
 }
@@ -93,11 +103,14 @@ function sectionOf(root: YAMLMap, name: string): YAMLMap | undefined {
 
 const nameOf = ({ key }: Pair) => String(isScalar(key) ? key.value : key);
 
+/** A longer name is similar to no field's. */
+const MAX_NAME_LENGTH = 64;
+
 /** Returns the existing field that is most similar to an unknown one, or undefined if none is. */
 export function adviceFor(name: string): string | undefined {
-  const other = elsewhere[plain(name)];
-  if (other !== undefined) return other;
   const wanted = plain(name);
+  if (Object.hasOwn(elsewhere, wanted)) return elsewhere[wanted];
+  if (wanted.length > MAX_NAME_LENGTH) return undefined;
   const distance = (known: string) => leven(wanted, known);
   const [nearest = ""] = [...places.keys()].sort((one, two) => distance(one) - distance(two));
   return distance(nearest) <= Math.max(1, wanted.length / 3)

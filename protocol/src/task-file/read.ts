@@ -1,19 +1,24 @@
-import { isMap, isNode, isScalar, isSeq, type Node, Scalar, visit, YAMLSeq } from "yaml";
+import { isNode, isScalar, isSeq, type Node, visit, YAMLSeq } from "yaml";
 import type { z } from "zod";
 import { DekuperError } from "../errors.ts";
-import { RESERVED_ENV } from "../spec.ts";
 import { type TaskFile, taskFileSchema } from "../task-file.ts";
-import { adviceFor, fieldNames, placeFields, strangers } from "./fields.ts";
+import { adviceFor, fieldNames, hasPluralCommand, placeFields, strangers } from "./fields.ts";
+import { isListOfLines } from "./lines.ts";
+import { indexOf } from "./nodes.ts";
 import { invalidFile, shortened, type TaskFileProblem } from "./problem.ts";
+import { readVariables, requireVariableNames } from "./variables.ts";
 import { readYaml, type YamlFile } from "./yaml.ts";
 
 type Keys = readonly PropertyKey[];
 
 /** Fields whose values stay exactly as written, so that `3.10` does not become a number. */
 const TEXTS = ["name", "image", "command", "env", "setup"];
+const GPU = ["resources", "gpu"];
 const TASK = "a task, such as { image: python:3.13, command: python3 train.py, duration: 6h }";
 /** Maximum number of repairs of one value: `inputs: a` becomes a list, and then a list of inputs. */
 const REPAIRS = 4;
+/** Maximum number of problems to describe. An error shows the first few of them. */
+const DESCRIBED = 100;
 
 /**
  * Reads a task.yaml. If the meaning is clear, it also accepts what YAML or the schema would refuse. Throws
@@ -30,26 +35,39 @@ export function parseTaskFile(
   for (const [field, got] of Object.entries(strangers))
     if (root.has(field))
       throw invalidFile(fileName, [{ line: lineOf([field]), field: "", got, expected: TASK }]);
+  const isPlural = hasPluralCommand(root);
   placeFields(root);
   for (const field of TEXTS) keepSources(root.get(field, true));
-  listVariables(root.get("env"));
+  keepSources(isSeq(root.getIn(GPU)) && root.getIn(GPU));
+  readVariables(yaml, fileName);
   nameTask(yaml, name);
   for (let round = 0; ; round++) {
     const value: unknown = asPlainValue(yaml, fileName);
     const { data, error } = taskFileSchema.safeParse(value);
     if (data !== undefined) {
-      refuseEnv(data, lineOf, fileName);
-      return data;
+      // The schema drops a variable named `__proto__`.
+      requireVariableNames(value as TaskFile, yaml, fileName);
+      return isPlural ? withLines(data) : data;
     }
-    const isBetter = error.issues.map((issue) => repair(document, issue)).includes(true);
+    const nodeAt = indexOf(root);
+    const isBetter = error.issues.map((issue) => repair(document, nodeAt(issue.path), issue)).includes(true);
     if (isBetter && round < REPAIRS) continue;
     const isFieldUnknown = error.issues.some(({ code }) => code === "unrecognized_keys");
     throw invalidFile(
       fileName,
-      error.issues.flatMap((issue) => problemsOf(yaml, issue)),
-      isFieldUnknown ? `A task file has these fields: ${fieldNames.join(", ")}.` : undefined,
+      error.issues.slice(0, DESCRIBED).flatMap((issue) => problemsOf(yaml, issue)),
+      isFieldUnknown
+        ? `A task file has these fields: ${fieldNames.join(", ")}. A newer release of Dekuper may know others: upgrade it if the file was written for one.`
+        : undefined,
     );
   }
+}
+
+/** Makes a script of a list that only the field's name, such as `commands`, shows to be lines. */
+function withLines(file: TaskFile): TaskFile {
+  const { command } = file;
+  if (!Array.isArray(command) || isListOfLines(command) || !isListOfLines(command, true)) return file;
+  return { ...file, command: ["set -e", ...command].join("\n") };
 }
 
 /** An error about a field of a task file, with the field's line. */
@@ -85,19 +103,6 @@ function keepSources(node: unknown): void {
   });
 }
 
-/** Reads `- A: 1`, and Kubernetes' `- name: A` with `value: 1`, as `A=1`. */
-function listVariables(env: unknown): void {
-  if (!isSeq(env)) return;
-  env.items = env.items.map((item) => {
-    if (!isMap(item)) return item;
-    const pairs = Object.entries(item.toJSON() as Record<string, unknown>);
-    const { name, value } = Object.fromEntries(pairs);
-    const [pair] = pairs.length === 2 && name !== undefined && value !== undefined ? [[name, value]] : pairs;
-    const scalar = new Scalar(pair?.join("="));
-    return Object.assign(scalar, { range: item.range });
-  });
-}
-
 /** Turns a name into a valid one: `My run_2` becomes `my-run-2`. */
 function nameTask({ root }: YamlFile, otherwise: string): void {
   const node = root.get("name", true);
@@ -111,8 +116,7 @@ function nameTask({ root }: YamlFile, otherwise: string): void {
 }
 
 /** Converts a value to the type that the schema asks for, if possible. */
-function repair(document: YamlFile["document"], issue: z.core.$ZodIssue): boolean {
-  const node = document.getIn(issue.path, true);
+function repair(document: YamlFile["document"], node: unknown, issue: z.core.$ZodIssue): boolean {
   if (!isNode(node) || issue.path.length === 0) return false;
   const types = typesIn(issue);
   if (isScalar(node) && node.value !== null) {
@@ -138,11 +142,11 @@ function typesIn(issue: z.core.$ZodIssue): string[] {
 
 function problemsOf({ document, lineOf }: YamlFile, issue: z.core.$ZodIssue): TaskFileProblem[] {
   if (issue.code === "unrecognized_keys")
-    return issue.keys.map((key) => {
+    return issue.keys.slice(0, DESCRIBED).map((key) => {
       const keys = [...issue.path, key];
       return {
         line: lineOf(keys),
-        field: keys.join("."),
+        field: shortened(keys.join(".")),
         got: ["there is no such field", adviceFor(key)].filter(Boolean).join("; "),
         expected: "",
       };
@@ -168,24 +172,4 @@ function wordsOf(node: unknown, [section]: Keys): string {
     return typeof node.value === "string" && !/^[\d.]+$/.test(text) ? JSON.stringify(text) : text;
   }
   return isNode(node) ? shortened(JSON.stringify(node.toJSON())) : "another form";
-}
-
-function refuseEnv(file: TaskFile, lineOf: YamlFile["lineOf"], fileName: string): void {
-  const names = Array.isArray(file.env)
-    ? file.env.map((item) => item.split("=")[0] ?? "")
-    : Object.keys(file.env ?? {});
-  for (const [index, name] of names.entries()) {
-    const line = lineOf(["env", Array.isArray(file.env) ? index : name]);
-    const field = `env.${name}`;
-    if (RESERVED_ENV.test(name))
-      throw new DekuperError(
-        "ENV_RESERVED",
-        `${fileName}:${line}: ${field}: Dekuper sets this variable itself.`,
-        {
-          details: { line, field },
-        },
-      );
-    if (!/^[A-Za-z_][A-Za-z0-9_]{0,127}$/.test(name))
-      throw invalidFile(fileName, [{ line, field, got: JSON.stringify(name), expected: "a variable name" }]);
-  }
 }

@@ -1,5 +1,6 @@
-import { isSeq, parseDocument } from "yaml";
+import { isSeq } from "yaml";
 import { fieldOf } from "./fields.ts";
+import { parseYaml } from "./parse.ts";
 import type { TaskFileProblem } from "./problem.ts";
 
 /** Fields whose values are always strings, even if YAML would read something else. */
@@ -7,7 +8,10 @@ const TEXTS: ReadonlySet<string | undefined> = new Set(["name", "command", "setu
 const SCRIPTS: ReadonlySet<string> = new Set(["command", "setup"]);
 
 /** `A: 1` in a list of variables. */
-const NAMED = /^([A-Za-z_]\w*):\s+/;
+const NAMED = /^([A-Za-z_]\w*):(?:\s+|$)/;
+
+/** The anchors and aliases that a file may contain, each with its `&` or `*`. */
+type Marks = ReadonlySet<string>;
 
 /** Position of a string: the rest of its line, and the more deeply indented lines below it. */
 interface Place {
@@ -23,21 +27,22 @@ interface Place {
  */
 export function quoteTexts(text: string, refuse: (problem: TaskFileProblem) => never): string {
   const lines = text.split("\n");
+  const marks: Marks = new Set(text.match(/(?:(?<!&)&|\*)[\w-]+/g));
   let section: string | undefined;
   for (const [at, line] of lines.entries()) {
     const spaced = addSpace(line, section);
     if (spaced !== line) lines[at] = spaced;
-    const [, name, rest = ""] = /^([\w-]+)[ \t]*:(?:[ \t]+(.*))?$/.exec(spaced) ?? [];
+    const [, name, rest = ""] = /^([\w-]+)[ \t]*:(?:[ \t]+(.*))?$/s.exec(spaced) ?? [];
     if (name === undefined) continue;
     section = fieldOf(name);
-    const isEmpty = /^\s*(#.*)?$/.test(rest);
+    const isEmpty = isBlank(rest);
     if (section === "env" && isEmpty)
-      for (const place of entriesBelow(lines, at, true)) quoteAt(lines, place, section, refuse);
+      for (const place of entriesBelow(lines, at, true)) quoteAt(lines, place, section, marks, refuse);
     if (!TEXTS.has(section)) continue;
     const places = isEmpty
       ? entriesBelow(lines, at, false)
       : [{ line: at, column: spaced.length - rest.length, indent: 0 }];
-    for (const place of places) quoteAt(lines, place, section ?? "", refuse);
+    for (const place of places) quoteAt(lines, place, section ?? "", marks, refuse);
   }
   return lines.join("\n");
 }
@@ -55,7 +60,7 @@ function entriesBelow(lines: readonly string[], parent: number, isMap: boolean):
   let indent: number | undefined;
   for (let line = parent + 1; line < lines.length; line++) {
     const text = lines[line] ?? "";
-    if (/^\s*(#.*)?$/.test(text)) continue;
+    if (isBlank(text)) continue;
     const depth = text.search(/\S/);
     if (depth === 0 && !/^-\s/.test(text)) break;
     indent ??= depth;
@@ -73,6 +78,7 @@ function quoteAt(
   lines: string[],
   { line, column, indent }: Place,
   field: string,
+  marks: Marks,
   refuse: (problem: TaskFileProblem) => never,
 ): void {
   const first = lines[line] ?? "";
@@ -90,14 +96,25 @@ function quoteAt(
     lines.fill("", line + 1, end);
     return;
   }
-  if (isYaml([value, ...below].join("\n"), field, lines)) return;
+  const isListed = field === "env" && first.trimStart().startsWith("-");
+  const whole = [value, ...below].join("\n");
+  // In `- A: "x"`, the quotes are YAML's.
+  const named = isListed && NAMED.test(value) ? whole.replace(NAMED, "") : undefined;
+  if (
+    named !== undefined &&
+    (/^["'|>]/.test(named) ? isYaml(named, field, marks) : named.split("\n").every(isBlank))
+  )
+    return;
+  if (isYaml(whole, field, marks)) return;
   // These are fields with a wrong indentation, or a map. YAML reports which.
   if ([column === indentOf(first) ? value : "", ...below].some((text) => isField(text, field))) return;
   const parts = [value, ...below].map(withoutComment).filter((part) => part !== "");
-  const text = parts.reduce((before, part) => {
-    if (before.endsWith("\\")) return `${before.slice(0, -1).trimEnd()} ${part}`;
-    if (!SCRIPTS.has(field) || /(&&|[|;,(])$/.test(before) || /^([-|<>;)]|&&)/.test(part))
-      return `${before} ${part}`;
+  if (parts.length === 0) return;
+  const joined = parts.map((part, index) => {
+    const next = parts[index + 1];
+    if (next === undefined) return part;
+    if (part.endsWith("\\")) return part.slice(0, -1).trimEnd();
+    if (!SCRIPTS.has(field) || /(&&|[|;,(])$/.test(part) || /^([-|<>;)]|&&)/.test(next)) return part;
     return refuse({
       line: line + 2,
       field,
@@ -105,10 +122,13 @@ function quoteAt(
       expected: `"${field}: |" above a script of several lines, or \\ at the end of a line that goes on`,
     });
   });
-  const isListed = field === "env" && first.trimStart().startsWith("-");
+  const text = joined.filter((part) => part !== "").join(" ");
   lines[line] = first.slice(0, column) + JSON.stringify(isListed ? text.replace(NAMED, "$1=") : text);
   lines.fill("", line + 1, end);
 }
+
+/** Tells whether a line is empty or a comment. */
+const isBlank = (text: string): boolean => /^(#|$)/.test(text.trimStart());
 
 const indentOf = (text: string) => text.search(/\S/);
 
@@ -121,19 +141,19 @@ function isField(text: string, field: string): boolean {
 const isOutside = (text: string, indent: number) => text.trim() !== "" && text.search(/\S/) <= indent;
 
 /** Tells whether a value needs no quotes: it is a block, a quoted string, a list of arguments, an alias or empty. */
-function isYaml(value: string, field: string, lines: readonly string[]): boolean {
+function isYaml(value: string, field: string, marks: Marks): boolean {
+  // YAML would make empty values of `>5` and `!!abc`.
+  if (field === "env" && /^([|>]\d|!!\S+)\s*$/.test(value)) return false;
   if (/^([|>]|!!|(~|null)\s*$)/.test(value)) return true;
   const [, anchor] = /^[*&]([\w-]+)/.exec(value) ?? [];
-  if (anchor !== undefined && value.startsWith("&")) return lines.some((line) => line.includes(`*${anchor}`));
-  if (anchor !== undefined)
-    return lines.some((line) => line.includes(`&${anchor}`) && !line.includes(`&&${anchor}`));
+  if (anchor !== undefined) return marks.has(`${value.startsWith("&") ? "*" : "&"}${anchor}`);
   if (/^["']/.test(value)) {
     const [quoted] = /^(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')/s.exec(value) ?? [];
-    return quoted === undefined || /^\s*(#.*)?\s*$/.test(value.slice(quoted.length));
+    return quoted === undefined || value.slice(quoted.length).split("\n").every(isBlank);
   }
   if (!value.startsWith("[") || field === "env") return false;
-  const { errors, contents } = parseDocument(value);
-  return (errors.length === 0 && isSeq(contents)) || !value.includes("]");
+  const { error, documents } = parseYaml(value);
+  return (error === undefined && isSeq(documents[0]?.contents)) || !value.includes("]");
 }
 
 /** Removes a comment. It begins with a `#` after a space, outside of quotes. */

@@ -5,12 +5,13 @@ import {
   isMap,
   isNode,
   isScalar,
-  LineCounter,
-  parseAllDocuments,
   type YAMLMap,
   type YAMLParseError,
 } from "yaml";
 import { fieldOf } from "./fields.ts";
+import { MAX_TASK_FILE_BYTES, tooLargeError } from "./limits.ts";
+import { findBadNode, indexOf } from "./nodes.ts";
+import { type ParsedYaml, parseYaml } from "./parse.ts";
 import { invalidFile, shortened, type TaskFileProblem } from "./problem.ts";
 import { quoteTexts } from "./texts.ts";
 
@@ -18,8 +19,10 @@ import { quoteTexts } from "./texts.ts";
 export interface YamlFile {
   readonly document: Document;
   readonly root: YAMLMap;
-  /** The line of a field, or of the nearest one above it. */
+  /** The line of a field, or of the nearest one above it. Call it after the last change of `root`. */
   lineOf(keys: readonly PropertyKey[]): number;
+  /** The line of a position in the document. */
+  lineAt(offset?: number): number;
 }
 
 /** Numbers of spaces that a tab may stand for. */
@@ -31,15 +34,17 @@ const wanted: Partial<Record<ErrorCode, string>> = {
   BAD_INDENT: "the same indentation as its neighbours",
   BAD_SCALAR_START: "quotes around a text that begins like this",
   BLOCK_AS_IMPLICIT_KEY: "one field a line, and quotes around a text with a colon",
-  DUPLICATE_KEY: "each field once",
   MISSING_CHAR: "a closing quote or bracket",
   MULTILINE_IMPLICIT_KEY: "a field and its value, such as cpu: 4",
+  RESOURCE_EXHAUSTION: "fewer levels of lists and maps",
   TAB_AS_INDENT: "spaces instead of tabs at the beginning of a line",
   UNEXPECTED_TOKEN: "quotes around the whole text",
 };
 
 /** Reads YAML, and tolerates tabs, Windows line ends and missing quotes. */
 export function readYaml(text: string, fileName: string): YamlFile {
+  if (text.length > MAX_TASK_FILE_BYTES || new TextEncoder().encode(text).length > MAX_TASK_FILE_BYTES)
+    throw tooLargeError(fileName);
   const fail = (problem: TaskFileProblem): never => {
     throw invalidFile(fileName, [problem]);
   };
@@ -48,16 +53,10 @@ export function readYaml(text: string, fileName: string): YamlFile {
     .replace(/^\ufeff/, "")
     .replace(/\r\n?/g, "\n")
     .replace(/^[ \t\u00a0]+|:\u00a0+/gm, (spaces) => spaces.replaceAll("\u00a0", " "));
-  const widths = /^ *\t/m.test(tidy) ? TAB_WIDTHS : [];
-  const expanded = widths.map((width) =>
-    tidy.replace(/^[ \t]+/gm, (spaces) => spaces.replaceAll("\t", " ".repeat(width))),
-  );
-  const readings = [tidy, ...expanded].map((variant) => parsed(quoteTexts(variant, fail)));
-  const reading = readings.find(({ error }) => error === undefined) ?? readings[0];
-  const { documents = [], lines = new LineCounter(), error } = reading ?? {};
-  if (error !== undefined) return fail(problemOf(error, tidy.split("\n")));
-  const [document, second] = documents.filter(({ contents }) => !isEmpty(contents));
+  const { documents, lines, error } = firstReading(tidy, fail);
   const lineAt = (offset = 0) => lines.linePos(offset).line;
+  if (error !== undefined) return fail(problemOf(error, lineAt(error.pos[0]), tidy.split("\n")));
+  const [document, second] = documents.filter(({ contents }) => !isEmpty(contents));
   const example = "fields such as name: my-training";
   if (document === undefined) return fail({ line: 1, field: "", got: "an empty file", expected: example });
   const root = document.contents;
@@ -69,12 +68,20 @@ export function readYaml(text: string, fileName: string): YamlFile {
     const got = JSON.stringify(shortened(tidy.trim()));
     return fail({ line: lineAt(root?.range?.[0]), field: "", got, expected: example });
   }
+  const bad = findBadNode(root);
+  if (bad !== undefined) {
+    const line = lineAt(bad.node.range?.[0]);
+    return fail({ line, field: "", got: shownLine(tidy.split("\n"), line), expected: bad.expected });
+  }
+  let nodeAt: ReturnType<typeof indexOf> | undefined;
   return {
     document,
     root,
+    lineAt,
     lineOf: (keys) => {
+      nodeAt ??= indexOf(root);
       for (let depth = keys.length; depth >= 0; depth--) {
-        const node = document.getIn(keys.slice(0, depth), true);
+        const node = nodeAt(keys.slice(0, depth));
         if (isNode(node) && !isAlias(node) && node.range) return lineAt(node.range[0]);
       }
       return 1;
@@ -84,29 +91,44 @@ export function readYaml(text: string, fileName: string): YamlFile {
 
 const isEmpty = (node: unknown) => node === null || (isScalar(node) && node.value === null);
 
-function parsed(text: string) {
-  const lines = new LineCounter();
-  const found = parseAllDocuments(text, { lineCounter: lines, merge: true });
-  const documents = Array.isArray(found) ? found : [];
-  return { lines, documents, error: documents.flatMap(({ errors }) => errors)[0] };
+/** Reads the text as it is, or else with spaces for the tabs that indent its lines. */
+function firstReading(text: string, fail: (problem: TaskFileProblem) => never): ParsedYaml {
+  const reading = parseYaml(quoteTexts(text, fail));
+  if (reading.error === undefined || !/^ *\t/m.test(text)) return reading;
+  for (const width of TAB_WIDTHS) {
+    const spaced = text.replace(/^[ \t]+/gm, (spaces) => spaces.replaceAll("\t", " ".repeat(width)));
+    const other = parseYaml(quoteTexts(spaced, fail));
+    if (other.error === undefined) return other;
+  }
+  return reading;
 }
 
-function problemOf({ code, message, linePos }: YAMLParseError, lines: readonly string[]): TaskFileProblem {
+function problemOf(
+  { code, message }: YAMLParseError,
+  found: number,
+  lines: readonly string[],
+): TaskFileProblem {
   const isUnclosed = /^Missing closing|end with a [\]}]/.test(message);
   const quote = /^Missing closing (['"])/.exec(message)?.[1];
   // YAML notices a missing quote only at the end of the file.
   const opening = quote === undefined ? -1 : lines.findIndex((text) => text.split(quote).length % 2 === 0);
-  const line = opening >= 0 ? opening + 1 : (linePos?.[0].line ?? 1);
+  const line = opening >= 0 ? opening + 1 : found;
   const text = lines[line - 1] ?? "";
   const isBelowBlock = /[|>][-+]?\s*$/.test(lines[line - 2] ?? "") && /^\S/.test(text);
-  const section = lines.slice(0, line).findLast((above) => /^[\w-]+\s*:/.test(above));
-  const isSecret = fieldOf(section?.split(":")[0]?.trim() ?? "") === "env";
   return {
     line,
     field: "",
-    got: JSON.stringify(shortened(isSecret ? text.trim().replace(/([:=]\s*)\S.*/, "$1...") : text.trim())),
+    got: shownLine(lines, line),
     expected: isBelowBlock
       ? "spaces before each line of the text"
       : ((isUnclosed ? wanted.MISSING_CHAR : wanted[code]) ?? "valid YAML"),
   };
+}
+
+/** Quotes a line for an error, without the value of a variable. */
+function shownLine(lines: readonly string[], line: number): string {
+  const text = lines[line - 1]?.trim() ?? "";
+  const section = lines.slice(0, line).findLast((above) => /^[\w-]+\s*:/.test(above));
+  const isSecret = fieldOf(section?.split(":")[0]?.trim() ?? "") === "env";
+  return JSON.stringify(shortened(isSecret ? text.replace(/([:=]\s*)\S.*/s, "$1...") : text));
 }

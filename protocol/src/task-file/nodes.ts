@@ -1,0 +1,55 @@
+import { isAlias, isCollection, isMap, isPair, isScalar, isSeq, type Node, type YAMLMap } from "yaml";
+
+/** Maximum depth of lists and maps. A task needs three levels, and the functions that walk a document recurse. */
+const MAX_DEPTH = 32;
+/** Maximum number of aliases. The library searches all anchors for each. */
+const MAX_ALIASES = 256;
+
+/** A node that a task file must not have. */
+export interface BadNode {
+  readonly node: Node;
+  readonly expected: string;
+}
+
+/** Finds a key that occurs twice, or more depth or aliases than a task needs. The library's own check of keys takes quadratic time. */
+export function findBadNode(root: unknown): BadNode | undefined {
+  let aliases = 0;
+  const search = (node: unknown, depth: number): BadNode | undefined => {
+    if (isPair(node)) {
+      if (isCollection(node.key)) return { node: node.key, expected: "quotes around a text with brackets" };
+      return search(node.key, depth) ?? search(node.value, depth);
+    }
+    if (isAlias(node) && ++aliases > MAX_ALIASES) return { node, expected: `at most ${MAX_ALIASES} aliases` };
+    if (!isCollection(node)) return undefined;
+    if (depth > MAX_DEPTH) return { node, expected: `at most ${MAX_DEPTH} levels of lists and maps` };
+    const keys = new Set<unknown>();
+    for (const item of node.items) {
+      const key = isMap(node) && isPair(item) && isScalar(item.key) ? item.key : undefined;
+      if (key !== undefined && keys.has(key.value)) return { node: key, expected: "each field once" };
+      if (key !== undefined) keys.add(key.value);
+      const bad = search(item, depth + 1);
+      if (bad !== undefined) return bad;
+    }
+    return undefined;
+  };
+  return search(root, 0);
+}
+
+/**
+ * Returns a function that finds the node at a path, as `Document.getIn` does, but in constant time. It does not see
+ * later changes of a map.
+ */
+export function indexOf(root: unknown): (keys: readonly PropertyKey[]) => unknown {
+  const maps = new Map<YAMLMap, ReadonlyMap<string, unknown>>();
+  const childOf = (node: unknown, key: PropertyKey): unknown => {
+    if (isSeq(node)) return node.items[Number(key)];
+    if (!isMap(node)) return undefined;
+    if (!maps.has(node))
+      maps.set(
+        node,
+        new Map(node.items.map(({ key, value }) => [String(isScalar(key) && String(key.value)), value])),
+      );
+    return maps.get(node)?.get(String(key));
+  };
+  return (keys) => keys.reduce(childOf, root);
+}

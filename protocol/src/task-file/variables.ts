@@ -1,0 +1,103 @@
+import { isMap, isNode, isScalar, isSeq, type Node, type Pair, Scalar, type YAMLMap } from "yaml";
+import { DekuperError } from "../errors.ts";
+import { RESERVED_ENV } from "../spec.ts";
+import type { TaskFile } from "../task-file.ts";
+import { isVariableName } from "./limits.ts";
+import { invalidFile, shortened } from "./problem.ts";
+import type { YamlFile } from "./yaml.ts";
+
+/** An item of `env` in YAML's brackets. */
+interface Entry {
+  readonly name: string;
+  /** Undefined for a bare name. Null if it is quoted or empty. */
+  readonly plainValue: string | null | undefined;
+  readonly start: number;
+  readonly end: number;
+}
+
+const textOf = (node: unknown): string => (isScalar(node) ? String(node.source ?? node.value) : "");
+
+/** Brings `env` into one of the schema's two forms. Throws if YAML has cut a value at a comma. */
+export function readVariables(yaml: YamlFile, fileName: string): void {
+  const env = yaml.root.get("env", true);
+  if (!isMap(env) && !isSeq(env)) return;
+  if (env.flow) refuseCutValues(env.items.map(entryOf), yaml, fileName);
+  if (isSeq(env)) env.items = env.items.flatMap((item) => (isMap(item) ? listedVariables(item) : [item]));
+  // YAML reads the names TRUE and NULL as values.
+  else
+    for (const { key } of env.items)
+      if (isScalar(key) && typeof key.value !== "symbol") key.value = textOf(key);
+}
+
+/** Reads `- A: 1`, and Kubernetes' `- name: A` with `value: 1`, as `A=1`. Leaves other maps for the schema to refuse. */
+function listedVariables(map: YAMLMap): Node[] {
+  if (!map.items.every(({ value }) => value === null || isScalar(value))) return [map];
+  const pairs = map.items.map(
+    ({ key, value }) => [textOf(key), isScalar(value) ? value.value : null] as const,
+  );
+  const { name, value } = Object.fromEntries(pairs);
+  const isNamed = pairs.length === 2 && name !== undefined && value !== undefined;
+  return (isNamed ? [[name, value ?? ""]] : pairs).map(([name, value]) =>
+    Object.assign(new Scalar(value === null ? name : `${name}=${value}`), { range: map.range ?? null }),
+  );
+}
+
+function entryOf(item: unknown): Entry {
+  const pair = isMap(item) ? item.items[0] : isNode(item) ? undefined : (item as Pair);
+  const [first, last] = pair === undefined ? [item, item] : [pair.key, pair.value ?? pair.key];
+  const start = (isNode(first) && first.range?.[0]) || 0;
+  const end = (isNode(last) && last.range?.[1]) || 0;
+  const isPlain = isScalar(last) && last.type === Scalar.PLAIN;
+  if (pair !== undefined && pair.value !== null)
+    return { name: textOf(first), plainValue: (isPlain && textOf(last)) || null, start, end };
+  const [name = "", ...value] = textOf(first).split("=");
+  return { name, plainValue: !isPlain ? null : value.length > 0 ? value.join("=") : undefined, start, end };
+}
+
+function refuseCutValues(entries: readonly Entry[], { lineAt }: YamlFile, fileName: string): void {
+  for (const [index, entry] of entries.entries()) {
+    const before = entries[index - 1];
+    if (typeof before?.plainValue !== "string" || entry.plainValue !== undefined) continue;
+    if (!isRestOfValue(entry.name, before.plainValue, entry.start === before.end + 1)) continue;
+    const name = shortened(before.name);
+    throw invalidFile(fileName, [
+      {
+        line: lineAt(entry.start),
+        field: `env.${name}`,
+        got: "a comma, which ends a value inside { } or [ ]",
+        expected: `quotes around the value, such as { ${name}: "a,b" }`,
+      },
+    ]);
+  }
+}
+
+/** Tells `v_proj` in `{ LAYERS: q_proj,v_proj }` from the variable in `{ EPOCHS: 3, HF_TOKEN }`. */
+function isRestOfValue(word: string, value: string, isTight: boolean): boolean {
+  if (!isVariableName(word)) return true;
+  if (/_(token|key|secret|password|proxy)$/i.test(word)) return false;
+  const isCapitals = (text: string) => /^[A-Z][A-Z0-9_]*$/.test(text);
+  if (isCapitals(word))
+    return isTight && (isCapitals(value) || (!/^[\d.]/.test(value) && !word.includes("_")));
+  return isTight || (/^[A-Za-z][\w-]*$/.test(value) && !/^(true|false)$/i.test(value));
+}
+
+/** Throws if a variable has a name that a task cannot have. */
+export function requireVariableNames({ env = {} }: TaskFile, { lineOf }: YamlFile, fileName: string): void {
+  const names = Array.isArray(env) ? env.map((item) => item.split("=", 1)[0] ?? "") : Object.keys(env);
+  const index = names.findIndex((name) => RESERVED_ENV.test(name) || !isVariableName(name));
+  const name = names[index];
+  if (name === undefined) return;
+  const line = lineOf(["env", Array.isArray(env) ? index : name]);
+  const field = `env.${shortened(name)}`;
+  if (!RESERVED_ENV.test(name))
+    throw invalidFile(fileName, [
+      { line, field, got: JSON.stringify(shortened(name)), expected: "a variable name" },
+    ]);
+  throw new DekuperError(
+    "ENV_RESERVED",
+    `${fileName}:${line}: ${field}: Dekuper sets this variable itself.`,
+    {
+      details: { line, field },
+    },
+  );
+}
