@@ -1,33 +1,66 @@
-import { DekuperError } from "@dekuper/protocol";
+import { type BundleInfo, DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Checkpoints } from "./data/checkpoint.ts";
 import { type Delivered, download, type SiteBundle } from "./data/download.ts";
 import type { fetchRun } from "./fetch.ts";
+import type { LeaseAt } from "./run.ts";
 
 type Options = Omit<Parameters<typeof fetchRun>[0], "market"> & {
-  /** The copies that `watchRun` made. They stand in for nodes that are lost. */
+  /** The copies that `watchRun` made. They stand in for nodes that are lost, or have deleted the run. */
   readonly checkpoints?: Checkpoints | undefined;
+  /** Fetches the checkpoint before the newest one. */
+  readonly previous?: boolean | undefined;
 };
 
 /**
  * Downloads the newest checkpoint of each provider into a sink, while the run goes on or after its end. Throws
- * `NOT_FOUND` if the run has no checkpoint.
+ * `NOT_FOUND` if the run has no such checkpoint.
  */
 export async function fetchCheckpoint(options: Options): Promise<Delivered> {
-  const { links, key, run, sink, checkpoints, onProgress, signal } = options;
+  const { key, run, sink, previous, onProgress } = options;
   const bundles = new Map<number, SiteBundle>();
-  for (const [site, { node, taskId, index }] of run.leases.entries()) {
-    const store = checkpoints?.(site);
-    const held = await store?.newest();
-    const asked = links.ask(node, "status", { taskId, index }, signal);
-    const newest = (await (held ? asked.catch(() => undefined) : asked))?.checkpoint ?? held;
-    const read: SiteBundle["read"] = async (name) =>
-      store && (await store.size(name)) ? store.read(name) : links.get(node, name, signal);
-    if (newest !== undefined) bundles.set(site, { bundle: newest.digest, read });
+  for (const [site, lease] of run.leases.entries()) {
+    const found = await checkpointAt(options, lease, site);
+    if (found !== undefined) bundles.set(site, found);
   }
   if (bundles.size === 0)
-    throw new DekuperError("NOT_FOUND", "The run has saved nothing in $CHECKPOINT_DIR.");
+    throw new DekuperError(
+      "NOT_FOUND",
+      previous === true
+        ? "Neither the provider nor this machine has a checkpoint before the run's last one."
+        : "The run has saved nothing in $CHECKPOINT_DIR.",
+    );
   const spec = run.spec && { ...run.spec, output: { maxBytes: run.spec.resources.storageMiB * 2 ** 20 } };
   const delivered = await download({ key, sink, bundles, spec, onProgress });
   await sink.commit();
   return delivered;
+}
+
+async function checkpointAt(
+  { links, checkpoints, previous, signal }: Options,
+  { node, taskId, index }: LeaseAt,
+  site: number,
+): Promise<SiteBundle | undefined> {
+  const store = checkpoints?.(site);
+  const held = [await store?.newest(), await store?.previous?.()];
+  const asked = links.ask(node, "status", { taskId, index }, signal);
+  const status = await (held[0] ? asked.catch(() => undefined) : asked);
+  const read: SiteBundle["read"] = async (name) =>
+    store && (await store.size(name)) ? store.read(name) : links.get(node, name, signal);
+  const known: (BundleInfo | undefined)[] = [status?.checkpoint, status?.previousCheckpoint, ...held];
+  const [newest, ...older] = new Set(known.flatMap((bundle) => bundle?.digest ?? []));
+  // A node that has deleted a run's data still names it. Then this machine's copy is the best there is.
+  const mine = held[0]?.digest;
+  let deleted: unknown;
+  for (const bundle of previous === true ? older : [newest, mine]) {
+    if (bundle === undefined) continue;
+    try {
+      await read(bundle);
+      return { bundle, read };
+    } catch (error) {
+      if (!isDekuperError(error, "BLOB_NOT_FOUND") && !isDekuperError(error, "NOT_FOUND")) throw error;
+      deleted = error;
+    }
+  }
+  if (deleted !== undefined) throw deleted;
+  return undefined;
 }

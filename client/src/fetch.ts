@@ -1,6 +1,7 @@
 import {
   DekuperError,
   type Digest,
+  type EndReason,
   type ResultStatement,
   type RunStatus,
   resultDigest,
@@ -31,6 +32,8 @@ export interface FetchedRun extends Delivered, SignedResult {
   readonly results: readonly SignedResult[];
   /** The nodes that delivered nothing. */
   readonly missing: readonly Address[];
+  /** Why the run ended, if its node says more than the outcome. It is not signed. */
+  readonly ended?: EndReason | undefined;
 }
 
 type Result = NonNullable<RunStatus["result"]>;
@@ -89,7 +92,15 @@ export async function fetchRun(options: {
       statement: result.statement,
       signature: result.signature,
     }));
-    return { ...delivered, ...decisive(results), results, missing: missing.map(({ node }) => node) };
+    const decides = decisive(results);
+    const ended = found[results.indexOf(decides)]?.ended;
+    return {
+      ...delivered,
+      ...decides,
+      results,
+      missing: missing.map(({ node }) => node),
+      ...(ended && { ended }),
+    };
   } catch (error) {
     failed.abort(error);
     await downloading?.catch(() => undefined); // wait until it has stopped writing
@@ -119,7 +130,14 @@ async function resultsOf(
   links: Pick<Links, "ask">,
   { leases }: RunRef,
   signal: AbortSignal,
-): Promise<readonly { readonly site: number; readonly lease: LeaseAt; readonly result: Result }[]> {
+): Promise<
+  readonly {
+    readonly site: number;
+    readonly lease: LeaseAt;
+    readonly result: Result;
+    readonly ended: EndReason | undefined;
+  }[]
+> {
   let silence: unknown;
   const asked = leases.map(async (lease, site) => {
     const { node, taskId, index } = lease;
@@ -141,7 +159,7 @@ async function resultsOf(
   if (missing !== undefined && (missing.status.phase !== "over" || states.every(isMissing)))
     throw noResult(missing.status);
   return states.flatMap(({ site, lease, status }) =>
-    status.result ? { site, lease, result: status.result } : [],
+    status.result ? { site, lease, result: status.result, ended: status.ended } : [],
   );
 }
 

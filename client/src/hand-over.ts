@@ -3,7 +3,8 @@ import { bytesToHex } from "viem";
 import { taskKeyOf } from "./keys.ts";
 import type { StartOptions } from "./order.ts";
 import { pause } from "./peer/retries.ts";
-import { membersFor, type Run } from "./run.ts";
+import { type LeaseAt, membersFor, type Run } from "./run.ts";
+import { isUnreadable } from "./watch/answers.ts";
 
 /** Time for a hired node to accept the key, in milliseconds. */
 const HAND_OVER_MS = 180_000;
@@ -18,9 +19,10 @@ export async function handOver(options: HandOverOptions, sites: readonly number[
   const { market, run, signal } = options;
   const hired = sites.flatMap((site) => run.leases[site] ?? []);
   await Promise.all(
-    hired.map(async ({ taskId, node, provider }, at) => {
+    hired.map(async ({ taskId, index, node, provider }, at) => {
       await giveKey(options, sites[at] ?? 0).catch(async (cause) => {
         signal?.throwIfAborted();
+        if (await hasKey(options, { taskId, index, node })) return;
         await market.stopLeases(
           taskId,
           hired.map(({ index }) => index),
@@ -35,6 +37,14 @@ export async function handOver(options: HandOverOptions, sites: readonly number[
   );
 }
 
+/** Tells whether a node has taken the key, although no confirmation arrived. */
+async function hasKey({ links }: HandOverOptions, { node, ...lease }: LeaseAt): Promise<boolean> {
+  return links.ask(node, "status", lease, AbortSignal.timeout(ANSWER_MS)).then(
+    ({ phase }) => phase !== "waiting",
+    () => false,
+  );
+}
+
 /**
  * Gives the task's key to the node of one site, and tells it who the run's other nodes are. Repeats this until the
  * node confirms, or its lease is over. Throws the node's error after three minutes. Safe to repeat: a node only
@@ -46,7 +56,7 @@ export async function giveKey(
 ): Promise<void> {
   const lease = run.leases[site];
   if (lease === undefined) return;
-  const { taskId, index, node, sealedSpec, checkpoint } = lease;
+  const { taskId, index, node, sealedSpec, checkpoint, output } = lease;
   const { salt } = run.spec;
   const members = membersFor(run, site);
   const request = {
@@ -54,6 +64,7 @@ export async function giveKey(
     key: bytesToHex(taskKeyOf(key, salt).reveal()),
     ...(run.inputs && { inputs: run.inputs.root }),
     ...(checkpoint && { checkpoint }),
+    ...(output && { output }),
     ...(run.secrets && { secrets: [...run.secrets] }),
     ...(members.length > 0 && { members }),
   };
@@ -65,6 +76,8 @@ export async function giveKey(
       return onProgress?.({ step: "started", taskId, node });
     } catch (error) {
       signal?.throwIfAborted();
+      // The node has answered, and may well have the key. `watchRun` gives it again to a node that still waits.
+      if (isUnreadable(error)) return onProgress?.({ step: "started", taskId, node });
       // The lease is over, and its status says why. An RPC that lags behind may not know the task yet.
       if ((await market.task(taskId)) !== undefined && (await market.lease(taskId, index)) === undefined)
         return;

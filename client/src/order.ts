@@ -8,6 +8,8 @@ import {
 } from "@dekuper/protocol";
 import { type Address, formatEther, type Hex } from "viem";
 import { type Agreed, type AgreeOptions, agree } from "./agree.ts";
+import { readCommitments, type Shortfall, shortfallOf } from "./balance.ts";
+import { type LeaseData, leaseDataOf, type Restoring } from "./data/restore.ts";
 import type { FoundOffer } from "./find.ts";
 import { handOver } from "./hand-over.ts";
 import type { SpendingKey } from "./keys.ts";
@@ -15,6 +17,7 @@ import { payable, rateOfAll } from "./limits.ts";
 import type { Links } from "./links.ts";
 import type { Market } from "./market.ts";
 import { pause } from "./peer/retries.ts";
+import { inputDigestsOf } from "./resume/changed-inputs.ts";
 import type { HiredLease, Run, RunStore } from "./run.ts";
 import { isSameSpec, isSameWork, type Work } from "./same-work.ts";
 import { shapesOf } from "./spread.ts";
@@ -33,8 +36,13 @@ export type StartProgress =
   | (AtNode & { readonly step: "sending"; readonly sent: number; readonly total: number })
   /** The node failed before the order, so nothing was paid. The next node is tried. */
   | (AtNode & { readonly step: "failed"; readonly words: string })
-  /** All providers are ready. `ratePerHour`: of all together. */
-  | { readonly step: "ordering"; readonly leases: readonly HiredLease[]; readonly ratePerHour: bigint }
+  /** All providers are ready. `ratePerHour`: of all together. `shortfall`: set if the balance ends before the run does. */
+  | {
+      readonly step: "ordering";
+      readonly leases: readonly HiredLease[];
+      readonly ratePerHour: bigint;
+      readonly shortfall?: Shortfall | undefined;
+    }
   | { readonly step: "ordered"; readonly taskId: Hex; readonly transaction: Hex }
   /** The node has the key. `watchRun` tells the rest. */
   | { readonly step: "started"; readonly taskId: Hex; readonly node: Address };
@@ -45,7 +53,8 @@ export interface StartOptions {
   readonly links: Links;
   readonly key: SpendingKey;
   readonly store: RunStore;
-  readonly task: PreparedTask;
+  /** From `prepareTask`, or from `resumeTask` to go on from an earlier run. */
+  readonly task: PreparedTask & Restoring;
   /** Offers from `findOffers`, the preferred ones first. */
   readonly offers: readonly FoundOffer[];
   readonly onProgress?: ((progress: StartProgress) => void) | undefined;
@@ -68,11 +77,12 @@ const CLOCK_SECONDS = 60;
  * before it sends the order: see `findRun`.
  */
 export async function startRun(options: StartOptions): Promise<Run> {
-  const run = await orderLeases({ ...options, held: [] }, async (task, leases) => {
+  const run = await orderLeases(options, async (task, leases) => {
     const [{ taskId }] = leases;
     const { order, spec } = task;
     const tree = await task.inputs?.sealed();
-    const inputs = tree && { root: tree.root, content: tree.content };
+    const files = task.inputs && (await inputDigestsOf(task.inputs));
+    const inputs = tree && files && { root: tree.root, content: tree.content, files };
     const consumer = options.key.account.address;
     const secrets = task.secrets?.length ? { secrets: task.secrets } : {};
     return { taskId, leases, orders: [taskId], consumer, order, spec, ...(inputs && { inputs }), ...secrets };
@@ -86,8 +96,7 @@ export async function startRun(options: StartOptions): Promise<Run> {
 
 /** Orders the leases of a task with one transaction. `runWith` makes the record that is saved before. */
 export async function orderLeases(
-  options: Omit<AgreeOptions, "order"> &
-    Pick<StartOptions, "store"> & { readonly checkpoint?: Hex | undefined },
+  options: Omit<AgreeOptions, "order" | "held"> & Pick<StartOptions, "store">,
   runWith: (task: PreparedTask, leases: readonly [HiredLease, ...HiredLease[]]) => Promise<Run>,
 ): Promise<Run> {
   const { market, key, task, offers, store, onProgress, signal } = options;
@@ -95,14 +104,23 @@ export async function orderLeases(
   const { most = 1 } = shapesOf(task.spec).find(({ each }) => each === offers[0]?.workers) ?? {};
   const hires = payable(task, offers.slice(0, most), await market.token());
   await requireFunds(market, key.account.address, task, rateOfAll(hires));
+  // A warning must not fail the order.
+  const commitments = await readCommitments(market, key.account.address).catch(() => undefined);
   return agree({
     ...options,
+    held: [],
     order: async (task, agreed) => {
       const taskId = taskIdOf(deployment, key.account.address, task.order);
-      const leases = agreed.map((each, index) => leaseOf(task, each, { taskId, index }, options.checkpoint));
+      const leases = await Promise.all(
+        agreed.map(async (each, index) =>
+          leaseOf(task, each, { taskId, index }, await leaseDataOf(task, index)),
+        ),
+      );
       const run = await runWith(task, leases as [HiredLease, ...HiredLease[]]);
       await store.save(run);
-      onProgress?.({ step: "ordering", leases, ratePerHour: rateOfAll(leases) });
+      const ratePerHour = rateOfAll(leases);
+      const shortfall = commitments && shortfallOf(commitments, { ...task.order, ratePerHour });
+      onProgress?.({ step: "ordering", leases, ratePerHour, ...(shortfall && { shortfall }) });
       try {
         const quotes = agreed.map(({ quote }) => quote);
         const { hash } = await market.createTask(task.order, quotes);
@@ -121,14 +139,17 @@ function leaseOf(
   { spec, sealedSpec }: PreparedTask,
   { offer, quote }: Agreed,
   lease: { readonly taskId: Hex; readonly index: number },
-  checkpoint: Hex | undefined,
+  { checkpoint, output, parts }: LeaseData,
 ): HiredLease {
-  const { node, provider, workers } = offer;
+  const { node, provider, workers, features } = offer;
   const { ratePerHour, expiry: orderBefore } = quote;
   const { duration } = spec;
   return {
     ...{ ...lease, node, provider, workers, duration, ratePerHour, orderBefore, sealedSpec: sealedSpec.name },
     ...(checkpoint && { checkpoint }),
+    ...(output && { output }),
+    ...(parts.length > 0 && { restoredBytes: parts.reduce((sum, { size }) => sum + size, 0) }),
+    ...(features && { features }),
   };
 }
 

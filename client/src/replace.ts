@@ -1,11 +1,16 @@
-import { costOf, DekuperError, needsLinks } from "@dekuper/protocol";
+import { costOf, DekuperError, isDekuperError, needsLinks, ranksOfSite } from "@dekuper/protocol";
 import type { RunSummary } from "./chain/runs.ts";
-import { type Checkpoints, partsToSend } from "./data/checkpoint.ts";
+import type { Checkpoints } from "./data/checkpoint.ts";
+import { type Restore, type Restoring, restoresFiles, withRestore } from "./data/restore.ts";
+import type { ResultSink } from "./data/sink.ts";
 import { findOffers, split } from "./find.ts";
 import { handOver } from "./hand-over.ts";
 import { rateOfAll } from "./limits.ts";
 import { orderLeases, type StartOptions } from "./order.ts";
+import { findSavedWork } from "./resume/find-saved.ts";
+import { guessPlaces } from "./resume/guess-places.ts";
 import type { Run } from "./run.ts";
+import { taskOfRun } from "./same-work.ts";
 import { type PreparedTask, sealedWork } from "./task.ts";
 import { isClockStopped } from "./watch/stop.ts";
 
@@ -19,21 +24,25 @@ export interface ReplaceOptions extends Omit<StartOptions, "offers"> {
   /** The site whose provider is lost. Its clock must have stopped. Default: 0. */
   readonly site?: number | undefined;
   /** The run's task. If it is prepared again after a restart, it needs the run's salt: see `prepareTask`. */
-  readonly task: PreparedTask;
+  readonly task: PreparedTask & Restoring;
   /** The checkpoints that `watchRun` copied. */
   readonly checkpoints?: Checkpoints | undefined;
+  /** The sink into which `watchRun` copied the output. Without it, the new provider begins without the run's files. */
+  readonly output?: Pick<ResultSink, "copy"> | undefined;
 }
 
 /**
  * Hires another provider for a lost one with one transaction. The new one has the same ranks, and continues from
- * the newest checkpoint that this client has of them, in the rest of the command's time and of the budget. Throws
+ * the newest checkpoint and files that this client has of them, in the rest of the command's time and of the budget. It prefers
+ * providers that restore files; the new lease has `output` if it got them. Throws
  * `NO_NODE_FITS` if no other provider accepts it now, and `WRONG_STATE` if a run without a budget has cost as much as
  * its first order could. `watchRun` tells the run's other providers about the new one.
  */
 export async function replaceRun(options: ReplaceOptions): Promise<Run> {
-  const { market, links, key, run, site = 0, task, signal } = options;
+  const { market, links, key, run, site = 0, signal } = options;
   const lost = run.leases[site];
   if (lost === undefined) throw new RangeError(`The run has no site ${site}.`);
+  const task = await taskOfRun(run, options.task, signal);
   const tree = await task.inputs?.sealed(signal);
   const isSame = tree?.content === run.inputs?.content && listingsOf(task).join() === listingsOf(run).join();
   if (task.spec.salt !== run.spec.salt || !isSame)
@@ -68,32 +77,53 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const budget = restOf(task.budget, sum(orders.map(mostCostOf)));
   const mostRate = task.rateCap ?? (task.budget === undefined ? MOST_RISE * firstRate : undefined);
   const rateCap = restOf(mostRate, rateOfAll(rest.filter((_, at) => !ended[at])));
-  const next = { ...task, ...(await sealedWork(key, spec, task.prepaid)), budget, rateCap };
-  const { offers, declined } = await findOffers({ market, links, task: next, members, without, signal });
-  const [old, others] = split(offers, ({ node }) => node === lost.node);
   // The old provider may have lost only one machine, and still have room for a run with fewer workers.
   // One that has delivered a result was only cut off from the others.
   const state = orders.find(({ taskId }) => taskId === lost.taskId)?.leases[lost.index]?.state;
-  if (spec.minWorkers !== undefined || state === "completed" || before === undefined) others.push(...old);
-  if (others.length === 0) {
-    const why = declined.map(({ provider, words }) => `${provider}: ${words}`).join("; ");
-    throw new DekuperError("NO_NODE_FITS", `No other provider can go on with the run. ${why}`.trim(), {
-      details: { taskId: run.taskId },
-      hint: "A higher `rate` or `budget` admits dearer providers. `dekuper run --new` starts anew.",
-      retryable: true,
-    });
-  }
-  const held = checkpoints && checkpoint ? partsToSend(checkpoints, checkpoint) : [];
-  const replaced = await orderLeases(
-    { ...options, task: next, offers: others, members, held, checkpoint: checkpoint?.digest },
-    async (_, [lease]) => ({
+  const mayStay = spec.minWorkers !== undefined || state === "completed" || before === undefined;
+  const restore = await restoreOf({ ...options, task }, site);
+  const hire = async (hasFiles: boolean): Promise<Run> => {
+    const work = await sealedWork(key, withRestore(spec, hasFiles), task.prepaid);
+    const next = { ...task, ...work, budget, rateCap, restore };
+    const { offers, declined } = await findOffers({ market, links, task: next, members, without, signal });
+    const able = offers.filter((offer) => !hasFiles || restoresFiles(offer));
+    const [old, others] = split(able, ({ node }) => node === lost.node);
+    if (mayStay) others.push(...old);
+    if (others.length === 0) {
+      const why = declined.map(({ provider, words }) => `${provider}: ${words}`).join("; ");
+      throw new DekuperError("NO_NODE_FITS", `No other provider can go on with the run. ${why}`.trim(), {
+        details: { taskId: run.taskId },
+        hint: "A higher `rate` or `budget` admits dearer providers. `dekuper run --resume` then goes on.",
+        retryable: true,
+      });
+    }
+    return orderLeases({ ...options, task: next, offers: others, members }, async (_, [lease]) => ({
       ...run,
       leases: run.leases.with(site, lease),
       orders: [...run.orders, lease.taskId],
-    }),
-  );
+    }));
+  };
+  const hasFiles = restore !== undefined && ranksOfSite(spec, site).some((rank) => restore.outputs[rank]);
+  const replaced = await hire(hasFiles).catch((error: unknown) => {
+    if (!hasFiles || !isDekuperError(error, "NO_NODE_FITS")) throw error;
+    return hire(false);
+  });
   await handOver({ ...options, run: replaced }, [site]);
   return replaced;
+}
+
+/** Returns what this client has copied of a site. Where it has nothing yet, a resumed run begins as it did before. */
+async function restoreOf(options: ReplaceOptions, site: number): Promise<Restore | undefined> {
+  const { key, run, task, checkpoints, output, signal } = options;
+  const saved = await findSavedWork({ key, run, checkpoints, output, site, signal });
+  if (saved === undefined) return task.restore;
+  const { outputs } = await guessPlaces(saved, task);
+  const hasCheckpoint = saved.checkpoints.flat().some(Boolean);
+  return {
+    key: saved.key,
+    checkpoints: (hasCheckpoint ? saved : (task.restore ?? saved)).checkpoints,
+    outputs: outputs.some(Boolean) ? outputs : (task.restore?.outputs ?? []),
+  };
 }
 
 /** Returns the versions of a task's inputs in buckets. */

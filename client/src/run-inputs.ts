@@ -7,16 +7,16 @@ import {
   openRoot,
   partOf,
   type RunInput,
-  sealedSize,
   sealIndex,
   type TaskFile,
   type TaskKey,
   type TreeIndex,
   type TreePart,
 } from "@dekuper/protocol";
-import { type Address, bytesToHex } from "viem";
+import { bytesToHex } from "viem";
 import { saltOf } from "./data/checkpoint.ts";
 import { layoutOf, type PlacedFile, type WorkerData } from "./data/layout.ts";
+import { contentsOf } from "./data/saved-tree.ts";
 import { OUTPUT } from "./data/sink.ts";
 import { requireOnChain, signedResults } from "./fetch.ts";
 import { type SpendingKey, taskKeyOf } from "./keys.ts";
@@ -119,7 +119,7 @@ async function outputOf(
     for (const [number, { tree }] of workers.entries()) {
       if (tree === undefined) continue;
       const index = await openIndex(taskKey, await openRoot(taskKey, tree, read), read);
-      for (const part of partsAt(lease.node, tree, index, read)) contents.set(part.name, part);
+      for (const part of contentsOf(index, read, { node: lease.node, tree })) contents.set(part.name, part);
       data.push({ rank: site * workers.length + number, index });
     }
   }
@@ -140,25 +140,6 @@ async function outputOf(
     parts,
     size: index.files.reduce((sum, file) => sum + file.size, 0),
   };
-}
-
-/** The parts with the contents of a tree that a node has. */
-function partsAt(
-  node: Address,
-  tree: Digest,
-  { parts, files }: TreeIndex,
-  read: (name: Digest) => Promise<Uint8Array>,
-): TreePart[] {
-  const sizes = parts.map(() => 0);
-  for (const [part, offset, length] of files.flatMap((file) => file.parts))
-    sizes[part] = Math.max(sizes[part] ?? 0, offset + length);
-  const at = { node, tree };
-  return parts.map((name, number) => ({
-    name,
-    size: sealedSize(sizes[number] ?? 0),
-    seal: () => read(name),
-    at,
-  }));
 }
 
 /** The index of the files that have a new place, and the names of their parts. */
@@ -185,7 +166,13 @@ function indexOf(
   }));
   const names = [...numbers.keys()];
   const index: TreeIndex = {
-    ...{ version: 1, parts: names, files: found, links: moved(links), folders: moved(folders) },
+    ...{
+      version: 1,
+      parts: names,
+      files: found,
+      links: moved(links).map(({ path, target }) => ({ path, target })),
+    },
+    folders: moved(folders).map(({ path, mode }) => ({ path, mode })),
     ...{ skipped: [], unnamed: 0 },
   };
   return { index, names };

@@ -8,6 +8,7 @@ import {
   workersOfSite,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
+import type { InputDigests } from "./resume/changed-inputs.ts";
 
 /** A lease on the chain, and the node that holds it. */
 export interface LeaseAt extends LeaseRef {
@@ -36,6 +37,12 @@ export interface HiredLease extends LeaseAt {
   readonly sealedSpec: Digest;
   /** Name of the checkpoint from which the workers continue. */
   readonly checkpoint?: Digest | undefined;
+  /** Name of the output whose files the workers find again. */
+  readonly output?: Digest | undefined;
+  /** Sealed bytes of both. */
+  readonly restoredBytes?: number | undefined;
+  /** What the node could do when it was hired. Missing if it or the client ran release 0.1.0. */
+  readonly features?: readonly string[] | undefined;
   /** Unix time until which the order can be mined. If the chain has no task by then, the order failed. */
   readonly orderBefore: number;
 }
@@ -50,7 +57,7 @@ export interface Run extends RunRef {
   readonly order: Order;
   readonly spec: TaskSpec;
   /** Root of the inputs' tree, and a digest of their content: the same files give the same digest in every task. */
-  readonly inputs?: Pick<SealedTree, "root" | "content"> | undefined;
+  readonly inputs?: (Pick<SealedTree, "root" | "content"> & { readonly files?: InputDigests }) | undefined;
   /** Names of the variables that nodes mask in the log. */
   readonly secrets?: readonly string[] | undefined;
 }

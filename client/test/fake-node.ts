@@ -3,7 +3,7 @@ import {
   type AnswerOf,
   addressOfPublicKey,
   type ChannelKind,
-  channelName,
+  channelNames,
   channels,
   DekuperError,
   type Digest,
@@ -133,7 +133,7 @@ export async function startFakeNode(network: Network, secret: Uint8Array) {
   };
 
   for (const kind of Object.keys(channels) as ChannelKind[]) {
-    await libp2p.handle(channelName(kind, network.deployment), async (raw, connection) => {
+    await libp2p.handle(channelNames(kind, network.deployment), async (raw, connection) => {
       const stream = new FramedStream(raw, { idleMs: 60_000 });
       const peerId = connection.remotePeer.toString();
       await serve(kind, stream, peerId).catch(async (error: unknown) => {

@@ -15,7 +15,7 @@ const AT_ONCE = 4;
 const BLOCK_BYTES = 4096;
 
 /** A file that can be read again, at any offset. */
-export interface SourceFile extends Pick<TreeFile, "path" | "mode" | "mtime" | "size"> {
+export interface SourceFile extends Pick<TreeFile, "path" | "mode" | "mtime" | "size" | "work"> {
   /** At most `length` bytes from `offset` on; fewer only where the file ends. */
   read(offset: number, length: number): Uint8Array | Promise<Uint8Array>;
   /** Absolute path, if the file lies on a disk that other threads can read. */
@@ -88,10 +88,12 @@ export class FolderTree {
   readonly room: number;
   /** The files' contents, which are sent first. */
   readonly contents: readonly UnnamedPart[];
+  /** Sorted by path. */
+  readonly files: readonly SourceFile[];
   private readonly key: TaskKey;
-  private readonly files: readonly SourceFile[];
   private readonly folder: SourceFolder;
   private readonly parts: readonly Content[];
+  private partsByFile: Map<SourceFile | undefined, Content[]> | undefined;
   private tree: Promise<SealedTree> | undefined;
 
   /** `seal` seals the files' contents. Default: this thread. */
@@ -114,6 +116,20 @@ export class FolderTree {
       throw error;
     });
     return this.tree;
+  }
+
+  /** Tells whether a file shares no part with others. Then `digestOf` does not read it again. */
+  hasOwnParts(file: SourceFile): boolean {
+    return file.size >= OWN_PARTS_BYTES;
+  }
+
+  /** Returns a digest of one file's content. It does not depend on the key, or on the other files. */
+  async digestOf(file: SourceFile): Promise<Digest> {
+    if (!this.hasOwnParts(file)) return digestOf(await file.read(0, file.size));
+    await this.sealed();
+    this.partsByFile ??= Map.groupBy(this.parts, ({ pieces }) => pieces[0]?.file);
+    const plain = (this.partsByFile.get(file) ?? []).map(({ names }) => names?.plain);
+    return digestOf(new TextEncoder().encode(plain.join()));
   }
 
   private async seal(signal: AbortSignal | undefined): Promise<SealedTree> {
@@ -151,6 +167,7 @@ export class FolderTree {
         mtime: file.mtime,
         size: file.size,
         parts: found.get(file) ?? [],
+        ...(file.work && { work: file.work }),
       })),
       links: byPath(this.folder.links ?? []),
       folders: byPath(this.folder.folders ?? []),

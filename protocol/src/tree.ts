@@ -4,6 +4,7 @@ import { parseJson } from "./canonical-json.ts";
 import { count, hex32 } from "./codecs.ts";
 import type { Digest } from "./digest.ts";
 import { DekuperError } from "./errors.ts";
+import { newerThanThis } from "./features.ts";
 import { pathProblem } from "./path.ts";
 import { MAX_PART_BYTES, type TaskKey } from "./task-key.ts";
 import { MAX_WORKERS } from "./units.ts";
@@ -11,6 +12,8 @@ import { MAX_WORKERS } from "./units.ts";
 const bytes = count(2 ** 53 - 1);
 const mode = count(0o777);
 const path = z.string().refine((text) => pathProblem(text) === undefined, "expected a relative path");
+/** In an output: the entry was in the working folder, and not in /output. */
+const work = z.literal(true).optional();
 
 /** A file of a tree. */
 const fileSchema = z.object({
@@ -22,23 +25,33 @@ const fileSchema = z.object({
   size: bytes,
   /** Position of its content, in order: number of the part, offset in the plain part, length. */
   parts: z.array(z.tuple([count(2 ** 32), count(MAX_PART_BYTES), count(MAX_PART_BYTES)])),
+  work,
+  /** The file was open for writing when it was copied. */
+  unfinished: z.literal(true).optional(),
 });
 export type TreeFile = z.output<typeof fileSchema>;
 
 /** Why a tree does not contain an entry of its folder. */
 export const skipReasons = ["too-large", "name", "special", "unreadable", "link-outside"] as const;
 
+const entriesSchema = z.object({
+  files: z.array(fileSchema),
+  links: z.array(z.object({ path, target: z.string().min(1).max(4096), work })),
+  /** Empty folders, and those with a mode other than 0o755. The others follow from the files' paths. */
+  folders: z.array(z.object({ path, mode, work })),
+});
+export type TreeEntries = z.output<typeof entriesSchema>;
+
 /** The index of a folder. */
 const indexSchema = z.object({
   version: z.literal(1),
   /** Names of the sealed parts with the files' contents. */
   parts: z.array(hex32),
-  files: z.array(fileSchema),
-  links: z.array(z.object({ path, target: z.string().min(1).max(4096) })),
-  /** Empty folders, and those with a mode other than 0o755. The others follow from the files' paths. */
-  folders: z.array(z.object({ path, mode })),
-  /** Entries that are not delivered, at most 1,000. `unnamed` counts the rest. */
-  skipped: z.array(z.object({ path: z.string(), reason: z.enum(skipReasons) })),
+  ...entriesSchema.shape,
+  /** Entries of the working folder whose path /output has too. They are restored, but are not part of the result. */
+  shadowed: entriesSchema.partial().optional(),
+  /** Entries that are not delivered, at most 1,000. `unnamed` counts the rest. For reasons, see `skipReasons`; a newer agent may have more. */
+  skipped: z.array(z.object({ path: z.string(), reason: z.string().regex(/^[a-z][a-z0-9-]{0,39}$/) })),
   unnamed: count(2 ** 53 - 1),
 });
 export type TreeIndex = z.output<typeof indexSchema>;
@@ -85,7 +98,7 @@ export async function openIndex(key: TaskKey, root: TreeRoot, read: ReadPart): P
   const pieces: Uint8Array[] = [];
   for (const name of root.index) pieces.push(await key.open(await read(name)));
   const index = parsed(indexSchema, joined(pieces), "index of a tree");
-  for (const file of index.files) {
+  for (const file of [...index.files, ...(index.shadowed?.files ?? [])]) {
     const size = file.parts.reduce((sum, [, , length]) => sum + length, 0);
     if (size !== file.size || file.parts.some(([part]) => part >= index.parts.length))
       throw corrupt(`index of a tree: the parts of ${JSON.stringify(file.path)} do not add up`);
@@ -116,8 +129,10 @@ export function encoded(value: TreeRoot | TreeIndex | Bundle): Uint8Array {
 }
 
 function parsed<Schema extends z.ZodType>(schema: Schema, json: Uint8Array, what: string): z.output<Schema> {
-  const result = schema.safeParse(jsonOf(json));
+  const value = jsonOf(json);
+  const result = schema.safeParse(value);
   if (result.success) return result.data;
+  if (z.object({ version: z.int().min(2) }).safeParse(value).success) throw newerThanThis(`The ${what}`);
   const issue = result.error.issues[0];
   throw corrupt(`${what}: ${issue?.path.join(".")}: ${issue?.message}`);
 }

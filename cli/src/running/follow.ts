@@ -21,11 +21,16 @@ const WORDS: Readonly<Record<RunPhase, string>> = {
   running: "running",
   ending: "saving the output",
   over: "ended",
+  unknown: "running",
 };
 
 /** The checkpoints that this machine holds of a run, by site. */
-export function checkpointsOf({ folder }: Session, { spec }: Pick<Run, "spec">): Checkpoints {
-  return (site) => checkpointFolder(join(folder, "checkpoints", spec.salt, `${site}`));
+export function checkpointsOf(
+  { folder }: Session,
+  { spec, taskId }: Pick<Run, "spec" | "taskId">,
+): Checkpoints {
+  const name = spec.after === undefined ? spec.salt : taskId; // a resumed run shares its salt with the earlier one
+  return (site) => checkpointFolder(join(folder, "checkpoints", name, `${site}`));
 }
 
 /**
@@ -43,10 +48,11 @@ export async function followRun(
   const { stdout } = out.streams;
   const merged = printMerged(out, workersOf(run));
   const shown = logFilter(out);
-  const note = (words: string) => {
+  /** A warning also appears with --json. */
+  const note = (words: string, isWarning = false) => {
     progress.clear();
     merged.clear();
-    out.note(out.paintNote("yellow", words));
+    if (isWarning || !out.json) out.warn(words);
   };
   let last = run;
   let workers: readonly WorkerState[] = [];
@@ -75,7 +81,7 @@ export async function followRun(
         last = event.run;
         break;
       case "notice":
-        note(event.words);
+        note(event.words, event.notice === "money-short" || event.notice === "unreadable");
         break;
       case "over":
         progress.clear();

@@ -6,7 +6,6 @@ import {
   openBundle,
   partsOf,
   sealedSalt,
-  type TreePart,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { type SpendingKey, taskKeyOf } from "../keys.ts";
@@ -25,12 +24,14 @@ export interface CheckpointStore {
   size(part: Digest): Promise<number | undefined>;
   read(part: Digest): Promise<Uint8Array>;
   save(part: Digest, bytes: Uint8Array): Promise<void>;
-  /** Removes all parts except these and those of the newest checkpoint. */
+  /** Removes all parts except these and those of the checkpoints that it holds. */
   retain(parts: ReadonlySet<Digest>): Promise<void>;
   /** Makes a checkpoint the newest one. All its parts must have been stored. */
   commit(checkpoint: HeldCheckpoint): Promise<void>;
   /** Returns the newest checkpoint. */
   newest(): Promise<HeldCheckpoint | undefined>;
+  /** Returns the checkpoint before the newest, if the store keeps two. */
+  previous?(): Promise<HeldCheckpoint | undefined>;
 }
 
 /** Where a client keeps the checkpoints of each site of a run. */
@@ -73,11 +74,6 @@ export async function copyCheckpoint(from: {
   );
   await store.commit({ ...checkpoint, parts });
   await store.retain(names);
-}
-
-/** Returns a checkpoint's parts, to upload them to another node. */
-export function partsToSend(store: CheckpointStore, { parts }: HeldCheckpoint): readonly TreePart[] {
-  return parts.map(({ name, size }) => ({ name, size, seal: () => store.read(name) }));
 }
 
 /** The salt of the task key that sealed a part. Throws `BLOB_CORRUPT`. */

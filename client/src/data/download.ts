@@ -95,15 +95,22 @@ export async function download(from: {
   });
   for (const tree of indexes.keys()) if (!trees.has(tree)) indexes.delete(tree);
   data.sort((one, other) => one.rank - other.rank);
-  const { files, links, folders, skipped, unnamed } = layoutOf(data);
+  const { files, shadowed, links, folders, skipped, unnamed } = layoutOf(data);
   const mostBytes = spec === undefined ? Number.POSITIVE_INFINITY : spec.output.maxBytes * spec.workers;
   requireRoom(distinctBytes(files), mostBytes);
   const missing: PlacedFile[] = [];
-  for (const file of files) if (!(await sink.has(file))) missing.push(file);
+  const hidden = sink.copy === undefined ? [] : shadowed;
+  for (const file of [...files, ...hidden]) if (!(await sink.has(file))) missing.push(file);
   const read: ReadPart = (name, memory) => (readers.get(name) ?? missingPart)(name, memory);
-  await write(missing, sink, taskKey, { read, open, mostBytes }, onProgress);
-  for (const { path, mode } of folders) sink.makeFolder(path, mode);
-  for (const { path, target } of links) sink.link(path, target);
+  await write(
+    missing,
+    sink,
+    taskKey,
+    { read, open, mostBytes: hidden.length > 0 ? 2 * mostBytes : mostBytes },
+    onProgress,
+  );
+  for (const { path, mode, origin } of folders) sink.makeFolder(path, mode, origin);
+  for (const { path, target, origin } of links) sink.link(path, target, origin);
   const output = files.filter(({ path }) => path.startsWith(OUTPUT));
   return {
     files: output.map((file) => ({ path: file.path.slice(OUTPUT.length), size: file.size })),

@@ -1,5 +1,13 @@
-import { canonicalJson, type Digest, digestOf, staysInside, type TreeIndex } from "@dekuper/protocol";
-import { logPath, OUTPUT, type ResultFile } from "./sink.ts";
+import {
+  canonicalJson,
+  type Digest,
+  digestOf,
+  staysInside,
+  type TreeFile,
+  type TreeIndex,
+} from "@dekuper/protocol";
+import type { Origin } from "./output-copy.ts";
+import { logPath, OUTPUT, type ResultFile, SHADOWED } from "./sink.ts";
 
 /** A piece of a file: `length` bytes of the plain part `name`, from `offset` on. */
 export interface Piece {
@@ -24,8 +32,10 @@ export interface Skipped {
 /** The output of all workers, with each entry's path in the result. */
 export interface Layout {
   readonly files: PlacedFile[];
-  readonly links: { readonly path: string; readonly target: string }[];
-  readonly folders: { readonly path: string; readonly mode: number }[];
+  /** Below `SHADOWED`. */
+  readonly shadowed: PlacedFile[];
+  readonly links: { readonly path: string; readonly target: string; readonly origin: Origin }[];
+  readonly folders: { readonly path: string; readonly mode: number; readonly origin: Origin }[];
   readonly skipped: Skipped[];
   /** Number of skipped entries without a name. */
   unnamed: number;
@@ -43,8 +53,8 @@ export interface WorkerData {
  * entries that conflict with earlier ones, and links that may lead outside.
  */
 export function layoutOf(workers: readonly WorkerData[]): Layout {
-  const layout: Layout = { files: [], links: [], folders: [], skipped: [], unnamed: 0 };
-  const places = new Places();
+  const layout: Layout = { files: [], shadowed: [], links: [], folders: [], skipped: [], unnamed: 0 };
+  const [places, hidden] = [new Places(), new Places()];
   for (const { rank, index, log } of workers) {
     if (log !== undefined) layout.files.push(fileOf(logPath(rank), log.map(whole)));
     if (index === undefined) continue;
@@ -53,19 +63,31 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
       if (places.take(own + path, isFolder)) add(OUTPUT + own + path);
       else layout.skipped.push({ path: own + path, reason: "name" });
     };
+    const originOf = (work: true | undefined): Origin => ({ rank, ...(work && { work }) });
+    const placedFile = (path: string, { parts, mode, mtime, size, work }: TreeFile): PlacedFile => {
+      const pieces = parts.map(([part, offset, length]) => ({
+        name: index.parts[part] as Digest,
+        offset,
+        length,
+      }));
+      return { ...fileOf(path, pieces), mode, mtime, size, origin: originOf(work) };
+    };
+    const shadowed = new Map(index.shadowed?.files?.map((file) => [file.path, file]));
     for (const file of index.files)
       place(file.path, (path) => {
-        const pieces = file.parts.map(([part, offset, length]) => ({
-          name: index.parts[part] as Digest,
-          offset,
-          length,
-        }));
-        layout.files.push({ ...fileOf(path, pieces), mode: file.mode, mtime: file.mtime, size: file.size });
+        const placed = placedFile(path, file);
+        // `cp model.pt /output/` must not take twice the space.
+        const isTwice =
+          shadowed.get(file.path)?.parts.join() === file.parts.join() && shadowed.delete(file.path);
+        layout.files.push(isTwice ? { ...placed, origin: { rank, isTwice } } : placed);
       });
-    for (const { path, mode } of index.folders)
-      place(path, (placed) => layout.folders.push({ path: placed, mode }), true);
-    for (const { path, target } of index.links)
-      if (staysInside(path, target)) place(path, (placed) => layout.links.push({ path: placed, target }));
+    for (const [path, file] of shadowed)
+      if (hidden.take(own + path, false)) layout.shadowed.push(placedFile(SHADOWED + own + path, file));
+    for (const { path, mode, work } of index.folders)
+      place(path, (placed) => layout.folders.push({ path: placed, mode, origin: originOf(work) }), true);
+    for (const { path, target, work } of index.links)
+      if (staysInside(path, target))
+        place(path, (placed) => layout.links.push({ path: placed, target, origin: originOf(work) }));
       else layout.skipped.push({ path: own + path, reason: "link-outside" });
     for (const { path, reason } of index.skipped)
       layout.skipped.push({ path: own + printable(path), reason });

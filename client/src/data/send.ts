@@ -3,6 +3,7 @@ import type { Address } from "viem";
 import type { Links } from "../links.ts";
 import type { PreparedTask } from "../task.ts";
 import { AT_ONCE } from "./parallel.ts";
+import { leaseDataOf, type Restoring } from "./restore.ts";
 
 /** Without `ask`, parts of earlier runs' outputs pass through this machine. */
 type Sender = Pick<Links, "put"> & Partial<Pick<Links, "ask">>;
@@ -14,28 +15,25 @@ export interface SendOptions {
 }
 
 /**
- * Uploads what a node needs before it is hired: the sealed spec, the inputs, and the parts of a checkpoint, if any. Seals the inputs
+ * Uploads what a node needs before it is hired: the sealed spec, the inputs, and the saved data that it goes on from. Seals the inputs
  * meanwhile. Safe to repeat: it skips what the node has.
  */
 export async function sendTask(
   links: Sender,
   node: Address,
   lease: LeaseRef,
-  {
-    sealedSpec,
-    inputs,
-    borrowed = [],
-    held = [],
-  }: Pick<PreparedTask, "sealedSpec" | "inputs" | "borrowed"> & {
-    readonly held?: readonly TreePart[] | undefined;
-  },
+  task: Pick<PreparedTask, "sealedSpec" | "inputs" | "borrowed"> &
+    Partial<Pick<PreparedTask, "spec">> &
+    Restoring & { readonly held?: readonly TreePart[] | undefined },
   options: SendOptions = {},
 ): Promise<void> {
+  const { sealedSpec, inputs, borrowed = [], held = [] } = task;
+  const saved = await leaseDataOf(task, lease.index);
   await sendParts(
     links,
     node,
     lease,
-    [sealedSpec, ...held, ...borrowed, ...(inputs?.contents ?? [])],
+    [sealedSpec, ...held, ...saved.parts, ...borrowed, ...(inputs?.contents ?? [])],
     options,
   );
   if (inputs === undefined) return;

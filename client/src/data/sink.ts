@@ -1,5 +1,7 @@
 import type { Digest } from "@dekuper/protocol";
 import { concatBytes, type Hex } from "viem";
+import type { Origin, OutputCopy } from "./output-copy.ts";
+import { bytesFile } from "./sources.ts";
 
 /** A file of a result. */
 export interface ResultFile {
@@ -11,6 +13,16 @@ export interface ResultFile {
   readonly mtime: number;
   /** Identifies the file's content: the same value means the same bytes. */
   readonly content: Digest;
+  /** Missing for a log. */
+  readonly origin?: Origin | undefined;
+}
+
+/** Commands start in a new pod. */
+export interface NewStart {
+  /** Names the start. A sink prepares for each one once. */
+  readonly id: string;
+  /** False if they do not find the files that the sink has. */
+  readonly isRestored: boolean;
 }
 
 /** Receives results. Each `commit` makes one complete state of them visible. */
@@ -22,13 +34,18 @@ export interface ResultSink {
   /** Writes a file that the sink lacks. */
   file(file: ResultFile): Promise<ByteSink>;
   /** Creates a link. `target` must stay inside the output. */
-  link(path: string, target: string): void;
+  link(path: string, target: string, origin?: Origin): void;
   /** Creates a folder with these permission bits. It may have entries. */
-  makeFolder(path: string, mode: number): void;
+  makeFolder(path: string, mode: number, origin?: Origin): void;
   /** Makes this state visible, and removes entries that only an earlier state had. */
   commit(): Promise<void>;
-  /** Lets no later state remove the files of the present one, because their provider is lost. It may still overwrite them. */
-  preserve?(): Promise<void>;
+  /**
+   * Lets no later state remove the files of the present one, because their pod is lost. With `start`, it also keeps those
+   * that a later state overwrites although the commands never got them.
+   */
+  preserve?(start?: NewStart): Promise<void>;
+  /** Returns the output of the present state, so that another provider can get it. Undefined: there is none. */
+  copy?(): Promise<OutputCopy | undefined>;
   /** Discards everything since the last `commit`. */
   abort(): Promise<void>;
 }
@@ -51,8 +68,7 @@ export interface MemorySink extends ResultSink {
   logBytes(rank?: number): Uint8Array<ArrayBuffer>;
 }
 
-interface Held {
-  readonly content: Digest;
+interface Held extends ResultFile {
   readonly bytes: Uint8Array<ArrayBuffer>;
 }
 
@@ -60,24 +76,26 @@ export function memorySink(): MemorySink {
   const files = new Map<string, Uint8Array<ArrayBuffer>>();
   let shown = new Map<string, Held>();
   let next = new Map<string, Held>();
+  let salt: Hex | undefined;
   return {
     files,
     logBytes: (rank = 0) => shown.get(logPath(rank))?.bytes ?? new Uint8Array(),
-    begin: async () => {
+    begin: async (begun) => {
+      salt = begun;
       next = new Map();
     },
-    has: async ({ path, content }) => {
-      const held = shown.get(path);
-      if (held?.content !== content) return false;
-      next.set(path, held);
+    has: async (file) => {
+      const held = shown.get(file.path);
+      if (held?.content !== file.content) return false;
+      next.set(file.path, { ...file, bytes: held.bytes });
       return true;
     },
-    file: async ({ path, content }) => {
+    file: async (file) => {
       const parts: Uint8Array[] = [];
       return {
         write: async (bytes) => void parts.push(bytes.slice()),
         close: async () =>
-          void next.set(path, { content, bytes: concatBytes(parts) as Uint8Array<ArrayBuffer> }),
+          void next.set(file.path, { ...file, bytes: concatBytes(parts) as Uint8Array<ArrayBuffer> }),
         abort: async () => undefined,
       };
     },
@@ -89,6 +107,25 @@ export function memorySink(): MemorySink {
       for (const [path, { bytes }] of shown)
         if (path.startsWith(OUTPUT)) files.set(path.slice(OUTPUT.length), bytes);
     },
+    copy: async () => {
+      const filesIn = (folder: string) =>
+        [...shown.values()]
+          .filter(({ path }) => path.startsWith(folder))
+          .map(({ path, bytes, mode, mtime, origin }) => ({
+            ...bytesFile(path.slice(folder.length), bytes),
+            ...{ mode, mtime, origin },
+          }));
+      return (
+        salt && {
+          salt,
+          files: filesIn(OUTPUT),
+          shadowed: filesIn(SHADOWED),
+          links: [],
+          folders: [],
+          edited: [],
+        }
+      );
+    },
     abort: async () => {
       next = new Map();
     },
@@ -97,6 +134,9 @@ export function memorySink(): MemorySink {
 
 /** The folder of a result that holds what the workers wrote to /output. */
 export const OUTPUT = "output/";
+
+/** The folder of a result for files of the working folder whose path /output has too, with other content. Only sinks with `copy` get them. */
+export const SHADOWED = ".dekuper/working/";
 
 /** Where a worker's log lies in a result. */
 export function logPath(rank: number): string {

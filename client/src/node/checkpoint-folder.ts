@@ -1,20 +1,30 @@
 import { mkdir, readdir, readFile, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import type { Digest } from "@dekuper/protocol";
+import { type Digest, isDekuperError } from "@dekuper/protocol";
 import type { CheckpointStore, HeldCheckpoint } from "../data/checkpoint.ts";
+import type { RecordFormat } from "../record-format.ts";
+import { readRecord, writeRecord } from "./record-file.ts";
 import { writeWhole } from "./write-whole.ts";
 
-const NEWEST = "newest.json";
+const CHECKPOINT: RecordFormat<HeldCheckpoint> = {
+  name: "list of a checkpoint",
+  version: 1,
+  fields: { digest: "string", size: "number", takenAt: "number", parts: "array" },
+};
+/** A sealed part, or the draft of one. */
+const PART = /^0x[0-9a-f]{64}/;
 
-/** Keeps the newest checkpoint of a run in a folder: a file for each sealed part, and a list of them. */
+/** Keeps the last two checkpoints of a run in a folder: a file for each sealed part, and a list for each checkpoint. */
 export function checkpointFolder(folder: string): CheckpointStore {
   const pathOf = (part: Digest) => join(folder, part);
-  const newest = async () => {
-    const text = await readFile(join(folder, NEWEST), "utf8").catch(() => undefined);
-    return text === undefined ? undefined : (JSON.parse(text) as HeldCheckpoint);
-  };
+  const [newest, previous] = [join(folder, "newest.json"), join(folder, "previous.json")];
   return {
-    newest,
+    newest: async () => readRecord(CHECKPOINT, newest),
+    previous: async () => {
+      const before = readRecord(CHECKPOINT, previous);
+      if (before === undefined || before.digest === undamaged(newest)?.digest) return undefined;
+      return before;
+    },
     size: async (part) => (await stat(pathOf(part)).catch(() => undefined))?.size,
     read: (part) => readFile(pathOf(part)),
     save: async (part, bytes) => {
@@ -22,11 +32,25 @@ export function checkpointFolder(folder: string): CheckpointStore {
       await writeWhole(pathOf(part), bytes);
     },
     retain: async (parts) => {
-      const kept = new Set<string>([NEWEST, ...parts]);
-      for (const { name } of (await newest())?.parts ?? []) kept.add(name);
+      const held = [newest, previous].flatMap((list) => undamaged(list)?.parts ?? []);
+      const kept = new Set<string>([...parts, ...held.map(({ name }) => name)]);
       for (const name of await readdir(folder))
-        if (!kept.has(name)) await rm(join(folder, name), { force: true });
+        if (PART.test(name) && !kept.has(name)) await rm(join(folder, name), { force: true });
     },
-    commit: (checkpoint) => writeWhole(join(folder, NEWEST), JSON.stringify(checkpoint)),
+    commit: async (checkpoint) => {
+      const last = undamaged(newest);
+      if (last !== undefined && last.digest !== checkpoint.digest) writeRecord(CHECKPOINT, previous, last);
+      writeRecord(CHECKPOINT, newest, checkpoint);
+    },
   };
+}
+
+/** A damaged list must not keep the next checkpoint from being copied. */
+function undamaged(path: string): HeldCheckpoint | undefined {
+  try {
+    return readRecord(CHECKPOINT, path);
+  } catch (error) {
+    if (isDekuperError(error, "STATE_DAMAGED")) return undefined;
+    throw error;
+  }
 }

@@ -1,17 +1,20 @@
 import { chmod, lstat, mkdir, open, readdir, rename, rm, rmdir, symlink, utimes } from "node:fs/promises";
-import { join, resolve } from "node:path";
-import { DekuperError, digestOf } from "@dekuper/protocol";
+import { dirname, join, resolve } from "node:path";
+import { DekuperError, digestOf, isDekuperError } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
 import { parentsOf } from "../data/layout.ts";
-import type { ByteSink, ResultFile, ResultSink } from "../data/sink.ts";
+import type { Origin, OutputCopy } from "../data/output-copy.ts";
+import { type ByteSink, type NewStart, OUTPUT, type ResultFile, type ResultSink } from "../data/sink.ts";
 import {
   type Entry,
   type FileEntry,
   type FolderState,
+  isUnchanged,
   OWN_FOLDER,
   readState,
   writeState,
 } from "./folder-state.ts";
+import { readOutputCopy } from "./output-copy.ts";
 import { placeIn, targetIn } from "./place-in.ts";
 
 /**
@@ -24,7 +27,10 @@ export async function folderSink(
   options: { readonly salt?: Hex | undefined; readonly replace?: boolean | undefined } = {},
 ): Promise<FolderSink> {
   const folder = resolve(target);
-  const state = await readState(folder);
+  const state = await readState(folder).catch((error: unknown) => {
+    if (options.replace === true && isDekuperError(error, "STATE_DAMAGED")) return undefined;
+    throw error;
+  });
   const names = await readdir(folder).catch((error) => (error.code === "ENOENT" ? [] : [target]));
   const isTaken = state === undefined && names.some((name) => name !== OWN_FOLDER);
   const sink = new FolderSink(folder, state, options.replace === true);
@@ -38,7 +44,7 @@ const OWNER_MODE = 0o700;
 
 /** A sink that writes a result into a folder. */
 export class FolderSink implements ResultSink {
-  /** Absolute path. The folder contains `output/`, `log`, and `logs/` if there are several workers. */
+  /** Absolute path. The folder contains `output/`, `log`, `logs/` if there are several workers, and `earlier-1/` after a start from nothing. */
   readonly folder: string;
   private readonly incoming: string;
   private readonly isReplaced: boolean;
@@ -46,11 +52,13 @@ export class FolderSink implements ResultSink {
   private salt: Hex = "0x";
   private next = new Map<string, Entry>();
   private files: ResultFile[] = [];
+  private readonly starts: string[];
 
   constructor(folder: string, state: FolderState | undefined, isReplaced: boolean) {
     this.folder = folder;
     this.incoming = join(folder, OWN_FOLDER, "incoming");
     this.state = state;
+    this.starts = [...(state?.starts ?? [])];
     this.isReplaced = isReplaced;
   }
 
@@ -106,12 +114,12 @@ export class FolderSink implements ResultSink {
     };
   }
 
-  link(path: string, target: string): void {
-    this.next.set(path, { kind: "link", target });
+  link(path: string, target: string, origin?: Origin): void {
+    this.next.set(path, { kind: "link", target, origin });
   }
 
-  makeFolder(path: string, mode: number): void {
-    this.next.set(path, { kind: "folder", mode });
+  makeFolder(path: string, mode: number, origin?: Origin): void {
+    this.next.set(path, { kind: "folder", mode, origin });
   }
 
   async commit(): Promise<void> {
@@ -132,16 +140,32 @@ export class FolderSink implements ResultSink {
       if (entry.kind === "link") await this.makeLink(path, entry.target);
       else await chmod(placeIn(this.folder, path), entry.mode | OWNER_MODE);
     }
-    this.state = { ...this.state, salt: this.salt, entries: Object.fromEntries(this.next) };
+    const entries = Object.fromEntries(this.next);
+    this.state = { ...this.state, salt: this.salt, entries, starts: [...this.starts] };
     await writeState(this.folder, this.state);
     await rm(this.incoming, { recursive: true, force: true });
   }
 
-  async preserve(): Promise<void> {
+  async preserve(start?: NewStart): Promise<void> {
+    if (start !== undefined && this.starts.includes(start.id)) return;
+    if (start !== undefined) this.starts.push(start.id);
     if (this.state === undefined) return;
-    const files = Object.entries(this.state.entries).filter(([, { kind }]) => kind !== "link");
-    this.state = { ...this.state, preserved: files.map(([path]) => path) };
+    const entries = Object.entries(this.state.entries).filter(([, { kind }]) => kind !== "link");
+    const earlier = { ...this.state.earlier };
+    for (const [path, entry] of start === undefined ? [] : entries) {
+      if (entry.kind !== "file" || path.startsWith(OWN_FOLDER)) continue;
+      // A file that was changed by hand is never sent, and a log always begins again.
+      const isSent = start?.isRestored === true && path.startsWith(OUTPUT);
+      const isBack = isSent && (await this.isInPlace({ ...entry, path }));
+      if (!isBack) earlier[path] ??= `earlier-${this.starts.length}`;
+    }
+    const preserved = entries.map(([path]) => path);
+    this.state = { ...this.state, preserved, earlier, starts: [...this.starts] };
     await writeState(this.folder, this.state);
+  }
+
+  copy(): Promise<OutputCopy | undefined> {
+    return readOutputCopy(this.folder);
   }
 
   async abort(): Promise<void> {
@@ -156,25 +180,39 @@ export class FolderSink implements ResultSink {
     return join(this.incoming, digestOf(stringToBytes(`${content} ${path}`)));
   }
 
-  private async isInPlace({ path, content }: ResultFile): Promise<boolean> {
+  private async isInPlace({ path, content }: Pick<ResultFile, "path" | "content">): Promise<boolean> {
     const known = this.state?.entries[path];
     if (known?.kind !== "file" || known.content !== content) return false;
     const facts = await factsOf(placeIn(this.folder, path));
-    return facts?.isFile() === true && isSame(known.onDisk, facts);
+    return facts !== undefined && isUnchanged(known, facts);
   }
 
   private async place(file: ResultFile): Promise<FileEntry> {
-    const { path, content, mode, mtime } = file;
+    const { path, content, mode, mtime, origin } = file;
     const absolute = placeIn(this.folder, path);
     const known = this.state?.entries[path];
     const isNew = !(await this.isInPlace(file));
+    if (isNew) await this.setAside(path);
     if (isNew) await rename(this.placeOf(file), absolute).catch((cause) => inTheWay(absolute, cause));
     if (isNew || known?.kind !== "file" || known.mode !== mode || known.mtime !== mtime) {
       await chmod(absolute, mode);
       if (mtime > 0) await utimes(absolute, mtime / 1000, mtime / 1000);
     }
     const { size, mtimeMs } = await lstat(absolute);
-    return { kind: "file", content, mode, mtime, onDisk: { size, mtimeMs } };
+    return { kind: "file", content, mode, mtime, onDisk: { size, mtimeMs }, origin };
+  }
+
+  /** Moves a file that `preserve` has marked out of the way, once. */
+  private async setAside(path: string): Promise<void> {
+    const folder = this.state?.earlier?.[path];
+    if (folder === undefined) return;
+    const [from, to] = [placeIn(this.folder, path), placeIn(this.folder, `${folder}/${path}`)];
+    // If it is there already, an interrupted commit has moved it.
+    if ((await factsOf(from))?.isFile() && (await factsOf(to)) === undefined) {
+      await mkdir(dirname(to), { recursive: true });
+      await rename(from, to);
+    }
+    delete this.state?.earlier?.[path];
   }
 
   /** Creates the parent folders of a path. None of them may be a link, which could lead anywhere. */
@@ -201,6 +239,7 @@ export class FolderSink implements ResultSink {
   /** Removes an entry of an earlier state, and the folders that it leaves empty. */
   private async remove(path: string): Promise<void> {
     const absolute = placeIn(this.folder, path);
+    await this.setAside(path);
     if ((await factsOf(absolute))?.isDirectory()) await rmdir(absolute).catch(() => undefined);
     else await rm(absolute, { force: true }).catch(() => undefined);
     for (const parent of parentsOf(path).reverse())
@@ -209,9 +248,6 @@ export class FolderSink implements ResultSink {
 }
 
 const factsOf = (path: string) => lstat(path).catch(() => undefined);
-
-const isSame = (known: FileEntry["onDisk"], found: FileEntry["onDisk"]) =>
-  known.size === found.size && known.mtimeMs === found.mtimeMs;
 
 function inTheWay(path: string, cause?: unknown): never {
   throw new DekuperError("PATH_INVALID", `${path} is in the way of the run's output.`, {

@@ -1,8 +1,10 @@
-import { readFile } from "node:fs/promises";
+import type { Stats } from "node:fs";
 import { join } from "node:path";
 import type { Digest } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { writeWhole } from "./write-whole.ts";
+import type { Origin } from "../data/output-copy.ts";
+import type { RecordFormat } from "../record-format.ts";
+import { readRecord, writeRecord } from "./record-file.ts";
 
 /** The entries that this program wrote into a result folder, by path. It never removes others. */
 export interface FolderState {
@@ -11,14 +13,23 @@ export interface FolderState {
   readonly entries: Readonly<Record<string, Entry>>;
   /** Paths that a lost provider wrote. They stay when a later state lacks them. */
   readonly preserved?: readonly string[];
+  /** Files that the commands did not get back, each with the subfolder to which it moves before it is overwritten. */
+  readonly earlier?: Record<string, string>;
+  /** The starts for which files were preserved: see `NewStart`. */
+  readonly starts?: readonly string[];
+}
+
+interface Written {
+  /** Missing for logs, and in folders of release 0.1.0. */
+  readonly origin?: Origin | undefined;
 }
 
 export type Entry =
   | FileEntry
-  | { readonly kind: "link"; readonly target: string }
-  | { readonly kind: "folder"; readonly mode: number };
+  | (Written & { readonly kind: "link"; readonly target: string })
+  | (Written & { readonly kind: "folder"; readonly mode: number });
 
-export interface FileEntry {
+export interface FileEntry extends Written {
   readonly kind: "file";
   readonly content: Digest;
   readonly mode: number;
@@ -27,15 +38,25 @@ export interface FileEntry {
   readonly onDisk: { readonly size: number; readonly mtimeMs: number };
 }
 
+/** Tells whether a file is still as this program wrote it. */
+export function isUnchanged({ onDisk }: FileEntry, found: Stats): boolean {
+  return found.isFile() && onDisk.size === found.size && onDisk.mtimeMs === found.mtimeMs;
+}
+
 /** Subfolder for the state and for incomplete files. */
 export const OWN_FOLDER = ".dekuper";
 
-/** Returns undefined if the folder contains no result. */
+const STATE: RecordFormat<FolderState> = {
+  name: "state of the result folder",
+  version: 1,
+  fields: { salt: "string", entries: "object", preserved: "array?", earlier: "object?", starts: "array?" },
+};
+
+/** Returns undefined if the folder contains no result. Throws `VERSION_UNSUPPORTED` or `STATE_DAMAGED`. */
 export async function readState(folder: string): Promise<FolderState | undefined> {
-  const text = await readFile(join(folder, OWN_FOLDER, "state.json"), "utf8").catch(() => undefined);
-  return text === undefined ? undefined : (JSON.parse(text) as FolderState);
+  return readRecord(STATE, join(folder, OWN_FOLDER, "state.json"));
 }
 
 export async function writeState(folder: string, state: FolderState): Promise<void> {
-  await writeWhole(join(folder, OWN_FOLDER, "state.json"), JSON.stringify(state));
+  writeRecord(STATE, join(folder, OWN_FOLDER, "state.json"), state);
 }

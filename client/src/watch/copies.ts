@@ -8,7 +8,7 @@ import {
 } from "@dekuper/protocol";
 import { type Checkpoints, copyCheckpoint } from "../data/checkpoint.ts";
 import { download, type SiteBundle } from "../data/download.ts";
-import type { ResultSink } from "../data/sink.ts";
+import type { NewStart, ResultSink } from "../data/sink.ts";
 import type { SpendingKey } from "../keys.ts";
 import type { Links } from "../links.ts";
 import type { LeaseAt, Run, RunRef } from "../run.ts";
@@ -17,6 +17,8 @@ import type { LeaseAt, Run, RunRef } from "../run.ts";
 const OUTPUT_MS = 3_000;
 /** Number of tries to copy the last state of a site. */
 const LAST_TRIES = 3;
+/** Errors that trying again does not mend. */
+const OWN_ERRORS: ReadonlySet<string> = new Set(["PATH_INVALID", "STATE_DAMAGED", "VERSION_UNSUPPORTED"]);
 const MIB = 2 ** 20;
 
 export interface CopyOptions {
@@ -64,11 +66,12 @@ export class Copies {
 
   /** Starts copying new data of one site. */
   follow(site: number, lease: LeaseAt, { output, checkpoint, result }: RunStatus): void {
-    if (isFinal(result)) return;
-    if (checkpoint !== undefined)
+    // A later run may go on from the last checkpoint, when the node has deleted it.
+    if (checkpoint !== undefined && result?.statement.outcome !== "Success")
       this.begin("checkpoint", `checkpoint ${site}`, checkpoint.digest, () =>
         this.copyCheckpoint(site, lease, checkpoint),
       );
+    if (isFinal(result)) return;
     const bundle = result?.statement.delivery ?? output?.digest;
     if (bundle !== undefined && this.outputs.get(site)?.bundle !== bundle)
       this.outputs.set(site, outputOf(this.options.links, lease, bundle, this.signal));
@@ -79,19 +82,25 @@ export class Copies {
 
   /** Copies the last state of a site that may have to go on elsewhere. */
   async finish(site: number, lease: LeaseAt, last: RunStatus | undefined): Promise<void> {
-    if (last === undefined || isFinal(last.result)) return;
+    if (last === undefined || last.result?.statement.outcome === "Success") return;
+    // `fetchRun` gets the output of a result faster than a copy does.
+    const settled = () => (isFinal(last.result) ? this.busy.get(`checkpoint ${site}`) : this.settled());
     for (let tries = 0; tries < LAST_TRIES; tries++) {
-      await this.settled();
+      await settled();
       this.outputAt = 0;
       this.follow(site, lease, last);
     }
-    await this.settled();
+    await settled();
   }
 
-  /** Keeps the output so far, because a new provider begins with an empty /output. */
-  async preserve(): Promise<void> {
-    await this.busy.get("output");
-    await this.options.output?.preserve?.().catch((error: unknown) => this.fail(error));
+  /** Keeps the output so far, because new pods may begin without it. */
+  async preserve(start?: NewStart): Promise<void> {
+    while (this.busy.has("output")) await this.busy.get("output");
+    const preserving = Promise.resolve(this.options.output?.preserve?.(start))
+      .catch((error: unknown) => this.fail(error))
+      .finally(() => this.busy.delete("output"));
+    this.busy.set("output", preserving);
+    await preserving;
   }
 
   /** Ends all copies. `fetchRun` replaces them by the result. */
@@ -118,7 +127,7 @@ export class Copies {
   }
 
   private async fail(error: unknown): Promise<void> {
-    const isNodes = isDekuperError(error) && error.code !== "PATH_INVALID";
+    const isNodes = isDekuperError(error) && !OWN_ERRORS.has(error.code);
     if (isNodes || this.signal.aborted || this.hasFailed) return;
     this.hasFailed = true;
     await this.onFailed(error instanceof Error ? error.message : String(error));

@@ -1,9 +1,18 @@
-import { formatSeconds, type RunStatus } from "@dekuper/protocol";
+import {
+  type DekuperError,
+  type EndReason,
+  formatSeconds,
+  type RunStatus,
+  workersOfSite,
+} from "@dekuper/protocol";
+import { restoresFiles } from "../data/restore.ts";
 import { pause } from "../peer/retries.ts";
-import type { LeaseAt } from "../run.ts";
+import type { HiredLease, LeaseAt } from "../run.ts";
+import { isAnswer } from "./answers.ts";
 import type { Copies } from "./copies.ts";
 import { endWords, isProvidersFault } from "./end-words.ts";
 import { type LogEvent, Logs } from "./logs.ts";
+import { restartWords } from "./restart-words.ts";
 import { hasBegun, standstillOf } from "./standstill.ts";
 import { endClock, isClockStopped, stopRun } from "./stop.ts";
 import type { Notice, WatchOptions } from "./watch.ts";
@@ -30,7 +39,7 @@ const LOST_TRIES = 8;
 const ALONE_FACTOR = 10;
 
 interface LeaseWatchOptions extends WatchOptions {
-  readonly lease: LeaseAt;
+  readonly lease: LeaseAt & Partial<HiredLease>;
   readonly site: number;
   readonly copies: Copies;
   readonly signal: AbortSignal;
@@ -44,7 +53,7 @@ interface LeaseWatchOptions extends WatchOptions {
   /** Tells whether this provider is ready and waits for another one. */
   readonly isHeldUp: () => boolean;
   /** Called when the node can need the task's key, or news of the run's other nodes: at first, and after it was away. */
-  readonly onPresent: (status: RunStatus) => void;
+  readonly onPresent: (status: RunStatus | undefined) => void;
 }
 
 /** How a lease ended. */
@@ -52,7 +61,17 @@ export interface LeaseEnd {
   readonly status: RunStatus | undefined;
   /** True if the provider failed and not the command. */
   readonly isLost: boolean;
+  /** Why this watch stopped the lease, if it did. */
+  readonly why?: EndReason | undefined;
+  /** Set if the node's last answer could not be used. Then `status` is out of date. */
+  readonly problem?: DekuperError | undefined;
 }
+
+const stoppedFor = (reason: string): EndReason => ({ reason, by: "follower" });
+
+/** What a lease's workers can have saved, in bytes. A node that names more gains no time by it. */
+const storageBytesOf = ({ spec }: WatchOptions["run"]) =>
+  spec === undefined ? 0 : spec.resources.storageMiB * 2 ** 20 * workersOfSite(spec);
 
 /** Follows one provider's part of a run until its lease is over. Stops it if the provider is lost or its command stands still. */
 export class LeaseWatch {
@@ -72,6 +91,12 @@ export class LeaseWatch {
   /** Time up to which the node had claimed its pay when it was last unreachable. */
   private paidUntil: number | undefined;
   private isLost = false;
+  private why: EndReason | undefined;
+  /** The node's last answer, if it was an error or could not be read. */
+  private problem: DekuperError | undefined;
+  private readonly toldProblems = new Set<string>();
+  /** Since when the node says that it has no such lease, in milliseconds, and how often it has said so. */
+  private denied: { readonly since: number; count: number } | undefined;
 
   constructor(options: LeaseWatchOptions) {
     this.options = options;
@@ -93,6 +118,8 @@ export class LeaseWatch {
       await Promise.race(waits);
     }
     this.logs.end();
+    const { why, problem } = this;
+    if (problem !== undefined) return { status: this.status, isLost: this.isLost, why, problem };
     if (!this.isAway) {
       await Promise.race([this.logs.ended(), pause(LOG_MS, this.signal)]);
       await copies.finish(site, lease, this.status);
@@ -105,14 +132,19 @@ export class LeaseWatch {
     }
     // It has waited for another provider in vain, and so would its replacement.
     if (hasOthers && this.status?.left?.reason === "not-started")
-      return { status: this.status, isLost: this.isLost };
+      return { status: this.status, isLost: this.isLost, why };
     const isLost = this.status?.result === undefined && (this.isLost || isProvidersFault(this.status));
-    return { status: this.status, isLost };
+    return { status: this.status, isLost, why };
   }
 
   /** Tells whether the node has answered, or has failed to. */
   get wasAsked(): boolean {
-    return this.status !== undefined || this.unanswered > 0;
+    return this.status !== undefined || this.unanswered > 0 || this.problem !== undefined;
+  }
+
+  /** Tells whether the node answers, but this client cannot tell what its workers do. */
+  get isUnclear(): boolean {
+    return this.problem !== undefined || this.status?.phase === "unknown";
   }
 
   /** Returns the time until the next question. It grows while all commands just run, because each answer costs the node processor time. */
@@ -131,36 +163,91 @@ export class LeaseWatch {
     try {
       const until = AbortSignal.any([this.signal, AbortSignal.timeout(ANSWER_MS)]);
       const status = await links.ask(node, "status", { taskId, index }, until);
-      this.answeredAt = Date.now();
-      if (this.isAway) await notify("reachable", "The node answers again.");
-      if (this.isAway || this.status === undefined) onPresent(status);
-      this.isAway = false;
-      this.unanswered = 0;
-      this.paidUntil = undefined;
-      if (status.attempt > Math.max(1, this.status?.attempt ?? status.attempt))
-        await notify(
-          "restarted",
-          `All workers start again from the last checkpoint: attempt ${status.attempt}.`,
-        );
+      if (this.isAway || this.status === undefined || this.problem !== undefined) onPresent(status);
+      await this.heard();
+      this.problem = undefined;
+      this.denied = undefined;
+      if (this.status !== undefined && status.attempt > Math.max(1, this.status.attempt))
+        await notify("restarted", restartWords(lease, this.status, status));
+      await this.preserve(status);
       const isSame = JSON.stringify(status) === JSON.stringify(this.status);
       this.status = status;
       if (!isSame) await onStatus(status);
       if (hasBegun(status.phase)) this.ranAt = Date.now();
       this.logs.follow(status.workers.length);
       copies.follow(site, lease, status);
+      if (status.phase === "unknown") return isClockStopped(market, lease).catch(() => false);
       return status.phase === "over";
-    } catch {
+    } catch (error) {
       this.signal.throwIfAborted();
+      if (isAnswer(error)) return this.endure(error);
       this.unanswered++;
       if (Date.now() - this.answeredAt < AWAY_MS) return false;
       if (!this.isAway)
         await notify("unreachable", "The node does not answer. The run may still be going on.");
       this.isAway = true;
+      this.problem = undefined;
       if (!(await isClockStopped(market, lease).catch(() => false))) return this.giveUp();
       // The client was stopped before it sent the order for this provider.
       this.isLost ||= (await market.task(taskId)) === undefined;
       return true;
     }
+  }
+
+  private async heard(): Promise<void> {
+    this.answeredAt = Date.now();
+    if (this.isAway) await this.options.notify("reachable", "The node answers again.");
+    this.isAway = false;
+    this.unanswered = 0;
+    this.paidUntil = undefined;
+  }
+
+  /** Keeps this machine's copy of the output from commands that may have begun without it. */
+  private async preserve({ attempt }: RunStatus): Promise<void> {
+    const { copies, lease, run } = this.options;
+    const goesOn = lease.taskId !== run.taskId || run.spec?.after !== undefined;
+    if (goesOn && this.status === undefined)
+      await copies.preserve({ id: lease.taskId, isRestored: lease.output !== undefined });
+    if (attempt > Math.max(1, this.status?.attempt ?? 1) && !restoresFiles(lease))
+      await copies.preserve({ id: `${lease.taskId} ${lease.index} ${attempt}`, isRestored: false });
+  }
+
+  /**
+   * Goes on after an answer that is an error or cannot be read. The node is there, and its work may be fine, so only the chain
+   * tells the end. The exception is a node that keeps saying that it has no such lease. Returns true if the lease is over.
+   */
+  private async endure(error: DekuperError): Promise<boolean> {
+    const { market, lease, notify, onPresent, lostAfter = LOST_SECONDS } = this.options;
+    if (this.problem === undefined && this.status === undefined) onPresent(undefined);
+    await this.heard();
+    this.problem = error;
+    this.ranAt = Date.now();
+    if (await isClockStopped(market, lease).catch(() => false)) {
+      // The client was stopped before it sent the order for this provider.
+      this.isLost ||= (await market.task(lease.taskId)) === undefined;
+      return true;
+    }
+    if (!this.toldProblems.has(error.code))
+      await notify(
+        "unreadable",
+        `The run's status cannot be read, but the run is not stopped. ${error.message}`,
+      );
+    this.toldProblems.add(error.code);
+    this.denied = error.code === "NOT_FOUND" ? (this.denied ?? { since: Date.now(), count: 0 }) : undefined;
+    if (this.denied === undefined || ++this.denied.count < LOST_TRIES) return false;
+    if (Date.now() - this.denied.since < lostAfter * 1_000) return false;
+    try {
+      await market.stopLeases(lease.taskId, [lease.index]);
+    } catch {
+      return false;
+    }
+    this.isLost = true;
+    this.why = stoppedFor("lost");
+    await notify(
+      "lost",
+      `The provider has not known the run for ${formatSeconds(lostAfter)}, so its lease was stopped.`,
+    );
+    return true;
   }
 
   /** Stops the clock of a lost node. Returns true if it did. */
@@ -183,6 +270,7 @@ export class LeaseWatch {
       return false; // this client's own connection may be down
     }
     this.isLost = true;
+    this.why = stoppedFor("lost");
     await notify(
       "lost",
       `The provider has not answered for ${formatSeconds(lostAfter)}, so its lease was stopped.`,
@@ -206,18 +294,20 @@ export class LeaseWatch {
 
   /** Stops the lease if the node makes no progress. */
   private async requireMotion(): Promise<void> {
-    const { run, lastLogAt, isHeldUp, notify } = this.options;
+    const { run, lease, lastLogAt, isHeldUp, notify } = this.options;
     if (isHeldUp()) this.ranAt = Date.now();
+    if (this.isUnclear) return;
     // If the node never answered, its command may have started before this watch.
     if (this.isStopping || (this.status === undefined && !(await this.wasJustOrdered()))) return;
     const now = Date.now() / 1000;
-    const { phase = "waiting", startedAt = now } = this.status ?? {};
+    const { phase = "waiting", startedAt = now, output, checkpoint } = this.status ?? {};
     const idle = run.spec?.idle ?? 0;
     const othersAge = run.leases.length > 1 ? CALM_POLL_MS / 1000 : 0; // another provider's log may have grown since
+    const savedBytes = Math.max(lease.restoredBytes ?? 0, (output?.size ?? 0) + (checkpoint?.size ?? 0));
     const standstill = standstillOf(phase, {
       waitingFor: now - this.ranAt / 1000,
       silentFor: now - Math.max(lastLogAt(), startedAt) - othersAge,
-      inputBytes: run.spec?.inputBytes ?? 0,
+      inputBytes: (run.spec?.inputBytes ?? 0) + Math.min(savedBytes, storageBytesOf(run)),
       isPrivate: run.spec?.login !== undefined,
       idle,
     });
@@ -227,16 +317,18 @@ export class LeaseWatch {
     const why = isLate
       ? "The command did not start in time"
       : `The log has been silent for ${formatSeconds(idle)}`;
-    this.stop(isLate);
+    this.stop(isLate ? "never-started" : "idle", isLate);
     await notify(standstill, `${why}. The run was stopped.`);
   }
 
   /** Ends the provider's part of the run, in the background. The status shows when it has ended. */
-  stop(now = false): void {
+  stop(reason: string, now = false): void {
     if (this.isStopping) return;
     this.isStopping = true;
+    const why = stoppedFor(reason);
+    this.why ??= why;
     const { market, links, lease } = this.options;
-    stopRun({ market, links, run: { leases: [lease] }, now, signal: this.signal })
+    stopRun({ market, links, run: { leases: [lease] }, now, why, signal: this.signal })
       .catch(() =>
         pause(STOP_AGAIN_MS, this.signal).then(() => {
           this.isStopping = false;

@@ -5,7 +5,7 @@ const START_SECONDS = 180;
 /** Added for a private image, which no node pulls before it is hired. The node gives up after as long, seconds. */
 const PULL_SECONDS = 420;
 
-/** Tells whether the command is running or has run. */
+/** Tells whether the command is running or has run. A phase of a newer release counts as that, so it stops nothing. */
 export const hasBegun = (phase: RunPhase) => phase !== "waiting" && phase !== "starting";
 
 /** Returns why the client should stop a run, or undefined if the run makes progress. */
@@ -16,6 +16,7 @@ export function standstillOf(
     readonly waitingFor: number;
     /** Time since the last output in the log, in seconds. */
     readonly silentFor: number;
+    /** Bytes that the node puts into the pods first: inputs and saved files. */
     readonly inputBytes: number;
     readonly isPrivate?: boolean | undefined;
     /** Maximum silence that the spec allows, in seconds. 0: no limit. */

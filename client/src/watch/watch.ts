@@ -44,6 +44,7 @@ export type Notice =
   | "restarted"
   | "unreachable"
   | "reachable"
+  | "unreadable"
   | "never-started"
   | "stands-still"
   | "lost";
@@ -63,7 +64,7 @@ export interface WatchOptions extends CopyOptions {
  * Follows a run until it is over: reports status and logs, and copies output and checkpoints. It gives the task's key
  * to nodes that lack it. It stops a provider's part of the run if the command does not start within three minutes,
  * if the log is silent for longer than the spec allows, or if the node is lost. If the command fails at one
- * provider, it ends the others.
+ * provider, it ends the others. An answer that it cannot read stops nothing.
  */
 export async function* watchRun(options: WatchOptions): AsyncGenerator<RunEvent, void, undefined> {
   const watch = new Watch(options);
@@ -123,9 +124,18 @@ class Watch {
   private async follow(): Promise<void> {
     const ends = await Promise.all(this.run.leases.map((_, site) => this.followSite(site)));
     await this.copies.stop();
-    const status = wholeStatus(this.statuses, true);
+    const whole = wholeStatus(this.statuses, true);
+    // Only a node that was told, and is new enough, repeats why it was stopped.
+    const isStopped = (whole?.result?.statement.outcome ?? "Stopped") === "Stopped";
+    const why = isStopped ? ends.find((end) => end.why !== undefined)?.why : undefined;
+    const status = whole && why ? { ended: why, ...whole } : whole;
+    const unread = ends.find(({ problem }) => problem !== undefined)?.problem;
+    const words =
+      unread !== undefined && status?.result === undefined
+        ? `The lease is over, but its status cannot be read. ${unread.message}`
+        : endWords(status);
     const isLost = ends.some((end) => end.isLost);
-    await this.queue.push({ kind: "over", status, words: this.problem ?? endWords(status), isLost });
+    await this.queue.push({ kind: "over", status, words: this.problem ?? words, isLost });
   }
 
   /** Follows the providers of one site, one after the other, until its workers have ended. */
@@ -138,7 +148,9 @@ class Watch {
       const end = await watch.follow();
       if (end.isLost && (await this.replace(site))) continue;
       this.ends[site] = end;
-      if (!this.isEnough()) for (const other of this.watches) other?.stop();
+      if (!this.isEnough())
+        for (const [at, other] of this.watches.entries())
+          if (this.ends[at] === undefined) other?.stop("other-provider-ended");
       return end;
     }
   }
@@ -157,9 +169,14 @@ class Watch {
         if (whole !== undefined) await this.queue.push({ kind: "status", status: whole, sites });
       },
       onTurn: () => this.lookAtMoney(),
-      lastLogAt: () => Math.max(0, ...this.statuses.map((each) => each?.lastLogAt ?? 0)),
+      // The log of a provider whose status is unclear may be growing.
+      lastLogAt: () =>
+        this.watches.some((each, at) => each?.isUnclear && this.ends[at] === undefined)
+          ? Date.now() / 1000
+          : Math.max(0, ...this.statuses.map((each) => each?.lastLogAt ?? 0)),
       isHeldUp: () => isHeldUp(this.statuses, site),
-      onPresent: ({ phase }) => {
+      onPresent: (status) => {
+        const { phase = "waiting" } = status ?? {};
         const { run } = this;
         // The client was closed before the node had the key, or the node was away while another one was replaced.
         if (isOwn(run) && (phase === "waiting" || run.orders.length > 1))
@@ -204,6 +221,8 @@ class Watch {
     const { leases, spec } = this.run;
     const fine = leases.filter((_, site) => {
       const end = this.ends[site];
+      // A site whose end cannot be read may have succeeded.
+      if (end?.problem !== undefined) return !end.isLost;
       return end === undefined || end.status?.result?.statement.outcome === "Success";
     });
     return fine.length >= Math.min(leases.length, spec?.minProviders ?? leases.length);

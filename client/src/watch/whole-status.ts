@@ -1,6 +1,6 @@
 import { type Outcome, type ResultStatement, type RunStatus, runPhases } from "@dekuper/protocol";
 
-/** Outcomes in order of precedence: the first one that any site has is the run's outcome. */
+/** Outcomes in order of precedence: the first one that any site has is the run's outcome. An unknown one comes before all. */
 const DECISIVE: readonly Outcome[] = [
   "NonZeroExit",
   "OutOfMemory",
@@ -23,13 +23,17 @@ export function wholeStatus(
   const known = statuses.filter((status) => status !== undefined);
   const [first] = known;
   if (first === undefined || statuses.length === 1) return first;
-  const phases = statuses.map((status) => runPhases.indexOf(status?.phase ?? "waiting"));
+  const phases = statuses.map((status) => {
+    const { phase = "waiting" } = status ?? {};
+    return runPhases.indexOf(phase === "unknown" ? "running" : phase);
+  });
   const phase = isEnded ? "over" : (runPhases[Math.min(...phases)] ?? "waiting");
   const of = (field: "startedAt" | "lastLogAt" | "fundedUntil") =>
     known.flatMap((status) => status[field] ?? []);
   const traffic = known.flatMap((status) => status.traffic ?? []);
   const results = known.flatMap((status) => status.result ?? []);
   const left = known.find((status) => status.left !== undefined)?.left;
+  const ended = decidingOf(known)?.ended;
   const isOver = phase === "over";
   return {
     phase,
@@ -52,7 +56,14 @@ export function wholeStatus(
         },
       }),
     ...(isOver && left && { left }),
+    ...(isOver && ended && { ended }),
   };
+}
+
+/** Returns the status of the site that decides how a run ended. */
+function decidingOf(statuses: readonly RunStatus[]): RunStatus | undefined {
+  const results = statuses.flatMap((status) => (status.result ? { ...status.result, status } : []));
+  return results.length > 0 ? decisive(results).status : statuses.find(({ ended }) => ended !== undefined);
 }
 
 /** Returns the result that decides how a run ended: the first in the order of `DECISIVE`. `results` must not be empty. */

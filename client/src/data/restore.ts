@@ -1,0 +1,63 @@
+import {
+  type Digest,
+  ranksOfSite,
+  siteOf,
+  type TaskKey,
+  type TaskSpec,
+  type TreePart,
+} from "@dekuper/protocol";
+import { bundleOf, type SavedTrees } from "./saved-tree.ts";
+
+/** What a task's workers find when they start. */
+export interface Restore {
+  /** Seals this data and the task. */
+  readonly key: TaskKey;
+  /** For CHECKPOINT_DIR, by the site that saved them. */
+  readonly checkpoints: readonly SavedTrees[];
+  /** For the working folder and /output, by rank. They are sent only if the spec needs `restore`. */
+  readonly outputs: SavedTrees;
+}
+
+/** A task that may go on from saved data. */
+export interface Restoring {
+  readonly restore?: Restore | undefined;
+}
+
+/** The saved data for one lease: the names of its bundles, and all their parts. */
+export interface LeaseData {
+  readonly checkpoint?: Digest | undefined;
+  readonly output?: Digest | undefined;
+  readonly parts: readonly TreePart[];
+}
+
+/** Returns the saved data for the lease with this index in the spec's order. */
+export async function leaseDataOf(
+  { spec, restore }: Restoring & { readonly spec?: TaskSpec | undefined },
+  index: number,
+): Promise<LeaseData> {
+  if (restore === undefined || spec === undefined) return { parts: [] };
+  const { key, checkpoints, outputs } = restore;
+  const site = siteOf(spec, index);
+  // If the number of providers has changed, any of them may need any checkpoint file.
+  const isSameSpread = checkpoints.length === (spec.providers ?? 1);
+  const checkpoint = await bundleOf(key, isSameSpread ? (checkpoints[site] ?? []) : checkpoints.flat());
+  const ranks = spec.needs?.includes("restore") ? ranksOfSite(spec, site) : [];
+  const output = await bundleOf(
+    key,
+    ranks.map((rank) => outputs[rank]),
+  );
+  const parts = [...(checkpoint?.parts ?? []), ...(output?.parts ?? [])];
+  return { checkpoint: checkpoint?.digest, output: output?.digest, parts };
+}
+
+/** Returns a spec that only nodes which restore files accept, or one that all accept. */
+export function withRestore(spec: TaskSpec, isNeeded: boolean): TaskSpec {
+  const { needs = [], ...others } = spec;
+  const next = [...needs.filter((feature) => feature !== "restore"), ...(isNeeded ? ["restore"] : [])];
+  return next.length > 0 ? { ...others, needs: next } : others;
+}
+
+/** Tells whether the node of an offer or a lease puts saved files back where they were written. */
+export function restoresFiles({ features }: { readonly features?: readonly string[] | undefined }): boolean {
+  return features?.includes("restore") === true;
+}

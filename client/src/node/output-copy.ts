@@ -1,0 +1,39 @@
+import { lstat } from "node:fs/promises";
+import { threadSealer } from "@dekuper/protocol/node";
+import type { OutputCopy } from "../data/output-copy.ts";
+import { OUTPUT, SHADOWED } from "../data/sink.ts";
+import { isUnchanged, readState } from "./folder-state.ts";
+import { placeIn } from "./place-in.ts";
+import { fileOn } from "./source-file.ts";
+
+/** Returns what a run wrote into a result folder, without files that a person added or changed. Undefined: it holds no result. */
+export async function readOutputCopy(folder: string): Promise<OutputCopy | undefined> {
+  const state = await readState(folder);
+  if (state === undefined) return undefined;
+  const files: OutputCopy["files"][number][] = [];
+  const shadowed: typeof files = [];
+  const links: OutputCopy["links"][number][] = [];
+  const folders: OutputCopy["folders"][number][] = [];
+  const edited: string[] = [];
+  for (const [whole, entry] of Object.entries(state.entries)) {
+    const below = [OUTPUT, SHADOWED].find((name) => whole.startsWith(name));
+    if (below === undefined) continue;
+    const path = whole.slice(below.length);
+    const { origin } = entry;
+    if (entry.kind === "link") links.push({ path, target: entry.target, origin });
+    else if (entry.kind === "folder") folders.push({ path, mode: entry.mode, origin });
+    else {
+      const absolute = placeIn(folder, whole);
+      const facts = await lstat(absolute).catch(() => undefined);
+      if (facts === undefined || !isUnchanged(entry, facts)) edited.push(path);
+      else
+        (below === OUTPUT ? files : shadowed).push({
+          ...fileOn(absolute, path, facts),
+          mode: entry.mode,
+          mtime: entry.mtime,
+          origin,
+        });
+    }
+  }
+  return { salt: state.salt, files, shadowed, links, folders, edited, sealer: threadSealer };
+}

@@ -1,0 +1,162 @@
+import { DekuperError, formatBytes, formatMiB, type TaskSpec } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import { parentsOf } from "../data/layout.ts";
+import { type Restoring, restoresFiles, withRestore } from "../data/restore.ts";
+import { changeTree, type SavedTrees, type TreeEntry } from "../data/saved-tree.ts";
+import { findOffers } from "../find.ts";
+import type { SpendingKey } from "../keys.ts";
+import type { Links } from "../links.ts";
+import type { Market } from "../market.ts";
+import { type PreparedTask, sealedWork } from "../task.ts";
+import { changedInputs } from "./changed-inputs.ts";
+import type { SavedWork } from "./find-saved.ts";
+import { guessPlaces } from "./guess-places.ts";
+
+/** What a task gets from an earlier run. */
+export interface ResumeFacts {
+  /** The run that saved it. Null: the task starts from the beginning. */
+  readonly from: Hex | null;
+  /** Number of files for CHECKPOINT_DIR. */
+  readonly checkpointFiles: number;
+  /** Number of files for the working folder and /output. */
+  readonly files: number;
+  /** Of both. */
+  readonly bytes: number;
+  /** Inputs that are new or have changed since. They win over saved files of the same path. */
+  readonly changedInputs: readonly string[];
+  /** What does not come back as it was, for people. */
+  readonly notes: readonly string[];
+}
+
+export interface ResumeOptions {
+  readonly market: Pick<Market, "nodes" | "token" | "task" | "head">;
+  readonly links: Pick<Links, "ask" | "isSilent">;
+  readonly key: SpendingKey;
+  /** Prepared with the salt of `saved`. Everything else may differ from the earlier run. */
+  readonly task: PreparedTask;
+  /** From `findSavedWork`. */
+  readonly saved: SavedWork;
+  /** The last run that went on from this data, if there was one. The same task can be ordered only once after a run. */
+  readonly after?: Hex | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Makes a task that goes on from what an earlier run has saved. Order it with `startRun`: its workers then find the checkpoint, and
+ * the files of their working folder and /output. Only providers that restore files accept it. If only others are free and there is a
+ * checkpoint, it goes on from that alone. Throws `TASK_FILE_INVALID` if the saved data does not fit into the task's storage.
+ *
+ * @example
+ * const saved = await findSavedWork({ links, key, run: earlier });
+ * const fresh = await loadTask({ path: "task.yaml", network, token, key, salt: saved?.salt });
+ * const { task } = saved ? await resumeTask({ market, links, key, task: fresh, saved }) : { task: fresh };
+ */
+export async function resumeTask(
+  options: ResumeOptions,
+): Promise<{ readonly task: PreparedTask & Restoring; readonly facts: ResumeFacts }> {
+  const { key, task, saved, after = saved.run.taskId, signal } = options;
+  if (task.spec.salt !== saved.salt)
+    throw new DekuperError("USAGE", "The task was not prepared with the salt of the saved data.", {
+      hint: "Give `salt: saved.salt` to `loadTask` or `prepareTask`.",
+    });
+  const changed = await changedInputs(task, saved.run, await orderedAt(options), signal);
+  const placed = await guessPlaces(saved, task);
+  const { workers } = task.spec;
+  const outputs = await withoutInputs(saved, placed.outputs.slice(0, workers), changed);
+  const checkpoints = saved.checkpoints.flat();
+  const taskWith = async (outputs: SavedTrees) => ({
+    ...task,
+    ...(await sealedWork(key, withRestore({ ...task.spec, after }, outputs.some(Boolean)), task.prepaid)),
+    restore: { key: saved.key, checkpoints: saved.checkpoints, outputs },
+  });
+  const [whole, partial] = [await taskWith(outputs), await taskWith([])];
+  const isPartial =
+    outputs.some(Boolean) && checkpoints.some(Boolean) && (await isOnlyChoice(options, whole, partial));
+  const sent = isPartial ? [] : outputs;
+  requireRoom(task.spec, sent, saved.checkpoints);
+  const tooLarge = saved.outputs.flatMap((tree) => tree?.index.skipped ?? []).filter(isTooLarge);
+  const notes = [
+    isPartial &&
+      "No provider on the market restores files, so only the checkpoint comes back. Their operators must upgrade.",
+    !isPartial &&
+      placed.isUnsure &&
+      "The earlier provider did not record which files were in the working folder. All come back in /output.",
+    placed.outputs.slice(workers).some(Boolean) &&
+      `The task has fewer workers now. The files of worker-${workers} and later ones do not come back.`,
+    saved.edited.length > 0 &&
+      `Left out, because they were changed on this machine: ${listed(saved.edited)}.`,
+    tooLarge.length > 0 &&
+      `Never saved, because of output.maxSize: ${listed(tooLarge.map(({ path }) => path))}.`,
+  ].filter((note) => note !== false);
+  const [kept, files] = [filesOf(checkpoints), filesOf(sent)];
+  const facts = {
+    from: [...checkpoints, ...sent].some(Boolean) ? saved.run.taskId : null,
+    checkpointFiles: new Set(kept.map(({ path }) => path)).size,
+    files: files.length,
+    bytes: [...kept, ...files].reduce((sum, { size }) => sum + size, 0),
+    changedInputs: changed,
+    notes,
+  };
+  return { task: isPartial ? partial : whole, facts };
+}
+
+/** Leaves out the entries of the working folder that would replace one of these inputs, or be in its way. */
+function withoutInputs({ key }: SavedWork, trees: SavedTrees, paths: readonly string[]): Promise<SavedTrees> {
+  const [inputs, folders] = [new Set(paths), new Set(paths.flatMap(parentsOf))];
+  const conflicts = (entry: TreeEntry) =>
+    [entry.path, ...parentsOf(entry.path)].some((path) => inputs.has(path)) ||
+    (folders.has(entry.path) && ("size" in entry || "target" in entry));
+  return Promise.all(
+    trees.map(
+      (tree) => tree && changeTree(key, tree, (one) => (one.work && conflicts(one) ? undefined : one)),
+    ),
+  );
+}
+
+/** Tells whether no provider will take the task with its files, but one takes it without them. */
+async function isOnlyChoice(
+  { market, links, signal }: ResumeOptions,
+  whole: PreparedTask,
+  partial: PreparedTask,
+): Promise<boolean> {
+  const { offers, declined } = await findOffers({ market, links, task: whole, signal });
+  if (offers.some(restoresFiles) || declined.some(({ isForNow }) => isForNow)) return false;
+  const others = await findOffers({ market, links, task: partial, signal });
+  return others.offers.length > 0 || others.declined.some(({ isForNow }) => isForNow);
+}
+
+/** Returns when the earlier run was ordered, in Unix milliseconds of this machine's clock. */
+async function orderedAt({ market, saved }: ResumeOptions): Promise<number> {
+  const [task, head] = await Promise.all([market.task(saved.run.taskId), market.head()]);
+  const ahead = Math.max(0, Number(head.timestamp) * 1_000 - Date.now());
+  return (task?.startedAt ?? 0) * 1_000 - ahead;
+}
+
+function requireRoom({ resources }: TaskSpec, outputs: SavedTrees, checkpoints: readonly SavedTrees[]): void {
+  // A lower bound: workers share most checkpoint files, and parts leave out the holes of sparse files.
+  const largest = (trees: SavedTrees) =>
+    Math.max(0, ...trees.map((tree) => tree?.parts.reduce((sum, { size }) => sum + size, 0) ?? 0));
+  const needs = largest(outputs) + largest(checkpoints.flat());
+  if (needs <= resources.storageMiB * 2 ** 20) return;
+  const got = formatMiB(resources.storageMiB);
+  throw new DekuperError(
+    "TASK_FILE_INVALID",
+    `resources.storage: got ${got}, but the saved files alone take ${formatBytes(needs)}.`,
+    { details: { field: "resources.storage", got, needs }, hint: "Raise `storage` in the task file." },
+  );
+}
+
+const filesOf = (trees: SavedTrees) => trees.flatMap((tree) => tree?.index.files ?? []);
+const isTooLarge = ({ reason }: { readonly reason: string }) => reason === "too-large";
+
+/** Number of paths that a message names. */
+const LISTED = 5;
+
+/** Names the first few paths, and counts the others. */
+export function listed(paths: readonly string[]): string {
+  const names = paths
+    .slice(0, LISTED)
+    .join(", ")
+    .replace(/\p{Cc}/gu, "?");
+  return paths.length > LISTED ? `${names} and ${paths.length - LISTED} more` : names;
+}
