@@ -116,7 +116,7 @@ describe("the layout of a result", () => {
       layout.files.map(({ path }) => path),
       ["output/a", "output/worker-1"],
     );
-    deepEqual(layout.links, [{ path: "output/good", target: "a" }]);
+    deepEqual(layout.links, [{ path: "output/good", target: "a", origin: { rank: 0 } }]);
     deepEqual(layout.skipped, [
       { path: "up", reason: "link-outside" },
       { path: "a/b", reason: "name" },

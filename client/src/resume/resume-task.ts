@@ -84,9 +84,9 @@ export async function resumeTask(
     placed.outputs.slice(workers).some(Boolean) &&
       `The task has fewer workers now. The files of worker-${workers} and later ones do not come back.`,
     saved.edited.length > 0 &&
-      `Left out, because they were changed on this machine: ${listed(saved.edited)}.`,
+      `Left out, because they were changed on this machine: ${listedPaths(saved.edited)}.`,
     tooLarge.length > 0 &&
-      `Never saved, because of output.maxSize: ${listed(tooLarge.map(({ path }) => path))}.`,
+      `Never saved, because of output.maxSize: ${listedPaths(tooLarge.map(({ path }) => path))}.`,
   ].filter((note) => note !== false);
   const [kept, files] = [filesOf(checkpoints), filesOf(sent)];
   const facts = {
@@ -149,14 +149,11 @@ function requireRoom({ resources }: TaskSpec, outputs: SavedTrees, checkpoints: 
 const filesOf = (trees: SavedTrees) => trees.flatMap((tree) => tree?.index.files ?? []);
 const isTooLarge = ({ reason }: { readonly reason: string }) => reason === "too-large";
 
-/** Number of paths that a message names. */
-const LISTED = 5;
-
 /** Names the first few paths, and counts the others. */
-export function listed(paths: readonly string[]): string {
+export function listedPaths(paths: readonly string[], most = 5): string {
   const names = paths
-    .slice(0, LISTED)
+    .slice(0, most)
     .join(", ")
     .replace(/\p{Cc}/gu, "?");
-  return paths.length > LISTED ? `${names} and ${paths.length - LISTED} more` : names;
+  return paths.length > most ? `${names} and ${paths.length - most} more` : names;
 }
