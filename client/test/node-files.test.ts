@@ -26,7 +26,7 @@ describe("runFolder", () => {
 });
 
 describe("checkpointFolder", () => {
-  it("keeps the parts of the newest checkpoint, and of the one that is on its way", async () => {
+  it("keeps the parts of the last two checkpoints, and of the one that is on its way", async () => {
     const store = checkpointFolder(join(folder, "checkpoints"));
     const save = async (text: string) => {
       const bytes = stringToBytes(text);
@@ -44,6 +44,9 @@ describe("checkpointFolder", () => {
     deepEqual(await store.newest(), first);
     deepEqual([await store.size(one.name), await store.size(three.name)], [3, 5]);
     await store.commit({ ...first, digest: three.name, parts: [two, three] });
+    await store.retain(new Set());
+    deepEqual([await store.previous?.(), await store.size(one.name)], [first, 3]);
+    await store.commit({ ...first, digest: stray.name, parts: [three] });
     await store.retain(new Set());
     equal(await store.size(one.name), undefined);
     equal(`${Buffer.from(await store.read(two.name))}`, "two");
