@@ -20,11 +20,21 @@ export { scriptStarter } from "./command/interpreter.ts";
 export type { CheckpointStore, Checkpoints, HeldCheckpoint } from "./data/checkpoint.ts";
 export type { Delivered } from "./data/download.ts";
 export type { Skipped } from "./data/layout.ts";
-export { type ByteSink, type MemorySink, memorySink, type ResultFile, type ResultSink } from "./data/sink.ts";
+export type { Origin, OutputCopy } from "./data/output-copy.ts";
+export type { Restore, Restoring } from "./data/restore.ts";
+export {
+  type ByteSink,
+  type MemorySink,
+  memorySink,
+  type NewStart,
+  type ResultFile,
+  type ResultSink,
+} from "./data/sink.ts";
 export { blobFile, bytesFile } from "./data/sources.ts";
 export type { EnvFiles } from "./env/task-variables.ts";
 export { type FetchedRun, fetchRun, type SignedResult } from "./fetch.ts";
 export { fetchCheckpoint } from "./fetch-checkpoint.ts";
+export { fetchLastOutput } from "./fetch-last-output.ts";
 export { type DeclinedOffer, type FoundOffer, type FoundOffers, findOffers } from "./find.ts";
 export type { InputFacts } from "./input-facts.ts";
 export { readKeyFile, writeKeyFile } from "./key-file.ts";
@@ -61,6 +71,8 @@ export { commandWords, warningsOf } from "./preview.ts";
 export { decodeRecord, encodeRecord, isUnreadable, type RecordFormat } from "./record-format.ts";
 export type { ReleasedWork } from "./released-work.ts";
 export { type ReplaceOptions, replaceRun } from "./replace.ts";
+export { findSavedWork, type SavedWork, type SavedWorkOptions } from "./resume/find-saved.ts";
+export { listedPaths, type ResumeFacts, type ResumeOptions, resumeTask } from "./resume/resume-task.ts";
 export {
   type HiredLease,
   type LeaseAt,

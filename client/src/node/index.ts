@@ -4,6 +4,7 @@ export { type FolderSink, folderSink } from "./folder-sink.ts";
 export { type ForwardOptions, type ForwardState, forwardPort, type PortForward } from "./forward.ts";
 export { readInputs } from "./inputs.ts";
 export { createNodeLinks } from "./links.ts";
+export { readOutputCopy } from "./output-copy.ts";
 export { openPartLine } from "./part-line.ts";
 export { readRecord, tryReadRecord, writeRecord } from "./record-file.ts";
 export { copyResult } from "./results.ts";
