@@ -33,6 +33,7 @@ export function openDatabase(
     request.onupgradeneeded = ({ oldVersion }) => {
       const transaction = request.transaction as IDBTransaction;
       isUpgrading = oldVersion > 0;
+      onProblem(undefined);
       transaction.onabort = () => {
         failure ??= transaction.error;
       };

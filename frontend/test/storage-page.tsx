@@ -1,0 +1,44 @@
+import { createRoot } from "react-dom/client";
+import { aNetwork, aRun } from "../../client/test/builders.ts";
+import "../app/globals.css";
+import { keepKey, readKey } from "../features/key/kept-key.ts";
+import { browserRuns } from "../features/storage/browser-runs.ts";
+import { browserStore } from "../features/storage/browser-store.ts";
+import { openDatabase } from "../features/storage/open-database.ts";
+import { StorageNotice } from "../features/storage/storage-notice.tsx";
+
+/** Returns the version of a database and the entries of its stores, without the app's code. */
+async function dump(name = "dekuper") {
+  const answerOf = <Result,>(request: IDBRequest<Result>) =>
+    new Promise<Result>((resolve) => request.addEventListener("success", () => resolve(request.result)));
+  const database = await answerOf(indexedDB.open(name));
+  const stores: Record<string, unknown[]> = {};
+  for (const name of database.objectStoreNames) {
+    const store = database.transaction(name).objectStore(name);
+    const [keys, values] = await Promise.all([answerOf(store.getAllKeys()), answerOf(store.getAll())]);
+    stores[name] = keys.map((key, index) => [key, values[index]]);
+  }
+  database.close();
+  return { version: database.version, stores };
+}
+
+/** What a test can call in the page. */
+const app = {
+  browserStore,
+  openDatabase,
+  keepKey,
+  readKey,
+  dump,
+  deployment: aNetwork().deployment,
+  run: aRun(),
+  runs: browserRuns(aRun().consumer),
+};
+export type StoragePage = typeof app;
+Object.assign(globalThis, { app });
+
+createRoot(document.querySelector("main") as HTMLElement).render(
+  <>
+    <h1>Storage</h1>
+    <StorageNotice />
+  </>,
+);
