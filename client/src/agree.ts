@@ -5,7 +5,6 @@ import {
   type Quote,
   quoteSigner,
   refusalWords,
-  type TreePart,
   taskIdOf,
 } from "@dekuper/protocol";
 import { type Address, isAddressEqual } from "viem";
@@ -32,8 +31,6 @@ export interface AgreeOptions
   > {
   /** Nodes that the run has already. */
   readonly members?: readonly Address[] | undefined;
-  /** A checkpoint's parts, which the nodes get with the task's own. */
-  readonly held: readonly TreePart[];
   /** Orders with the signed prices. Called again with others if a provider is the reason that it failed. */
   readonly order: (task: PreparedTask, agreed: readonly Agreed[]) => Promise<Run>;
 }

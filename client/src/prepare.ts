@@ -8,7 +8,6 @@ import {
   loadingSeconds,
   missingFeatures,
   refusalWords,
-  type TreePart,
 } from "@dekuper/protocol";
 import { sendTask } from "./data/send.ts";
 import type { FoundOffer } from "./find.ts";
@@ -37,8 +36,6 @@ export interface Preparation {
     PreparedTask,
     "order" | "spec" | "sealedSpec" | "inputs" | "borrowed" | "signInputs" | "secrets"
   >;
-  /** Parts of the checkpoint from which the task continues. */
-  readonly held?: readonly TreePart[];
   readonly onProgress?: ((progress: StartProgress) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -106,7 +103,7 @@ class Upload {
   }
 
   private async send(): Promise<void> {
-    const { links, offer, lease, task, held, onProgress, signal } = this.from;
+    const { links, offer, lease, task, onProgress, signal } = this.from;
     const { node, provider } = offer;
     const options = {
       signal,
@@ -115,7 +112,7 @@ class Upload {
         onProgress?.({ step: "sending", node, provider, sent, total });
       },
     };
-    await sendTask(links, node, lease, { ...task, held }, options);
+    await sendTask(links, node, lease, task, options);
   }
 }
 

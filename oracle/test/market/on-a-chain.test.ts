@@ -3,6 +3,7 @@ import { after, beforeEach, describe, it } from "node:test";
 import { inspect } from "node:util";
 import {
   type Envelope,
+  FEATURES,
   leaseSeconds,
   nodeRegistryAbi,
   type Order,
@@ -183,13 +184,29 @@ describe("an order that comes", () => {
 
   it("is made ready before money, then quoted, and the chain takes the quote", async () => {
     const envelope = envelopeOf(8);
-    const offer = { ratePerHour: 8_000_000n, hasImage: true, workers: 1 };
+    const offer = { ratePerHour: 8_000_000n, hasImage: true, workers: 1, features: FEATURES };
     assert.deepEqual(await node.desk.offer({ envelope }), offer);
     const { order, first, answer } = await prepare(alice, envelope);
     assert.equal("isReady" in first && first.isReady, false);
     assert.deepEqual(answer, { isReady: true, doing: "ready", ratePerHour: 8_000_000n });
     const { taskId } = await alice.market.createTask(order, [await quote(alice, order)]);
     assert.equal(journal.find({ taskId, index: 0 })?.quote?.ratePerHour, 8_000_000n);
+  });
+
+  it("is declined before the order if the pod's agent is too old for it, and later offers promise less", async () => {
+    const observe = node.cluster.observe.bind(node.cluster);
+    node.cluster.observe = async () =>
+      (await observe()).map((seen) => ({ ...seen, features: ["end-reason"] }));
+    const envelope = { ...envelopeOf(1), needs: ["restore"] };
+    const tooOld = {
+      code: "VERSION_UNSUPPORTED",
+      message: /provider must upgrade: its pod agent does not support restoring/,
+    };
+    await assert.rejects(prepare(alice, envelope), tooOld);
+    await assert.rejects(node.desk.offer({ envelope }), tooOld);
+    assert.partialDeepStrictEqual(await node.desk.offer({ envelope: envelopeOf(1) }), {
+      features: ["end-reason"],
+    });
   });
 
   it("shares its slot with another one that does not fit beside it: the first hire voids the other quote", async () => {
