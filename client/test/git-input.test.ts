@@ -3,9 +3,11 @@ import { execFileSync } from "node:child_process";
 import { mkdir, readdir, rm, symlink, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
+import { inspect } from "node:util";
 import { parseTaskFile } from "@dekuper/protocol";
 import { scratchFolder, writeFiles } from "../../protocol/test/scratch.ts";
 import { factsOf, readInputs } from "../src/node/inputs.ts";
+import { withEnv } from "./project-folder.ts";
 
 describe("a git repository as an input", () => {
   const dir = scratchFolder();
@@ -72,6 +74,21 @@ describe("a git repository as an input", () => {
     const before = await times();
     await rm(join(dir, "cache"), { recursive: true });
     assert.deepEqual(await times(), before);
+  });
+
+  it("is shown without the token in its address, also in errors", async () => {
+    const host = "https://me:s3cret@git.invalid/";
+    const rewritten = {
+      GIT_CONFIG_COUNT: "1",
+      GIT_CONFIG_KEY_0: `url.file://${dir}/.insteadOf`,
+      GIT_CONFIG_VALUE_0: host,
+    };
+    await withEnv(rewritten, async () => {
+      const { commits } = await read(`git+${host}code.git@v1`);
+      assert.deepEqual(commits, [`git+https://git.invalid/code.git@${first}`]);
+      for (const rest of ["code.git@v9", "none.git", "code.git@-"])
+        await assert.rejects(read(`git+${host}${rest}`), (error) => !inspect(error).includes("s3cret"));
+    });
   });
 
   it("is refused with git's own words if it has no such version, or does not exist", async () => {

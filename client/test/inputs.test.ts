@@ -33,7 +33,7 @@ describe("the inputs of a task", () => {
     deepEqual(await paths("[{ from: data/b, to: x/y }]"), ["x/y"]);
     deepEqual(await paths("[{ from: data/b, to: /input }]"), ["b"]);
     deepEqual(await paths("."), ["data/b", "data/deep/a", "train.py"]);
-    deepEqual(await paths('["data/*", "*.py"]'), ["b", "deep/a", "train.py"]);
+    deepEqual(await paths('["data/*", "*.py"]'), ["train.py", "data/b", "data/deep/a"]);
   });
 
   it("keep modes, dates, links and empty folders", async () => {
@@ -105,9 +105,9 @@ describe("the inputs of a task", () => {
     deepEqual(await paths("[., train.py]"), [".gitignore", "train.py"]);
   });
 
-  it("follow the project's rules in a folder that the task file names", async () => {
+  it("follow .dekuperignore in a folder that the task file names, unless it names all of it", async () => {
     write({
-      ".gitignore": "*.pem\nsrc/raw/\ndata/*\n",
+      ".dekuperignore": "*.pem\nsrc/raw/\ndata/*\n",
       "src/k.pem": "",
       "src/raw/a": "",
       "src/a": "",
@@ -132,7 +132,7 @@ describe("the inputs of a task", () => {
     );
     deepEqual(leftOut, ["code/.env", "code/a.link", "code/b.link", "code/c.link/dekuper"]);
     write({ "huggingface/token": "", "huggingface/tokenizer.json": "" });
-    deepEqual(await paths("[huggingface, home/.ssh]"), ["huggingface/tokenizer.json", ".ssh/id"]);
+    deepEqual(await paths("[huggingface, home/.ssh]"), ["huggingface/tokenizer.json", "home/.ssh/id"]);
   });
 
   it("contain the files behind links that lead outside, such as those of a model cache", async () => {

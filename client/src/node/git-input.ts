@@ -1,17 +1,28 @@
-import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
-import { lutimes, mkdir, mkdtemp, readdir, rename, rm, stat, utimes } from "node:fs/promises";
+import { lstat, lutimes, mkdir, mkdtemp, readdir, rename, rm, stat, utimes } from "node:fs/promises";
 import { homedir } from "node:os";
-import { basename, join } from "node:path";
-import { promisify } from "node:util";
+import { basename, join, relative } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
 import { invalid } from "../task.ts";
+import { isLfsPointer, lfsPointersError } from "./inputs/lfs.ts";
+import { GitError, runGit } from "./run-git.ts";
 
 /** Matches scheme and host first, so that the `@` in `git@host` is not read as a version. */
-const ADDRESS = /^(?:git\+(?=https?:|ssh:|file:)|(?=git:))([a-z]+:\/\/[^/\s]*\/[^\s@]+)(?:@([\w][\w./-]*))?$/;
+const ADDRESS =
+  /^(?:git\+(?=https?:|ssh:|file:)|(?=git:))([a-z]+:\/\/[^/\s]*\/[^\s@]+)(?:@([\w][\w./+-]*))?$/;
 const COMMIT = /^[0-9a-f]{40}$/;
 /** How long an unused checkout is kept, in milliseconds. */
 const KEPT_MS = 30 * 86_400_000;
+/** Makes git fetch the files of Git LFS, also if `git lfs install` never ran. */
+const WITH_LFS = ["-c", "filter.lfs.process=git-lfs filter-process", "-c", "filter.lfs.required=true"];
+
+const VERSIONS =
+  "`git ls-remote` with this address shows the repository's branches and tags. Commits need all 40 digits.";
+const INSTALL_LFS = "Install git-lfs, then run the command again.";
+const LFS_FAILED =
+  "If the repository uses Git LFS, `git lfs pull` in a clone of it shows why its files do not arrive.";
+const NOT_TRACKED =
+  "git-lfs did not replace them: see .gitattributes and `lfs.fetchexclude`. Or clone the repository and name its folder.";
 
 /** A commit's files on this machine. */
 export interface Checkout {
@@ -19,6 +30,8 @@ export interface Checkout {
   readonly folder: string;
   /** Name of the repository. */
   readonly name: string;
+  /** The input without its version, and without a password or token. */
+  readonly address: string;
   readonly commit: string;
 }
 
@@ -27,29 +40,40 @@ export const isRepository = (from: string): boolean => /^git(\+\w+)?:/.test(from
 
 /**
  * Gets the files of one commit into the user's cache, with git and the user's own login. `@` names a commit, tag or
- * branch; without it, the newest commit of the default branch counts. Throws `INPUT_MISSING` with git's error message.
+ * branch; without it, the newest commit of the default branch counts. Throws `INPUT_MISSING` with git's error message,
+ * and if it gets pointers of Git LFS in place of files.
  */
 export async function checkOut(from: string, signal?: AbortSignal): Promise<Checkout> {
   const [, url, version = "HEAD"] = ADDRESS.exec(from) ?? [];
-  if (url === undefined) throw invalid("inputs", from, "git+https://HOST/REPOSITORY@VERSION");
+  const shown = withoutLogin(from);
+  if (url === undefined) throw invalid("inputs", shown, "git+https://HOST/REPOSITORY@VERSION");
   const git = async (...args: string[]): Promise<string> => {
-    const env = { ...process.env, GIT_TERMINAL_PROMPT: "0" };
-    const { stdout } = await promisify(execFile)("git", args, { env, signal }).catch((cause) => {
-      signal?.throwIfAborted();
-      const words = `${cause.stderr ?? ""}`.trim().split("\n").at(-1) || cause.message;
-      throw missing(from, words.replace(/\.$/, ""), cause);
-    });
-    return stdout.trim();
+    const answer = await runGit(args, { env: { GIT_LFS_SKIP_SMUDGE: "0" }, signal }).catch(
+      (error: unknown) => {
+        if (!(error instanceof GitError)) throw error;
+        throw missing(
+          shown,
+          withoutLogin(error.message),
+          args.includes("filter.lfs.required=true") ? LFS_FAILED : VERSIONS,
+        );
+      },
+    );
+    return answer.trim();
   };
   const commit = COMMIT.test(version)
     ? version
     : commitOf(await git("ls-remote", url, ...refsOf(version)), version);
-  if (commit === undefined) throw missing(from, `there is no branch or tag ${version}`);
+  if (commit === undefined) throw missing(shown, `there is no branch or tag ${version}`, VERSIONS);
   const cache = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "dekuper", "git");
   const folder = join(cache, `${createHash("sha256").update(url).digest("hex").slice(0, 16)}-${commit}`);
-  const found = { folder, name: basename(url, ".git"), commit };
+  const address = withoutLogin(from.slice(0, from.indexOf(url)) + url);
+  const found = { folder, name: basename(url, ".git"), address, commit };
   const now = new Date();
-  if ((await utimes(folder, now, now).catch(() => "missing")) !== "missing") return found;
+  if ((await utimes(folder, now, now).catch(() => "missing")) !== "missing") {
+    // The cache is shared with release 0.1.0, which keeps checkouts with pointers.
+    if ((await pointersIn(folder)).length === 0) return found;
+    await rm(folder, { recursive: true, force: true });
+  }
   await mkdir(cache, { recursive: true });
   await removeUnused(cache, now.getTime() - KEPT_MS);
   const staging = await mkdtemp(join(cache, "new-"));
@@ -59,7 +83,11 @@ export async function checkOut(from: string, signal?: AbortSignal): Promise<Chec
     await git("init", "--quiet", "--bare", repository);
     const own = [`--git-dir=${repository}`, `--work-tree=${files}`, "-c", "core.autocrlf=false"];
     await git(...own, "fetch", "--quiet", "--depth=1", url, commit);
-    await git(...own, "checkout", "--quiet", "--force", commit, "--", ".");
+    const hasLfs = await runGit(["lfs", "version"], { signal }).then(Boolean, () => false);
+    if (hasLfs) await git(...own, "remote", "add", "origin", url); // git-lfs finds its server there
+    await git(...own, ...(hasLfs ? WITH_LFS : []), "checkout", "--quiet", "--force", commit, "--", ".");
+    const pointers = (await pointersIn(files)).map((path) => `${found.name}/${path}`);
+    if (pointers.length > 0) throw lfsPointersError(pointers, hasLfs ? NOT_TRACKED : INSTALL_LFS);
     // The same commit is the same input on every machine.
     const time = Number(await git(...own, "log", "-1", "--format=%ct", commit));
     for (const path of await readdir(files, { recursive: true }))
@@ -71,6 +99,23 @@ export async function checkOut(from: string, signal?: AbortSignal): Promise<Chec
   } finally {
     await rm(staging, { recursive: true, force: true });
   }
+}
+
+/** Removes passwords from the addresses in a text, and user names too, which may be tokens. Those of SSH are none. */
+function withoutLogin(text: string): string {
+  return text.replace(/([a-z]+):\/\/([^/\s]*)@/gi, (_, scheme: string, login: string) =>
+    scheme === "ssh" ? `ssh://${login.split(":")[0]}@` : `${scheme}://`,
+  );
+}
+
+/** Lists the pointers of Git LFS in a checkout. */
+async function pointersIn(folder: string): Promise<string[]> {
+  const pointers: string[] = [];
+  for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
+    const path = join(entry.parentPath, entry.name);
+    if (entry.isFile() && isLfsPointer(path, (await lstat(path)).size)) pointers.push(relative(folder, path));
+  }
+  return pointers.sort();
 }
 
 /** Removes checkouts unused since `since` (Unix milliseconds), and leftovers of killed processes. */
@@ -98,9 +143,5 @@ function commitOf(answer: string, version: string): string | undefined {
     .find((commit) => commit !== undefined);
 }
 
-const missing = (from: string, why: string, cause?: unknown) =>
-  new DekuperError("INPUT_MISSING", `inputs: ${from}: ${why}.`, {
-    details: { field: "inputs", from },
-    hint: "`git ls-remote` with this address shows the repository's branches and tags. Commits need all 40 digits.",
-    cause,
-  });
+const missing = (from: string, why: string, hint: string): DekuperError =>
+  new DekuperError("INPUT_MISSING", `inputs: ${from}: ${why}.`, { details: { field: "inputs", from }, hint });

@@ -1,57 +1,38 @@
-import type { Stats } from "node:fs";
-import { glob, lstat, readdir, readlink, realpath, stat } from "node:fs/promises";
-import { homedir } from "node:os";
-import { basename, dirname, join, relative, resolve, sep } from "node:path";
-import {
-  DekuperError,
-  isRemote,
-  pathProblem,
-  type SourceFile,
-  type SourceFolder,
-  staysInside,
-  type TaskFile,
-} from "@dekuper/protocol";
+import { realpath } from "node:fs/promises";
+import { basename, dirname, join, resolve } from "node:path";
+import { isRemote, type SourceFolder, type TaskFile } from "@dekuper/protocol";
 import type { InputFacts } from "../input-facts.ts";
+import type { TaskWarning } from "../task.ts";
 import { checkOut, isRepository } from "./git-input.ts";
-import { isMadeHere, isPrivate, isSecret, Rules } from "./left-out.ts";
-import { fileOn, scriptMode } from "./source-file.ts";
+import { ignoredFilesOf } from "./inputs/git-rules.ts";
+import { below, layOut } from "./inputs/layout.ts";
+import { leftOutOf } from "./inputs/left-out.ts";
+import { lfsPointersError } from "./inputs/lfs.ts";
+import { namedBy, remotePlaceOf } from "./inputs/named.ts";
+import { usesIn } from "./inputs/uses.ts";
+import { type WalkContext, type Walked, walk } from "./inputs/walk.ts";
 
 /** The inputs of a task, and the files that are not sent. */
-export interface FoundInputs extends SourceFolder, Pick<InputFacts, "leftOut" | "commits"> {}
-
-/** Mode of folders that the tree does not list, because they are not empty. */
-const FOLDER_MODE = 0o755;
-const RENAME = "Rename it, or name it in .dekuperignore.";
-
-type Found = { [Kind in "files" | "links" | "folders"]: NonNullable<SourceFolder[Kind]>[number][] } & {
-  leftOut: string[];
-};
-
-/** An input of the task file. */
-interface Named {
-  /** Absolute path without links. */
-  readonly root: string;
-  /** Its path below /input. If empty, the folder's entries go directly into /input. */
-  readonly place: string;
-  /** Sends every file, whatever the rules say. */
-  readonly isWhole?: boolean;
-  /** Rules of the project's folders above it. */
-  readonly around?: Rules | undefined;
+export interface FoundInputs extends SourceFolder, Pick<InputFacts, "leftOut" | "commits"> {
+  /** What to tell the user before the hire. */
+  readonly warnings?: readonly TaskWarning[];
+  /** The same files as release 0.1.0 lays them out, to recognise its runs. Missing if that is no different. */
+  readonly asReleased?: SourceFolder;
 }
 
-/** Position in the folder tree. */
-interface Way extends Omit<Named, "place"> {
-  /** Folders that were entered through links on the way here. */
-  readonly above: readonly string[];
-  /** Rules for files to leave out. Undefined for the input itself, which is always sent. */
-  readonly rules?: Rules | undefined;
-}
+/** Scripts are searched for the paths of inputs up to this size, in bytes, and up to this number. */
+const MAX_SCRIPT_BYTES = 256 * 1024;
+const MAX_SCRIPTS = 16;
+const SCRIPT = /\.(py|sh|bash|r|jl|js|ya?ml|toml)$|^[^.]+$/i;
+const PULL =
+  "Install git-lfs and run `git lfs install && git lfs pull` in their repository or submodule, or name them in .dekuperignore.";
 
 /**
- * Finds the inputs of a task file, with their modes, dates and links. Files and folders keep their names,
- * unless `to` gives another. From folders it leaves out what `.gitignore` and `.dekuperignore` name, secrets,
- * version control data, virtual environments, results of earlier runs, and `own`, the task file. It replaces
- * a link that leads out of its input by the file or folder behind it.
+ * Finds the inputs of a task file, with their modes, dates and links. Each arrives at its path from `folder` and under its last
+ * name, unless `to` gives another place. From folders it leaves out what `.dekuperignore` names, files with keys, version control
+ * data, virtual environments, results of earlier runs, and `own`, the task file. From `.` and its parents it also leaves out what
+ * git ignores. It replaces a link that leads out of its input by the file or folder behind it. Throws `PATH_INVALID`, and
+ * `INPUT_MISSING`, also for pointers of Git LFS.
  */
 export async function readInputs(
   file: TaskFile,
@@ -59,55 +40,42 @@ export async function readInputs(
   own?: string,
   signal?: AbortSignal,
 ): Promise<FoundInputs> {
-  const found: Found = { files: [], links: [], folders: [], leftOut: [] };
-  const words = [file.command ?? ""]
-    .flat()
-    .join(" ")
-    .split(/[\s/"'=;&|()]+/);
-  const walk = new Walk(found, new Set(words), own === undefined ? undefined : resolve(own));
-  const project = await realpath(folder).catch(() => folder);
-  for (const { from, to } of (file.inputs ?? []).filter((input) => !isRemote(input.from)))
-    for (const named of await namedBy(from, to, folder))
-      await walk.input({ ...named, around: await Rules.around(named.root, project) });
+  const real = (path: string): Promise<string> => realpath(path).catch(() => resolve(path));
+  const command = [file.command ?? ""].flat().join(" ");
+  const warnings: TaskWarning[] = [];
+  const context: WalkContext = {
+    project: await real(folder),
+    taskFile: own === undefined ? undefined : join(await real(dirname(own)), basename(own)),
+    command: new Set(command.split(/[\s/"'=;&|()]+/)),
+    warn: (warning) => {
+      if (!warnings.some(({ message }) => message === warning.message)) warnings.push(warning);
+    },
+    signal,
+  };
+  const written = file.inputs ?? [];
+  const inputs: Walked[] = [];
+  for (const input of written.filter(({ from }) => !isRemote(from)))
+    for (const named of await namedBy(input, folder, context.project))
+      inputs.push(await walk(named, context));
+  const pointers = new Set(inputs.flatMap(({ pointers }) => pointers));
+  if (pointers.size > 0) throw lfsPointersError([...pointers], PULL);
+  await warnOfIgnored(inputs, context);
   const commits: string[] = [];
-  for (const { from, to } of (file.inputs ?? []).filter((input) => isRepository(input.from))) {
-    const { folder, name, commit } = await checkOut(from, signal);
-    await walk.input({ root: folder, place: to || name, isWhole: true });
-    commits.push(`${from.replace(/@[^/@]*$/, "")}@${commit}`);
+  for (const { from, to } of written.filter(({ from }) => isRepository(from))) {
+    const { folder, name, address, commit } = await checkOut(from, signal);
+    inputs.push(await walk({ root: folder, place: to || name, kind: "repository" }, context));
+    commits.push(`${address}@${commit}`);
   }
-  return { ...found, leftOut: found.leftOut.filter((path) => !walk.seen.has(path)), commits };
-}
-
-/** Returns the paths that `from` stands for: one, or all matches of a pattern such as `*.py`. */
-async function namedBy(from: string, to: string | undefined, folder: string): Promise<Named[]> {
-  const path = from.replace(/^~(?=$|[/\\])/, homedir());
-  const named = resolve(folder, path);
-  const root = await realpath(named).catch(() => undefined);
-  if (root !== undefined) {
-    const isFile = (await stat(root)).isFile();
-    const place = to === "" && isFile ? basename(named) : to;
-    return [{ root, place: place ?? (named === resolve(folder) ? "" : basename(named)) }];
-  }
-  const matches: string[] = [];
-  if (/[*?[{]/.test(path)) for await (const match of glob(path, { cwd: folder })) matches.push(match);
-  if (matches.length === 0) {
-    const names = await readdir(dirname(named)).catch(() => []);
-    const volume = /^(.+):\/+(.+)$/.exec(from); // as Docker writes it
-    const like = names.find((name) => name.toLowerCase() === basename(named).toLowerCase());
-    throw new DekuperError("INPUT_MISSING", `inputs: ${from} does not exist (${named}).`, {
-      details: { field: "inputs", from, path: named },
-      ...(like && { hint: `There is ${like}: upper and lower case differ.` }),
-      ...(volume && {
-        hint: `Write { from: ${volume[1]}, to: ${volume[2]} }; the task finds it below /input.`,
-      }),
-    });
-  }
-  return Promise.all(
-    matches.sort().map(async (match) => ({
-      root: await realpath(resolve(folder, match)),
-      place: [to, basename(match)].filter(Boolean).join("/"),
-    })),
-  );
+  const remote = written.filter(({ from }) => isRemote(from) && !isRepository(from)).map(remotePlaceOf);
+  const variables = Object.values(file.env ?? {});
+  const lines = [file.setup ?? [], file.command ?? [], variables].flat().join("\n");
+  const layout = layOut(inputs, remote, usesIn([lines, await scriptsOf(inputs, context.command)]));
+  return {
+    ...layout,
+    leftOut: await leftOutOf(inputs),
+    commits,
+    warnings: [...warnings, ...layout.warnings],
+  };
 }
 
 /** Summarises the inputs for a plan. Returns undefined if the task has none. */
@@ -123,115 +91,37 @@ export function factsOf({ files, leftOut, commits }: FoundInputs): InputFacts | 
   };
 }
 
-class Walk {
-  private readonly found: Found;
-  /** Words of the command. */
-  private readonly command: ReadonlySet<string>;
-  private readonly own: string | undefined;
-  /** Paths found so far, so that an entry of two inputs is sent once. */
-  readonly seen = new Map<string, string>();
-  /** Virtual environments and results of earlier runs, which are left out. */
-  private readonly madeHere = new Set<string>();
-
-  constructor(found: Found, command: ReadonlySet<string>, own: string | undefined) {
-    this.found = found;
-    this.command = command;
-    this.own = own;
-  }
-
-  async input(input: Named): Promise<void> {
-    await this.entry(input.root, input.place, await lstat(input.root), { ...input, above: [] });
-  }
-
-  /** Adds the file or folder at `absolute`. Returns false if it is left out. */
-  private async entry(absolute: string, path: string, facts: Stats, way: Way): Promise<boolean> {
-    const { rules, root } = way;
-    const isFolder = facts.isDirectory();
-    const isOut =
-      rules &&
-      (absolute === this.own || isPrivate(root, absolute, isFolder) || rules.ignores(absolute, isFolder));
-    if (isOut || !(facts.isFile() || facts.isDirectory() || facts.isSymbolicLink())) {
-      this.found.leftOut.push(path);
-      return false;
-    }
-    const problem = path === "" ? undefined : pathProblem(path);
-    if (problem !== undefined) throw refused(JSON.stringify(absolute), `cannot be sent: ${problem}`, RENAME);
-    if (this.seen.get(path) === absolute) return true;
-    this.seen.set(path, absolute);
-    if (isFolder) return this.folder(absolute, path, facts, way);
-    if (facts.isFile()) this.found.files.push(await this.file(absolute, path, facts));
-    else await this.link(absolute, path, way);
-    return true;
-  }
-
-  private leave(absolute: string, path: string): false {
-    this.madeHere.add(absolute);
-    this.seen.delete(path);
-    const { found } = this;
-    found.leftOut = [...found.leftOut.filter((other) => !other.startsWith(`${path}/`)), path];
-    return false;
-  }
-
-  private async folder(absolute: string, path: string, { mode }: Stats, way: Way): Promise<boolean> {
-    const names = await readdir(absolute).catch((cause) => {
-      throw refused(
-        absolute,
-        "cannot be read",
-        "Change its permissions, or name it in .dekuperignore.",
-        cause,
-      );
+/** Returns the text of the scripts that the command names. */
+async function scriptsOf(inputs: readonly Walked[], command: ReadonlySet<string>): Promise<string> {
+  const scripts = inputs
+    .flatMap(({ entries }) => entries.filter((entry) => entry.kind === "file"))
+    .filter(({ source, file }) => {
+      const name = basename(source);
+      return command.has(name) && SCRIPT.test(name) && file.size <= MAX_SCRIPT_BYTES;
     });
-    if (way.rules !== undefined && isMadeHere(names)) return this.leave(absolute, path);
-    if (way.isWhole && names.length === 0) return this.leave(absolute, path); // git's only empty folders are submodules
-    const rules = way.isWhole ? undefined : await Rules.of(absolute, names, way.rules ?? way.around);
-    const facts = await Promise.all(names.map((name) => lstat(join(absolute, name))));
-    const entries = names.map((name, index) => ({ name, facts: facts[index] as Stats }));
-    let isEmpty = true;
-    for (const { name, facts } of entries.sort((one, other) => (one.name < other.name ? -1 : 1))) {
-      const place = path === "" ? name : `${path}/${name}`;
-      if (await this.entry(join(absolute, name), place, facts, { ...way, rules })) isEmpty = false;
-    }
-    // Leaves out folders that contain only results of earlier runs, so that these do not change the inputs.
-    const hasOnlySuch = names.length > 0 && names.every((name) => this.madeHere.has(join(absolute, name)));
-    if (way.rules !== undefined && hasOnlySuch) return this.leave(absolute, path);
-    const rights = mode & 0o777;
-    if (path !== "" && (isEmpty || rights !== FOLDER_MODE)) this.found.folders.push({ path, mode: rights });
-    return true;
-  }
-
-  private async file(absolute: string, path: string, facts: Stats): Promise<SourceFile> {
-    const isNamed = this.command.has(basename(path));
-    return fileOn(absolute, path, { ...facts, mode: await scriptMode(absolute, facts, isNamed) });
-  }
-
-  /**
-   * Adds a link that stays within its input. Otherwise adds the content behind the link, for example from the
-   * blobs of a model cache. Leaves out links to secrets, and those out of a repository, whose author may be a stranger.
-   */
-  private async link(absolute: string, path: string, { root, above, isWhole }: Way): Promise<unknown> {
-    const target = await readlink(absolute);
-    if (above.length === 0 && staysInside(relative(root, absolute).split(sep).join("/"), target))
-      return this.found.links.push({ path, target });
-    if (isWhole) return this.leave(absolute, path);
-    const real = await realpath(absolute).catch((cause) => {
-      const hint = "Restore what it points at, or name the link in .dekuperignore.";
-      throw refused(absolute, `is a link to ${target}, which does not exist`, hint, cause);
-    });
-    const facts = await stat(real);
-    const holders = [dirname(absolute), ...above];
-    if (isSecret(relative(root, real), facts.isDirectory())) return this.leave(absolute, path);
-    if (facts.isFile()) return this.found.files.push(await this.file(real, path, facts));
-    if (holders.some((holder) => `${holder}${sep}`.startsWith(`${real}${sep}`)))
-      throw refused(absolute, `is a link to ${target}, which holds it`, "Name the link in .dekuperignore.");
-    if (!facts.isDirectory()) return this.leave(absolute, path);
-    return this.folder(real, path, facts, { root, above: holders, rules: await Rules.of(real, []) });
-  }
+  const texts = scripts
+    .slice(0, MAX_SCRIPTS)
+    .map(async ({ file }) => Buffer.from(await file.read(0, file.size)));
+  return (await Promise.all(texts)).join("\n");
 }
 
-function refused(path: string, why: string, hint: string, cause?: unknown): DekuperError {
-  return new DekuperError("PATH_INVALID", `inputs: ${path} ${why}.`, {
-    details: { field: "inputs", path },
-    hint,
-    cause,
+/** Warns if named folders mix files that git keeps with files that it ignores: their author may not think of the latter. */
+async function warnOfIgnored(inputs: readonly Walked[], context: WalkContext): Promise<void> {
+  const paths = new Set<string>();
+  for (const { kind, root, own, place, entries } of inputs) {
+    const files = entries.filter(
+      (entry) => entry.kind === "file" && !basename(entry.path).startsWith(".git"),
+    );
+    if (kind === "project" || files.length < 2) continue;
+    const ignored = new Set(await ignoredFilesOf(root, context));
+    const sent = files.filter(({ path }) => ignored.has(path));
+    if (sent.length < files.length) for (const { path } of sent) paths.add(below(own ?? place, path));
+  }
+  const [first] = paths;
+  if (first === undefined) return;
+  const more = paths.size > 1 ? ` and ${paths.size - 1} more` : "";
+  context.warn({
+    kind: "ignored-files-sent",
+    message: `A named folder is sent with the files that git ignores: ${first}${more}. To keep a file here, name it in .dekuperignore.`,
   });
 }

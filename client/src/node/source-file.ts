@@ -63,7 +63,8 @@ async function readsZeros(path: string, offset: number, length: number): Promise
   }
 }
 
-function readNow(path: string, length: number): Uint8Array {
+/** Reads the first bytes of a small file. */
+export function readNow(path: string, length: number): Uint8Array {
   const file = openSync(path, "r");
   try {
     const bytes = Buffer.allocUnsafe(length);

@@ -1,0 +1,183 @@
+import { join, relative, sep } from "node:path";
+import { parentsOf } from "../../data/layout.ts";
+import type { TaskWarning } from "../../task.ts";
+import { GitError, runGit } from "../run-git.ts";
+import { gitFolderOf, readGitSettings, topOf } from "./git-settings.ts";
+import { foldersAbove, RuleFiles } from "./rule-files.ts";
+
+/** Decides which entries of one folder git ignores. */
+export interface GitRules {
+  /** Returns the names of the ignored entries. */
+  ignored(entries: readonly { readonly name: string; readonly isFolder: boolean }[]): Promise<Set<string>>;
+  /** Returns the rules of a subfolder. `isTakenIn`: .dekuperignore sends it, so a rule that names it must not hide its files. */
+  enter(folder: string, isTakenIn: boolean): Promise<GitRules>;
+}
+
+export interface GitContext {
+  readonly warn: (warning: TaskWarning) => void;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Returns the rules for a folder's entries. In a repository git decides. If git is missing or fails, the same files of rules are
+ * read without it, and committed files that match a rule stay at home too. If git ignores the folder itself, the rules that say so do
+ * not count, because nothing would be sent.
+ */
+export async function gitRulesOf(folder: string, context: GitContext): Promise<GitRules> {
+  const top = await topOf(folder);
+  if (top === undefined) return new ReadRules(folder, await noRules().enter(folder), context);
+  try {
+    const kept = await list(folder, ["--cached", "--others"], context);
+    if (kept.length > 0 || folder === top || !(await matchesRule(folder, context))) {
+      const paths = kept.map((path) => path.replace(/\/$/, "").normalize());
+      return new AskedRules(
+        { root: folder, kept: new Set([...paths, ...paths.flatMap(parentsOf)]) },
+        folder,
+        context,
+      );
+    }
+  } catch (error) {
+    if (!(error instanceof GitError)) throw error;
+    if (error.code !== "ENOENT")
+      context.warn({
+        kind: "git-failed",
+        message: `git cannot list the files of ${top} (${error.message}). Files that match one of its rules stay here, even committed ones.`,
+      });
+  }
+  const { above, isIgnored } = await rulesAbove(folder, top);
+  if (isIgnored)
+    context.warn({
+      kind: "folder-ignored",
+      message: `The repository ${top} ignores all of ${folder}. Its files are sent, except those that other rules name.`,
+    });
+  const rules = isIgnored ? above.without(folder, true) : above;
+  return new ReadRules(folder, await rules.enter(folder), context);
+}
+
+/** Lists the files below a folder that git ignores, by their paths in it. Empty if git cannot tell. */
+export async function ignoredFilesOf(folder: string, context: GitContext): Promise<string[]> {
+  if ((await topOf(folder)) === undefined) return [];
+  return list(folder, ["--others", "--ignored"], context).catch((error: unknown) => {
+    if (error instanceof GitError) return [];
+    throw error;
+  });
+}
+
+/** The answer of `git ls-files` in `root`: the files that git keeps, and their folders. */
+interface Listing {
+  readonly root: string;
+  readonly kept: ReadonlySet<string>;
+}
+
+/** Asks git. */
+class AskedRules implements GitRules {
+  private readonly listing: Listing;
+  private readonly folder: string;
+  private readonly context: GitContext;
+
+  constructor(listing: Listing, folder: string, context: GitContext) {
+    this.listing = listing;
+    this.folder = folder;
+    this.context = context;
+  }
+
+  async ignored(entries: Parameters<GitRules["ignored"]>[0]): Promise<Set<string>> {
+    const { root, kept } = this.listing;
+    const pathOf = (name: string): string => relative(root, join(this.folder, name)).split(sep).join("/");
+    // git lists no empty folders, so what it does not list need not be ignored.
+    const unlisted = entries.map(({ name }) => name).filter((name) => !kept.has(pathOf(name).normalize()));
+    if (unlisted.length === 0) return new Set();
+    const matching = await checkIgnore(root, unlisted.map(pathOf), this.context).catch((error: unknown) => {
+      if (!(error instanceof GitError)) throw error;
+      return new Set(unlisted.map((name) => pathOf(name).normalize()));
+    });
+    return new Set(unlisted.filter((name) => matching.has(pathOf(name).normalize())));
+  }
+
+  async enter(folder: string, isTakenIn: boolean): Promise<GitRules> {
+    const { listing, context } = this;
+    if ((await gitFolderOf(folder)) !== undefined) return gitRulesOf(folder, context);
+    const top = isTakenIn && (await matchesRule(folder, context)) ? await topOf(folder) : undefined;
+    if (top === undefined) return new AskedRules(listing, folder, context);
+    return new ReadRules(folder, await (await rulesAbove(folder, top)).above.enter(folder), context);
+  }
+}
+
+/** Reads the files of rules without git. */
+class ReadRules implements GitRules {
+  private readonly folder: string;
+  private readonly rules: RuleFiles;
+  private readonly context: GitContext;
+
+  constructor(folder: string, rules: RuleFiles, context: GitContext) {
+    this.folder = folder;
+    this.rules = rules;
+    this.context = context;
+  }
+
+  async ignored(entries: Parameters<GitRules["ignored"]>[0]): Promise<Set<string>> {
+    const ignored = entries.filter(({ name, isFolder }) =>
+      this.rules.ignores(join(this.folder, name), isFolder),
+    );
+    return new Set(ignored.map(({ name }) => name));
+  }
+
+  async enter(folder: string): Promise<GitRules> {
+    if ((await gitFolderOf(folder)) !== undefined) return gitRulesOf(folder, this.context);
+    return new ReadRules(folder, await this.rules.enter(folder), this.context);
+  }
+}
+
+const noRules = (ignoresCase = false): RuleFiles => new RuleFiles(".gitignore", ignoresCase);
+
+/** Reads the rules that hold for a folder of a repository, and tells whether they ignore it or a folder above it. */
+async function rulesAbove(
+  folder: string,
+  top: string,
+): Promise<{ readonly above: RuleFiles; readonly isIgnored: boolean }> {
+  const { ruleFiles, ignoresCase } = await readGitSettings(top);
+  let above = noRules(ignoresCase);
+  for (const path of ruleFiles) above = await above.withFile(path, top);
+  let isIgnored = false;
+  const holders = foldersAbove(folder, top);
+  for (const [depth, holder] of holders.entries()) {
+    above = await above.enter(holder);
+    isIgnored ||= above.ignores(holders[depth + 1] ?? folder, true) === true;
+  }
+  return { above, isIgnored };
+}
+
+/** Runs a command that only reads. It starts no program that the repository's settings name, and fetches nothing. */
+async function ask(
+  folder: string,
+  args: readonly string[],
+  { signal }: GitContext,
+  input = "",
+): Promise<string[]> {
+  const env = { GIT_OPTIONAL_LOCKS: "0", GIT_NO_LAZY_FETCH: "1", GIT_ALLOW_PROTOCOL: "none" };
+  const answer = await runGit(["-C", folder, "-c", "core.fsmonitor=", ...args], { input, env, signal });
+  return answer.split("\0").slice(0, -1);
+}
+
+const list = (folder: string, which: readonly string[], context: GitContext): Promise<string[]> =>
+  ask(folder, ["ls-files", "-z", "--exclude-standard", ...which], context);
+
+/** Returns the paths below a folder that match a rule, committed or not. */
+async function checkIgnore(
+  folder: string,
+  paths: readonly string[],
+  context: GitContext,
+): Promise<Set<string>> {
+  const input = paths.map((path) => `./${path}\0`).join(""); // git gives a leading `:` a meaning
+  const args = ["check-ignore", "-z", "--stdin", "--no-index"];
+  const matching = await ask(folder, args, context, input).catch((error: unknown) => {
+    if (error instanceof GitError && error.code === 1) return []; // none matches
+    throw error;
+  });
+  return new Set(matching.map((path) => path.slice("./".length).normalize()));
+}
+
+async function matchesRule(folder: string, context: GitContext): Promise<boolean> {
+  const parent = join(folder, "..");
+  return (await checkIgnore(parent, [relative(parent, folder)], context)).size > 0;
+}

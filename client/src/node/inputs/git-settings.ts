@@ -1,0 +1,69 @@
+import { readFile, stat } from "node:fs/promises";
+import { homedir } from "node:os";
+import { dirname, join, resolve } from "node:path";
+
+/** What decides in a repository, besides its .gitignore files, which files git ignores. */
+export interface GitSettings {
+  /** The global file and `info/exclude`. The later one takes precedence. */
+  readonly ruleFiles: readonly string[];
+  readonly ignoresCase: boolean;
+}
+
+/** Maximum depth of `include` in git's settings, as in git. */
+const MAX_INCLUDES = 10;
+
+const read = (path: string): Promise<string> => readFile(path, "utf8").catch(() => "");
+const pathOf = (text: string, folder: string): string => resolve(folder, text.replace(/^~(?=\/)/, homedir()));
+
+/** Returns the folder with git's data, if `folder` is the top of a repository, a submodule or a worktree. */
+export async function gitFolderOf(folder: string): Promise<string | undefined> {
+  const [, linked] = /^gitdir: *(.+)$/m.exec(await read(join(folder, ".git"))) ?? [];
+  if (linked !== undefined) return resolve(folder, linked);
+  return (await stat(join(folder, ".git", "HEAD")).catch(() => undefined)) && join(folder, ".git");
+}
+
+/** Returns the top of the repository that holds a folder. */
+export async function topOf(folder: string): Promise<string | undefined> {
+  if ((await gitFolderOf(folder)) !== undefined) return folder;
+  return dirname(folder) === folder ? undefined : topOf(dirname(folder));
+}
+
+/** Reads a repository's settings without git. It does not evaluate `includeIf`: the rules of each such file count. */
+export async function readGitSettings(top: string): Promise<GitSettings> {
+  const own = (await gitFolderOf(top)) ?? join(top, ".git");
+  const common = resolve(own, (await read(join(own, "commondir"))).trim());
+  const { XDG_CONFIG_HOME, GIT_CONFIG_GLOBAL, GIT_CONFIG_SYSTEM, GIT_CONFIG_NOSYSTEM } = process.env;
+  const user = join(XDG_CONFIG_HOME || join(homedir(), ".config"), "git");
+  let global = join(user, "ignore");
+  const conditional: string[] = [];
+  let ignoresCase = false;
+  const visit = async (path: string, depth: number, isConditional: boolean): Promise<void> => {
+    for (const [name, value] of settingsOf(await read(path))) {
+      if (name === "core.ignorecase") ignoresCase = /^(true|yes|on|1)$/i.test(value);
+      else if (name === "core.excludesfile" && isConditional) conditional.push(pathOf(value, top));
+      else if (name === "core.excludesfile") global = pathOf(value, top);
+      else if (/^include(if)?\.path$/.test(name) && depth < MAX_INCLUDES)
+        await visit(pathOf(value, dirname(path)), depth + 1, isConditional || name === "includeif.path");
+    }
+  };
+  for (const path of [
+    ...(GIT_CONFIG_NOSYSTEM ? [] : [GIT_CONFIG_SYSTEM ?? "/etc/gitconfig"]),
+    ...(GIT_CONFIG_GLOBAL ? [GIT_CONFIG_GLOBAL] : [join(user, "config"), join(homedir(), ".gitconfig")]),
+    join(common, "config"),
+  ])
+    await visit(path, 0, false);
+  return { ruleFiles: [global, ...conditional, join(common, "info", "exclude")], ignoresCase };
+}
+
+/** Yields the settings of one file as `section.key` in lower case, and the value. */
+function* settingsOf(text: string): Generator<readonly [string, string]> {
+  let section = "";
+  for (const line of text.split(/\r?\n/)) {
+    const [, opened, key, value = "true"] =
+      /^\s*(?:\[([\w.-]+)(?:\s+"(?:[^"\\]|\\.)*")?\]\s*)?(?:([\w-]+)\s*(?:=((?:"[^"]*"|[^"#;])*))?)?/.exec(
+        line,
+      ) ?? [];
+    section = opened ?? section;
+    if (key !== undefined) yield [`${section}.${key}`.toLowerCase(), value.trim().replace(/\\(.)|"/g, "$1")];
+  }
+}

@@ -1,0 +1,32 @@
+import { readdir, realpath } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { below } from "./layout.ts";
+import type { LeftOut, Walked } from "./walk.ts";
+
+/**
+ * Lists what stays at home, by the paths that the task would see. What one input leaves out, another may send. Of a folder that is
+ * sent in part, it lists the other entries.
+ */
+export async function leftOutOf(inputs: readonly Walked[]): Promise<string[]> {
+  const sent = new Set<string>();
+  const holders = new Set<string>();
+  for (const { root, entries } of inputs) {
+    for (const { kind, source } of entries) if (kind !== "link") sent.add(source);
+    if (entries.length === 0) continue;
+    for (let path = root; dirname(path) !== path; path = dirname(path)) holders.add(dirname(path));
+  }
+  const roots = new Set(inputs.filter(({ entries }) => entries.length > 0).map(({ root }) => root));
+  const paths = new Set<string>();
+  const add = async ({ path, absolute }: LeftOut): Promise<void> => {
+    const real = await realpath(absolute).catch(() => absolute);
+    if (sent.has(absolute) || roots.has(real)) return;
+    // A link to a folder above an input, such as the home folder, is not taken apart.
+    const isPartly =
+      holders.has(real) && (real === absolute || inputs.some(({ own }) => own?.startsWith(`${path}/`)));
+    if (!isPartly) return void paths.add(path);
+    for (const name of (await readdir(real).catch(() => [])).sort())
+      await add({ path: below(path, name), absolute: join(real, name) });
+  };
+  for (const { leftOut } of inputs) for (const entry of leftOut) await add(entry);
+  return [...paths];
+}

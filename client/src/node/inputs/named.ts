@@ -1,0 +1,83 @@
+import { glob, readdir, realpath, stat } from "node:fs/promises";
+import { homedir } from "node:os";
+import { basename, dirname, relative, resolve, sep } from "node:path";
+import { DekuperError, pathProblem } from "@dekuper/protocol";
+import { isWithin } from "./rule-files.ts";
+
+/** A file or folder of this machine that the task file names. */
+export interface Named {
+  /** Absolute path without links. */
+  readonly root: string;
+  /** Its path below /input: `to`, or its last name. If empty, the folder's entries go directly into /input. */
+  readonly place: string;
+  /** Its path from the task file's folder. Undefined if it lies outside, or if `to` gives its place. */
+  readonly own?: string | undefined;
+  /**
+   * How it is named. `project`: it is the task file's folder or holds it. `path`: by itself. `pattern`: with `*` or the like.
+   * `repository`: it is the checkout of a git address.
+   */
+  readonly kind: "project" | "path" | "pattern" | "repository";
+}
+
+/**
+ * Returns the paths that `from` stands for: one, or all matches of a pattern such as `*.py`. Throws `INPUT_MISSING`.
+ * @param folder the task file's folder, as the caller wrote it
+ * @param project the same without links
+ */
+export async function namedBy(
+  { from, to }: { readonly from: string; readonly to?: string | undefined },
+  folder: string,
+  project: string,
+): Promise<Named[]> {
+  const describe = (named: string, root: string, place: string, kind: Named["kind"]): Named => {
+    const base = [resolve(folder), project].find((one) => isWithin(named, one));
+    const own = base === undefined || to !== undefined ? "" : relative(base, named).split(sep).join("/");
+    const isProject = isWithin(project, root) || isWithin(resolve(folder), named);
+    return { root, place, own: pathProblem(own) ? undefined : own, kind: isProject ? "project" : kind };
+  };
+  const path = from.replace(/^~(?=$|[/\\])/, homedir());
+  const named = resolve(folder, path);
+  const root = await realpath(named).catch(() => undefined);
+  if (root !== undefined) {
+    const isFile = (await stat(root)).isFile();
+    const place = to === "" && isFile ? basename(named) : to;
+    return [describe(named, root, place ?? (named === resolve(folder) ? "" : basename(named)), "path")];
+  }
+  const matches: string[] = [];
+  if (/[*?[{]/.test(path)) for await (const match of glob(path, { cwd: folder })) matches.push(match);
+  if (matches.length === 0) throw await missing(from, named);
+  return Promise.all(
+    matches.sort().map(async (match) => {
+      const one = resolve(folder, match);
+      const real = await realpath(one).catch(async () => Promise.reject(await missing(match, one)));
+      return describe(one, real, [to, basename(one)].filter(Boolean).join("/"), "pattern");
+    }),
+  );
+}
+
+/** Returns the path below /input of an input that the provider fetches, such as `hf://org/model@v1`. */
+export function remotePlaceOf({
+  from,
+  to,
+}: {
+  readonly from: string;
+  readonly to?: string | undefined;
+}): string {
+  const cut = from.startsWith("hf:") ? /@.*/ : /^https?:/.test(from) ? /[?#].*/ : /$/;
+  return to || (from.replace(cut, "").split("/").findLast(Boolean) ?? "");
+}
+
+async function missing(from: string, named: string): Promise<DekuperError> {
+  const names = await readdir(dirname(named)).catch(() => []);
+  const volume = /^(.+):\/+(.+)$/.exec(from); // as Docker writes it
+  const like = names.find(
+    (name) => name !== basename(named) && name.toLowerCase() === basename(named).toLowerCase(),
+  );
+  return new DekuperError("INPUT_MISSING", `inputs: ${from} does not exist (${named}).`, {
+    details: { field: "inputs", from, path: named },
+    ...(like && { hint: `There is ${like}: upper and lower case differ.` }),
+    ...(volume && {
+      hint: `Write { from: ${volume[1]}, to: ${volume[2]} }; the task finds it below /input.`,
+    }),
+  });
+}

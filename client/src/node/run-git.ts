@@ -1,0 +1,48 @@
+import { execFile } from "node:child_process";
+
+/** Variables with which a caller, such as a hook, points git at its own repository or changes what paths mean. */
+const OF_THE_CALLER =
+  /^GIT_(DIR|WORK_TREE|COMMON_DIR|INDEX_FILE|OBJECT_DIRECTORY|PREFIX|NAMESPACE|\w+_PATHSPECS)$/;
+
+/** git is not installed, or has failed. The message has git's own words. */
+export class GitError extends Error {
+  /** git's exit code, or `ENOENT` if it is not installed. */
+  readonly code: number | string | undefined;
+
+  constructor(message: string, code: number | string | undefined) {
+    super(message);
+    this.code = code;
+  }
+}
+
+export interface GitOptions {
+  readonly input?: string;
+  readonly env?: Readonly<Record<string, string>>;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Runs git without prompts, and returns its output. Throws `GitError`. */
+export function runGit(
+  args: readonly string[],
+  { input = "", env, signal }: GitOptions = {},
+): Promise<string> {
+  const inherited = Object.entries(process.env).filter(([name]) => !OF_THE_CALLER.test(name));
+  const options = {
+    env: { ...Object.fromEntries(inherited), GIT_TERMINAL_PROMPT: "0", ...env },
+    maxBuffer: Number.POSITIVE_INFINITY,
+    signal,
+  };
+  return new Promise((resolve, reject) => {
+    const git = execFile("git", args, options, (error, stdout, stderr) => {
+      if (error === null) return resolve(stdout);
+      if (signal?.aborted) return reject(signal.reason);
+      // The cause comes first, and advice after it.
+      const lines = stderr.trim().split(/\r?\n/);
+      const words = lines.find((line) => /^(fatal|error):|Permission denied/.test(line)) ?? lines.at(-1);
+      const silent =
+        error.code === "ENOENT" ? "git is not installed" : `git ended with ${error.code ?? error.signal}`;
+      reject(new GitError(words?.replace(/\.$/, "") || silent, error.code ?? undefined));
+    });
+    git.stdin?.on("error", () => undefined).end(input); // git's exit code says why it stopped reading
+  });
+}
