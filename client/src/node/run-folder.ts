@@ -2,7 +2,7 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { type DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { isUnreadable } from "../record-format.ts";
+import { damagedRecord, isUnreadable } from "../record-format.ts";
 import type { Run } from "../run.ts";
 import { type ListableRuns, RUN_RECORD, recordOf, runOf } from "../run-record.ts";
 import { readRecord, writeRecord } from "./record-file.ts";
@@ -28,7 +28,7 @@ export function runFolder(
     }
   };
   const readAll = async (isLeftOut: IsLeftOut): Promise<Run[]> =>
-    (await taskIdsIn(folder))
+    (await taskIdsIn(folder, options.onUnreadable))
       .flatMap((taskId) => read(taskId, isLeftOut) ?? [])
       .sort((left, right) => orderedAt(right) - orderedAt(left));
   return {
@@ -46,8 +46,12 @@ type IsLeftOut = (error: unknown) => error is DekuperError;
 
 const isDamaged: IsLeftOut = (error) => isDekuperError(error, "STATE_DAMAGED");
 
-async function taskIdsIn(folder: string): Promise<Hex[]> {
-  const names = await readdir(folder).catch(() => []);
+async function taskIdsIn(folder: string, onUnreadable?: (error: DekuperError) => void): Promise<Hex[]> {
+  const names = await readdir(folder).catch(({ code }: NodeJS.ErrnoException) => {
+    if (code !== "ENOENT")
+      onUnreadable?.(damagedRecord({ name: "folder of runs" }, folder, `it cannot be read (${code})`));
+    return [];
+  });
   return names.flatMap((name) => (/^(0x[0-9a-f]{64})\.json$/.exec(name)?.[1] as Hex | undefined) ?? []);
 }
 
