@@ -50,10 +50,8 @@ func TestOutputFollowsItsPlaceIntoAnotherPod(t *testing.T) {
 	next.openFrom(parts, at(0, root)) // It keeps its place, and so its newer files.
 	root, parts = next.snapshot()
 	reader.openFrom(parts, at(0, root))
-	for name, want := range map[string]string{"log": "1\n2\n", "best": "2\n"} {
-		text, _ := os.ReadFile(filepath.Join(reader.root.Output(), name))
-		equal(t, name, string(text), want)
-	}
+	reader.start(3, "cat output/log input/best", nil)
+	equal(t, "files", reader.log(), "1\n2\n2\n")
 	reader.openFrom(parts, at(1))
 	left, _ := os.ReadDir(reader.root.Output())
 	equal(t, "files at another place", len(left), 0)

@@ -39,3 +39,11 @@ func TestLogKeepsHeadAndTail(t *testing.T) {
 	_, last := read("/log?offset=20971526")
 	equal(t, "from an offset on", last, "Traceback\n")
 }
+
+func TestSecretsAreMaskedInTheLog(t *testing.T) {
+	p := startPod(t)
+	p.start(1, `set -x; : "$TOKEN" "$PLAIN"; set +x; printf 0123; sleep 0.1; printf '456789 01' >&2`,
+		fields{"env": fields{"TOKEN": "0123456789", "PLAIN": "readable"}, "secrets": []string{"TOKEN", "UNSET"}})
+	equal(t, "log", p.log(), "+ : *** readable\n+ set +x\n*** 01")
+	equal(t, "features", strings.Join(p.end().Features, " "), "restore mask-secrets")
+}

@@ -176,3 +176,11 @@ func TestSessionLosesNothingWhenTheConnectionBreaks(t *testing.T) {
 	status, _ := p.call("POST", path+"&again=true", nil)
 	equal(t, "status", status, 410)
 }
+
+func TestAShellThatComesBackToAnotherPodIsToldSo(t *testing.T) {
+	p := startPod(t)
+	p.start(2, "sleep 60", nil)
+	status, text := p.call("POST", "/exec?session=first&again=true", nil)
+	equal(t, "status", status, 410)
+	equal(t, "reason", strings.Contains(text, "its pod was replaced"), true)
+}

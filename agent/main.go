@@ -11,6 +11,7 @@ import (
 	"dekuper.io/agent/paths"
 	"dekuper.io/agent/remote"
 	"dekuper.io/agent/serve"
+	"dekuper.io/sealed"
 	"dekuper.io/userland"
 	"dekuper.io/userland/stats"
 )
@@ -43,7 +44,7 @@ func run(root paths.Root, peers string, words []string) (exitCode int, err error
 	case command == "limit" && len(words) >= 2: // `run` calls it for each command.
 		return userland.Start(words[0], words[1:])
 	case command == "setup" && len(words) >= 1: // The daemon puts it before the command of a task with a setup.
-		return userland.Setup(root.SetupDone(), words)
+		return userland.Setup(root.SetupDone(), func() error { return sealed.Unstage(root.Input()) }, words)
 	case command == "serve":
 		warmUp()
 		return 0, serve.Serve(root, peers)

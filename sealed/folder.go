@@ -2,67 +2,68 @@ package sealed
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"io"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
 // clockTick is longer than the resolution of file times. After this wait, every write changes the file's time.
 const clockTick = 20 * time.Millisecond
 
+// rereads is how often a snapshot reads a small file again that changed under it.
+const rereads = 2
+
 // nothing is the name for a missing tree: the folder is empty, or a steady folder has changed.
 var nothing = "0x" + strings.Repeat("0", 2*keyBytes)
 
 // Folder creates snapshots of a folder as trees. It remembers the last snapshot, and reads only files that have changed since.
 type Folder struct {
-	dir      string
-	steady   bool
-	work     string       // The working folder. Snapshots include what commands wrote there. "": none.
-	filled   atomic.Int64 // When `work` got its inputs, in Unix nanoseconds.
-	lock     sync.Mutex   // One snapshot at a time.
-	restored time.Time    // When `dir` got the files of an earlier snapshot.
-	parts    map[identity]sealedPart
+	dir    string
+	steady bool
+	work   string // The working folder. Snapshots include what commands wrote there. "": none.
+	now    func() time.Time
+
+	lock   sync.Mutex // One snapshot at a time. Guards the fields below.
+	filled time.Time  // When `work` got its inputs.
+	// restored is when `dir` got the files of a snapshot that does not say which of them are of the working folder.
+	restored   time.Time
+	parts      map[identity]sealedPart
+	copies     map[location]*savedCopy // The last whole copy of each file.
+	unfinished map[location]*savedCopy // Size and date of the files that were copied while a program wrote them.
+	inputs     map[location]savedCopy
+	openSince  map[FileID]time.Time
 }
 
 // NewFolder makes a Folder. If a steady folder changes while it is read, the snapshot is discarded, because
 // checkpoints must be consistent.
-func NewFolder(dir string, steady bool) *Folder { return &Folder{dir: dir, steady: steady} }
+func NewFolder(dir string, steady bool) *Folder {
+	return &Folder{dir: dir, steady: steady, now: time.Now}
+}
 
 // NewOutput makes a Folder whose snapshots also include files that commands wrote into `work`, the folder of their inputs.
 func NewOutput(dir, work string) *Folder {
-	f := &Folder{dir: dir, work: work}
+	f := &Folder{dir: dir, work: work, now: time.Now}
 	f.WorkIsFilled()
 	return f
 }
 
 // WorkIsFilled records that the inputs are in place. Later changes there count as output.
 func (f *Folder) WorkIsFilled() {
-	f.filled.Store(time.Now().UnixNano())
-	time.Sleep(clockTick)
-}
-
-// Restore makes the folder hold earlier snapshots, as Open does.
-func (f *Folder) Restore(ctx context.Context, key *Key, store *Store, roots []string) (missing []string, err error) {
 	f.lock.Lock()
 	defer f.lock.Unlock()
-	missing, err = Open(ctx, key, store, roots, f.dir)
-	if len(roots) > 0 {
-		f.restored = time.Now()
-		time.Sleep(clockTick)
-	}
-	return missing, err
+	f.filled, f.inputs = time.Now(), inputsIn(f.work)
+	time.Sleep(clockTick)
 }
 
 // isOutdated tells whether a file was only restored, and a command has since written one of that name into the working folder.
 func (f *Folder) isOutdated(name string, info os.FileInfo) bool {
-	if info.IsDir() || changedAt(info).After(f.restored) {
+	if f.work == "" || info.IsDir() || changedAt(info).After(f.restored) {
 		return false
 	}
 	newer, err := os.Lstat(path.Join(f.work, name))
@@ -74,105 +75,119 @@ type Wish struct {
 	MaxBytes int64    // Maximum total size of the files. The largest ones are left out.
 	Have     []string // Parts that it has already.
 	Ended    bool     // True if no command is running, so that the agent may change the permissions of unreadable files.
+	// Writing returns the files that programs have open for writing now, and what the command's end has done. nil: none.
+	Writing func() (open map[FileID]bool, cut Cut)
+}
+
+// Report tells in what a snapshot differs from its folder.
+type Report struct {
+	LeftOut int64 // Bytes of files that do not fit.
+	// HalfWritten are the paths of files whose last whole copies stay.
+	HalfWritten []string
 }
 
 // Snapshot writes the parts of the folder's tree as frames, the root last. A part that the receiver has is only named. The last
-// frame is empty and has the root's name, or zeros if there is nothing to keep. leftOut are the bytes of files that do not fit.
-func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wish) (leftOut int64, err error) {
+// frame is empty and has the root's name, or zeros if there is nothing to keep.
+func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wish) (Report, error) {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	found, err := f.list(wish)
 	if err != nil {
-		return 0, err
+		return Report{}, err
 	}
 	defer found.close()
-	if found.isEmpty() {
-		return found.leftOut, writeFrame(out, nothing, 0, nil)
-	}
-	before := encode(found.tree)
+	s := newSnapshot(key, out, wish.Have, f.parts)
 	time.Sleep(clockTick)
-
-	s := &snapshot{key: key, out: out, has: map[string]bool{}, before: f.parts, parts: map[identity]sealedPart{}, holes: map[int64]sealedPart{}}
-	for _, name := range wish.Have {
-		s.has[name] = true
+	mustBeSteady := f.steady && !wish.Ended
+	if isSaving := f.settle(found.Files, wish, s.has); found.isEmpty() || isSaving && mustBeSteady {
+		return Report{}, writeFrame(out, nothing, 0, nil)
 	}
-	if err := s.sendContents(ctx, &found.tree); err != nil {
-		return 0, err
+	var before []byte
+	logs := f.logsAmong(found.Files)
+	if mustBeSteady {
+		before = found.state(logs)
+	}
+	report := Report{LeftOut: found.fit(wish.MaxBytes)}
+	if err := f.send(ctx, s, found.Files, wish); err != nil {
+		return Report{}, err
 	}
 	f.parts = s.parts
-	if f.steady {
+	if mustBeSteady {
 		now, err := f.list(wish)
 		if err != nil {
-			return 0, err
+			return Report{}, err
 		}
 		now.close()
-		if !bytes.Equal(encode(now.tree), before) {
-			return 0, writeFrame(out, nothing, 0, nil)
+		if !bytes.Equal(now.state(logs), before) {
+			return Report{}, writeFrame(out, nothing, 0, nil)
 		}
 	}
-	root, err := s.sendIndex(&found.tree)
-	if err != nil {
-		return 0, err
+	report.LeftOut += found.fit(wish.MaxBytes) // A file may have become larger, or have given way to a larger copy.
+	report.HalfWritten = found.halfWritten
+	for _, file := range found.Files {
+		if file.earlier == nil {
+			continue
+		}
+		if !file.earlier.matches(file) {
+			report.HalfWritten = append(report.HalfWritten, file.Path)
+		}
+		if err := s.sendEarlier(file); err != nil {
+			return Report{}, err
+		}
 	}
-	return found.leftOut, writeFrame(out, root, 0, nil)
+	f.remember(found.Files, s)
+	root, err := s.sendIndex(found.index(s.names))
+	if err != nil {
+		return Report{}, err
+	}
+	return report, writeFrame(out, root, 0, nil)
+}
+
+// send sends the contents of files. What changes while it is read is no whole copy: it is read again, or set aside.
+func (f *Folder) send(ctx context.Context, s *snapshot, files []*treeFile, wish Wish) error {
+	for round := 0; len(files) > 0; round++ {
+		files = slices.DeleteFunc(slices.Clone(files), func(file *treeFile) bool { return file.earlier != nil || file.isOmitted })
+		if err := s.sendContents(ctx, files); err != nil {
+			return err
+		}
+		var again []*treeFile
+		for _, file := range files {
+			if file.Unfinished {
+				continue
+			}
+			if last := f.copies[file.location()]; last != nil && last.matches(file) {
+				file.sample = last.sample
+			} else {
+				file.sample = sampleOf(file.root, file.Path, file.Size)
+			}
+			if !s.wasRead[file] || !file.hasChanged() {
+				continue
+			}
+			if info, err := file.root.Lstat(file.Path); err == nil && round < rereads && info.Mode().IsRegular() && info.Size() <= MaxPart {
+				*file = *fileOf(file.root, file.location(), info)
+				again = append(again, file)
+			} else {
+				f.setAside(file, f.copies[file.location()].held(s.has))
+			}
+		}
+		if files = again; len(files) > 0 {
+			time.Sleep(clockTick)
+			f.settle(files, wish, s.has)
+		}
+	}
+	return nil
 }
 
 func (f *Folder) list(wish Wish) (*listing, error) {
-	l := &listing{
-		tree: tree{Version: version, Parts: []string{}, Files: []*treeFile{}, Links: []treeLink{}, Folders: []treeFolder{}, Skipped: []treeSkip{}},
-		room: wish.MaxBytes, opens: wish.Ended, places: places{}, filled: map[string]bool{}, isOutdated: f.isOutdated,
-	}
-	err := l.add(f.dir, time.Time{})
+	l := &listing{opens: wish.Ended, seen: map[location]bool{}, filled: map[location]bool{}, isOutdated: f.isOutdated}
+	err := l.add(f.dir, false, time.Time{})
 	if err == nil && f.work != "" {
-		err = l.add(f.work, time.Unix(0, f.filled.Load()))
+		l.add(filepath.Join(f.work, staging), true, time.Time{}) // It exists only until the command has started.
+		err = l.add(f.work, true, f.filled)
 	}
 	if err != nil {
 		l.close()
 		return nil, err
 	}
-	travels := l.parents()
-	l.Folders = slices.DeleteFunc(l.Folders, func(folder treeFolder) bool {
-		return l.filled[folder.Path] && (folder.Mode == plainFolder || !travels[folder.Path])
-	})
-	slices.SortFunc(l.Files, func(a, b *treeFile) int { return cmp.Compare(a.Path, b.Path) })
-	slices.SortFunc(l.Links, func(a, b treeLink) int { return cmp.Compare(a.Path, b.Path) })
-	slices.SortFunc(l.Folders, func(a, b treeFolder) int { return cmp.Compare(a.Path, b.Path) })
 	return l, nil
-}
-
-// listing is a tree that is being made of folders. Its files have no parts yet.
-type listing struct {
-	tree
-	roots      []*os.Root
-	room       int64 // Bytes that still fit.
-	leftOut    int64
-	opens      bool // Makes unreadable files readable, such as those with mode 000.
-	places     places
-	filled     map[string]bool // Folders that hold something.
-	isOutdated func(name string, info os.FileInfo) bool
-}
-
-// parents returns the folders of all files and links.
-func (l *listing) parents() map[string]bool {
-	found := map[string]bool{}
-	add := func(name string) {
-		for folder := path.Dir(name); folder != "." && !found[folder]; folder = path.Dir(folder) {
-			found[folder] = true
-		}
-	}
-	for _, file := range l.Files {
-		add(file.Path)
-	}
-	for _, link := range l.Links {
-		add(link.Path)
-	}
-	return found
-}
-
-func (l *listing) isEmpty() bool { return len(l.Files)+len(l.Links)+len(l.Folders)+len(l.Skipped) == 0 }
-
-func (l *listing) close() {
-	for _, root := range l.roots {
-		root.Close()
-	}
 }

@@ -107,7 +107,7 @@ func TestWhatCannotBeDeliveredIsNamedWithItsReason(t *testing.T) {
 	if got := reasons(index); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v", got)
 	}
-	if len(index.Files) != 2 || index.Links[0] != (treeLink{"absolute", "middle"}) {
+	if len(index.Files) != 2 || index.Links[0] != (treeLink{Path: "absolute", Target: "middle"}) {
 		t.Errorf("got %v and %v", index.Files, index.Links)
 	}
 }

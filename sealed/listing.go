@@ -1,7 +1,6 @@
 package sealed
 
 import (
-	"cmp"
 	"io/fs"
 	"os"
 	"path"
@@ -28,15 +27,25 @@ const (
 // madeByTools are folders that tools create and can create again.
 var madeByTools = []string{".cache", ".git", ".ipynb_checkpoints", ".venv", "__pycache__", "node_modules", "venv"}
 
-// add lists the entries of dir whose paths are free. With a time, it lists only entries that have changed
+// listing has the entries of a folder and of its working folder. Its files have no parts yet.
+type listing struct {
+	tree
+	roots       []*os.Root
+	opens       bool // Makes unreadable files readable, such as those with mode 000.
+	seen        map[location]bool
+	filled      map[location]bool // Folders that hold something.
+	halfWritten []string          // Files that were left out for that reason.
+	isOutdated  func(name string, info os.FileInfo) bool
+}
+
+// add lists the entries of dir that are not listed yet. With a time, it lists only entries that have changed
 // since, except those created by tools.
-func (l *listing) add(dir string, since time.Time) error {
+func (l *listing) add(dir string, isWork bool, since time.Time) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
 	}
 	l.roots = append(l.roots, root)
-	var files []*treeFile
 	err = fs.WalkDir(root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
 		if name == "." {
 			return err
@@ -45,8 +54,9 @@ func (l *listing) add(dir string, since time.Time) error {
 			l.skip(name, unreadable)
 			return nil
 		}
-		l.filled[path.Dir(name)] = true
-		if !since.IsZero() && entry.IsDir() && slices.Contains(madeByTools, entry.Name()) {
+		at := location{name, isWork}
+		l.filled[location{path.Dir(name), isWork}] = true
+		if entry.IsDir() && (name == staging || !since.IsZero() && slices.Contains(madeByTools, entry.Name())) {
 			return fs.SkipDir
 		}
 		info, err := entry.Info()
@@ -67,26 +77,24 @@ func (l *listing) add(dir string, since time.Time) error {
 		switch {
 		case !allowedPath(name):
 			reason = badName
-		case len(files)+len(l.Files)+len(l.Links)+len(l.Folders) >= maxEntries:
+		case len(l.Files)+len(l.Links)+len(l.Folders) >= maxEntries:
 			reason = tooLarge
-		case !isNew || since.IsZero() && l.isOutdated(name, info):
+		case !isNew || l.seen[at] || !isWork && l.isOutdated(name, info):
 		case kind == fs.ModeDir:
-			if l.places.take(name, false) {
-				l.Folders = append(l.Folders, treeFolder{name, mode})
-			}
+			l.Folders = append(l.Folders, treeFolder{name, mode, isWork})
 		case kind != 0 && kind != fs.ModeSymlink:
 			reason = special
 		case kind == fs.ModeSymlink && !staysInside(name, target):
 			reason = linkOutside
-		case !l.places.take(name, true):
-			reason = badName
 		case kind == fs.ModeSymlink:
-			l.Links = append(l.Links, treeLink{name, target})
+			l.Links = append(l.Links, treeLink{name, target, isWork})
 		default:
-			files = append(files, &treeFile{
-				Path: name, Mode: mode, MTime: max(0, info.ModTime().UnixMilli()), Size: info.Size(), Parts: [][3]int64{}, root: root,
-			})
-			files[len(files)-1].measure(info)
+			file := fileOf(root, at, info)
+			file.Mode = mode
+			l.Files = append(l.Files, file)
+		}
+		if isWork && since.IsZero() { // Staged entries will replace those of the working folder.
+			l.seen[at] = true
 		}
 		if reason != "" {
 			l.skip(name, reason)
@@ -94,17 +102,34 @@ func (l *listing) add(dir string, since time.Time) error {
 		}
 		return nil
 	})
-	slices.SortStableFunc(files, func(a, b *treeFile) int { return cmp.Compare(a.room, b.room) })
-	for _, file := range files {
-		if file.room > l.room {
-			l.skip(file.Path, tooLarge)
-			l.leftOut += file.room
-			continue
-		}
-		l.room -= file.room
-		l.Files = append(l.Files, file)
-	}
 	return err
+}
+
+// fileOf describes a file whose content is not read yet.
+func fileOf(root *os.Root, at location, info fs.FileInfo) *treeFile {
+	file := &treeFile{
+		Path: at.path, Mode: uint32(info.Mode().Perm()), MTime: max(0, info.ModTime().UnixMilli()), Size: info.Size(), Parts: [][3]int64{},
+		Work: at.isWork, root: root, info: info,
+	}
+	file.measure(info)
+	return file
+}
+
+// state encodes what was listed, to compare it with a later listing. It leaves out the logs.
+func (l *listing) state(logs map[location]bool) []byte {
+	files := slices.DeleteFunc(slices.Clone(l.Files), func(file *treeFile) bool { return logs[file.location()] })
+	return encode(tree{Files: files, Links: l.Links, Folders: l.Folders, Skipped: l.Skipped})
+}
+
+func (l *listing) isEmpty() bool {
+	hasEmptyFolder := slices.ContainsFunc(l.Folders, func(folder treeFolder) bool { return !l.filled[location{folder.Path, folder.Work}] })
+	return len(l.Files)+len(l.Links)+len(l.Skipped) == 0 && !hasEmptyFolder
+}
+
+func (l *listing) close() {
+	for _, root := range l.roots {
+		root.Close()
+	}
 }
 
 func (t *tree) skip(name, reason string) {

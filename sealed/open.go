@@ -20,38 +20,34 @@ const holeBytes = 64 << 10
 // keep. It returns the names of missing parts: put them into the store and call it again. When none are
 // missing, dir is complete, and the store has deleted its copy of the contents. Do not call it concurrently.
 func Open(ctx context.Context, key *Key, store *Store, roots []string, dir string, keep ...string) (missing []string, err error) {
-	want := &union{files: map[string]*treeFile{}, links: map[string]string{}, folders: map[string]os.FileMode{}, places: places{}}
-	for _, name := range roots {
-		index, absent, err := store.readTree(key, name)
-		if err != nil {
+	trees, missing, err := store.readTrees(key, roots)
+	if err != nil || len(missing) > 0 {
+		return missing, err
+	}
+	return unpack(ctx, key, store, unionOf(trees, dir, keep...))
+}
+
+// unpack makes the folder of each union hold it, as Open does. It reads a part once, also if several unions need it.
+func unpack(ctx context.Context, key *Key, store *Store, unions ...*union) (missing []string, err error) {
+	parts := map[string][]stretch{}
+	for _, want := range unions {
+		if want.root, err = os.OpenRoot(want.dir); err != nil {
 			return nil, err
 		}
-		if missing = append(missing, absent...); index != nil {
-			want.add(index)
+		defer want.root.Close()
+		if err := want.clean(want.root); err != nil {
+			return nil, err
 		}
+		want.addStretches(parts)
 	}
-	if len(missing) > 0 {
-		return missing, nil
-	}
-	for _, name := range keep {
-		want.places.take(name, true)
-	}
-	want.keep = keep
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return nil, err
-	}
-	defer root.Close()
-	if err := want.clean(root); err != nil {
-		return nil, err
-	}
-	parts := want.stretches()
 	names := slices.Sorted(maps.Keys(parts))
 	if missing = store.lacks(names); len(missing) > 0 {
 		return missing, nil
 	}
-	if err := want.begin(root); err != nil {
-		return nil, err
+	for _, want := range unions {
+		if err := want.begin(want.root); err != nil {
+			return nil, err
+		}
 	}
 	type opened struct {
 		plain []byte
@@ -66,14 +62,16 @@ func Open(ctx context.Context, key *Key, store *Store, roots []string, dir strin
 		}
 		isHole := isZero(part.plain) // A sparse file may use this part thousands of times.
 		for _, stretch := range parts[names[at]] {
-			if err := stretch.write(root, part.plain, isHole); err != nil {
+			if err := stretch.write(part.plain, isHole); err != nil {
 				return nil, fmt.Errorf("%s: %w", stretch.file.Path, err)
 			}
 		}
 		store.remove(names[at])
 	}
-	for _, name := range want.parts {
-		store.remove(name) // Also parts of files that were already in place.
+	for _, want := range unions {
+		for _, name := range want.parts {
+			store.remove(name) // Also parts of files that were already in place.
+		}
 	}
 	return nil, nil
 }
@@ -85,16 +83,17 @@ func isZero(content []byte) bool {
 
 // stretch is a range of a part, and its position in a file.
 type stretch struct {
+	root               *os.Root
 	file               *treeFile
 	at, offset, length int64
 }
 
 // write writes a stretch into its file. After the last one, it sets the file's date, which marks the file as complete.
-func (s stretch) write(root *os.Root, plain []byte, isHole bool) error {
+func (s stretch) write(plain []byte, isHole bool) error {
 	if s.offset+s.length > int64(len(plain)) {
 		return fmt.Errorf("the tree refers to byte %d of a part of %d", s.offset+s.length, len(plain))
 	}
-	file, err := root.OpenFile(s.file.Path, os.O_WRONLY|os.O_CREATE, 0o600)
+	file, err := s.root.OpenFile(s.file.Path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
@@ -115,5 +114,5 @@ func (s stretch) write(root *os.Root, plain []byte, isHole bool) error {
 		return err
 	}
 	modified := time.UnixMilli(s.file.MTime)
-	return root.Chtimes(s.file.Path, modified, modified)
+	return s.root.Chtimes(s.file.Path, modified, modified)
 }

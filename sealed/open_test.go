@@ -118,10 +118,10 @@ func TestATreeNeverWritesOutsideItsFolder(t *testing.T) {
 	for title, index := range map[string]tree{
 		"parent":         {Files: []*treeFile{file("../x")}},
 		"absolute":       {Files: []*treeFile{file("/tmp/x")}},
-		"link":           {Links: []treeLink{{"x", "../.."}}},
-		"absolute link":  {Links: []treeLink{{"x", "/etc"}}},
-		"chain of links": {Links: []treeLink{{"here", "."}, {"x", "here/.."}}},
-		"folder":         {Folders: []treeFolder{{"a/../../x", 0o755}}},
+		"link":           {Links: []treeLink{{Path: "x", Target: "../.."}}},
+		"absolute link":  {Links: []treeLink{{Path: "x", Target: "/etc"}}},
+		"chain of links": {Links: []treeLink{{Path: "here", Target: "."}, {Path: "x", Target: "here/.."}}},
+		"folder":         {Folders: []treeFolder{{Path: "a/../../x", Mode: 0o755}}},
 		"wrong part":     {Files: []*treeFile{{Path: "x", Size: 3, Parts: [][3]int64{{1, 0, 3}}}}},
 		"past the part":  {Files: []*treeFile{{Path: "x", Size: 9, Parts: [][3]int64{{0, 0, 9}}}}},
 	} {

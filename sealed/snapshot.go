@@ -42,6 +42,7 @@ type sealedPart struct {
 	lengths []int64 // How much of each piece was there; -1 if it cannot be read.
 	bytes   []byte  // nil: the receiver has it.
 	isHole  bool    // The bytes belong to all holes of this length.
+	isKnown bool    // It is that of the last snapshot, and was not read.
 }
 
 // Large buffers are reused, which limits the memory.
@@ -55,21 +56,40 @@ type snapshot struct {
 	before, parts map[identity]sealedPart // Of the last snapshot, and of this one.
 	lock          sync.Mutex
 	holes         map[int64]sealedPart // Parts that hold only zeros, by length. A sparse file may have thousands of them.
+	names         []string             // Of the parts that are sent, by number.
+	numbers       map[string]int64
+	sizes         map[string]int     // Sealed bytes.
+	wasRead       map[*treeFile]bool // False if all parts of the file are those of the last snapshot.
+}
+
+func newSnapshot(key *Key, out io.Writer, have []string, before map[identity]sealedPart) *snapshot {
+	s := &snapshot{
+		key: key, out: out, has: map[string]bool{}, before: before, parts: map[identity]sealedPart{}, holes: map[int64]sealedPart{},
+		numbers: map[string]int64{}, sizes: map[string]int{}, wasRead: map[*treeFile]bool{},
+	}
+	for _, name := range have {
+		s.has[name] = true
+	}
+	return s
+}
+
+// sendPart sends a part unless it is sent, and returns its number.
+func (s *snapshot) sendPart(name string, size int, bytes []byte) (int64, error) {
+	if number, isSent := s.numbers[name]; isSent {
+		return number, nil
+	}
+	s.numbers[name], s.sizes[name] = int64(len(s.names)), size
+	s.names = append(s.names, name)
+	return s.numbers[name], writeFrame(s.out, name, size, bytes)
 }
 
 // sendContents reads the files, sends the parts with their contents and notes where each file lies.
-func (s *snapshot) sendContents(ctx context.Context, found *tree) error {
-	numbers := map[string]int64{}
-	parts := divide(found.Files)
+func (s *snapshot) sendContents(ctx context.Context, files []*treeFile) error {
+	parts := divide(files)
 	for at, part := range inOrder(parts, s.seal) {
-		number, isSent := numbers[part.name]
-		if !isSent {
-			number = int64(len(found.Parts))
-			numbers[part.name] = number
-			found.Parts = append(found.Parts, part.name)
-			if err := cmp.Or(ctx.Err(), writeFrame(s.out, part.name, part.size, part.bytes)); err != nil {
-				return err
-			}
+		number, err := s.sendPart(part.name, part.size, part.bytes)
+		if err := cmp.Or(ctx.Err(), err); err != nil {
+			return err
 		}
 		if part.bytes != nil && !part.isHole {
 			buffers.Put((*[maxSealed]byte)(part.bytes[:maxSealed]))
@@ -83,21 +103,32 @@ func (s *snapshot) sendContents(ctx context.Context, found *tree) error {
 				offset += length
 			}
 			piece.file.unreadable = piece.file.unreadable || length < 0
+			s.wasRead[piece.file] = s.wasRead[piece.file] || !part.isKnown
 		}
 		if !slices.Contains(part.lengths, -1) {
 			s.parts[part.identity] = part
 		}
 	}
-	found.Files = slices.DeleteFunc(found.Files, func(file *treeFile) bool {
-		file.Size = 0 // It may have become shorter.
+	for _, file := range files {
+		s.wasRead[file] = s.wasRead[file] || file.Size == 0 // A save may just have emptied it.
+		file.Size = 0                                       // It may have become shorter.
 		for _, piece := range file.Parts {
 			file.Size += piece[2]
 		}
-		if file.unreadable {
-			found.skip(file.Path, unreadable)
+	}
+	return nil
+}
+
+// sendEarlier makes a file's entry that of its last whole copy, and names the parts of that.
+func (s *snapshot) sendEarlier(file *treeFile) error {
+	file.Mode, file.MTime, file.Size, file.Parts = file.earlier.mode, file.earlier.mtime, file.earlier.size, [][3]int64{}
+	for _, piece := range file.earlier.pieces {
+		number, err := s.sendPart(piece.name, piece.size, nil)
+		if err != nil {
+			return err
 		}
-		return file.unreadable
-	})
+		file.Parts = append(file.Parts, [3]int64{number, piece.offset, piece.length})
+	}
 	return nil
 }
 
@@ -153,10 +184,11 @@ func divide(files []*treeFile) (parts [][]piece) {
 func (s *snapshot) seal(pieces []piece) sealedPart {
 	hash := sha256.New()
 	for _, piece := range pieces {
-		fmt.Fprintf(hash, "%q %d %d %o %d\n", piece.file.Path, piece.file.MTime, piece.file.Size, piece.file.Mode, piece.offset)
+		fmt.Fprintf(hash, "%q %t %d %d %o %d\n", piece.file.Path, piece.file.Work, piece.file.info.ModTime().UnixNano(), piece.file.Size, piece.file.Mode, piece.offset)
 	}
 	part := sealedPart{identity: identity(hash.Sum(nil)), lengths: make([]int64, len(pieces))}
 	if last, found := s.before[part.identity]; found && s.has[last.name] {
+		last.isKnown = true
 		return last
 	}
 	if len(pieces) == 1 && pieces[0].isHole() {

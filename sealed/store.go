@@ -102,6 +102,18 @@ func (s *Store) readTree(key *Key, name string) (index *tree, missing []string, 
 	return index, nil, index.check()
 }
 
+// readTrees reads the indexes of trees, or returns the names of parts that are missing for that.
+func (s *Store) readTrees(key *Key, roots []string) (trees []*tree, missing []string, err error) {
+	for _, name := range roots {
+		index, absent, err := s.readTree(key, name)
+		if err != nil {
+			return nil, nil, err
+		}
+		trees, missing = append(trees, index), append(missing, absent...)
+	}
+	return trees, missing, nil
+}
+
 func (s *Store) remove(name string) { os.Remove(s.path(name)) }
 
 func (s *Store) path(name string) string { return filepath.Join(s.dir, name) }

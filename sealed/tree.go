@@ -2,10 +2,14 @@ package sealed
 
 import (
 	"bytes"
+	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"slices"
 )
 
 // tree is the index of a folder, as it is sealed.
@@ -17,7 +21,41 @@ type tree struct {
 	Folders []treeFolder `json:"folders"` // empty ones, and others whose mode is not that of plainFolder
 	Skipped []treeSkip   `json:"skipped"`
 	Unnamed int          `json:"unnamed"` // entries that are not delivered and not in Skipped
+	// Shadowed has the entries of the working folder whose paths the output folder has too. They are restored, but not delivered.
+	Shadowed *shadowed `json:"shadowed,omitempty"`
 }
+
+type shadowed struct {
+	Files   []*treeFile  `json:"files"`
+	Links   []treeLink   `json:"links"`
+	Folders []treeFolder `json:"folders"`
+}
+
+// all returns the tree with its shadowed entries among the others.
+func (t *tree) all() *tree {
+	more := cmp.Or(t.Shadowed, &shadowed{})
+	return &tree{
+		Version: t.Version, Parts: t.Parts,
+		Files: slices.Concat(t.Files, more.Files), Links: slices.Concat(t.Links, more.Links), Folders: slices.Concat(t.Folders, more.Folders),
+	}
+}
+
+// only returns the entries that pass a test, shadowed ones too.
+func (t *tree) only(passes func(location) bool) *tree {
+	some := t.all()
+	some.Files = slices.DeleteFunc(some.Files, func(file *treeFile) bool { return !passes(file.location()) })
+	some.Links = slices.DeleteFunc(some.Links, func(link treeLink) bool { return !passes(location{link.Path, link.Work}) })
+	some.Folders = slices.DeleteFunc(some.Folders, func(folder treeFolder) bool { return !passes(location{folder.Path, folder.Work}) })
+	return some
+}
+
+// location is a path in the working folder, or else in the folder that the tree is made of.
+type location struct {
+	path   string
+	isWork bool
+}
+
+func (f *treeFile) location() location { return location{f.Path, f.Work} }
 
 type treeFile struct {
 	Path  string     `json:"path"`
@@ -25,12 +63,20 @@ type treeFile struct {
 	MTime int64      `json:"mtime"` // Unix time, milliseconds
 	Size  int64      `json:"size"`
 	Parts [][3]int64 `json:"parts"` // number of the part, offset in its plain bytes, length
+	// Work: it lies in the working folder.
+	Work bool `json:"work,omitempty"`
+	// Unfinished: a program was writing it, so it is a log or half of a file.
+	Unfinished bool `json:"unfinished,omitempty"`
 
 	// While it is read:
 	root       *os.Root
 	sparse     bool
 	room       int64 // Size without holes.
 	unreadable bool
+	info       fs.FileInfo
+	sample     [sha256.Size]byte // See savedCopy.
+	isOmitted  bool              // It is half-written, and its whole copy is one of the inputs.
+	earlier    *savedCopy        // Its last whole copy, if that takes its place.
 	// While it is written:
 	names []string // Of the tree's parts.
 	left  int      // Pieces that are not written.
@@ -42,6 +88,7 @@ func (f *treeFile) rights() os.FileMode { return os.FileMode(f.Mode)&0o777 | 0o4
 type treeLink struct {
 	Path   string `json:"path"`
 	Target string `json:"target"`
+	Work   bool   `json:"work,omitempty"`
 }
 
 // plainFolder is the mode of folders that follow from the files' paths.
@@ -50,6 +97,7 @@ const plainFolder = 0o755
 type treeFolder struct {
 	Path string `json:"path"`
 	Mode uint32 `json:"mode"`
+	Work bool   `json:"work,omitempty"`
 }
 
 type treeSkip struct {
@@ -88,7 +136,11 @@ func decode(plain []byte, into any) error {
 
 // check returns an error for an index that would write outside its folder.
 func (t *tree) check() error {
+	t = t.all()
 	for _, file := range t.Files {
+		if file == nil {
+			return errors.New("the tree has an empty entry")
+		}
 		if !allowedPath(file.Path) || !file.fits(len(t.Parts)) {
 			return fmt.Errorf("the tree's file %q is not allowed, or its parts do not add up", file.Path)
 		}

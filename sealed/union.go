@@ -16,6 +16,20 @@ type union struct {
 	places  places
 	parts   []string // With contents.
 	keep    []string // Places whose content does not come from the trees.
+	dir     string
+	root    *os.Root // Of dir, while it is written.
+}
+
+// unionOf combines trees for a folder.
+func unionOf(trees []*tree, dir string, keep ...string) *union {
+	u := &union{files: map[string]*treeFile{}, links: map[string]string{}, folders: map[string]os.FileMode{}, places: places{}, keep: keep, dir: dir}
+	for _, index := range trees {
+		u.add(index)
+	}
+	for _, name := range keep {
+		u.places.take(name, true)
+	}
+	return u
 }
 
 // add adds a tree's entries whose places are free. A newer file replaces an older one: after a restart every worker has copies of
@@ -92,18 +106,16 @@ func (u *union) clean(root *os.Root) error {
 	return err
 }
 
-// stretches gives the contents that are to be written, by part.
-func (u *union) stretches() map[string][]stretch {
-	parts := map[string][]stretch{}
+// addStretches adds the contents that are to be written, by part.
+func (u *union) addStretches(parts map[string][]stretch) {
 	for _, file := range u.files {
 		at := int64(0)
 		for _, piece := range file.Parts {
 			name := file.names[piece[0]]
-			parts[name] = append(parts[name], stretch{file, at, piece[1], piece[2]})
+			parts[name] = append(parts[name], stretch{u.root, file, at, piece[1], piece[2]})
 			at += piece[2]
 		}
 	}
-	return parts
 }
 
 // begin makes everything that needs no part.
@@ -127,7 +139,7 @@ func (u *union) begin(root *os.Root) error {
 	}
 	for _, file := range u.files {
 		if len(file.Parts) == 0 {
-			if err := (stretch{file: file}).write(root, nil, false); err != nil {
+			if err := (stretch{root: root, file: file}).write(nil, false); err != nil {
 				return err
 			}
 		}

@@ -45,6 +45,14 @@ type Session struct {
 type Set struct {
 	lock   sync.Mutex
 	byName map[string]*Session
+	had    map[string]bool
+}
+
+// Had tells whether a session of this name ever began in this pod.
+func (s *Set) Had(name string) bool {
+	s.lock.Lock()
+	defer s.lock.Unlock()
+	return s.had[name]
 }
 
 // Find returns nil if there is no such session, or if it has ended.
@@ -66,9 +74,9 @@ func (s *Set) Add(name string, streams io.ReadWriteCloser) (*Session, error) {
 	added.news = sync.NewCond(&added.lock)
 	added.away = time.AfterFunc(callerReturnsWithin, added.end)
 	if s.byName == nil {
-		s.byName = map[string]*Session{}
+		s.byName, s.had = map[string]*Session{}, map[string]bool{}
 	}
-	s.byName[name] = added
+	s.byName[name], s.had[name] = added, true
 	go added.collect()
 	return added, nil
 }

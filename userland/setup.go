@@ -12,9 +12,10 @@ import (
 const SetupScript = "DEKUPER_SETUP"
 
 // Setup runs the task's setup once in this container, and then becomes the command. Other commands wait for the setup. The file
-// `done` is empty until the setup has succeeded. It returns only if the command cannot start.
-func Setup(done string, command []string) (exitCode int, err error) {
-	if err := setUp(os.Getenv(SetupScript), done); err != nil {
+// `done` is empty until the setup has succeeded. `then` runs between the two, for one command at a time. Setup returns only if the
+// command cannot start.
+func Setup(done string, then func() error, command []string) (exitCode int, err error) {
+	if err := setUp(os.Getenv(SetupScript), done, then); err != nil {
 		exitCode = NotStarted
 		if ended := (*exec.ExitError)(nil); errors.As(err, &ended) && ended.ExitCode() > 0 {
 			exitCode = ended.ExitCode()
@@ -25,7 +26,7 @@ func Setup(done string, command []string) (exitCode int, err error) {
 }
 
 // setUp writes into the file `done` when the script has succeeded.
-func setUp(script, done string) error {
+func setUp(script, done string, then func() error) error {
 	file, err := os.OpenFile(done, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return err
@@ -37,14 +38,18 @@ func setUp(script, done string) error {
 	if err != nil {
 		return err
 	}
-	if info, err := file.Stat(); err != nil || info.Size() > 0 {
+	if info, err := file.Stat(); err != nil {
 		return err
+	} else if info.Size() > 0 {
+		return then()
 	}
 	shell := exec.Command("sh", "-e", "-c", script)
 	shell.Stdout, shell.Stderr = os.Stdout, os.Stderr
 	if err := shell.Run(); err != nil {
 		return err
 	}
-	_, err = file.WriteString("done\n")
-	return err
+	if _, err := file.WriteString("done\n"); err != nil {
+		return err
+	}
+	return then()
 }

@@ -37,6 +37,8 @@ type Order struct {
 	Redirect bool
 	// Terminal gives the command a terminal of this size.
 	Terminal *frames.Size
+	// Question asks the first process instead of starting a command. The answer is JSON.
+	Question string
 }
 
 // Container is the task's container.

@@ -17,6 +17,7 @@ import (
 	"dekuper.io/internet/redirect"
 	"dekuper.io/sessions/frames"
 	"dekuper.io/userland"
+	"dekuper.io/userland/stats"
 )
 
 // The file in which the kernel counts out-of-memory kills: with version 2 of cgroups, with version 1, and where neither is visible.
@@ -24,6 +25,8 @@ var memoryEvents = []string{"/sys/fs/cgroup/memory.events", "/sys/fs/cgroup/memo
 
 // first is the first process of the container. It also reaps the orphans there.
 type first struct {
+	root     paths.Root
+	disk     *stats.DiskMeter
 	ends     chan struct{} // Closes when the kubelet ends the container.
 	log      *os.File      // The pipe for the output of the task's own commands. The helper holds its other end, so that the last output is not lost.
 	commands sync.WaitGroup
@@ -41,7 +44,8 @@ func Run(root paths.Root) (int, error) {
 	signals := make(chan os.Signal, 64)
 	signal.Notify(signals, syscall.SIGCHLD, syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT,
 		syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2)
-	f := &first{ends: make(chan struct{}), running: map[int]chan syscall.WaitStatus{}}
+	disk := stats.NewDiskMeter(string(root), root.Input(), root.Output(), root.Checkpoint(), root.Temporary())
+	f := &first{root: root, disk: disk, ends: make(chan struct{}), running: map[int]chan syscall.WaitStatus{}}
 	f.redirect = sync.OnceValues(func() (*redirect.Redirect, error) { return redirect.New(mesh.Ask(root.MeshSocket())) })
 	commands, helperGone, over := make(chan command), make(chan error, 1), make(chan struct{})
 	go func() { helperGone <- f.follow(root.MainSocket(), commands) }()
@@ -110,6 +114,10 @@ func (f *first) follow(socket string, commands chan<- command) error {
 		next := command{orders: files[0], streams: files[1]}
 		if json.NewDecoder(next.orders).Decode(&next.Order) != nil {
 			closeAll(files...)
+			continue
+		}
+		if next.Question != "" {
+			go f.answer(next)
 			continue
 		}
 		if next.IsTask {

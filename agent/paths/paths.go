@@ -36,6 +36,12 @@ func (r Root) Parts() string { return r.join("dekuper/private/parts") }
 // SetupDone is a file of the task's container. It is empty until the task's setup has succeeded.
 func (r Root) SetupDone() string { return r.join("tmp/.dekuper-setup") }
 
+// Temporary is the task's /tmp.
+func (r Root) Temporary() string { return r.join("tmp") }
+
+// Cache is where programs keep downloads, for a user with this home.
+func (r Root) Cache(home string) string { return r.join(filepath.Join(home, ".cache")) }
+
 // Input, Output and Checkpoint are the task's own folders.
 func (r Root) Input() string      { return r.join("input") }
 func (r Root) Output() string     { return r.join("output") }

@@ -32,6 +32,9 @@ func (s *server) exec(w http.ResponseWriter, r *http.Request) error {
 		return nil
 	}
 	if query.Get("again") == "true" {
+		if !s.callers.Had(name) {
+			return refuse(http.StatusGone, "the command has ended meanwhile: its pod was replaced")
+		}
 		return refuse(http.StatusGone, "the command has ended meanwhile")
 	}
 	streams, err := s.startBeside(r)

@@ -19,12 +19,15 @@ import (
 	"dekuper.io/sealed"
 )
 
+// mostNamed is how many half-written files the log names.
+const mostNamed = 10
+
 type openOrder struct {
 	Seed, Salt hexadecimal // Of the task's key. Empty: only `Trees` are opened.
 	Trees      []keyedTree // In the inputs' folder, beside the tree `Inputs`.
 	Inputs     string      // Root of a tree, "" for none.
 	Checkpoint []string    // Roots by rank.
-	// Output has the root of what earlier attempts wrote at this Place, the command's NODE_RANK. nil: /output stays as it is.
+	// Output has the root of what earlier attempts wrote at this Place, the command's NODE_RANK. nil: /output and the working folder stay as they are.
 	Output []string
 	Place  int
 	// Attempt is the attempt that needs the files. If it has started already, the files are not changed.
@@ -114,17 +117,19 @@ func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (mi
 	// Opening deletes the parts, so do it once for an order: the output may need the same ones.
 	if name := fmt.Sprint(order.Attempt, order.Checkpoint); name != s.openedCheckpoint {
 		s.openedCheckpoint = ""
-		if missing, err = sealed.Open(ctx, key, s.store, order.Checkpoint, s.root.Checkpoint()); err != nil || len(missing) > 0 {
+		if missing, err = s.folders["checkpoint"].Restore(ctx, key, s.store, order.Checkpoint); err != nil || len(missing) > 0 {
 			return missing, err
 		}
 		s.openedCheckpoint = name
 	}
-	// A pod that keeps its place has newer files than any snapshot.
+	// A pod that keeps its place has newer files than any snapshot, except for those that are half-written.
 	if order.Output != nil && (s.opened.Output == nil || order.Place != s.opened.Place) {
 		s.opened.Output = nil // Until it is complete, the folder belongs to no place.
 		if missing, err = s.folders["output"].Restore(ctx, key, s.store, order.Output); err != nil || len(missing) > 0 {
 			return missing, err
 		}
+	} else if missing, err = s.folders["output"].Repair(ctx, key, s.store, order.Output, s.Cut()); err != nil || len(missing) > 0 {
+		return missing, err
 	}
 	s.opened, s.openedCheckpoint = order, ""
 	return nil, nil
@@ -178,19 +183,34 @@ func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 		return refuse(http.StatusConflict, "The agent has no key yet; `POST /open` gives it one.")
 	}
 	state, _ := s.Now()
-	wish := sealed.Wish{MaxBytes: order.MaxBytes, Have: order.Have, Ended: state.Phase == task.Ended}
-	leftOut, err := folder.Snapshot(r.Context(), key, w, wish)
+	wish := sealed.Wish{MaxBytes: order.MaxBytes, Have: order.Have, Ended: state.Phase == task.Ended, Writing: s.Writing}
+	report, err := folder.Snapshot(r.Context(), key, w, wish)
 	if err != nil {
 		panic(http.ErrAbortHandler) // After the first bytes, only a broken stream can report an error.
 	}
-	s.lock.Lock()
-	defer s.lock.Unlock()
-	if leftOut > 0 && state.Phase == task.Running && s.warned < state.Attempt {
-		s.warned = state.Attempt
-		fmt.Fprintf(s.log, "dekuper: /%s is larger than the %d MiB that are delivered. Its largest files are left out: %d MiB.\n",
-			order.Folder, order.MaxBytes>>20, leftOut>>20)
+	if report.LeftOut > 0 {
+		setting := map[string]string{"output": "output.maxSize", "checkpoint": "resources.storage"}[order.Folder]
+		s.warnOnce(fmt.Sprint(state.Attempt, order.Folder),
+			"/%s is larger than the %d MiB that are delivered. Its largest files are left out: %d MiB. Raise `%s`.",
+			order.Folder, order.MaxBytes>>20, report.LeftOut>>20, setting)
+	}
+	for _, path := range report.HalfWritten[:min(len(report.HalfWritten), mostNamed)] {
+		if wish.Ended {
+			s.warnOnce(fmt.Sprint(state.Attempt, order.Folder, "/", path),
+				"%s was half-written when the command ended. The %s keeps its last whole copy.", path, order.Folder)
+		}
 	}
 	return nil
+}
+
+// warnOnce writes a line into the log, unless there has been one about this subject.
+func (s *server) warnOnce(subject, format string, values ...any) {
+	s.lock.Lock()
+	defer s.lock.Unlock()
+	if !s.warned[subject] {
+		s.warned[subject] = true
+		fmt.Fprintf(s.log, "dekuper: "+format+"\n", values...)
+	}
 }
 
 // openDirect allows requests with a token to transfer parts over TCP, which is faster than the daemon's exec.

@@ -40,8 +40,8 @@ type server struct {
 	lock      sync.Mutex  // Guards the fields below.
 	key       *sealed.Key // nil before the first `POST /open`.
 	peerToken string
-	partToken string // Lets the daemon move parts over TCP. "" before `PUT /direct`.
-	warned    int    // The attempt whose log says that its output is too large.
+	partToken string          // Lets the daemon move parts over TCP. "" before `PUT /direct`.
+	warned    map[string]bool // What the log has been told about snapshots.
 
 	opened           openOrder // The last completed order. `Turn` guards it and the next field.
 	openedTrees      []string  // Roots.
@@ -66,13 +66,14 @@ func Serve(root paths.Root, peers string) error {
 		return err
 	}
 	log := &task.Log{}
-	main, err := container.Await(root.MainSocket(), log)
+	mask := task.NewMask(log)
+	main, err := container.Await(root.MainSocket(), mask)
 	if err != nil {
 		return err
 	}
 	s := &server{
-		Attempts: task.NewAttempts(root, main, log), root: root, log: log, store: store,
-		mesh: &mesh.Mesh{Port: remote.Port},
+		Attempts: task.NewAttempts(root, main, mask, log), root: root, log: log, store: store,
+		mesh: &mesh.Mesh{Port: remote.Port}, warned: map[string]bool{},
 		folders: map[string]*sealed.Folder{
 			"output":     sealed.NewOutput(root.Output(), root.Input()),
 			"checkpoint": sealed.NewFolder(root.Checkpoint(), true),

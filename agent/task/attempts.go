@@ -11,7 +11,9 @@ import (
 	"dekuper.io/agent/container"
 	"dekuper.io/agent/paths"
 	"dekuper.io/internet/proxy"
+	"dekuper.io/sealed"
 	"dekuper.io/sessions/frames"
+	"dekuper.io/userland"
 )
 
 // ErrNotStarted means that the worker does not run the attempt that a command belongs to.
@@ -32,7 +34,10 @@ type Order struct {
 	RunSeconds int
 	Workers    []string // IP addresses by rank; empty for a worker that is missing.
 	Slots      int      // MPI processes for each worker.
-	Hosts      string   `json:"-"` // More lines for /etc/hosts.
+	Secrets    []string // Names of the variables whose values are masked in the log.
+	// StorageBytes is how much the container may write before the command is ended. 0: no limit.
+	StorageBytes int64
+	Hosts        string `json:"-"` // More lines for /etc/hosts.
 }
 
 // Attempts starts and ends the task's command, one attempt after the other.
@@ -40,6 +45,7 @@ type Attempts struct {
 	root      paths.Root
 	container *container.Container
 	log       *Log
+	mask      *Mask // Between the commands' output and the log.
 	News      News
 	Traffic   proxy.Traffic
 
@@ -52,11 +58,13 @@ type Attempts struct {
 	command *container.Command
 	told    string        // Why the command was told to end, "" if it was not.
 	over    chan struct{} // Closes when the newest attempt has ended.
+	writers *writers      // Of the newest attempt.
+	cut     sealed.Cut    // What its end has done to its files.
 }
 
-// NewAttempts begins with no attempt.
-func NewAttempts(root paths.Root, main *container.Container, log *Log) *Attempts {
-	a := &Attempts{root: root, container: main, log: log, state: State{Phase: Waiting}}
+// NewAttempts begins with no attempt. The container writes to mask, and mask to log.
+func NewAttempts(root paths.Root, main *container.Container, mask *Mask, log *Log) *Attempts {
+	a := &Attempts{root: root, container: main, mask: mask, log: log, state: State{Phase: Waiting}}
 	go func() {
 		select {
 		case <-main.Ready:
@@ -79,7 +87,7 @@ func (a *Attempts) Now() (State, Order) {
 	a.lock.Lock()
 	defer a.lock.Unlock()
 	state := a.state
-	state.LogBytes = a.log.size()
+	state.LogBytes, state.Features = a.log.size(), features
 	state.Sent, state.Received = a.Traffic.Sent.Load(), a.Traffic.Received.Load()
 	return state, a.order
 }
@@ -113,26 +121,47 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 	if err := writeHosts(a.root, order); err != nil {
 		return err
 	}
+	if order.Env[userland.SetupScript] == "" { // Otherwise `agent setup` does it.
+		if err := sealed.Unstage(a.root.Input()); err != nil {
+			return err
+		}
+	}
+	for _, name := range order.Secrets {
+		a.mask.Add(order.Env[name])
+	}
 	kills := a.container.MemoryKills()
 	order.IsTask = true
 	command, err := a.container.Start(order.Order)
 	if err != nil {
 		return err
 	}
-	over := make(chan struct{})
+	over, writing := make(chan struct{}), &writers{look: a.container.Writers, memoryKills: a.container.MemoryKills, kills: kills}
 	a.change(func(state *State) {
-		a.order, a.command, a.told, a.over = order, command, "", over
+		a.order, a.command, a.told, a.over, a.writers = order, command, "", over, writing
 		*state = State{Phase: Running, Ready: state.Ready, Attempt: order.Attempt, Workers: present(order.Workers), StartedAt: time.Now().UnixMilli()}
 	})
+	go writing.follow(over)
+	if order.StorageBytes > 0 {
+		go a.watchStorage(order.StorageBytes, over)
+	}
 	go func() {
 		defer close(over)
 		limit := time.AfterFunc(time.Duration(order.RunSeconds)*time.Second, func() { a.end(TimeLimit) })
 		defer limit.Stop()
 		exitCode, err := command.Wait() // The last output arrives before the news of the end.
 		kills := a.container.MemoryKills() - kills
+		a.mask.Flush()
+		a.lock.Lock()
+		told := a.told
+		a.lock.Unlock()
+		cut := writing.cut(ending{exitCode, told != "", kills > 0, time.Now()})
+		if told == DiskFull {
+			a.container.ClearCaches() // The kubelet must not delete the pod while its files are copied.
+		}
 		a.change(func(state *State) {
+			a.cut = cut
 			state.Phase, state.EndedAt, state.ExitCode = Ended, time.Now().UnixMilli(), &exitCode
-			state.Reason = endReason(exitCode, err != nil, a.told, kills)
+			state.Reason = endReason(exitCode, err != nil, told, kills)
 		})
 	}()
 	return nil
@@ -182,12 +211,17 @@ func (a *Attempts) Stop(reason string) {
 	a.end(reason)
 }
 
-// end ends the command if it runs. The first reason counts.
-func (a *Attempts) end(reason string) {
+// end ends the command if it runs. The first reason counts: it returns false for later ones.
+func (a *Attempts) end(reason string) bool {
 	a.lock.Lock()
-	defer a.lock.Unlock()
-	if a.state.Phase == Running && a.told == "" {
+	command, writing, isFirst := a.command, a.writers, a.state.Phase == Running && a.told == ""
+	if isFirst {
 		a.told = reason
-		a.command.End()
 	}
+	a.lock.Unlock()
+	if isFirst {
+		writing.beforeTerm()
+		command.End()
+	}
+	return isFirst
 }

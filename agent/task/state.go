@@ -13,9 +13,19 @@ type State struct {
 	Reason    string `json:"reason,omitempty"`
 	LogBytes  int64  `json:"logBytes"`
 	// Bytes to and from the Internet.
-	Sent     int64 `json:"sent,omitempty"`
-	Received int64 `json:"received,omitempty"`
+	Sent     int64    `json:"sent,omitempty"`
+	Received int64    `json:"received,omitempty"`
+	Features []string `json:"features"`
 }
+
+// features are what this agent can do beyond release 0.1.0, by the names in protocol/src/features.ts.
+var features = []string{"restore", "mask-secrets"}
+
+// Exit codes after a signal, as in a shell.
+const (
+	exitSignals = 128
+	exitKilled  = exitSignals + 9
+)
 
 // Phases.
 const (
@@ -30,6 +40,7 @@ const (
 	Stopped     = "stopped"
 	TimeLimit   = "time-limit"
 	Peer        = "peer" // Another worker's command failed, or the next attempt begins.
+	DiskFull    = "disk-full"
 	outOfMemory = "out-of-memory"
 	killed      = "killed" // The whole container died under the command.
 )
@@ -39,7 +50,7 @@ func endReason(exitCode int, containerGone bool, told string, memoryKills int) s
 	switch {
 	case told != "":
 		return told
-	case memoryKills > 0 && exitCode == 137:
+	case memoryKills > 0 && exitCode == exitKilled:
 		return outOfMemory
 	case containerGone:
 		return killed

@@ -1,0 +1,69 @@
+package container
+
+import (
+	"encoding/json"
+	"os"
+	"time"
+
+	"dekuper.io/userland/stats"
+)
+
+// Questions that only a process of the task's container can answer.
+const (
+	askWriters = "writers"
+	askDisk    = "disk"
+	askToClear = "clear"
+)
+
+// Maximum time for an answer. Counting a disk with millions of files takes longer than the others.
+const (
+	writersWithin = 10 * time.Second
+	diskWithin    = 5 * time.Minute
+)
+
+// Writers returns the files in the task's folders that processes of the container have open for writing.
+func (c *Container) Writers() (files []stats.OpenFile, err error) {
+	err = c.ask(askWriters, writersWithin, &files)
+	return files, err
+}
+
+// Disk measures what the container has written.
+func (c *Container) Disk() (use stats.DiskUse, err error) {
+	err = c.ask(askDisk, diskWithin, &use)
+	return use, err
+}
+
+// ClearCaches deletes what is in /tmp and in the user's cache. Neither is delivered.
+func (c *Container) ClearCaches() error { return c.ask(askToClear, diskWithin, &struct{}{}) }
+
+func (c *Container) ask(question string, within time.Duration, answer any) error {
+	select {
+	case <-c.Ready:
+	default:
+		return ErrGone
+	}
+	command, err := c.Start(Order{Question: question})
+	if err != nil {
+		return err
+	}
+	defer command.Close()
+	command.SetDeadline(time.Now().Add(within))
+	return json.NewDecoder(command).Decode(answer)
+}
+
+// answer answers a question of the helper. It starts no process, so it works while the task uses all that it may have.
+func (f *first) answer(c command) {
+	defer closeAll(c.orders, c.streams)
+	var answer any = struct{}{}
+	switch c.Question {
+	case askWriters:
+		answer = stats.OpenFiles(f.root.Input(), f.root.Output(), f.root.Checkpoint())
+	case askDisk:
+		answer = f.disk.Measure()
+	case askToClear:
+		for _, folder := range []string{f.root.Temporary(), f.root.Cache(os.Getenv("HOME"))} {
+			os.RemoveAll(folder) // It empties a volume, too, and fails only for the volume itself.
+		}
+	}
+	json.NewEncoder(c.streams).Encode(answer)
+}

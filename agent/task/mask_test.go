@@ -1,0 +1,64 @@
+package task
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+)
+
+const token = "hf_0123456789abcdef"
+
+func maskOf(values ...string) (*Mask, *strings.Builder) {
+	var log strings.Builder
+	mask := NewMask(&log)
+	for _, value := range values {
+		mask.Add(value)
+	}
+	return mask, &log
+}
+
+func TestSecretsAreMaskedHoweverTheOutputIsSplit(t *testing.T) {
+	const key = "-----BEGIN KEY-----\nAAAABBBBCCCC\n}\n-----END KEY-----\n"
+	for text, want := range map[string]string{
+		"+ train --token " + token + "\n": "+ train --token ***\n",
+		token + token + " hf_0 " + token:  "****** hf_0 ***",
+		"hf_01" + token + "-and-more!":    "hf_01***!",
+		"abcdefgh12345678 abababababab.":  "*** ***.",
+		key:                               "***\n",
+		"1: AAAABBBBCCCC\r\n2: }\r\n":     "1: ***\r\n2: }\r\n",
+		`'it'\''s a "pass"' "it's a \"pass\"" ?p=it%27s+a+%22pass%22`: `'***' "***" ?p=***`,
+	} {
+		for seed := range uint64(200) {
+			mask, log := maskOf(token, token+"-and-more", "abcdefgh1234", "gh12345678", "abababab", key, `it's a "pass"`, "", " ")
+			random := rand.New(rand.NewPCG(seed, 0))
+			for rest := text; rest != ""; {
+				length := 1 + random.IntN(min(len(rest), 1+int(seed)))
+				mask.Write([]byte(rest[:length]))
+				rest = rest[length:]
+			}
+			if mask.Flush(); log.String() != want {
+				t.Fatalf("seed %d: got %q, wanted %q", seed, log, want)
+			}
+		}
+	}
+}
+
+func TestOnlyTheBeginningOfASecretIsHeldBack(t *testing.T) {
+	mask, log := maskOf(token)
+	for _, step := range [][2]string{{"\r 10%|#", "\r 10%|#"}, {"Name: hf_", "Name: "}, {"x", "hf_x"}, {token, "***"}} {
+		log.Reset()
+		if mask.Write([]byte(step[0])); log.String() != step[1] {
+			t.Errorf("after %q: got %q, wanted %q", step[0], log, step[1])
+		}
+	}
+}
+
+func TestMuchOfASecretStaysMaskedWhenTheCommandEndsInItsMiddle(t *testing.T) {
+	for text, want := range map[string]string{"path": "path", "is " + token[:12]: "is ***"} {
+		mask, log := maskOf(token)
+		mask.Write([]byte(text))
+		if mask.Flush(); log.String() != want {
+			t.Errorf("got %q, wanted %q", log, want)
+		}
+	}
+}

@@ -1,0 +1,199 @@
+package sealed
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+const (
+	// A file that stays open for longer is no save, but a log or a database.
+	longestSave = 10 * time.Minute
+	// The same for a file that is still shorter than its last whole copy.
+	longestShortSave = time.Hour
+
+	// Files that changed this shortly before a command failed may have been cut off, even if nobody saw them open.
+	lastMoments = 2 * time.Second
+	// That is assumed only for files that had this many bytes. A status file often becomes shorter at the end.
+	smallestKilledSave = 512
+	smallestFailedSave = 1 << 20
+)
+
+// logEndings mark files that programs empty at their start, and then keep open.
+var logEndings = []string{".log", ".out", ".err"}
+
+// saveEndings mark formats that cannot be loaded unless they are complete.
+var saveEndings = []string{".ckpt", ".keras", ".msgpack", ".npz", ".pkl", ".pt", ".pth", ".safetensors"}
+
+// isHalfOfASave tells whether a file is not worth restoring. A script that loads its newest save would fail on it in every attempt.
+func isHalfOfASave(file *treeFile) bool {
+	return file.Unfinished && slices.Contains(saveEndings, path.Ext(file.Path))
+}
+
+// FileID identifies a file in all containers of a pod.
+type FileID struct{ Device, Inode uint64 }
+
+// IDOf returns the identity of a file.
+func IDOf(info fs.FileInfo) FileID {
+	stat := info.Sys().(*syscall.Stat_t)
+	return FileID{uint64(stat.Dev), stat.Ino}
+}
+
+// Cut tells what the end of a command has done to the files that it wrote. The zero value: nothing.
+type Cut struct {
+	// Broken files were open when their writers died. Doubtful ones were open too, but the writers may have finished them.
+	Broken, Doubtful map[FileID]bool
+	// FailedAt is when the command failed by itself or was killed. IsKilled: a signal ended it.
+	FailedAt time.Time
+	IsKilled bool
+}
+
+// breaks tells whether the cut has left a file half-written. wholeSize is that of its last whole copy, 0 if there is none.
+func (c Cut) breaks(info fs.FileInfo, wholeSize int64) bool {
+	id := IDOf(info)
+	if c.Broken[id] {
+		return true
+	}
+	smallest := int64(smallestFailedSave)
+	if c.IsKilled {
+		smallest = smallestKilledSave
+	}
+	isRecent := !c.FailedAt.IsZero() && wholeSize >= smallest && c.FailedAt.Sub(info.ModTime()) < lastMoments
+	// Saves of the same state differ a little in their size.
+	return (c.Doubtful[id] || isRecent) && info.Size() < wholeSize-wholeSize/100
+}
+
+// isLog tells by its name whether a file is useful at any moment.
+func isLog(name string) bool {
+	base := path.Base(name)
+	return slices.Contains(logEndings, path.Ext(base)) || base == "log" || base == "log.txt" || strings.Contains(base, ".tfevents.")
+}
+
+// logsAmong returns the files that have a log's name, or that have been open for longer than any save.
+func (f *Folder) logsAmong(files []*treeFile) map[location]bool {
+	logs := map[location]bool{}
+	for _, file := range files {
+		since, isOpen := f.openSince[IDOf(file.info)]
+		if isLog(file.Path) || isOpen && f.now().Sub(since) > longestSave {
+			logs[file.location()] = true
+		}
+	}
+	return logs
+}
+
+// settle decides for each file whether it is whole, and what takes its place if it is not. It returns true if a save is under way.
+func (f *Folder) settle(files []*treeFile, wish Wish, has map[string]bool) (isSaving bool) {
+	var open map[FileID]bool
+	var cut Cut
+	if wish.Writing != nil {
+		open, cut = wish.Writing()
+	}
+	if f.openSince == nil {
+		f.openSince = map[FileID]time.Time{}
+	}
+	for id := range f.openSince {
+		if !open[id] {
+			delete(f.openSince, id)
+		}
+	}
+	for _, file := range files {
+		id, whole := IDOf(file.info), f.copies[file.location()].held(has)
+		wholeSize := f.inputs[file.location()].size
+		if whole != nil {
+			wholeSize = whole.size
+		}
+		if open[id] && f.openSince[id].IsZero() {
+			f.openSince[id] = f.now()
+		}
+		openFor := f.now().Sub(f.openSince[id])
+		isLong := open[id] && openFor > longestSave
+		switch {
+		case !open[id] && !cut.breaks(file.info, wholeSize):
+			last := f.unfinished[file.location()]
+			file.Unfinished = last != nil && last.matches(file)
+		case isLong && (file.Size >= wholeSize || openFor > longestShortSave):
+			file.Unfinished = true
+		default:
+			f.setAside(file, whole)
+			isSaving = isSaving || file.earlier != nil && open[id] && !isLong && !file.earlier.matches(file)
+		}
+	}
+	return isSaving
+}
+
+// setAside handles a file that a program has not finished. Its whole copy takes its place, unless the file only continues that.
+func (f *Folder) setAside(file *treeFile, whole *savedCopy) {
+	input, isInput := f.inputs[file.location()]
+	switch {
+	case isLog(file.Path):
+		file.Unfinished = true
+	case whole != nil && (whole.matches(file) || !whole.isContinuedBy(file)):
+		file.earlier = whole
+	case whole == nil && isInput && !input.isContinuedBy(file):
+		file.isOmitted = true
+	default:
+		file.Unfinished = true
+	}
+}
+
+// hasChanged tells whether a file is no longer as it was listed.
+func (f *treeFile) hasChanged() bool {
+	now, err := f.root.Lstat(f.Path)
+	return err != nil || !os.SameFile(now, f.info) || now.Size() != f.info.Size() || !now.ModTime().Equal(f.info.ModTime())
+}
+
+// brokenBy returns the files that a cut has left half-written, and that have a whole copy.
+func (f *Folder) brokenBy(cut Cut) map[location]bool {
+	broken := map[location]bool{}
+	for isWork, dir := range map[bool]string{false: f.dir, true: f.work} {
+		root, err := os.OpenRoot(dir)
+		if err != nil {
+			continue
+		}
+		defer root.Close()
+		for at, whole := range f.copies {
+			if at.isWork != isWork {
+				continue
+			}
+			info, err := root.Lstat(at.path)
+			if err != nil || !info.Mode().IsRegular() || !cut.breaks(info, whole.size) {
+				continue
+			}
+			file := fileOf(root, at, info)
+			if f.setAside(file, whole); file.earlier != nil && !whole.matches(file) {
+				broken[at] = true
+			}
+		}
+	}
+	return broken
+}
+
+// mostInputs bounds the memory and the time for remembering inputs. Saves lie near the top of a folder, and data sets below.
+const mostInputs = 10_000
+
+// inputsIn describes the files in dir, level by level. Only the consumer has their contents.
+func inputsIn(dir string) map[location]savedCopy {
+	inputs := map[location]savedCopy{}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return inputs
+	}
+	defer root.Close()
+	for folders := []string{"."}; len(folders) > 0 && len(inputs) < mostInputs; folders = folders[1:] {
+		entries, _ := os.ReadDir(filepath.Join(dir, folders[0]))
+		for _, entry := range entries[:min(len(entries), mostInputs/10)] {
+			name := path.Join(folders[0], entry.Name())
+			if entry.IsDir() {
+				folders = append(folders, name)
+			} else if info, err := entry.Info(); err == nil && info.Mode().IsRegular() {
+				inputs[location{name, true}] = savedCopy{size: info.Size(), sample: sampleOf(root, name, info.Size())}
+			}
+		}
+	}
+	return inputs
+}

@@ -1,0 +1,144 @@
+package sealed
+
+import (
+	"cmp"
+	"path"
+	"slices"
+)
+
+// fit removes the files that are not sent, and those beyond maxBytes: the largest ones, and those of the working folder before the
+// others. It returns the bytes that do not fit.
+func (l *listing) fit(maxBytes int64) (leftOut int64) {
+	delivered := places{}
+	for _, file := range l.Files {
+		if !file.Work {
+			delivered.take(file.Path, true)
+		}
+	}
+	order := func(file *treeFile) int {
+		switch {
+		case !file.Work:
+			return 0
+		case !delivered[file.Path]:
+			return 1
+		}
+		return 2
+	}
+	roomOf := func(file *treeFile) int64 {
+		if file.earlier != nil {
+			return file.earlier.room
+		}
+		return file.room
+	}
+	slices.SortStableFunc(l.Files, func(a, b *treeFile) int {
+		return cmp.Or(cmp.Compare(order(a), order(b)), cmp.Compare(roomOf(a), roomOf(b)))
+	})
+	l.Files = slices.DeleteFunc(l.Files, func(file *treeFile) bool {
+		switch {
+		case file.isOmitted:
+			l.halfWritten = append(l.halfWritten, file.Path)
+		case file.unreadable && file.earlier == nil:
+			l.skip(file.Path, unreadable)
+		case roomOf(file) <= maxBytes:
+			maxBytes -= roomOf(file)
+			return false
+		case file.Work && delivered[file.Path]:
+			l.skip(file.Path, badName)
+		default:
+			l.skip(file.Path, tooLarge)
+			leftOut += roomOf(file)
+		}
+		return true
+	})
+	return leftOut
+}
+
+// index makes the tree of a listing whose contents are sent. names are the parts that its files refer to by their numbers.
+// Both folders share the tree's paths, and the working folder gives way.
+func (l *listing) index(names []string) *tree {
+	t := &tree{Version: version, Parts: []string{}, Files: []*treeFile{}, Links: []treeLink{}, Folders: []treeFolder{}, Skipped: []treeSkip{}}
+	t.Skipped, t.Unnamed = append(t.Skipped, l.Skipped...), l.Unnamed
+	slices.SortFunc(l.Files, func(a, b *treeFile) int { return cmp.Compare(a.Path, b.Path) })
+	slices.SortFunc(l.Links, func(a, b treeLink) int { return cmp.Compare(a.Path, b.Path) })
+	slices.SortFunc(l.Folders, func(a, b treeFolder) int { return cmp.Compare(a.Path, b.Path) })
+	taken, travels := places{}, l.parents()
+	behind := &shadowed{[]*treeFile{}, []treeLink{}, []treeFolder{}}
+	for _, isWork := range []bool{false, true} {
+		for _, folder := range l.Folders {
+			if folder.Work != isWork {
+				continue
+			}
+			at := location{folder.Path, isWork}
+			isFree := taken.take(folder.Path, false)
+			switch {
+			case l.filled[at] && (folder.Mode == plainFolder || !travels[at]): // It follows from its entries, or has only inputs.
+			case isFree:
+				t.Folders = append(t.Folders, folder)
+			default:
+				behind.Folders = append(behind.Folders, folder)
+			}
+		}
+		for _, file := range l.Files {
+			if file.Work == isWork && taken.take(file.Path, true) {
+				t.Files = append(t.Files, file)
+			} else if file.Work == isWork {
+				behind.Files = append(behind.Files, file)
+				t.skip(file.Path, badName)
+			}
+		}
+		for _, link := range l.Links {
+			if link.Work == isWork && taken.take(link.Path, true) {
+				t.Links = append(t.Links, link)
+			} else if link.Work == isWork {
+				behind.Links = append(behind.Links, link)
+				t.skip(link.Path, badName)
+			}
+		}
+	}
+	slices.SortFunc(t.Files, func(a, b *treeFile) int { return cmp.Compare(a.Path, b.Path) })
+	if len(behind.Files)+len(behind.Links)+len(behind.Folders) > 0 {
+		t.Shadowed = behind
+	}
+	t.number(names)
+	return t
+}
+
+// number lists the parts that the tree's files use, in the order of names, and makes the files refer to that list.
+func (t *tree) number(names []string) {
+	files := t.all().Files
+	isUsed := make([]bool, len(names))
+	for _, file := range files {
+		for _, piece := range file.Parts {
+			isUsed[piece[0]] = true
+		}
+	}
+	numbers := make([]int64, len(names))
+	for at, name := range names {
+		if isUsed[at] {
+			numbers[at] = int64(len(t.Parts))
+			t.Parts = append(t.Parts, name)
+		}
+	}
+	for _, file := range files {
+		for at, piece := range file.Parts {
+			file.Parts[at][0] = numbers[piece[0]]
+		}
+	}
+}
+
+// parents returns the folders of all files and links.
+func (l *listing) parents() map[location]bool {
+	found := map[location]bool{}
+	add := func(name string, isWork bool) {
+		for folder := path.Dir(name); folder != "." && !found[location{folder, isWork}]; folder = path.Dir(folder) {
+			found[location{folder, isWork}] = true
+		}
+	}
+	for _, file := range l.Files {
+		add(file.Path, file.Work)
+	}
+	for _, link := range l.Links {
+		add(link.Path, link.Work)
+	}
+	return found
+}

@@ -1,0 +1,71 @@
+package stats
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+)
+
+// DiskUse is what a container has written, in bytes, counted as the kubelet does.
+type DiskUse struct {
+	Total int64
+	// Largest is the most in one volume, or in the container's own file system.
+	Largest int64
+}
+
+// DiskMeter measures the volumes of a container, and what was written into the file system of its image.
+type DiskMeter struct {
+	root    string
+	volumes []string
+	began   time.Time
+}
+
+// NewDiskMeter must be called when the container starts. Files outside the volumes count if they have changed since.
+func NewDiskMeter(root string, volumes ...string) *DiskMeter {
+	return &DiskMeter{root, volumes, time.Now()}
+}
+
+// Measure walks through all files.
+func (m *DiskMeter) Measure() DiskUse {
+	largest := m.count(m.root, m.began)
+	total := largest
+	for _, volume := range m.volumes {
+		bytes := m.count(volume, time.Time{})
+		total, largest = total+bytes, max(largest, bytes)
+	}
+	return DiskUse{total, largest}
+}
+
+// count adds up the blocks of the files below top that have changed since a time. It enters no volume and no other mount.
+func (m *DiskMeter) count(top string, since time.Time) (bytes int64) {
+	mount, err := os.Stat(top)
+	if err != nil {
+		return 0
+	}
+	agents := filepath.Join(m.root, "dekuper")
+	linked := map[uint64]bool{}
+	filepath.WalkDir(top, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || path == top {
+			return nil // A folder that cannot be read counts as empty.
+		}
+		info, err := entry.Info()
+		if err != nil {
+			return nil
+		}
+		stat := info.Sys().(*syscall.Stat_t)
+		if entry.IsDir() && (stat.Dev != mount.Sys().(*syscall.Stat_t).Dev || path == agents || slices.Contains(m.volumes, path)) {
+			return filepath.SkipDir
+		}
+		if time.Unix(stat.Ctim.Unix()).After(since) && !linked[stat.Ino] {
+			bytes += stat.Blocks * 512
+		}
+		if stat.Nlink > 1 && !entry.IsDir() {
+			linked[stat.Ino] = true
+		}
+		return nil
+	})
+	return bytes
+}
