@@ -47,7 +47,7 @@ describe("dekuper run, when a provider is lost", () => {
 
   it("goes on later if it cannot hire one now, and keeps the files that it has", async () => {
     const [go, to] = [join(market.stateDir, "go"), join(market.stateDir, "saves")];
-    const script = `[ -e ${go} ] && exec touch /output/b; touch /output/a; until [ -e ${go} ]; do sleep 0.1; done`;
+    const script = `[ -e ${go} ] && exec touch /output/b; touch /output/a $CHECKPOINT_DIR/a; until [ -e ${go} ]; do sleep 0.1; done`;
     const args = ["run", await market.task("saves", script, { budget: 1 }), "--to", to];
     await using first = market.start(args);
     await until(

@@ -2,7 +2,11 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after } from "node:test";
 import { startLocalMarket } from "../../frontend/test/local-market.ts";
-import { type SimulatedNode, startSimulatedNode } from "../../frontend/test/simulated-node.ts";
+import {
+  type SimulatedNode,
+  type SimulatedOptions,
+  startSimulatedNode,
+} from "../../frontend/test/simulated-node.ts";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { runHere, startHere } from "./run-command.ts";
 
@@ -17,10 +21,10 @@ export async function startMarket({ slots = 64, deposit = 20 } = {}) {
     for (const node of nodes) await node.stop();
     await market.stop();
   });
-  /** Adds a node with this price, in base units. `isBroken`: none of its runs has a result. */
-  const addNode = async (name: string, vCpuHour: bigint, { isBroken = false } = {}) => {
+  /** Adds a node with this price, in base units. */
+  const addNode = async (name: string, vCpuHour: bigint, options: SimulatedOptions = {}) => {
     const rates = { gpuHour: 0n, vCpuHour };
-    const node = await startSimulatedNode(market, { name, rates }, { slots, isBroken });
+    const node = await startSimulatedNode(market, { name, rates }, { slots, ...options });
     nodes.push(node);
     return node;
   };

@@ -1,32 +1,100 @@
 import { readInputs } from "@dekuper/client/node";
-import { type Digest, sealTree, type TaskKey } from "@dekuper/protocol";
+import {
+  type Digest,
+  openBundle,
+  openIndex,
+  openRoot,
+  sealIndex,
+  sealTree,
+  type TaskKey,
+} from "@dekuper/protocol";
 import type { BlobStore } from "../../oracle/src/peer/peer.ts";
 import { openTree } from "../../oracle/test/trees.ts";
-import type { SimulatedWorker } from "./simulated-run.ts";
+import type { SimulatedWorker, WorkerFiles } from "./simulated-run.ts";
 
-/** The contents of a task's inputs, by path. */
-export async function inputsOf(
-  tree: Digest | undefined,
+/** The names of a lease's data, as `start` gives them. */
+export type StartData = { readonly [Kind in "inputs" | "checkpoint" | "output"]?: Digest | undefined };
+
+/** What the worker at a place of its lease finds when it starts. */
+export async function filesOf(
+  data: StartData,
+  place: number,
   key: TaskKey,
   blobs: BlobStore,
-): Promise<ReadonlyMap<string, Uint8Array>> {
-  if (tree === undefined) return new Map();
-  return (await openTree(key, tree, (name) => blobs.read(name))).files;
+): Promise<WorkerFiles> {
+  const read = (name: Digest) => blobs.read(name);
+  const open = (tree: Digest | undefined) => tree && openTree(key, tree, read);
+  const workersOf = async (bundle: Digest | undefined) =>
+    bundle === undefined ? [] : (await openBundle(key, await read(bundle))).workers;
+  const checkpoints = await Promise.all((await workersOf(data.checkpoint)).map(({ tree }) => open(tree)));
+  const saved = await open((await workersOf(data.output))[place]?.tree);
+  const inWork = new Set(saved?.index.files.flatMap(({ path, work }) => (work ? path : [])));
+  const savedIn = (isWork: boolean) =>
+    new Map([...(saved?.files ?? [])].filter(([path]) => inWork.has(path) === isWork));
+  return {
+    inputs: (await open(data.inputs))?.files ?? new Map(),
+    work: savedIn(true),
+    output: savedIn(false),
+    checkpoint: new Map(checkpoints.flatMap((tree) => [...(tree?.files ?? [])])),
+  };
 }
 
-/** Seals what a worker has written to /output. */
+/** Where sealed parts go. */
+export interface PartStore {
+  readonly key: TaskKey;
+  readonly blobs: BlobStore;
+  onPart(name: Digest): void;
+}
+
+const listed = (folder: string) => readInputs({ inputs: [{ from: "." }] } as never, folder);
+
+/** Seals what a worker has written to /output and its working folder. `marksWork`: it records which is which. */
 export async function storeOutput(
   worker: SimulatedWorker | undefined,
-  key: TaskKey,
-  blobs: BlobStore,
-  onPart: (name: Digest) => void,
+  store: PartStore,
+  { maxBytes, marksWork }: { readonly maxBytes: number; readonly marksWork: boolean },
 ) {
   if (worker === undefined) return null;
-  const folder = await readInputs({ inputs: [{ from: "." }] } as never, worker.output);
-  const { root, parts, size } = await sealTree(key, folder);
-  for (const part of parts) {
-    await blobs.put(part.name, await part.seal());
-    onPart(part.name);
-  }
-  return { root, size };
+  const [output, input] = await Promise.all([listed(worker.output), listed(worker.input)]);
+  const taken = new Set(output.files.map(({ path }) => path));
+  const written = input.files.filter(({ path, mtime }) => mtime > 0 && !taken.has(path));
+  const all = [
+    ...output.files,
+    ...written.map((file) => (marksWork ? { ...file, work: true as const } : file)),
+  ];
+  let room = maxBytes;
+  const files = all
+    .toSorted((one, other) => one.size - other.size)
+    .filter(({ size }) => {
+      room -= size;
+      return room >= 0;
+    });
+  const skipped = all
+    .filter((file) => !files.includes(file))
+    .map(({ path }) => ({ path, reason: "too-large" }));
+  return storeFolder({ ...output, files }, store, skipped);
+}
+
+/** Seals what a worker has written to CHECKPOINT_DIR. */
+export async function storeCheckpoint(worker: SimulatedWorker | undefined, store: PartStore) {
+  return worker === undefined ? null : storeFolder(await listed(worker.checkpoint), store, []);
+}
+
+async function storeFolder(
+  folder: Awaited<ReturnType<typeof listed>>,
+  { key, blobs, onPart }: PartStore,
+  skipped: { path: string; reason: string }[],
+) {
+  const tree = await sealTree(key, folder);
+  const put = async (name: Digest, bytes: Uint8Array) => {
+    await blobs.put(name, bytes);
+    onPart(name);
+  };
+  for (const part of tree.parts) await put(part.name, await part.seal());
+  const read = (name: Digest) => blobs.read(name);
+  const index = { ...(await openIndex(key, await openRoot(key, tree.root, read), read)), skipped };
+  if ([index.files, index.links, index.folders, skipped].every(({ length }) => length === 0)) return null;
+  const { root, parts } = await sealIndex(key, index);
+  for (const { name, bytes } of parts) await put(name, bytes);
+  return { root, size: tree.size };
 }

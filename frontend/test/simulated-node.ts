@@ -8,6 +8,7 @@ import {
   type Digest,
   type DirectoryNode,
   decodeSpec,
+  FEATURES,
   HEARTBEAT_INTERVAL_MS,
   type NodeOffer,
   type Order,
@@ -30,7 +31,7 @@ import { createPeerNode } from "../../oracle/src/peer/peer-node.ts";
 import { sealDelivery } from "../../oracle/src/result/delivery.ts";
 import { signResult } from "../../oracle/src/result/statement.ts";
 import type { LocalMarket } from "./local-market.ts";
-import { inputsOf, storeOutput } from "./simulated-data.ts";
+import { filesOf, type StartData, storeCheckpoint, storeOutput } from "./simulated-data.ts";
 import { startWorker } from "./simulated-run.ts";
 import { simulatedSessions } from "./simulated-sessions.ts";
 
@@ -39,6 +40,15 @@ const POLL_MS = 300;
 const OUTPUT_MS = 1_000;
 
 export type SimulatedNode = Awaited<ReturnType<typeof startSimulatedNode>>;
+
+export interface SimulatedOptions {
+  /** No run has a result. */
+  readonly isBroken?: boolean;
+  /** It has none of the features that came after release 0.1.0. */
+  readonly isReleased?: boolean;
+  /** Runs that it takes at once. */
+  readonly slots?: number;
+}
 
 interface Lease {
   /** Its position in the task. */
@@ -59,12 +69,11 @@ const standardOffer = anOffer({
   rates: { gpuHour: 2_000_000n, vCpuHour: 50_000n },
 });
 
-/** A node with the oracle's real peer, stores and results, whose cluster is child processes. A run named `saves` has a checkpoint. */
+/** A node with the oracle's real peer, stores and results, whose cluster is child processes. */
 export async function startSimulatedNode(
   chain: LocalMarket,
   offer: Partial<NodeOffer> = {},
-  /** `isBroken`: no run has a result. `slots`: runs that it takes at once. */
-  { isBroken = false, slots = 64 }: { readonly isBroken?: boolean; readonly slots?: number } = {},
+  { isBroken = false, isReleased = false, slots = 64 }: SimulatedOptions = {},
 ) {
   const { deployment } = chain.network;
   const dir = await mkdtemp(join(tmpdir(), "dekuper-node-"));
@@ -93,7 +102,12 @@ export async function startSimulatedNode(
     offer: async ({ envelope }) => {
       const { resources, workers } = envelope;
       if (running.size >= slots) return { refused: { reason: "busy" } };
-      return { workers, ratePerHour: rateOf(rates, resources, workers), hasImage: true };
+      return {
+        workers,
+        ratePerHour: rateOf(rates, resources, workers),
+        hasImage: true,
+        ...(!isReleased && { features: [...FEATURES] }),
+      };
     },
     prepare: async ({ order, index, envelope }, { consumer }) => {
       if (consumer === undefined) throw new DekuperError("NOT_ALLOWED", "Say hello first.");
@@ -113,11 +127,15 @@ export async function startSimulatedNode(
       const { ratePerHour } = leaseOf(taskId, consumer);
       return { quote: await operator.quote(taskId, ratePerHour, { index }) };
     },
-    start: async ({ taskId, key, salt, spec, inputs }, { consumer }) => {
+    start: async ({ taskId, key, salt, spec, inputs, checkpoint, output }, { consumer }) => {
       const lease = leaseOf(taskId, consumer);
       if (lease.status.phase === "waiting") {
         lease.status = { ...lease.status, phase: "starting" };
-        const work = run(taskId, lease, new TaskKey(hexToBytes(key), salt), spec, inputs)
+        const work = run(taskId, lease, new TaskKey(hexToBytes(key), salt), spec, {
+          inputs,
+          checkpoint,
+          output,
+        })
           .catch((error) => {
             if (!stopped.signal.aborted) console.error("The simulated node failed.", error);
           })
@@ -127,8 +145,9 @@ export async function startSimulatedNode(
       return statusOf(taskId, lease);
     },
     status: async ({ taskId }, { consumer }) => statusOf(taskId, leaseOf(taskId, consumer)),
-    stop: async ({ taskId }, { consumer }) => {
+    stop: async ({ taskId, why }, { consumer }) => {
       const lease = leaseOf(taskId, consumer);
+      if (why && !isReleased && lease.status.phase !== "over") lease.status = { ended: why, ...lease.status };
       lease.stopped.abort();
       return statusOf(taskId, lease);
     },
@@ -140,7 +159,9 @@ export async function startSimulatedNode(
       const at = leaseOf(taskId, consumer).looks++ * 1_000 + 1_000;
       return { at, cpuMs: at * 1.5, memoryBytes: 2 ** 20 };
     },
-    copy: async () => ({}),
+    copy: async () => {
+      throw new DekuperError("WRONG_STATE", "This node reaches no other node.");
+    },
     link: async () => {
       throw new DekuperError("WRONG_STATE", "This node has no links to other providers.");
     },
@@ -151,20 +172,19 @@ export async function startSimulatedNode(
     lease: Lease,
     key: TaskKey,
     specName: Digest,
-    tree: Digest | undefined,
+    data: StartData,
   ): Promise<void> {
     const { index } = lease;
     while ((await market.lease(taskId, index)) === undefined) await pause(POLL_MS);
     const spec = decodeSpec(await key.open(await blobStore.read(specName)), lease.order.specDigest);
-    const inputs = await inputsOf(tree, key, blobStore);
     const startedAt = await now(market);
     const stop = AbortSignal.any([lease.stopped.signal, stopped.signal]);
     const ranks = ranksOfSite(spec, siteOf(spec, index));
     const logs = ranks.map((_, rank) => ({ taskId, index, rank }));
     const workers = await Promise.all(
-      logs.map((log) =>
+      logs.map(async (log) =>
         startWorker(spec, ranks[log.rank] ?? 0, {
-          inputs,
+          files: await filesOf(data, log.rank, key, blobStore),
           stop,
           onLog: (bytes) => logStore.append(log, bytes),
         }),
@@ -180,28 +200,39 @@ export async function startSimulatedNode(
     };
     const links =
       spec.providers === 2 ? [{ ...link, site: 1 - siteOf(spec, index), movedAt: startedAt }] : undefined;
-    lease.status = { phase: "running", startedAt, attempt: 1, workers: ranks.map(() => "running"), links };
-    const seal = async (withLogs: boolean) => {
-      const sealed = await sealDelivery(
-        key,
-        ranks.length,
-        async (rank) => ({
-          tree: await storeOutput(workers[rank], key, blobStore, (name) => readers.set(name, lease.consumer)),
-          log: withLogs ? logStore.whole({ taskId, index, rank }) : [],
-        }),
-        blobStore,
-      );
-      for (const name of [sealed.digest, ...sealed.logs]) readers.set(name, lease.consumer);
+    lease.status = {
+      ...lease.status,
+      phase: "running",
+      startedAt,
+      attempt: 1,
+      workers: ranks.map(() => "running"),
+      links,
+    };
+    const store = { key, blobs: blobStore, onPart: (name: Digest) => readers.set(name, lease.consumer) };
+    const seal = async (what: "checkpoint" | "output" | "delivery") => {
+      const limits = { maxBytes: spec.output.maxBytes, marksWork: !isReleased };
+      const resultOf = async (rank: number) => ({
+        tree: await (what === "checkpoint" ? storeCheckpoint : storeOutput)(workers[rank], store, limits),
+        log: what === "delivery" ? logStore.whole({ taskId, index, rank }) : [],
+      });
+      const sealed = await sealDelivery(key, ranks.length, resultOf, blobStore);
+      for (const name of [sealed.digest, ...sealed.logs]) store.onPart(name);
       return sealed;
+    };
+    const snapshot = async () => {
+      for (const what of ["checkpoint", "output"] as const) {
+        const sealed = await seal(what).catch(() => undefined); // a file changed under it
+        const last = lease.status[what];
+        if (sealed === undefined || sealed.trees.length === 0 || sealed.digest === last?.digest) continue;
+        const bundle = { digest: sealed.digest, size: sealed.size, takenAt: await now(market) };
+        const previous = what === "checkpoint" && !isReleased && last && { previousCheckpoint: last };
+        lease.status = { ...lease.status, [what]: bundle, ...previous };
+      }
     };
     try {
       const ended = Promise.all(workers.map(({ exitCode }) => exitCode));
-      while ((await Promise.race([ended, pause(OUTPUT_MS)])) === undefined) {
-        const output = await seal(false).catch(() => undefined); // a file changed under it
-        const bundle = output && { ...bundleOf(output), takenAt: await now(market) };
-        if (bundle) lease.status = { ...lease.status, output: bundle };
-        if (bundle && spec.name === "saves") lease.status = { checkpoint: bundle, ...lease.status };
-      }
+      while ((await Promise.race([ended, pause(OUTPUT_MS)])) === undefined) await snapshot();
+      if (!isBroken) await snapshot();
       const exitCodes = await ended;
       const exitCode = exitCodes.find((code) => code !== 0) ?? 0;
       lease.status = {
@@ -219,7 +250,7 @@ export async function startSimulatedNode(
         };
         return;
       }
-      const sealed = await seal(true);
+      const sealed = await seal("delivery");
       const end = {
         exitCode,
         outOfMemory: false,
@@ -230,7 +261,7 @@ export async function startSimulatedNode(
         workers: [...lease.status.workers],
       } as const;
       const stopCause = lease.stopped.signal.aborted ? { stopCause: "consumer" as const } : {};
-      const about = { taskId, index, order: lease.order, inputs: tree, ...stopCause };
+      const about = { taskId, index, order: lease.order, inputs: data.inputs, ...stopCause };
       const result = await signResult(about, end, sealed, { account, deployment });
       await complete(taskId, resultDigest(result.statement), index);
       lease.status = { ...lease.status, phase: "over", result };
@@ -303,6 +334,8 @@ export async function startSimulatedNode(
     get received() {
       return received;
     },
+    /** Deletes the data of all runs, as a node does some days after their end. */
+    forget: () => readers.clear(),
     /** Says of the newest run that a worker is lost, and after `noticed` that all have begun again. The commands go on. */
     loseWorker: async (rank: number, noticed: Promise<void>) => {
       const lease = [...leases.values()].at(-1);
@@ -327,5 +360,3 @@ export async function startSimulatedNode(
 async function now(market: Market): Promise<number> {
   return Number((await market.head()).timestamp);
 }
-
-const bundleOf = ({ digest, size }: { digest: Digest; size: number }) => ({ digest, size });

@@ -1,14 +1,22 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, rm, utimes, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { TaskSpec } from "@dekuper/protocol";
 
+/** Contents by path: the inputs, and the saved files of the working folder, /output and CHECKPOINT_DIR. */
+export type WorkerFiles = Readonly<
+  Record<"inputs" | "work" | "output" | "checkpoint", ReadonlyMap<string, Uint8Array>>
+>;
+
 /** A worker's command that runs. */
 export interface SimulatedWorker {
+  /** Stands for the working folder. Unchanged inputs have the date 0. */
+  readonly input: string;
   /** Stands for /output. */
   readonly output: string;
+  readonly checkpoint: string;
   readonly exitCode: Promise<number>;
   remove(): Promise<void>;
 }
@@ -18,8 +26,7 @@ export async function startWorker(
   spec: TaskSpec,
   rank: number,
   from: {
-    /** Contents by path below /input. */
-    readonly inputs: ReadonlyMap<string, Uint8Array>;
+    readonly files: WorkerFiles;
     onLog(bytes: Uint8Array): Promise<void>;
     /** Ends the command. */
     readonly stop: AbortSignal;
@@ -27,16 +34,26 @@ export async function startWorker(
 ): Promise<SimulatedWorker> {
   const folder = await mkdtemp(join(tmpdir(), "dekuper-run-"));
   const [input, output] = [join(folder, "input"), join(folder, "output")];
-  await Promise.all([input, output].map((path) => mkdir(path)));
-  for (const [path, bytes] of from.inputs) {
-    await mkdir(dirname(join(input, path)), { recursive: true });
-    await writeFile(join(input, path), bytes);
+  const checkpoint = join(folder, "checkpoint");
+  const places = [
+    ["inputs", input],
+    ["work", input],
+    ["output", output],
+    ["checkpoint", checkpoint],
+  ] as const;
+  for (const [kind, place] of places) {
+    await mkdir(place, { recursive: true });
+    for (const [path, bytes] of from.files[kind]) {
+      await mkdir(dirname(join(place, path)), { recursive: true });
+      await writeFile(join(place, path), bytes);
+      if (kind === "inputs") await utimes(join(place, path), 0, 0);
+    }
   }
   const [file = "true", ...args] = spec.command.map((part) =>
     part.replaceAll("/output", output).replaceAll("/input", input),
   );
   const place = { NNODES: `${spec.workers}`, NODE_RANK: `${rank}`, ATTEMPT: "1", DEKUPER_OUTPUT_DIR: output };
-  const env = { ...process.env, ...spec.env, ...place };
+  const env = { ...process.env, ...spec.env, ...place, CHECKPOINT_DIR: checkpoint };
   const child = spawn(file, args, { cwd: input, env, detached: true });
   // The shell's own children end with it: they share its process group.
   const kill = () => child.pid !== undefined && process.kill(-child.pid, "SIGKILL");
@@ -51,5 +68,5 @@ export async function startWorker(
     await written;
     return typeof code === "number" ? code : 137;
   });
-  return { output, exitCode, remove: () => rm(folder, { recursive: true, force: true }) };
+  return { input, output, checkpoint, exitCode, remove: () => rm(folder, { recursive: true, force: true }) };
 }
