@@ -96,7 +96,7 @@ export async function startRun(options: StartOptions): Promise<Run> {
 
 /** Orders the leases of a task with one transaction. `runWith` makes the record that is saved before. */
 export async function orderLeases(
-  options: Omit<AgreeOptions, "order" | "held"> & Pick<StartOptions, "store">,
+  options: Omit<AgreeOptions, "order"> & Pick<StartOptions, "store">,
   runWith: (task: PreparedTask, leases: readonly [HiredLease, ...HiredLease[]]) => Promise<Run>,
 ): Promise<Run> {
   const { market, key, task, offers, store, onProgress, signal } = options;
@@ -108,7 +108,6 @@ export async function orderLeases(
   const commitments = await readCommitments(market, key.account.address).catch(() => undefined);
   return agree({
     ...options,
-    held: [],
     order: async (task, agreed) => {
       const taskId = taskIdOf(deployment, key.account.address, task.order);
       const leases = await Promise.all(

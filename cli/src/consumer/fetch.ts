@@ -1,42 +1,111 @@
 import { join } from "node:path";
-import { fetchCheckpoint } from "@dekuper/client";
+import { endWords, fetchCheckpoint, fetchLastOutput, type NamedRun } from "@dekuper/client";
 import { folderSink } from "@dekuper/client/node";
+import { isDekuperError } from "@dekuper/protocol";
+import type { CommandContext } from "../context.ts";
 import { plural } from "../output/format.ts";
-import type { Handler } from "../run.ts";
+import { printFields } from "../output/table.ts";
+import type { Answer, Handler } from "../run.ts";
 import { checkpointsOf } from "../running/follow.ts";
-import { keepingOf } from "../running/keeping.ts";
+import { keep, keepingOf } from "../running/keeping.ts";
+import { claimFolder } from "../running/result-folder.ts";
+import { outputHere } from "../running/resume.ts";
 import { findRun, nameOf } from "./find-run.ts";
-import { defaultFolder, printResult, resultJson, saveResult } from "./result.ts";
+import { defaultFolder, leftOutProblem, printFiles, printResult, resultJson, saveResult } from "./result.ts";
 
 /** `dekuper fetch [RUN]` */
-export const fetch: Handler<{ to?: string; checkpoint?: boolean }> = async (
+export const fetch: Handler<{ to?: string; checkpoint?: boolean; previous?: boolean }> = async (
   context,
   [text = ""],
-  { to, checkpoint },
+  { to, checkpoint, previous = false },
 ) => {
   const session = await context.session();
   const run = await findRun(session, text);
-  if (checkpoint === true) {
-    const own = await session.runs.load(run.taskId);
-    const sink = await folderSink(to ?? `${defaultFolder(run)}-checkpoint`);
-    const from = { run: own ?? run, checkpoints: own && checkpointsOf(session, own) };
-    context.progress.step("fetching the checkpoint");
-    const { files } = await fetchCheckpoint({ ...session, ...from, sink, signal: context.signal });
-    const path = join(sink.folder, "output");
-    return { json: { path, files }, print: (out) => out.line(`${plural(files.length, "file")} in ${path}`) };
+  if (checkpoint === true || previous) return saveCheckpoint(context, run, to, previous);
+  const folder = to ?? (keepingOf(session, run.taskId)?.folder || defaultFolder(run));
+  try {
+    const result = await saveResult(context, session, run, folder);
+    return {
+      json: { ...namesOf(run), ...resultJson(result, session.market.network) },
+      exitCode: leftOutProblem(result) === undefined ? 0 : 1,
+      print: (out) => {
+        printResult(out, result);
+        out.next(`dekuper show ${nameOf(run)}`);
+      },
+    };
+  } catch (error) {
+    const hasNoResult = run.leases.every(({ state }) => state === "left" || state === "stopped");
+    const isRefused = isDekuperError(error, "WRONG_STATE") && !error.retryable;
+    if (!isDekuperError(error) || !(isRefused || (hasNoResult && NO_ANSWER.has(error.code)))) throw error;
+    const answer = await saveLastOutput(
+      context,
+      run,
+      folder,
+      isRefused ? error.message : endWords(undefined),
+    );
+    if (answer === undefined) throw error;
+    return answer;
   }
-  const known = keepingOf(session, run.taskId)?.folder;
-  const result = await saveResult(context, session, run, to ?? (known || defaultFolder(run)));
+};
+
+/** Errors of a node that is gone, or has forgotten the run. */
+const NO_ANSWER: ReadonlySet<string> = new Set(["PEER_UNREACHABLE", "TIMED_OUT", "NOT_FOUND"]);
+
+const namesOf = ({ taskId, name, leases }: NamedRun) => ({ taskId, name, node: leases[0]?.node });
+
+async function saveCheckpoint(
+  context: CommandContext,
+  run: NamedRun,
+  to: string | undefined,
+  previous: boolean,
+): Promise<Answer> {
+  const session = await context.session();
+  const own = await session.runs.load(run.taskId);
+  const sink = await folderSink(to ?? `${defaultFolder(run)}${previous ? "-previous" : ""}-checkpoint`);
+  const from = { run: own ?? run, checkpoints: own && checkpointsOf(session, own), previous };
+  context.progress.step("fetching the checkpoint");
+  const { files } = await fetchCheckpoint({ ...session, ...from, sink, signal: context.signal });
+  const path = join(sink.folder, "output");
+  return { json: { path, files }, print: (out) => out.line(`${plural(files.length, "file")} in ${path}`) };
+}
+
+/** Saves the last copy of the output of a run that has no result. `ended` says why. Returns undefined if there is no copy. */
+async function saveLastOutput(
+  context: CommandContext,
+  run: NamedRun,
+  folder: string,
+  ended: string,
+): Promise<Answer | undefined> {
+  const session = await context.session();
+  const { links, key, runs } = session;
+  const own = await runs.load(run.taskId);
+  const sink = await folderSink(folder);
+  if (own !== undefined) await claimFolder(session, own, sink.folder);
+  context.progress.step("fetching the last copy of the output");
+  const from = { run: own ?? run, output: outputHere(session, run), signal: context.signal };
+  const copy = await fetchLastOutput({ links, key, sink, ...from });
+  if (copy === undefined) return undefined;
+  keep(session, run.taskId, { isSettled: true, ...keepingOf(session, run.taskId), folder: sink.folder });
+  const outputPath = join(sink.folder, "output");
+  const { files, skipped } = copy;
+  const problem = leftOutProblem(copy);
   return {
     json: {
-      taskId: run.taskId,
-      name: run.name,
-      node: run.leases[0]?.node,
-      ...resultJson(result, session.market.network),
+      ...{ ...namesOf(run), outcome: null, exitCode: null, isLastCopy: true, outputPath, files, skipped },
+      ...(problem && { problem: problem.toJSON() }),
     },
+    exitCode: problem === undefined ? 0 : 1,
     print: (out) => {
-      printResult(out, result);
+      printFields(out, [
+        ["outcome", out.paint("red", ended)],
+        ["output", out.bold(outputPath)],
+        [
+          "copy",
+          `${plural(files.length, "file")} as last copied from the pods. No provider has signed them.`,
+        ],
+      ]);
+      printFiles(out, copy);
       out.next(`dekuper show ${nameOf(run)}`);
     },
   };
-};
+}

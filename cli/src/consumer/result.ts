@@ -1,13 +1,21 @@
 import { join } from "node:path";
-import { endWords, type FetchedRun, fetchRun, type RunRef } from "@dekuper/client";
+import {
+  type Delivered,
+  endWords,
+  type FetchedRun,
+  fetchRun,
+  listedPaths,
+  type RunRef,
+} from "@dekuper/client";
 import { copyResult, folderSink } from "@dekuper/client/node";
-import { type Network, resultTypedData } from "@dekuper/protocol";
+import { DekuperError, type Network, resultTypedData } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { CommandContext } from "../context.ts";
 import { formatBytes, plural } from "../output/format.ts";
 import { padEnd, printFields, widthOf } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { keep } from "../running/keeping.ts";
+import { claimFolder } from "../running/result-folder.ts";
 import type { Session } from "../session.ts";
 
 /** A verified result in a folder. */
@@ -16,6 +24,8 @@ export interface SavedResult extends FetchedRun {
   readonly logPath: string;
   /** Address of the copy in a bucket. */
   readonly copiedTo?: string | undefined;
+  /** The copy has no log, because everyone can read it there. */
+  readonly isLogWithheld?: boolean | undefined;
 }
 
 /** Maximum number of files to list on a terminal. */
@@ -37,6 +47,7 @@ export async function saveResult(
   run: RunRef,
   to: string,
   copyTo?: string,
+  publicLog?: boolean,
 ): Promise<SavedResult> {
   const { market, links, key, runs } = session;
   const { progress, signal, env } = context;
@@ -45,13 +56,16 @@ export async function saveResult(
     progress.step("fetching the result", `${formatBytes(done)} of ${formatBytes(total)}`);
   progress.step("fetching the result");
   const own = await runs.load(run.taskId);
+  if (own !== undefined) await claimFolder(session, own, sink.folder);
   const fetched = await fetchRun({ market, links, key, run: own ?? run, sink, onProgress, signal });
   const name = own?.spec.name ?? "run";
   const copiedTo = copyTo && `${copyTo}/${defaultFolder({ name, taskId: run.taskId })}`;
+  let isLogWithheld = false;
   if (copiedTo) {
     const onProgress = (done: number, total: number) =>
       progress.step(`copying the result to ${copyTo}`, `${formatBytes(done)} of ${formatBytes(total)}`);
-    await copyResult({ folder: sink.folder, to: copiedTo, env, onProgress, signal });
+    const copy = { folder: sink.folder, to: copiedTo, publicLog, env, onProgress, signal };
+    ({ isLogWithheld } = await copyResult(copy));
   }
   keep(session, run.taskId, {
     folder: sink.folder,
@@ -59,19 +73,29 @@ export async function saveResult(
     outcome: fetched.statement.outcome,
   });
   progress.clear();
-  return { ...fetched, outputPath: join(sink.folder, "output"), logPath: join(sink.folder, "log"), copiedTo };
+  return {
+    ...fetched,
+    outputPath: join(sink.folder, "output"),
+    logPath: join(sink.folder, "log"),
+    copiedTo,
+    isLogWithheld,
+  };
 }
 
 export function resultJson(result: SavedResult, { deployment }: Network) {
   const { statement, signature, results, outputPath, logPath, copiedTo, files, skipped } = result;
+  const problem = leftOutProblem(result);
   return {
     outcome: statement.outcome,
     exitCode: statement.exitCode,
     outputPath,
     logPath,
     ...(copiedTo && { copiedTo }),
+    ...(result.isLogWithheld && { logWithheld: true }),
+    ...(result.ended && { ended: result.ended }),
     files,
     skipped,
+    ...(problem && { problem: problem.toJSON() }),
     ...(result.missing.length > 0 && { missing: result.missing }),
     statement: resultTypedData(deployment, statement),
     signature,
@@ -84,11 +108,9 @@ export function resultJson(result: SavedResult, { deployment }: Network) {
   };
 }
 
-export function printResult(
-  out: Terminal,
-  { statement, results, outputPath, logPath, copiedTo, files, skipped, missing }: SavedResult,
-): void {
-  const ended = endWords({ result: { statement } });
+export function printResult(out: Terminal, result: SavedResult): void {
+  const { statement, results, outputPath, logPath, copiedTo, files, missing } = result;
+  const ended = endWords({ result: { statement }, ended: result.ended });
   printFields(out, [
     ["outcome", statement.outcome === "Success" ? out.paint("green", ended) : out.paint("red", ended)],
     ["output", `${out.bold(outputPath)}`],
@@ -100,12 +122,40 @@ export function printResult(
       `${plural(files.length, "file")} and the log, as the ${results.length === 1 ? "provider" : "providers"} signed them`,
     ],
   ]);
+  if (result.isLogWithheld)
+    out.paragraph("The copy is public, so the log stayed here. To copy it too: output.publicLog.", "yellow");
+  printFiles(out, result);
+}
+
+/** Lists the files of an output, and those that were left out. */
+export function printFiles(out: Terminal, { files, skipped }: Delivered): void {
   const width = Math.max(0, ...files.slice(0, LISTED).map(({ path }) => widthOf(path)));
   if (files.length > 0) out.line();
   for (const { path, size } of files.slice(0, LISTED))
     out.line(`  ${padEnd(path, width)}  ${out.dim(formatBytes(size))}`);
   if (files.length > LISTED) out.line(out.dim(`  and ${files.length - LISTED} more`));
   for (const { reason, path } of skipped) out.line(out.paint("yellow", `  left out: ${path} (${reason})`));
+  const problem = leftOutProblem({ skipped });
+  if (problem === undefined) return;
+  out.line();
+  out.paragraph(problem.message, "red");
+  out.paragraph(problem.hint);
+}
+
+/** Returns the error for files that did not fit into `output.maxSize`, if there are any. */
+export function leftOutProblem({ skipped }: Pick<Delivered, "skipped">): DekuperError | undefined {
+  const paths = skipped.flatMap(({ path, reason }) => (reason === "too-large" ? path : []));
+  if (paths.length === 0) return undefined;
+  return new DekuperError(
+    "RESULT_INCOMPLETE",
+    `The result is incomplete: ${listedPaths(paths)} did not fit into output.maxSize.`,
+    { details: { field: "output.maxSize", files: paths.length } },
+  );
+}
+
+/** The exit code of `run`: that of the task's command, or 1 if it succeeded but files were left out. */
+export function resultExitCode(result: Pick<FetchedRun, "statement" | "skipped">): number {
+  return exitCodeOf(result.statement) || (leftOutProblem(result) === undefined ? 0 : 1);
 }
 
 /** The exit code of a command that follows the task. */

@@ -8,6 +8,7 @@ import { FOLLOWED_RUN, logFileOf } from "./detach.ts";
 import { followRun } from "./follow.ts";
 import { keepHere } from "./keeping.ts";
 import { goOnElsewhere } from "./replace.ts";
+import { claimFolder } from "./result-folder.ts";
 
 /** A run's task file, its prepared task, and the folder for its result. */
 interface Kept {
@@ -28,6 +29,7 @@ export async function followAll(
   const logFile = own && logFileOf(session, own as Hex);
   const sink = await folderSink(folder, { salt: started.spec.salt });
   const { taskId } = started;
+  await claimFolder(session, started, sink.folder);
   keepHere(session, taskId, { folder, logFile });
   const replace = (run: Run, site: number) => goOnElsewhere(context, { run, site, task, file });
   try {

@@ -1,18 +1,27 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type PreparedTask, type Run, replaceRun, stopRun } from "@dekuper/client";
-import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import {
+  type HiredLease,
+  listedPaths,
+  type PreparedTask,
+  type Restoring,
+  type Run,
+  replaceRun,
+  stopRun,
+} from "@dekuper/client";
+import { DekuperError, isDekuperError, ranksOfSite } from "@dekuper/protocol";
 import { readTask } from "../consumer/find-offers.ts";
 import type { CommandContext } from "../context.ts";
 import { checkpointsOf } from "./follow.ts";
 import { report } from "./hire.ts";
 import { keepingOf } from "./keeping.ts";
+import { outputHere, resumedTask } from "./resume.ts";
 
 /** Time limit for finding another provider, in milliseconds. */
 const SEARCH_MS = 600_000;
 const AGAIN_MS = 5_000;
 
 /**
- * Hires another provider for one that is lost, and goes on from the last checkpoint. `file` is the task's. Throws
+ * Hires another provider for one that is lost, and goes on from the last checkpoint and the saved files. `file` is the task's. Throws
  * `NO_NODE_FITS` if no other provider takes it within ten minutes, and `WRONG_STATE` after `dekuper stop`.
  */
 export async function goOnElsewhere(
@@ -32,23 +41,30 @@ export async function goOnElsewhere(
   if (isStopped()) throw stopped;
   const checkpoints = checkpointsOf(session, run);
   const checkpoint = await checkpoints(site).newest();
-  const from = checkpoint === undefined ? "from the beginning" : "from the last checkpoint";
-  out.note(
-    out.paintNote(
-      "yellow",
-      `${run.leases[site]?.provider} is lost. The run continues ${from} at another provider.`,
-    ),
-  );
-  const { salt } = run.spec;
-  const same = task.spec.salt === salt ? task : await readTask(context, file, { salt });
+  const output = outputHere(session, run);
+  const { files = [], edited = [] } = (await output.copy()) ?? {};
+  const same = await taskAgain(context, run, task, file);
+  const hasCheckpoint = checkpoint !== undefined || same.restore?.checkpoints.flat().some(Boolean) === true;
+  const isOwn = (rank = 0) => run.leases.length === 1 || ranksOfSite(run.spec, site).includes(rank);
+  const hasFiles =
+    files.some(({ origin }) => isOwn(origin?.rank)) || same.restore?.outputs.some(Boolean) === true;
+  const note = (words: string) => {
+    progress.clear();
+    if (!out.json) out.warn(words);
+  };
+  // Whether the files come back depends on the next provider.
+  const from = hasCheckpoint ? " from the last checkpoint" : hasFiles ? "" : " from the beginning";
+  note(`${run.leases[site]?.provider} is lost. The run continues${from} at another provider.`);
+  if (edited.length > 0) note(`Left out, because they were changed on this machine: ${listedPaths(edited)}.`);
   const onProgress = (event: Parameters<typeof report>[1]) => report(context, event);
   for (const until = Date.now() + SEARCH_MS; !isStopped(); ) {
     try {
       const replaced = await replaceRun({
-        ...{ market, links, key, store, run, site, checkpoints, onProgress, signal },
+        ...{ market, links, key, store, run, site, checkpoints, output, onProgress, signal },
         task: same,
       });
       if (isStopped()) await stopRun({ market, links, run: replaced, now: true });
+      else if (hasFiles) note(filesWords(replaced.leases[site] as HiredLease));
       return replaced;
     } catch (error) {
       if (!isDekuperError(error) || !(error.retryable || error.code === "NO_NODE_FITS") || Date.now() > until)
@@ -58,4 +74,26 @@ export async function goOnElsewhere(
     }
   }
   throw stopped;
+}
+
+/** Returns the run's task with the run's salt. That of a resumed run has the data that it began with, if that still exists. */
+async function taskAgain(
+  context: CommandContext,
+  { spec: { salt, after } }: Run,
+  task: PreparedTask,
+  path: string,
+): Promise<PreparedTask & Restoring> {
+  if (task.spec.salt === salt) return task;
+  const earlier = after && (await (await context.session()).runs.load(after));
+  const resumed = earlier && (await resumedTask(context, { path, earlier })).task;
+  return resumed?.spec.salt === salt ? resumed : readTask(context, path, { salt });
+}
+
+function filesWords({ provider, checkpoint, output }: HiredLease): string {
+  if (output !== undefined) return `${provider} restores the saved files of the working folder and /output.`;
+  const from = checkpoint === undefined ? "from the beginning" : "with the checkpoint alone";
+  return (
+    `${provider} cannot restore the working folder and /output, so the command starts ${from}. ` +
+    "Files that it writes again are kept in the result folder, below earlier-*."
+  );
 }

@@ -24,16 +24,16 @@ export async function sendTask(
   lease: LeaseRef,
   task: Pick<PreparedTask, "sealedSpec" | "inputs" | "borrowed"> &
     Partial<Pick<PreparedTask, "spec">> &
-    Restoring & { readonly held?: readonly TreePart[] | undefined },
+    Restoring,
   options: SendOptions = {},
 ): Promise<void> {
-  const { sealedSpec, inputs, borrowed = [], held = [] } = task;
+  const { sealedSpec, inputs, borrowed = [] } = task;
   const saved = await leaseDataOf(task, lease.index);
   await sendParts(
     links,
     node,
     lease,
-    [sealedSpec, ...held, ...saved.parts, ...borrowed, ...(inputs?.contents ?? [])],
+    [sealedSpec, ...saved.parts, ...borrowed, ...(inputs?.contents ?? [])],
     options,
   );
   if (inputs === undefined) return;
