@@ -117,7 +117,12 @@ func fileOf(root *os.Root, at location, info fs.FileInfo) *treeFile {
 
 // state encodes what was listed, to compare it with a later listing. It leaves out the logs.
 func (l *listing) state(logs map[location]bool) []byte {
-	files := slices.DeleteFunc(slices.Clone(l.Files), func(file *treeFile) bool { return logs[file.location()] })
+	var files []*treeFile
+	for _, file := range l.Files {
+		if !logs[file.location()] {
+			files = append(files, &treeFile{Path: file.Path, Mode: file.Mode, MTime: file.MTime, Size: file.Size})
+		}
+	}
 	return encode(tree{Files: files, Links: l.Links, Folders: l.Folders, Skipped: l.Skipped})
 }
 
