@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { inputLinksSchema, MAX_LINK_BYTES, parseTaskFile, remoteInputsSchema } from "@dekuper/protocol";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { Bucket, placeOf } from "../src/node/bucket/bucket.ts";
+import { Bucket, encodeKey, placeOf } from "../src/node/bucket/bucket.ts";
 import { bucketInputsOf } from "../src/node/bucket/inputs.ts";
 import { checkTarget, copyResult } from "../src/node/results.ts";
 import { type S3Server, startS3 } from "./s3-server.ts";
@@ -146,4 +146,41 @@ it("a result is copied into a bucket, a large file in parts", async () => {
   });
   await assert.rejects(checkTarget("s3://none-such/x", s3.env), { message: /NoSuchBucket/ });
   await checkTarget("s3://mine/new", s3.env);
+});
+
+it("a listing has all files of several pages, whatever their names are", async () => {
+  await s3.request("/songs", { method: "PUT" });
+  const keys = Array.from({ length: 1_003 }, (_, at) => `R&B men's <+%>/${`${at}`.padStart(4, "0")}`);
+  for (const key of keys) await s3.request(`/songs/${encodeKey(key)}`, { method: "PUT", body: "x" });
+  const files = await (await Bucket.open("songs", s3.env)).list("R&B men's <+%>/", 2_000);
+  assert.deepEqual(
+    files.map(({ key }) => key),
+    keys,
+  );
+});
+
+it("a bucket that everyone can read gets the logs only if the task file asks", async () => {
+  const Statement = [
+    { Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: "arn:aws:s3:::shown/*" },
+  ];
+  for (const name of ["shown", "hidden"]) await s3.request(`/${name}`, { method: "PUT" });
+  await s3.request("/shown?policy", {
+    method: "PUT",
+    body: JSON.stringify({ Version: "2012-10-17", Statement }),
+  });
+  const logs = { log: "0", "logs/worker-1.log": "1" };
+  const copy = async (name: string, path: string, files: Record<string, string>, publicLog?: boolean) => {
+    const to = `s3://${name}/${path}`;
+    const { isLogWithheld } = await copyResult({ folder: scratchFolder(files), to, publicLog, env: s3.env });
+    const copied = await (await Bucket.open(name, s3.env)).list(`${path}/`, 10);
+    return [isLogWithheld, copied.map(({ key, size }) => `${key} ${size}`)];
+  };
+  assert.deepEqual(await copy("shown", "a", { ...logs, "output/x": "x" }), [true, ["a/output/x 1"]]);
+  assert.deepEqual(await copy("shown", "b", logs), [true, []]);
+  assert.deepEqual(await copy("shown", "c", { log: "0" }, true), [false, ["c/log 1"]]);
+  assert.deepEqual(await copy("hidden", "d", { log: "0", "output/x": "x" }), [
+    false,
+    ["d/log 1", "d/output/x 1"],
+  ]);
+  assert.deepEqual(await copy("hidden", "e", logs), [false, ["e/log 1", "e/logs/worker-1.log 1"]]);
 });

@@ -14,6 +14,7 @@ const LARGE_BYTES = 1_000;
 describe("a result goes to a repository of Hugging Face", () => {
   const objects = new Map<string, Buffer>();
   const commits: { readonly title: string; readonly files: ReadonlyMap<string, string> }[] = [];
+  let access: { readonly private?: boolean; readonly gated?: string } = { private: true };
   let server: Server;
   let env: Readonly<Record<string, string>>;
   const weights = Buffer.alloc(3_000_000, "weights ");
@@ -22,7 +23,7 @@ describe("a result goes to a repository of Hugging Face", () => {
 
   /** Answers as the hub does: its commit API for small files, and Git LFS for large ones. */
   const answer = (url: string, body: Buffer): object | undefined => {
-    if (url === "/api/models/org/results") return { id: "org/results" };
+    if (url === "/api/models/org/results") return { id: "org/results", ...access };
     const json = () => JSON.parse(body.toString());
     if (url === "/api/models/org/results/preupload/main")
       return {
@@ -91,6 +92,19 @@ describe("a result goes to a repository of Hugging Face", () => {
       ],
     );
     assert.ok(objects.get(oid)?.equals(weights));
+  });
+
+  it("with the logs only if the repository is private or the task file asks", async () => {
+    const folder = scratchFolder({ "output/log": "own", log: "0", "logs/worker-1.log": "1" });
+    const copy = async (publicLog?: boolean) => {
+      const { isLogWithheld } = await copyResult({ folder, to: "hf://org/results", publicLog, env });
+      return [isLogWithheld, [...(commits.at(-1)?.files.keys() ?? [])].sort()];
+    };
+    const whole = [false, ["log", "logs/worker-1.log", "output/log"]];
+    assert.deepEqual(await copy(), whole);
+    for (access of [{ private: false }, { private: false, gated: "manual" }, {}])
+      assert.deepEqual(await copy(), [true, ["output/log"]]);
+    assert.deepEqual(await copy(true), whole);
   });
 
   it("unless the repository or the login is missing, which shows before anything is paid", async () => {
