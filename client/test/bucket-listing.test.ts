@@ -59,8 +59,8 @@ describe("the listing of a bucket", async () => {
       .write("<ListBucketResult>", () => response.destroy());
   const faults: Readonly<Record<string, readonly [typeof pages, RegExp]>> = {
     "a truncated page has no token": [{ "": page(file("d/1"), "") }, /has no token/],
-    "a page does not say whether more follow": [
-      { "": `<ListBucketResult>${file("d/1")}</ListBucketResult>` },
+    "a full page does not say whether more follow": [
+      { "": `<ListBucketResult>${file("d/1").repeat(1_000)}</ListBucketResult>` },
       /does not say/,
     ],
     "a token repeats": [{ "": first, next: page(file("d/2"), "next") }, /repeats the token/],

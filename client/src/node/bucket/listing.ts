@@ -14,6 +14,9 @@ export class IncompleteListing extends Error {}
 /** Maximum number of pages in a row without a key. S3 sends such pages while it passes over deleted files. */
 const MAX_EMPTY_PAGES = 10_000;
 
+/** Number of keys of a full page. */
+const FULL_PAGE = 1_000;
+
 /** An answer to ListObjectsV2. */
 interface Page {
   readonly entries: readonly BucketFile[];
@@ -66,8 +69,8 @@ function readPage(xml: string): Page {
   const next = textOf(xml, "NextContinuationToken") || undefined;
   if (next === undefined && truncated === "true")
     throw new IncompleteListing("a page is not the last, but has no token for the next");
-  if (next === undefined && truncated !== "false")
-    throw new IncompleteListing("a page does not say whether it is the last");
+  if (next === undefined && truncated !== "false" && entries.length >= FULL_PAGE)
+    throw new IncompleteListing("a full page does not say whether it is the last");
   return { entries, next: truncated === "false" ? undefined : next };
 }
 
