@@ -54,6 +54,30 @@ describe("the task file of a script", () => {
     assert.equal(text, changed.replace("H100", "L40S"));
   });
 
+  it("starts a shell script as its #! line says, also after that line has changed", async () => {
+    const script = join(folderWith("a.sh"), "a.sh");
+    const commandFor = async (text: string, ...args: string[]) => {
+      await writeFile(script, text);
+      const found = await findTask([script, ...args], {});
+      await saveTask(found, ignore);
+      return (await readTaskFile(found.path)).command;
+    };
+    assert.equal(await commandFor("echo a", "b c"), "sh a.sh 'b c'");
+    assert.equal(await commandFor("#!/usr/bin/env bash\n"), `"$(command -v bash || echo sh)" a.sh 'b c'`);
+    assert.equal(await commandFor("#!/bin/sh -e\n"), `"$(command -v /bin/sh || echo sh)" -e a.sh 'b c'`);
+    assert.equal(await commandFor("#!/bin/sh\n"), "sh a.sh 'b c'");
+  });
+
+  it("changes no other value when the command line sets one", async () => {
+    const found = (env: string, ...args: string[]) => {
+      const folder = scratchFolder({ "a.py": "", "a.task.yaml": `duration: 1h\nenv:\n  ${env}\n` });
+      return findTask([join(folder, "a.py"), ...args], {});
+    };
+    assert.deepEqual((await found("A: 007\n  B:", "--lr")).file?.env, { A: "007", B: null });
+    assert.equal((await found("A: b: c")).text, undefined);
+    await assert.rejects(found("A: b: c", "--lr"), { code: "USAGE", hint: /command: "python3 a.py --lr"/ });
+  });
+
   it("is not made of a GPU that nobody can read", async () => {
     const folder = folderWith("a.py");
     await assert.rejects(

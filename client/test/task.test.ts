@@ -86,6 +86,12 @@ describe("prepareTask", () => {
     deepEqual(await commandOf('[echo, "a b"]'), ["echo", "a b"]);
   });
 
+  it("lets the output be as large as the storage, unless the file says otherwise", async () => {
+    const text = `${hello}  storage: 40Gi\n`;
+    equal((await prepare(text)).spec.output.maxBytes, 40 * 1024 ** 3);
+    equal((await prepare(`${text}output: { maxSize: 1Mi }\n`)).spec.output.maxBytes, 1024 ** 2);
+  });
+
   it("takes a setup, and has none by itself", async () => {
     equal((await prepare(`${hello}setup: pip install x\n`)).spec.setup, "pip install x");
     equal((await prepare(`${hello}setup: [one, two]\n`)).spec.setup, "one\ntwo");

@@ -21,7 +21,7 @@ describe("a task file", () => {
       assert.equal(environmentOf(read(`env:\n  A: ${text}`)).A, text);
       assert.equal(environmentOf(read(`env:\n  - A=${text}`)).A, text);
     };
-    fc.assert(fc.property(line, holds), { numRuns: 300, examples: [["&0"]] });
+    fc.assert(fc.property(line, holds), { seed: 22, numRuns: 300, examples: [["&0"]] });
   });
 
   it("is read or refused in words, whatever it holds", () => {
@@ -33,6 +33,6 @@ describe("a task file", () => {
         assert.ok(isDekuperError(error), String(error));
       }
     };
-    fc.assert(fc.property(anything, holds), { numRuns: 2_000 });
+    fc.assert(fc.property(anything, holds), { seed: 22, numRuns: 2_000 });
   });
 });
