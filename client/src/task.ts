@@ -281,7 +281,13 @@ function checked(unchecked: unknown): TaskSpec {
   const parsed = taskSpecSchema.safeParse(unchecked);
   if (parsed.success) return withPassableTexts(parsed.data);
   const issue = parsed.error.issues[0];
-  const field = issue?.path.join(".") ?? "(whole file)";
+  const field = issue?.path.join(".").replace(/^command\.\d+$/, "command") ?? "(whole file)";
+  if (issue?.code === "too_big" && issue.origin === "string")
+    throw invalid(
+      field,
+      "too long a text",
+      `at most ${issue.maximum} characters; move it into a file in inputs`,
+    );
   const expected = issue?.message.replace(/^expected /, "") ?? "another";
   throw invalid(fieldOfSpec[field] ?? field, "a value that nodes refuse", expected);
 }

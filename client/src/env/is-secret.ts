@@ -27,13 +27,15 @@ export function isSecret(name: string, value: string): boolean {
   const text = value.trim();
   if (text.length < MIN_PASSWORD_LENGTH || SWITCH.test(text)) return false;
   if (CREDENTIAL.test(text) || NAMED_CREDENTIAL.test(text) || hasLogin(text)) return true;
-  const words = name.replace(/(?<=[a-z])(?=[A-Z])/g, "_").toUpperCase();
+  const words = inCapitals(name);
   const [, host, path = ""] = URL.exec(text) ?? [];
   if (host !== undefined)
     return hasSecretName(name) && !/_UR[LI]$/.test(words) ? true : isSecretUrl(words, text, path);
   if (SETTING_NAME.test(words)) return false;
   // A key in Base64 may begin with a slash.
-  const isPath = PATH.test(text) && !(/^[\w+/=]{16,}$/.test(text) && partsOf(text).some(isRandom));
+  const isPath =
+    PATH.test(text) &&
+    !(/^[\w+/=]{16,}$/.test(text) && partsOf(text).some((part) => /[A-Z]/.test(part) && isRandom(part)));
   if (SECRET_NAME.test(words)) return !(isPath && /^.+\/|\.\w{2,5}$/s.test(text) && !/[!#$%^&*]/.test(text));
   if (text.length < MIN_SECRET_LENGTH || isPath || NUMBERS.test(text)) return false;
   return partsOf(text).some(isRandom) || /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-/i.test(text) || isLikePassword(text);
@@ -41,7 +43,7 @@ export function isSecret(name: string, value: string): boolean {
 
 /** Tells whether the name alone says that a variable is secret. */
 export function hasSecretName(name: string): boolean {
-  const words = name.replace(/(?<=[a-z])(?=[A-Z])/g, "_").toUpperCase();
+  const words = inCapitals(name);
   return SECRET_NAME.test(words) && !SETTING_NAME.test(words);
 }
 
@@ -58,6 +60,9 @@ function isSecretUrl(name: string, url: string, path: string): boolean {
   const isToken = (part: string) => part.length >= 20 && isRandom(part) && !/^[0-9a-f]{40}$/.test(part);
   return /^(http|ws)/i.test(url) && partsOf(path).some(isToken);
 }
+
+/** `apiKey` -> `API_KEY`. */
+const inCapitals = (name: string): string => name.replace(/(?<=[a-z])(?=[A-Z])/g, "_").toUpperCase();
 
 const partsOf = (text: string): string[] => text.split(/[^A-Za-z0-9]+/);
 

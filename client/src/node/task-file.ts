@@ -91,6 +91,7 @@ export async function loadTask(from: {
     });
     return {
       ...task,
+      warnings: [...(task.warnings ?? []), ...(inputs.warnings ?? [])],
       inputFacts: factsOf(inputs),
       signInputs: buckets?.sign,
       copyTo,
