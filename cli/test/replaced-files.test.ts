@@ -1,0 +1,66 @@
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { readFile, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { until } from "../../oracle/test/until.ts";
+import { startMarket } from "./market-fixture.ts";
+
+const market = await startMarket();
+const broken = await market.addNode("Cheap GPUs", 10_000n, { isBroken: true });
+await market.addNode("Old GPUs", 15_000n, { isReleased: true });
+const place = (name: string) => join(market.stateDir, name);
+const read = (path: string) => readFile(place(path), "utf8");
+
+/** Runs a script that notes its starts beside its code. Its first provider is lost once the note is at home. */
+async function runAndLose(name: string, limits: object) {
+  const go = place(`${name}.go`);
+  const script = `{ [ -e ${go} ] && echo second || echo first; } >> step; until [ -e ${go} ]; do sleep 0.1; done`;
+  const running = market.run(["run", await market.task(name, script, limits), "--to", place(name)]);
+  await until(() => existsSync(place(`${name}/output/step`)));
+  await market.write(`${name}.go`, "");
+  return running;
+}
+
+describe("the files of a lost provider", () => {
+  it("return at a provider that restores them, although an older one is cheaper", async () => {
+    const { code, stderr } = await runAndLose("restored", { budget: 1 });
+    assert.equal(code, 0, stderr);
+    assert.match(stderr, /^Test GPUs restores the saved files/m);
+    assert.doesNotMatch(stderr, /from the (beginning|last checkpoint)/);
+    assert.equal(await read("restored/output/step"), "first\nsecond\n");
+  });
+
+  it("stay safe at home if only a provider of release 0.1.0 is cheap enough", async () => {
+    const { code, stderr } = await runAndLose("old", { rate: "0.02 dUSD" });
+    assert.equal(code, 0, stderr);
+    assert.match(stderr, /^Old GPUs cannot restore .* from the beginning/m);
+    assert.deepEqual(
+      [await read("old/output/step"), await read("old/earlier-1/output/step")],
+      ["second\n", "first\n"],
+    );
+  });
+
+  it("can be fetched if the run has no result: from the node, and then from this machine", async () => {
+    const args = [
+      "run",
+      await market.task("lost", `echo 1 > step; until [ -e ${place("go")} ]; do sleep 0.1; done`, {
+        rate: "0.01 dUSD",
+      }),
+    ];
+    {
+      await using follower = market.start([...args, "--to", place("lost")]);
+      await until(() => existsSync(place("lost/output/step")));
+      await market.write("go", "");
+      await follower.until(/is lost/);
+    }
+    await rm(place("lost"), { recursive: true });
+    const { code, stdout, stderr } = await market.run(["fetch", "lost", "--to", place("one")]);
+    assert.equal(code, 0, stderr);
+    assert.match(stdout, /without a result.*No provider has signed/s);
+    broken.forget();
+    const again = await market.run(["fetch", "lost", "--to", place("two"), "--json"]);
+    assert.equal(again.json().isLastCopy, true);
+    assert.deepEqual([await read("one/output/step"), await read("two/output/step")], ["1\n", "1\n"]);
+  });
+});
