@@ -70,7 +70,7 @@ async function runOf({ spec, inputs }: PreparedTask, isReleased = false): Promis
   return root && content ? { ...run, inputs: { root, content, ...files } } : run;
 }
 
-/** A node whose workers wrote these files: `work/a` as `a` into the working folder, and `a` into /output. */
+/** A node whose workers wrote these files: `work/a` as `a` into the working folder, and `a` into /output. Names with `open` are unfinished. */
 async function nodeWith(...workers: readonly Texts[]) {
   const parts = new Map<Digest, Uint8Array>();
   const read = async (name: Digest) => parts.get(name) ?? new Uint8Array();
@@ -84,7 +84,9 @@ async function nodeWith(...workers: readonly Texts[]) {
       work(file) ? { ...file, path: file.path.slice(5), work: true as const } : file,
     );
     const hidden = all.filter((file) => file.work && file.path in texts);
-    const files = all.filter((file) => !hidden.includes(file));
+    const files = all
+      .filter((file) => !hidden.includes(file))
+      .map((file) => (file.path.startsWith("open") ? { ...file, unfinished: true as const } : file));
     const sealed = await sealIndex(taskKey, { ...index, files, shadowed: { files: hidden } });
     for (const { name, bytes } of sealed.parts) parts.set(name, bytes);
     trees.push({ tree: sealed.root });
@@ -190,6 +192,12 @@ describe("resumeTask", () => {
       code: "TASK_FILE_INVALID",
       message: /resources\.storage/,
     });
+  });
+
+  it("names files that were still being written when they were copied", async () => {
+    const sink = await folderSink(join(folder, "open"));
+    const links = await nodeWith({ "open.pt": "half", "last.pt": "whole" });
+    deepEqual((await fetchLastOutput({ links, key, run: aRun(), sink }))?.unfinished, ["open.pt"]);
   });
 
   it("finds nothing if the node is gone and this machine has no copy", async () => {

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { endWords, fetchCheckpoint, fetchLastOutput, type NamedRun } from "@dekuper/client";
+import { endWords, fetchCheckpoint, fetchLastOutput, listedPaths, type NamedRun } from "@dekuper/client";
 import { folderSink } from "@dekuper/client/node";
 import { isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
@@ -64,9 +64,17 @@ async function saveCheckpoint(
   const sink = await folderSink(to ?? `${defaultFolder(run)}${previous ? "-previous" : ""}-checkpoint`);
   const from = { run: own ?? run, checkpoints: own && checkpointsOf(session, own), previous };
   context.progress.step("fetching the checkpoint");
-  const { files } = await fetchCheckpoint({ ...session, ...from, sink, signal: context.signal });
+  const { files, unfinished } = await fetchCheckpoint({ ...session, ...from, sink, signal: context.signal });
   const path = join(sink.folder, "output");
-  return { json: { path, files }, print: (out) => out.line(`${plural(files.length, "file")} in ${path}`) };
+  return {
+    json: { path, files, unfinished },
+    print: (out) => {
+      out.line(`${plural(files.length, "file")} in ${path}`);
+      if (unfinished === undefined) return;
+      out.paragraph(`Still being written, so perhaps incomplete: ${listedPaths(unfinished)}.`, "yellow");
+      if (!previous) out.next(`dekuper fetch ${nameOf(run)} --previous`);
+    },
+  };
 }
 
 /** Saves the last copy of the output of a run that has no result. `ended` says why. Returns undefined if there is no copy. */

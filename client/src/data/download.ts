@@ -37,6 +37,8 @@ export interface Delivered {
   readonly skipped: readonly Skipped[];
   /** Number of missing entries without a name. */
   readonly unnamed: number;
+  /** Files that a command had open for writing when they were copied, so they may be incomplete. Missing: none. */
+  readonly unfinished?: readonly string[] | undefined;
 }
 
 /**
@@ -112,7 +114,9 @@ export async function download(from: {
   for (const { path, mode, origin } of folders) sink.makeFolder(path, mode, origin);
   for (const { path, target, origin } of links) sink.link(path, target, origin);
   const output = files.filter(({ path }) => path.startsWith(OUTPUT));
+  const unfinished = output.flatMap((file) => (file.unfinished ? file.path.slice(OUTPUT.length) : []));
   return {
+    ...(unfinished.length > 0 && { unfinished }),
     files: output.map((file) => ({ path: file.path.slice(OUTPUT.length), size: file.size })),
     skipped,
     unnamed,

@@ -21,6 +21,7 @@ export interface Piece {
 export interface PlacedFile extends ResultFile {
   readonly size: number;
   readonly pieces: readonly Piece[];
+  readonly unfinished?: true | undefined;
 }
 
 /** An entry that is missing in a result. */
@@ -64,13 +65,16 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
       else layout.skipped.push({ path: own + path, reason: "name" });
     };
     const originOf = (work: true | undefined): Origin => ({ rank, ...(work && { work }) });
-    const placedFile = (path: string, { parts, mode, mtime, size, work }: TreeFile): PlacedFile => {
+    const placedFile = (
+      path: string,
+      { parts, mode, mtime, size, work, unfinished }: TreeFile,
+    ): PlacedFile => {
       const pieces = parts.map(([part, offset, length]) => ({
         name: index.parts[part] as Digest,
         offset,
         length,
       }));
-      return { ...fileOf(path, pieces), mode, mtime, size, origin: originOf(work) };
+      return { ...fileOf(path, pieces), mode, mtime, size, unfinished, origin: originOf(work) };
     };
     const shadowed = new Map(index.shadowed?.files?.map((file) => [file.path, file]));
     for (const file of index.files)

@@ -77,7 +77,7 @@ export async function resumeTask(
   const tooLarge = saved.outputs.flatMap((tree) => tree?.index.skipped ?? []).filter(isTooLarge);
   const notes = [
     isPartial &&
-      "No provider on the market restores files, so only the checkpoint comes back. Their operators must upgrade.",
+      "The providers that fit this task must upgrade to restore files, so only the checkpoint comes back.",
     !isPartial &&
       placed.isUnsure &&
       "The earlier provider did not record which files were in the working folder. All come back in /output.",
