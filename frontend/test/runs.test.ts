@@ -121,7 +121,22 @@ describe("runs in a browser, against a node's real peer", { timeout: 600_000 }, 
     await page.getByRole("heading", { name: /^Running for/ }).waitFor();
     await page.getByRole("button", { name: "Stop", exact: true }).click();
     assert.equal(await endOfRun(page), "Stopped by you");
+    await page.getByText("The run was stopped by you in the app.").waitFor();
     await page.getByRole("button", { name: "Download half.txt" }).waitFor();
+  });
+
+  it("shows the command and its warnings before the order, and that the balance ends first", async () => {
+    await page.goto(`${dapp.url}/submit`);
+    await page.getByLabel("Script (sh)").fill("python3 train.py\necho finished\n");
+    const limit = page.getByLabel("Stop after", { exact: true });
+    const before = await limit.inputValue();
+    await limit.fill("29d");
+    const price = page.getByRole("complementary", { name: "Price" });
+    await price.getByRole("figure").getByText("python3 train.py").waitFor();
+    await price.getByText("set -e").first().waitFor();
+    await price.getByText(/^Your balance ends before the run does/).waitFor();
+    await looksRight(page, "warnings");
+    await limit.fill(before);
   });
 
   it("starts a run from the keyboard", async () => {

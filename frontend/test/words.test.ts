@@ -25,6 +25,27 @@ describe("words that people read", () => {
     assert.deepEqual([words.title, words.hasFailed, words.isLive], ["Failed with exit code 3", true, false]);
   });
 
+  it("says who stopped a run only if that is known", () => {
+    const result = { statement: { outcome: "Stopped", exitCode: 143 } };
+    const stopped = (ended?: object) => {
+      const { title, text } = wordsOf({ result, ended });
+      return [title, text];
+    };
+    assert.deepEqual(stopped(), ["Stopped", undefined]);
+    assert.equal(stopped({ reason: "requested", by: "command" })[0], "Stopped by you");
+    assert.match(stopped({ reason: "idle", by: "follower" }).join(), /^Stopped,.*log was silent/);
+    const kept = { reason: "requested", by: "app" };
+    assert.equal(runWords({ state: "stopped", orderedAt: 0 }, {}, 100, kept).title, "Stopped by you");
+  });
+
+  it("names a full disk, and shows the states of a newer release", () => {
+    const result = { statement: { outcome: "NonZeroExit", exitCode: 137 } };
+    assert.equal(wordsOf({ result, ended: { reason: "task-disk-full" } }).title, "Failed: the disk was full");
+    assert.equal(wordsOf({ result: { statement: { outcome: "Preempted" } } }).title, "Ended: Preempted");
+    assert.equal(wordsOf({ phase: "unknown", attempt: 1 }).isLive, true);
+    assert.equal(countWords(["unknown"]), "1 unknown");
+  });
+
   it("says that a run starts again, and which attempt runs", () => {
     assert.equal(wordsOf({ phase: "starting", attempt: 0 }).title, "Starting");
     assert.equal(wordsOf({ phase: "starting", attempt: 1 }).title, "Starting again");

@@ -7,6 +7,7 @@ import { Logo } from "../../ui/logo.tsx";
 import { AccountButton } from "../key/account-button.tsx";
 import { ChainStatus } from "../network/chain-status.tsx";
 import { NetworkCheck } from "../network/network-check.tsx";
+import { StorageNotice } from "../storage/storage-notice.tsx";
 import styles from "./app-shell.module.css";
 import { ThemeToggle } from "./theme-toggle.tsx";
 
@@ -52,6 +53,7 @@ export function AppShell({ children }: { children: ReactNode }) {
         </div>
       </header>
       <NetworkCheck />
+      <StorageNotice />
       <main id="content" className={styles.main} tabIndex={-1}>
         {children}
       </main>
