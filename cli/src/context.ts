@@ -1,4 +1,4 @@
-import type { Market, SpendingKey } from "@dekuper/client";
+import type { Market, SpendingKey, TokenInfo } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
 import { invocationOf } from "./invocation.ts";
 import { givenKey, type KeySources, openSpendingKey } from "./keys.ts";
@@ -24,6 +24,8 @@ export class CommandContext {
   readonly progress: Progress;
   readonly signal: AbortSignal;
   readonly env: NodeJS.ProcessEnv;
+  /** The market's currency, once the session is open. */
+  token: TokenInfo | undefined;
   private found: Promise<FoundNetwork> | undefined;
   private opened: Promise<Session> | undefined;
 
@@ -75,7 +77,7 @@ export class CommandContext {
     await confirm(this.out, question, this.options.yes === true, this.signal);
   }
 
-  /** The same session, for work that runs beside other work: it prints nothing and asks nothing. */
+  /** The same session, for work that runs beside other work: it asks nothing, and prints only warnings. */
   quietly(): CommandContext {
     const out = new Terminal(this.out.streams, true);
     const options = { ...this.options, yes: true };
@@ -96,7 +98,12 @@ export class CommandContext {
     const found = await this.findNetwork();
     const key = await openSpendingKey(this.keySources, found);
     const { openSession } = await import("./session.ts");
-    return openSession(found.network, key, found.stateDir);
+    const session = await openSession(found.network, key, found.stateDir, (line) => {
+      this.progress.clear();
+      this.out.warn(line);
+    });
+    this.token = session.token;
+    return session;
   }
 
   private get keySources(): KeySources {

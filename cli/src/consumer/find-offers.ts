@@ -1,11 +1,17 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { findOffers, type PreparedTask } from "@dekuper/client";
+import {
+  afterStopping,
+  findOffers,
+  type NamedRun,
+  type PreparedTask,
+  readCommitments,
+} from "@dekuper/client";
 import { loadTask } from "@dekuper/client/node";
 import { DekuperError, type TaskFile } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { CommandContext } from "../context.ts";
 import { formatAmount } from "../output/format.ts";
-import { costWith, hiredOf, type Offers } from "./offers.ts";
+import { costWith, hiredOf, type Offers, type Priced } from "./offers.ts";
 
 /** Interval between requests to busy providers, in milliseconds. */
 const AGAIN_MS = 5_000;
@@ -26,43 +32,68 @@ export async function readTask(
   return loadTask({ path, file, network: market.network, token, key, runs: session, env, salt, signal });
 }
 
-/** Asks the providers for their prices. */
-export async function askProviders(context: CommandContext, task: PreparedTask): Promise<Offers> {
+/** Asks the providers for their prices. `stopped`: the runs that the task replaces. */
+export async function askProviders(
+  context: CommandContext,
+  task: PreparedTask,
+  stopped: readonly NamedRun[] = [],
+): Promise<Offers> {
   context.progress.step("asking providers");
-  const found = await ask(context, task);
+  const found = await ask(context, task, stopped);
   context.progress.clear();
   return found;
 }
 
-/** Asks repeatedly until a provider accepts the task. Gives up if none ever can. */
-export async function waitForProvider(context: CommandContext, first: Offers): Promise<Offers> {
+/** Asks repeatedly until a provider accepts the task. Gives up if none ever can, or at the time `until` in milliseconds. */
+export async function waitForProvider(
+  context: CommandContext,
+  first: Offers,
+  until = Number.POSITIVE_INFINITY,
+): Promise<Offers> {
   const { progress, signal } = context;
   let found = first;
-  while (found.offers.length === 0) {
+  while (found.offers.length === 0 && Date.now() < until) {
     const busy = found.declined.find(({ isForNow }) => isForNow);
     if (busy === undefined) break;
     progress.step("waiting for a free provider", `${busy.provider}: ${busy.words}`);
     await sleep(AGAIN_MS, undefined, { signal });
-    found = await ask(context, first.task);
+    found = await ask(context, first.task, first.stopped);
   }
   progress.clear();
   return found;
 }
 
-async function ask(context: CommandContext, task: PreparedTask): Promise<Offers> {
+async function ask(
+  context: CommandContext,
+  task: PreparedTask,
+  stopped: readonly NamedRun[],
+): Promise<Offers> {
   const { market, links, token, key } = await context.session();
-  const [found, account] = await Promise.all([
+  const [found, commitments] = await Promise.all([
     findOffers({ market, links, task, signal: context.signal }),
-    market.account(key.account.address),
+    readCommitments(market, key.account.address),
   ]);
-  return { task, ...found, account, token };
+  const account = afterStopping(
+    commitments,
+    stopped.flatMap(({ leases }) => leases),
+  );
+  return { task, ...found, account, stopped, token };
 }
 
 /** Returns why the run cannot start: no provider accepts the task, or the balance does not cover the prepaid time. */
-export function problemOf(found: Offers): DekuperError | undefined {
+export function problemOf(found: Priced): DekuperError | undefined {
   const { declined, account, token } = found;
   const hired = hiredOf(found);
   if (hired === undefined) {
+    const outdated = declined.find(({ mustUpgrade }) => mustUpgrade);
+    if (outdated !== undefined && !declined.some(({ isForNow }) => isForNow))
+      return new DekuperError(
+        "VERSION_UNSUPPORTED",
+        `${outdated.provider}: ${outdated.words.replace(/\.$/, "")}.`,
+        {
+          details: { declined: declined.length },
+        },
+      );
     const message =
       declined.length === 0
         ? "There is no provider on the market now."

@@ -1,22 +1,47 @@
 import type { Handler } from "../run.ts";
+import { Briefing, briefingJson } from "../running/briefing.ts";
+import { runLine, runningUnder } from "../running/namesakes.ts";
+import { lastRunOf } from "../running/project.ts";
+import { resumedTask } from "../running/resume.ts";
+import { withResume } from "../running/resume-offer.ts";
 import { askProviders, problemOf, readTask } from "./find-offers.ts";
-import { offersJson, printOffers } from "./offers.ts";
+import { offersJson } from "./offers.ts";
 import { findTask, runCommand, type ScriptOptions } from "./script.ts";
 
 /** `dekuper plan FILE`, and `dekuper run FILE --dry-run`. It writes no file and hires no provider. */
-export const plan: Handler<ScriptOptions> = async (context, args, options) => {
+export const plan: Handler<ScriptOptions & { readonly resume?: boolean | undefined }> = async (
+  context,
+  args,
+  options,
+) => {
+  const session = await context.session();
   const { path, file } = await findTask(args, options);
-  const found = await askProviders(context, await readTask(context, path, { file }));
+  const read = await readTask(context, path, { file });
+  const { name } = read.spec;
+  const { task, resume } = options.resume
+    ? await resumedTask(context, { path, file, earlier: await lastRunOf(session, path, name) })
+    : { task: read, resume: undefined };
+  const [found, running] = await Promise.all([askProviders(context, task), runningUnder(session, name)]);
   const problem = problemOf(found);
+  const briefing = new Briefing(context);
+  if (context.out.json) briefing.brief(found, resume);
   return {
-    json: { ...offersJson(found), problem: problem?.toJSON() ?? null },
+    json: {
+      ...offersJson(found),
+      ...briefingJson(task, found, resume),
+      running: running.map(({ run }) => run.taskId),
+      problem: problem?.toJSON() ?? null,
+    },
     exitCode: found.offers.length === 0 ? 1 : 0,
     print: (out) => {
-      printOffers(out, found);
-      if (problem === undefined) return out.next(runCommand(args, options));
+      briefing.plan(found, resume);
+      if (running.length > 0) out.paragraph("\nStill running under this name:", "yellow");
+      for (const { run, record } of running) out.paragraph(runLine(session, run, record !== undefined));
+      const command = runCommand(args, options);
+      if (problem === undefined) return out.next(options.resume ? withResume(command) : command);
       out.line();
-      out.line(out.paint("yellow", problem.message));
-      out.line(out.typed(problem.hint));
+      out.paragraph(problem.message, "yellow");
+      out.paragraph(problem.hint);
     },
   };
 };

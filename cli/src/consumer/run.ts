@@ -1,29 +1,26 @@
 import { resolve } from "node:path";
-import { providersOf, rateOfAll, workersOf } from "@dekuper/client";
-import { folderSink } from "@dekuper/client/node";
+import { providersOf, type Run, rateOfAll, workersOf } from "@dekuper/client";
 import { DekuperError, KEPT_FETCHED_SECONDS, KEPT_SECONDS } from "@dekuper/protocol";
+import type { CommandContext } from "../context.ts";
 import { formatCost, formatTime } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
-import type { Handler } from "../run.ts";
-import { detach } from "../running/detach.ts";
+import type { Answer, Handler } from "../run.ts";
+import { detach, FOLLOWED_RUN } from "../running/detach.ts";
 import { followAll } from "../running/follow-all.ts";
-import { goOn } from "../running/go-on.ts";
-import { hire } from "../running/hire.ts";
-import { keep, keepingOf } from "../running/keeping.ts";
-import { saltOf } from "../running/salt.ts";
-import { readTask } from "./find-offers.ts";
-import { findRun, named, nameOf } from "./find-run.ts";
+import { keep, keepHere, keepingOf } from "../running/keeping.ts";
+import { isResumable, resumeAdvice, withResume } from "../running/resume-offer.ts";
+import { learnEnd } from "../running/run-notes.ts";
+import { type StartOptions, startOrFollow } from "../running/start.ts";
+import { findRun, handleOf, named } from "./find-run.ts";
+import { logs } from "./logs.ts";
 import { plan } from "./plan.ts";
-import { defaultFolder, exitCodeOf, printResult, resultJson, saveResult } from "./result.ts";
+import { defaultFolder, printResult, resultExitCode, resultJson, saveResult } from "./result.ts";
 import { findTask, runCommand, type ScriptOptions, saveTask } from "./script.ts";
 import { sweep } from "./sweep.ts";
 
-interface Options extends ScriptOptions {
+interface Options extends ScriptOptions, StartOptions {
   readonly dryRun?: boolean;
-  readonly to?: string;
-  readonly new?: boolean;
   readonly detach?: boolean;
-  readonly wait?: boolean;
   readonly sweep?: readonly string[];
   readonly metric?: string;
 }
@@ -39,33 +36,55 @@ export const run: Handler<Options> = async (context, args, options) => {
       context.out.note(line);
     });
   if (options.sweep !== undefined) return sweep(context, wanted, save, { ...options, sweep: options.sweep });
-  const { market, token } = session;
-  const { path: file } = wanted;
-  const task = await readTask(context, file, { file: wanted.file, salt: await saltOf(session, file) });
-  const found = options.new === true ? undefined : await goOn(context, task, file);
-  const salt = (found ?? task).spec.salt;
-  if (options.to !== undefined) await folderSink(options.to, { salt }); // check the folder before anything is paid
-  const started = found ?? (await hire(context, task, options.wait));
-  await save();
-  const known = keepingOf(session, started.taskId)?.folder || defaultFolder(named(started));
-  const kept = { file, task, folder: resolve(options.to ?? known) };
-  if (options.detach === true) return detach(context, session, { ...kept, run: started });
+  const rest = await startOrFollow(
+    context,
+    wanted,
+    options,
+    async (start): Promise<() => Promise<Answer>> => {
+      if (start.kind === "watched")
+        return () => logs(context, [start.run.taskId], { follow: !options.detach });
+      const { run: started, task, told } = start;
+      if (start.isAsWritten) await save();
+      const known = keepingOf(session, started.taskId)?.folder || defaultFolder(named(started));
+      const kept = { file: wanted.path, task, folder: resolve(options.to ?? known) };
+      if (options.detach === true) {
+        const answer = await detach(context, session, { ...kept, run: started }, told);
+        return async () => answer;
+      }
+      if (!context.env[FOLLOWED_RUN]) keepHere(session, started.taskId, kept);
+      return () => followToEnd(context, started, kept, { again: runCommand(args, options), told });
+    },
+  );
+  return rest();
+};
 
+/** Follows a run, brings its result, and says how it ended. `again`: the command that started it. `told` adds keys to the JSON. */
+async function followToEnd(
+  context: CommandContext,
+  started: Run,
+  kept: Parameters<typeof followAll>[2],
+  { again, told }: { readonly again: string; readonly told: object },
+): Promise<Answer> {
+  const session = await context.session();
+  const { market, token } = session;
+  const { task } = kept;
   const { last, over } = await followAll(context, started, kept);
   const { taskId, leases } = last;
   const provider = providersOf(last);
   const node = leases[0]?.node;
-  const name = nameOf(named(last));
+  const name = await handleOf(session, named(last));
+  const ended = learnEnd(session, taskId, over.status?.ended);
+  const resume = (await isResumable(session, last, over.status)) ? withResume(again) : undefined;
   if (over.status?.result === undefined) {
     // A lost run can go on later, from its checkpoint.
     if (!over.isLost) keep(session, taskId, { folder: kept.folder, isSettled: true });
     throw new DekuperError("WRONG_STATE", over.words, {
       details: { taskId, node, folder: kept.folder },
-      hint: `\`dekuper show ${name}\` says what was paid; \`dekuper run\` tries another provider.`,
+      hint: `\`dekuper show ${name}\` says what was paid; ${resume === undefined ? "`dekuper run` starts anew" : `\`${resume}\` goes on from what was saved`}.`,
     });
   }
   if (over.isLost) context.out.note(over.words);
-  const result = await saveResult(context, session, last, kept.folder, task.copyTo);
+  const result = await saveResult(context, session, last, kept.folder, task.copyTo, task.publicLog);
   const { paid } = await findRun(session, taskId);
   const fetchedAt = Math.floor(Date.now() / 1000);
   const keptUntil = Math.min(fetchedAt + KEPT_FETCHED_SECONDS, result.statement.endedAt + KEPT_SECONDS);
@@ -78,20 +97,24 @@ export const run: Handler<Options> = async (context, args, options) => {
       ratePerHour: rateOfAll(leases),
       paid,
       keptUntil,
+      ...told,
+      ended: ended ?? null,
+      canResume: resume !== undefined,
       ...resultJson(result, market.network),
     },
-    exitCode: exitCodeOf(result.statement),
+    exitCode: resultExitCode(result),
     print: (out) => {
       out.line();
-      printResult(out, result);
+      printResult(out, { ...result, ...(ended && { ended }) });
       out.line();
       const reuse = `run://${name} is an input for other runs until ${formatTime(keptUntil)}`;
       printFields(out, [
         ["paid", `${formatCost(paid, token)} to ${provider}`],
+        ["resume", resume && resumeAdvice(result.statement.outcome)],
         ["reuse", result.files.length > 0 ? reuse : undefined],
       ]);
-      const hasFailed = exitCodeOf(result.statement) !== 0;
-      out.next(...(hasFailed ? [runCommand(args, options)] : []), `dekuper show ${name}`);
+      const hasFailed = resultExitCode(result) !== 0;
+      out.next(...(resume ? [resume] : hasFailed ? [again] : []), `dekuper show ${name}`);
     },
   };
-};
+}

@@ -1,16 +1,36 @@
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { endWords, type LeaseAt, lineWords, type NamedRun, type PayLine, wholeStatus } from "@dekuper/client";
-import { type RunStatus, ranksOfSite, resultTypedData, type WorkerState } from "@dekuper/protocol";
+import {
+  endWords,
+  type LeaseAt,
+  lineWords,
+  type NamedRun,
+  type PayLine,
+  readCommitments,
+  shortfallOfRunning,
+  shortfallWords,
+  stopWords,
+  wholeStatus,
+} from "@dekuper/client";
+import {
+  type EndReason,
+  type Outcome,
+  type RunStatus,
+  ranksOfSite,
+  resultTypedData,
+  type WorkerState,
+} from "@dekuper/protocol";
 import { providerNames } from "../account/provider-names.ts";
 import { formatBytes, formatCost, formatSeconds, formatTime, shortAddress } from "../output/format.ts";
 import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 import { followerOf, type Keeping, keepingOf } from "../running/keeping.ts";
+import { resumeCommandOf } from "../running/resume-offer.ts";
+import { learnEnd, notesOf } from "../running/run-notes.ts";
 import type { Session } from "../session.ts";
 import { printFigures, readFigures } from "./figures.ts";
-import { findRun, nameOf } from "./find-run.ts";
+import { findRun, handleOf } from "./find-run.ts";
 import { stateOf } from "./list.ts";
 
 /** Maximum time to wait for the node's answer, in milliseconds. */
@@ -48,6 +68,15 @@ export const show: Handler = async (context, [text = ""]) => {
   const follower = followerOf(keeping);
   const figures = folder === undefined ? new Map() : await readFigures(join(folder, "output"));
   const result = status?.result;
+  const outcome = result?.statement.outcome ?? keeping?.outcome;
+  const ended = learnEnd(session, run.taskId, status?.ended);
+  const [name, resume, shortfall] = await Promise.all([
+    handleOf(session, run),
+    resumeCommandOf(session, run, status),
+    run.state === "running"
+      ? readCommitments(market, run.consumer).then((account) => shortfallOfRunning(account, run.leases))
+      : undefined,
+  ]);
   return {
     json: {
       ...run,
@@ -63,6 +92,10 @@ export const show: Handler = async (context, [text = ""]) => {
       folder: folder ?? null,
       follower: follower ?? null,
       figures,
+      ended: ended ?? null,
+      shortfall: shortfall ?? null,
+      canResume: resume !== undefined,
+      project: notesOf(session, run.taskId).project ?? null,
     },
     print: (out) => {
       const amount = (value: bigint) => formatCost(value, token);
@@ -71,10 +104,7 @@ export const show: Handler = async (context, [text = ""]) => {
       printFields(out, [
         ["run", out.bold(run.name)],
         ["id", run.taskId],
-        [
-          "state",
-          `${stateOf(out, run, result?.statement.outcome ?? keeping?.outcome)}${detailOf(run, status)}`,
-        ],
+        ["state", `${stateOf(out, run, outcome)}${detailOf(run, status, { outcome, ended })}`],
         ...run.leases.map(({ node }, site) => {
           const name = `${names[site] ?? "unnamed"} (${shortAddress(node)})`;
           return [
@@ -85,6 +115,7 @@ export const show: Handler = async (context, [text = ""]) => {
         ...linkFields(statuses, names),
         ["restarts", restarts > 0 ? `${restarts}` : undefined],
         ["paid", `${amount(run.paid)} at ${amount(run.ratePerHour)} an hour${prepaid}`],
+        ["balance", shortfall && shortfallWords(shortfall, token)],
         ["internet", trafficWords(status)],
         ["followed by", follower === undefined ? undefined : `process ${follower}`],
         ["its log", follower === undefined ? undefined : keeping?.logFile?.replace(homedir(), "~")],
@@ -98,7 +129,7 @@ export const show: Handler = async (context, [text = ""]) => {
         [{ title: "TIME" }, { title: "WHAT", wraps: true }],
         timeline.map(({ time, words }) => [formatTime(time), words]),
       );
-      out.next(...nextOf(run, keeping));
+      out.next(...(resume === undefined ? [] : [resume]), ...nextOf(run, name, keeping));
     },
   };
 };
@@ -200,17 +231,25 @@ function timelineOf(run: NamedRun, payments: readonly PayLine[], words: (line: P
   ];
 }
 
-function detailOf(run: NamedRun, status: RunStatus | undefined): string {
-  if (status?.result?.statement.outcome === "Stopped") return "";
-  if (status?.result !== undefined || status?.left !== undefined) return `. ${endWords(status)}`;
-  if (run.state !== "running") return "";
+/** Says how the run ended, or for how long it has run. `outcome` and `ended` are known even if the node has forgotten it. */
+function detailOf(
+  run: NamedRun,
+  status: RunStatus | undefined,
+  { outcome, ended }: { readonly outcome: Outcome | undefined; readonly ended: EndReason | undefined },
+): string {
+  if (outcome === "Stopped") return ended === undefined ? "" : `. ${stopWords(ended)}`;
+  if (status?.result !== undefined || status?.left !== undefined)
+    return `. ${endWords({ ...status, ended })}`;
+  if (outcome === "Success" || outcome === "NonZeroExit") return "";
+  if (outcome !== undefined)
+    return `. ${endWords({ result: { statement: { outcome, exitCode: 0 } }, ended })}`;
+  if (run.state !== "running") return ended === undefined ? "" : `. ${stopWords(ended)}`;
   if (status === undefined) return ", but the provider does not answer";
   if (status.startedAt === undefined) return `: ${status.phase}`;
   return ` for ${formatSeconds(Date.now() / 1000 - status.startedAt)}`;
 }
 
-function nextOf(run: NamedRun, keeping: Keeping | undefined): string[] {
-  const name = nameOf(run);
+function nextOf(run: NamedRun, name: string, keeping: Keeping | undefined): string[] {
   if (run.state === "running") return [`dekuper logs ${name} -f`, `dekuper stop ${name}`];
   const isHere = keeping?.isSettled === true && keeping.outcome !== undefined;
   if (run.state === "completed" && !isHere) return [`dekuper fetch ${name}`];

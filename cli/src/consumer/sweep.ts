@@ -1,32 +1,26 @@
-import { existsSync } from "node:fs";
-import { join, resolve } from "node:path";
-import { endWords, isSameWork, type PreparedTask, providersOf } from "@dekuper/client";
-import { folderSink, readTaskFile } from "@dekuper/client/node";
-import { isDekuperError, type TaskFile } from "@dekuper/protocol";
+import { resolve } from "node:path";
+import { endWords, type NamedRun, type PreparedTask, providersOf } from "@dekuper/client";
+import { readTaskFile } from "@dekuper/client/node";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatCost } from "../output/format.ts";
-import { printTable } from "../output/table.ts";
 import type { Answer } from "../run.ts";
+import { Briefing, briefingJson } from "../running/briefing.ts";
+import { givenChoice } from "../running/choice.ts";
 import { followAll } from "../running/follow-all.ts";
-import { goOn } from "../running/go-on.ts";
-import { hire } from "../running/hire.ts";
-import { keepingOf } from "../running/keeping.ts";
-import { compare, taskOfTrial, trialsOf, type Values, wordsOf } from "../running/trials.ts";
-import type { Session } from "../session.ts";
-import { type Figures, readFigures } from "./figures.ts";
-import { askProviders, problemOf, readTask, waitForProvider } from "./find-offers.ts";
-import { costWith, hiredOf, printOffers } from "./offers.ts";
-import { saveResult } from "./result.ts";
+import { hire, present } from "../running/hire.ts";
+import { keepHere } from "../running/keeping.ts";
+import { offersAfter, stopReplaced } from "../running/make-room.ts";
+import { claimName } from "../running/name-claim.ts";
+import { type PlannedTrial, planTrials, type Trial } from "../running/plan-trials.ts";
+import { learnEnd } from "../running/run-notes.ts";
+import type { StartOptions } from "../running/start.ts";
+import { taskOfTrial, trialsOf, wordsOf } from "../running/trials.ts";
+import { readFigures } from "./figures.ts";
+import { costWith, hiredOf, type Offers } from "./offers.ts";
+import { resultExitCode, saveResult } from "./result.ts";
 import type { NamedTask } from "./script.ts";
-
-interface Trial {
-  readonly name: string;
-  readonly values: Values;
-  readonly folder: string;
-  readonly figures: Figures;
-  /** Undefined if the command succeeded. */
-  readonly problem?: string;
-}
+import { answerOf } from "./sweep-answer.ts";
 
 /**
  * Runs a task once for each combination of values, as many at a time as find a provider, and compares what they measured.
@@ -36,39 +30,68 @@ export async function sweep(
   context: CommandContext,
   { path, file: parsed }: NamedTask,
   save: () => Promise<void>,
-  options: { readonly sweep: readonly string[]; readonly metric?: string | undefined; readonly to?: string },
+  options: StartOptions & { readonly sweep: readonly string[]; readonly metric?: string | undefined },
 ): Promise<Answer> {
-  const trials = trialsOf(options.sweep);
+  if (options.resume)
+    throw new DekuperError("USAGE", "--resume goes with a single run, not with --sweep.", {
+      hint: "The same command without --resume follows the trials that run, and starts the missing ones.",
+    });
+  const given = givenChoice(options);
+  const combinations = trialsOf(options.sweep);
   const file = parsed ?? (await readTaskFile(path));
+  const trials = combinations.map((values, index) => ({
+    values,
+    file: taskOfTrial(file, index + 1, values),
+  }));
   const to = resolve(options.to ?? `${file.name}-sweep`);
+  const releases: (() => void)[] = [];
+  try {
+    for (const trial of trials) releases.push(await claimName(context, trial.file.name, given === "both"));
+    context.progress.step("reading the task and its inputs");
+    const planned = await planTrials(context, trials, { path, to, given });
+    return await runTrials(context, planned, { path, metric: options.metric }, async (index) => {
+      releases[index]?.();
+      if (index === 0) await save();
+    });
+  } finally {
+    for (const release of releases) release();
+  }
+}
+
+/** Hires for the trials one after the other, and follows them all. Calls `onBegun` when a trial has a provider. */
+async function runTrials(
+  context: CommandContext,
+  planned: readonly PlannedTrial[],
+  { path, metric }: { readonly path: string; readonly metric: string | undefined },
+  onBegun: (index: number) => Promise<void>,
+): Promise<Answer> {
   const { out, progress, signal } = context;
-  progress.step("reading the task and its inputs");
-  const planned: Planned[] = [];
-  for (const [index, values] of trials.entries())
-    planned.push(await planTrial(context.quietly(), path, taskOfTrial(file, index + 1, values), values, to));
   const fresh = planned.filter(({ earlier, run }) => earlier === undefined && run === undefined);
-  const rateCap =
-    out.isInteractive && fresh[0] ? await confirmAll(context, fresh[0].task, fresh.length) : undefined;
+  const stopped = fresh.flatMap(({ replaces }) => replaces ?? []);
+  const agreed = fresh[0] && (await agreeToAll(context, fresh[0].task, fresh.length, stopped));
+  const rateCap = agreed?.rateCap;
+  await stopReplaced(context, stopped);
   const done: Promise<Trial>[] = [];
   let ended = 0;
   try {
     for (const [index, next] of planned.entries()) {
       progress.step(
-        `${index} of ${trials.length} trials have begun`,
+        `${index} of ${planned.length} trials have begun`,
         `next is ${wordsOf(next.trial.values)}`,
       );
       const trial = await begin(context, path, {
         ...next,
         task: { ...next.task, ...(rateCap && { rateCap }) },
       });
-      if (index === 0) await save();
+      await onBegun(index);
       const told = trial.ended.finally(() =>
-        progress.step(`${++ended} of ${trials.length} trials have ended`),
+        progress.step(`${++ended} of ${planned.length} trials have ended`),
       );
       told.catch(() => undefined); // the sweep reports errors itself
       done.push(told);
     }
-    return answerOf(await Promise.all(done), options.metric);
+    const task = (fresh[0] ?? planned[0])?.task;
+    return answerOf(await Promise.all(done), metric, task ? briefingJson(task, agreed?.found) : {});
   } catch (error) {
     progress.clear();
     if (signal.aborted && done.length > 0)
@@ -77,109 +100,61 @@ export async function sweep(
   }
 }
 
-/** Waits for a price and asks the user. Returns the highest hourly price of a trial that they agreed to. */
-async function confirmAll(context: CommandContext, task: PreparedTask, trials: number) {
+/** Waits for a price, shows what the trials will run, and asks on a terminal. `rateCap`: the hourly price of a trial that the user agreed to. */
+async function agreeToAll(
+  context: CommandContext,
+  task: PreparedTask,
+  trials: number,
+  stopped: readonly NamedRun[],
+): Promise<{ readonly found: Offers; readonly rateCap?: bigint }> {
   const { out } = context;
-  const found = await waitForProvider(context, await askProviders(context, task));
-  printOffers(out, found);
-  out.line();
+  const found = { ...(await offersAfter(context, task, { stopped, isPatient: true })), trials };
+  const { ratePerHour } = present(context, found, { briefing: new Briefing(context) });
+  if (!out.isInteractive) return { found };
   // Each trial may fill its providers, so that the next one takes dearer ones.
   const offers = found.offers
     .slice(0, trials * found.hires)
     .sort((a, b) => Number(b.ratePerHour - a.ratePerHour));
-  const dearest = hiredOf({ ...found, offers });
-  if (dearest === undefined) throw problemOf(found);
-  const cost = costWith(dearest, found);
+  const cost = costWith(hiredOf({ ...found, offers }) ?? { ratePerHour }, found);
   out.line(`All ${trials} trials cost ${formatCost(cost.atMost * BigInt(trials), found.token)} at most.`);
   await context.confirm(`Run ${trials} trials like this one?`);
-  return task.rateCap !== undefined && task.rateCap < cost.ratePerHour ? task.rateCap : cost.ratePerHour;
-}
-
-type Planned = Awaited<ReturnType<typeof planTrial>>;
-
-/** Finds what became of a trial so far. Checks its folder, because no trial is paid before all can be stored. */
-async function planTrial(quiet: CommandContext, path: string, file: TaskFile, values: Values, to: string) {
-  const task = await readTask(quiet, path, { file });
-  const trial: Trial = { name: file.name, values, folder: join(to, file.name), figures: new Map() };
-  const earlier = await earlierOf(await quiet.session(), task, trial.folder);
-  const run = earlier ? undefined : await goOn(quiet, task, path);
-  if (earlier === undefined) await folderSink(trial.folder, { salt: (run ?? task).spec.salt });
-  return { trial, task, earlier, run };
+  const isCapped = task.rateCap !== undefined && task.rateCap < cost.ratePerHour;
+  return { found, rateCap: isCapped ? task.rateCap : cost.ratePerHour };
 }
 
 /** Hires a provider for a trial as soon as one is free. */
 async function begin(
   context: CommandContext,
   path: string,
-  { trial, task, earlier, run: found }: Planned,
+  { trial, task, earlier, run: found, isAdded }: PlannedTrial,
 ): Promise<{ readonly ended: Promise<Trial> }> {
   if (earlier !== undefined) return { ended: Promise.resolve({ ...trial, ...earlier }) };
+  const session = await context.session();
   const quiet = context.quietly();
-  const run = found ?? (await hire(quiet, task, true));
+  const run = found ?? (await hire(quiet, { task, file: path, isPatient: true, isAdded })).run;
+  keepHere(session, run.taskId, trial);
   context.progress.clear();
   context.out.note(`${trial.name}: ${wordsOf(trial.values)} at ${providersOf(run)}`);
   const follow = async (): Promise<Trial> => {
     try {
       const { last, over } = await followAll(quiet, run, { file: path, task, folder: trial.folder });
+      const ended = learnEnd(session, run.taskId, over.status?.ended);
       if (over.status?.result === undefined) return { ...trial, problem: over.words };
-      const { statement, outputPath } = await saveResult(
-        quiet,
-        await context.session(),
-        last,
-        trial.folder,
-        task.copyTo,
-      );
-      const figures = await readFigures(outputPath);
-      if (statement.outcome === "Success") return { ...trial, figures };
-      return { ...trial, figures, problem: endWords({ result: { statement } }) };
+      const result = await saveResult(quiet, session, last, trial.folder, task.copyTo, task.publicLog);
+      const { statement, isLogWithheld } = result;
+      const measured = {
+        ...trial,
+        figures: await readFigures(result.outputPath),
+        ...(isLogWithheld && { isLogWithheld }),
+      };
+      if (statement.outcome !== "Success")
+        return { ...measured, problem: endWords({ result: { statement }, ended }) };
+      if (resultExitCode(result) === 0) return measured;
+      return { ...measured, problem: "Files of its output were left out. Raise `output.maxSize`." };
     } catch (error) {
       if (context.signal.aborted || !isDekuperError(error)) throw error;
       return { ...trial, problem: error.message };
     }
   };
   return { ended: follow() };
-}
-
-/** Returns how an earlier run of the same trial ended, if its result is still in the folder. */
-async function earlierOf(session: Session, task: PreparedTask, folder: string) {
-  for (const run of existsSync(folder) ? await session.runs.all() : []) {
-    const { isSettled, outcome, folder: kept } = keepingOf(session, run.taskId) ?? {};
-    if (!isSettled || outcome === undefined || kept !== folder || !(await isSameWork(run, task))) continue;
-    const problem = "It did not succeed last time. Delete its folder to try the same again.";
-    return { figures: await readFigures(join(folder, "output")), ...(outcome !== "Success" && { problem }) };
-  }
-  return undefined;
-}
-
-function answerOf(trials: readonly Trial[], wanted: string | undefined): Answer {
-  const { metric, isHigherBetter, ranked } = compare(trials, wanted);
-  const [best] = ranked;
-  const names = Object.keys(trials[0]?.values ?? {});
-  const json = ranked.map(({ figures: _, ...trial }) => trial);
-  return {
-    json: { metric: metric || null, best: best?.value === undefined ? null : json[0], trials: json },
-    exitCode: trials.some(({ problem }) => problem !== undefined) ? 1 : 0,
-    print: (out) => {
-      out.line();
-      const titles = ["TRIAL", ...names, metric || "METRIC"].map((title) => ({ title }));
-      printTable(
-        out,
-        [...titles, { title: "RESULT", wraps: true }],
-        ranked.map(({ name, values, value, problem }) => [
-          name,
-          ...names.map((variable) => values[variable] ?? ""),
-          value === undefined ? "-" : String(Number(value.toPrecision(6))),
-          problem ?? "succeeded",
-        ]),
-      );
-      const failed = trials.find(({ problem }) => problem !== undefined);
-      if (best?.value === undefined && failed !== undefined) return out.next(`dekuper logs ${failed.name}`);
-      out.line();
-      if (best?.value === undefined)
-        return out.line("There is nothing to compare: the task wrote no metrics to /output/metrics.jsonl.");
-      const which = isHigherBetter ? "highest" : "lowest";
-      out.line(`${out.bold(wordsOf(best.values))} has the ${which} ${metric}. Its result: ${best.folder}`);
-      out.next(`dekuper show ${best.name}`);
-    },
-  };
 }

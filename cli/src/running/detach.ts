@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { providersOf, type Run } from "@dekuper/client";
 import type { Hex } from "viem";
-import { nameOf } from "../consumer/find-run.ts";
+import { handleOf } from "../consumer/find-run.ts";
 import type { CommandContext } from "../context.ts";
 import { startDetached } from "../processes.ts";
 import type { Answer } from "../run.ts";
@@ -17,12 +17,13 @@ export const FOLLOWED_RUN = "DEKUPER_FOLLOWED_RUN";
 /** Returns the path of the log of a run's background process: see `detach`. */
 export const logFileOf = (session: Session, taskId: Hex) => join(keepingFolder(session), `${taskId}.log`);
 
-/** Starts the same command as a background process, which follows the run, replaces a lost provider and downloads the result. */
-export function detach(
+/** Starts the same command as a background process, which follows the run, replaces a lost provider and downloads the result. `more` adds keys to the JSON. */
+export async function detach(
   { env, options }: CommandContext,
   session: Session,
   { run, file, folder }: { readonly run: Run; readonly file: string; readonly folder: string },
-): Answer {
+  more: object,
+): Promise<Answer> {
   const named = { name: run.spec.name, taskId: run.taskId };
   const given = (["network", "key"] as const).flatMap((option) =>
     options[option] === undefined ? [] : [`--${option}`, options[option]],
@@ -35,6 +36,7 @@ export function detach(
     env: { ...(env as Record<string, string>), [FOLLOWED_RUN]: run.taskId },
   });
   keep(session, run.taskId, { folder, isSettled: false, follower: identity, logFile });
+  const name = await handleOf(session, named);
   return {
     json: {
       ...named,
@@ -43,9 +45,9 @@ export function detach(
       pid: identity.pid,
       folder,
       log: logFile,
+      ...more,
     },
     print: (out) => {
-      const name = nameOf(named);
       out.line(`${name} runs in the background. Its result will be in ${folder}.`);
       out.next(`dekuper logs ${name} -f`, `dekuper show ${name}`, `dekuper stop ${name}`);
     },

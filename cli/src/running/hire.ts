@@ -1,27 +1,52 @@
 import {
-  networkWords,
+  type NamedRun,
   type PreparedTask,
   providersOf,
   type Run,
+  type RunStore,
   type StartProgress,
+  shortfallWords,
   startRun,
 } from "@dekuper/client";
 import { isDekuperError } from "@dekuper/protocol";
 import { askProviders, problemOf, waitForProvider } from "../consumer/find-offers.ts";
-import { costWith, hiredOf, leftOutWords, type Offers, printOffers, waysWords } from "../consumer/offers.ts";
+import { costWith, hiredOf, type Offers } from "../consumer/offers.ts";
 import type { CommandContext } from "../context.ts";
 import { formatBytes, formatCost } from "../output/format.ts";
+import type { Session } from "../session.ts";
+import type { Briefing } from "./briefing.ts";
+import { runExists, runningUnder } from "./namesakes.ts";
+import { originFor } from "./project.ts";
+import type { ResumeFacts } from "./resume.ts";
+import { noteRun } from "./run-notes.ts";
 
-/**
- * Shows the offers, asks once, and hires the cheapest providers that get ready. With `isPatient`, it waits if
- * all providers are busy or another consumer was faster.
- */
-export async function hire(context: CommandContext, task: PreparedTask, isPatient = false): Promise<Run> {
+/** Time that a provider gets to become free after the replaced run has ended, in milliseconds. */
+const FREEING_MS = 300_000;
+
+/** What to hire, and on which terms. */
+export interface Hiring {
+  readonly task: PreparedTask;
+  /** Path of the task file. */
+  readonly file: string;
+  readonly resume?: ResumeFacts | undefined;
+  /** Missing if the caller has told the user all about the task. */
+  readonly briefing?: Briefing | undefined;
+  /** Waits if all providers are busy or another consumer was faster. */
+  readonly isPatient?: boolean | undefined;
+  /** True if the user pays for other runs of this name too. */
+  readonly isAdded?: boolean | undefined;
+  /** The run that was stopped for this one, and the hourly price that the user agreed to then, in token base units. */
+  readonly replaced?: { readonly run: NamedRun; readonly ratePerHour: bigint } | undefined;
+}
+
+/** Shows the offers, asks once, and hires the cheapest providers that get ready. */
+export async function hire(context: CommandContext, hiring: Hiring): Promise<{ run: Run; found: Offers }> {
+  const { task, isPatient, replaced } = hiring;
+  const until = isPatient ? Number.POSITIVE_INFINITY : replaced ? Date.now() + FREEING_MS : 0;
   for (;;) {
-    let found = await askProviders(context, task);
-    if (isPatient && found.offers.length === 0) found = await waitForProvider(context, found);
+    const found = await waitForProvider(context, await askProviders(context, task), until);
     try {
-      return await hireFrom(context, found);
+      return { run: await hireFrom(context, found, hiring), found };
     } catch (error) {
       if (!isPatient || found.offers.length === 0 || !isDekuperError(error, "NO_NODE_FITS")) throw error;
       context.out.note(error.message);
@@ -29,50 +54,77 @@ export async function hire(context: CommandContext, task: PreparedTask, isPatien
   }
 }
 
-async function hireFrom(context: CommandContext, found: Offers): Promise<Run> {
-  const { out, signal } = context;
-  const { market, links, key, runs: store, token } = await context.session();
-  const { task } = found;
+/** Shows what the user is about to order, and returns its terms. Throws if it cannot be ordered. */
+export function present(
+  { out }: CommandContext,
+  found: Offers,
+  { briefing, resume, replaced }: Pick<Hiring, "briefing" | "resume" | "replaced">,
+): { readonly terms: string; readonly ratePerHour: bigint } {
   const problem = problemOf(found);
   const hired = hiredOf(found);
-  if (!out.json && (problem !== undefined || out.isInteractive)) {
-    printOffers(out, found);
+  if (briefing !== undefined && !out.json && (problem !== undefined || (out.isInteractive && !replaced))) {
+    briefing.plan(found, resume);
     out.line();
-  } else if (task.missingNetwork !== undefined) {
-    out.note(out.paintNote("yellow", networkWords(task.missingNetwork)));
-  }
+  } else briefing?.brief(found, resume);
   if (problem !== undefined || hired === undefined) throw problem;
-  const amount = (value: bigint) => formatCost(value, token);
+  const amount = (value: bigint) => formatCost(value, found.token);
   const { ratePerHour, atMost } = costWith(hired, found);
   const { workers, providers } = hired;
   const whom = workers === 1 ? providers : `${providers} with ${workers} workers`;
-  const terms = `${whom} for ${amount(ratePerHour)} an hour, ${amount(atMost)} at most`;
+  return { terms: `${whom} for ${amount(ratePerHour)} an hour, ${amount(atMost)} at most`, ratePerHour };
+}
+
+async function hireFrom(context: CommandContext, found: Offers, hiring: Hiring): Promise<Run> {
+  const { out, signal } = context;
+  const session = await context.session();
+  const { market, links, key, token } = session;
+  const { terms, ratePerHour } = present(context, found, hiring);
   const isAsked = out.isInteractive && context.options.yes !== true;
-  if (isAsked) await context.confirm(`Hire ${terms}?`);
+  const isAgreed = hiring.replaced !== undefined && ratePerHour <= hiring.replaced.ratePerHour;
+  if (isAsked && !isAgreed) await context.confirm(`Hire ${terms}?`);
   else out.note(`Hiring ${terms}.`);
-  if (!out.isInteractive && found.ways.length > 0) out.note(`${waysWords(found.ways)}.`);
-  if (!out.isInteractive && task.inputFacts?.leftOut.length)
-    out.note(`Stays here: ${leftOutWords(task.inputFacts)}.`);
   const confirmRate = async ({ provider }: { provider: string }, rate: bigint) => {
-    await context.confirm(`${provider} asks ${amount(rate)} an hour, more than you agreed to. Hire it?`);
+    await context.confirm(
+      `${provider} asks ${formatCost(rate, token)} an hour, more than you agreed to. Hire it?`,
+    );
     return true;
   };
+  const together = found.hires > 1 ? hiredOf(found)?.providers : undefined;
+  const onProgress = (event: StartProgress) => {
+    const isKnown = event.step === "ordering" && hiring.briefing?.hasWarnedOfBalance;
+    report(context, isKnown ? { ...event, shortfall: undefined } : event, together);
+  };
   return startRun({
-    market,
-    links,
-    key,
-    store,
-    task,
+    ...{ market, links, key, onProgress, signal },
+    store: guardedStore(session, hiring),
+    task: found.task,
     offers: found.offers,
-    onProgress: (event) => report(context, event, found.hires > 1 ? providers : undefined),
-    signal,
     ...(isAsked && { confirmRate }),
   });
 }
 
+/**
+ * Returns the store in which a run is saved right before its order. It looks for runs of the same name once more, because
+ * another machine may have started one during a long wait or upload.
+ */
+function guardedStore(session: Session, { file, isAdded, replaced }: Hiring): RunStore {
+  return {
+    ...session.runs,
+    save: async (run) => {
+      const running = isAdded ? [] : await runningUnder(session, run.spec.name);
+      const others = running.filter(
+        ({ run: { taskId } }) => taskId !== run.taskId && taskId !== replaced?.run.taskId,
+      );
+      if (others.length > 0) throw runExists(session, others);
+      noteRun(session, run.taskId, originFor(file));
+      await session.runs.save(run);
+    },
+  };
+}
+
 /** Shows what happens until the command runs. `together`: names of several providers that get ready at the same time. */
 export function report(
-  { out, progress }: Pick<CommandContext, "out" | "progress">,
+  { out, progress, token }: Pick<CommandContext, "out" | "progress" | "token">,
   event: StartProgress,
   together?: string,
 ): void {
@@ -92,6 +144,10 @@ export function report(
       out.note(out.paintNote("yellow", `${event.provider}: ${event.words}`));
       break;
     case "ordering":
+      if (event.shortfall !== undefined && token !== undefined) {
+        progress.clear();
+        out.warn(shortfallWords(event.shortfall, token));
+      }
       progress.step(`hiring ${providersOf(event)}`);
       break;
     case "ordered":

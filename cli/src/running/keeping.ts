@@ -1,11 +1,11 @@
 import { globSync } from "node:fs";
 import { join } from "node:path";
+import type { RecordFormat } from "@dekuper/client";
+import { tryReadRecord, writeRecord } from "@dekuper/client/node";
 import type { Outcome } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { identify, isAlive, type ProcessIdentity } from "../processes.ts";
 import type { Session } from "../session.ts";
-import { writeWhole } from "../write-whole.ts";
-import { readRecord } from "./read-record.ts";
 
 /** This machine's record of following a run. */
 export interface Keeping {
@@ -21,22 +21,44 @@ export interface Keeping {
   readonly logFile?: string | undefined;
 }
 
+const KEEPING: RecordFormat<Keeping> = {
+  name: "record of a followed run",
+  version: 1,
+  fields: {
+    folder: "string",
+    isSettled: "boolean",
+    outcome: "string?",
+    follower: "object?",
+    logFile: "string?",
+  },
+};
+
 /** Where the records of runs lie, a file each. */
 export const keepingFolder = (session: Pick<Session, "folder">) => join(session.folder, "kept");
 
+const fileOf = (session: Session, taskId: Hex) => join(keepingFolder(session), `${taskId}.json`);
+
 export function keep(session: Session, taskId: Hex, keeping: Keeping): void {
-  writeWhole(join(keepingFolder(session), `${taskId}.json`), JSON.stringify(keeping));
+  writeRecord(KEEPING, fileOf(session, taskId), keeping);
 }
 
 /** Undefined: this machine never followed the run. */
 export function keepingOf(session: Session, taskId: Hex): Keeping | undefined {
-  return readRecord<Keeping>(join(keepingFolder(session), `${taskId}.json`));
+  return tryReadRecord(KEEPING, fileOf(session, taskId), session.onUnreadable);
+}
+
+/** `keepingOf` before a hire. Throws `VERSION_UNSUPPORTED` for a newer record, which may name a follower or a missing result. */
+export function requireKeeping(session: Session, taskId: Hex): Keeping | undefined {
+  return tryReadRecord(KEEPING, fileOf(session, taskId), (error) => {
+    if (error.code === "VERSION_UNSUPPORTED") throw error;
+    session.onUnreadable?.(error);
+  });
 }
 
 /** The background processes that follow runs of one deployment: see `runsFolder`. */
 export function backgroundIn(folder: string): readonly ProcessIdentity[] {
   return globSync("kept/*.json", { cwd: folder }).flatMap((file) => {
-    const { follower, logFile } = readRecord<Keeping>(join(folder, file)) ?? {};
+    const { follower, logFile } = tryReadRecord(KEEPING, join(folder, file)) ?? {};
     return follower === undefined || logFile === undefined ? [] : [follower];
   });
 }

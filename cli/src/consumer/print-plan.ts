@@ -1,0 +1,171 @@
+import {
+  commandWords,
+  type InputFacts,
+  networkWords,
+  shortfallWords,
+  type Way,
+  warningsOf,
+} from "@dekuper/client";
+import { HAND_OVER_SECONDS, parseImage, privateBytesOf } from "@dekuper/protocol";
+import {
+  formatBytes,
+  formatCost,
+  formatMoney,
+  formatResources,
+  formatSeconds,
+  plural,
+  shortAddress,
+} from "../output/format.ts";
+import { printFields, printTable } from "../output/table.ts";
+import type { Terminal } from "../output/terminal.ts";
+import { costWith, hiredOf, type Offers, shortfallWith } from "./offers.ts";
+
+/** Maximum number of offers to show on a terminal. */
+const SHOWN = 8;
+
+/** Size of the exchange that `waysWords` takes as an example. */
+const EXAMPLE_BYTES = 1e9;
+
+/** Describes the slowest connection between several providers, and how long an example sync would take over it. */
+export function waysWords(ways: readonly Way[]): string | undefined {
+  if (ways.length === 0) return undefined;
+  const rate = Math.min(...ways.map(({ bytesPerSecond }) => bytesPerSecond));
+  if (rate === 0) return "They reach each other, but were too busy to measure the rate";
+  const delay = Math.max(...ways.map(({ roundTripMs }) => roundTripMs));
+  const sync = formatSeconds(Math.max(1, EXAMPLE_BYTES / rate));
+  return `${((8 * rate) / 1e6).toFixed(0)} Mbit/s and ${delay} ms between them; for example, a sync of 1 GB takes ${sync}`;
+}
+
+/** Maximum number of unsent files to name. */
+const SHOWN_NAMES = 6;
+
+/** Describes which files the provider gets, and which it does not. */
+function inputFields(facts: InputFacts): [string, string | undefined][] {
+  const { files, bytes, largest, leftOut, commits } = facts;
+  const most =
+    files > 1 && largest ? `; the largest is ${largest.path} with ${formatBytes(largest.size)}` : "";
+  return [
+    ["sends", `${plural(files, "file")}, ${formatBytes(bytes)}${most}`],
+    ["with", commits.map((name) => name.replace(/(@\w{8})\w+$/, "$1")).join(", ") || undefined],
+    ["stays here", leftOut.length === 0 ? undefined : leftOutWords(facts)],
+  ];
+}
+
+/** Lists the first files that are not sent. */
+export function leftOutWords({ leftOut }: InputFacts): string {
+  const others = leftOut.length > SHOWN_NAMES ? ` and ${leftOut.length - SHOWN_NAMES} more` : "";
+  return `${leftOut.slice(0, SHOWN_NAMES).join(", ")}${others}`;
+}
+
+/** Says that the balance ends before the run or the sweep does. Undefined if it is enough. */
+export function balanceWarning(found: Offers): string | undefined {
+  const { token, trials = 1 } = found;
+  const shortfall = shortfallWith(found);
+  if (shortfall === undefined) return undefined;
+  if (trials === 1) return shortfallWords(shortfall, token);
+  return `Your balance ends before the ${trials} trials do. Add ${formatCost(shortfall.missing, token)} so that all reach their time limit.`;
+}
+
+/** Prints what will run, the offers with the cheapest first, the cost, the reasons of the other providers, and all warnings. */
+export function printPlan(
+  out: Terminal,
+  found: Offers,
+  more: readonly (readonly [string, string])[] = [],
+): void {
+  const { task } = found;
+  printOffers(out, found, more);
+  const warnings = [
+    task.missingNetwork && networkWords(task.missingNetwork),
+    ...warningsOf(task, hiredOf(found)?.chosen ?? []).map(({ message }) => message),
+    balanceWarning(found),
+  ];
+  for (const warning of warnings) {
+    if (warning === undefined) continue;
+    out.line();
+    out.paragraph(warning, "yellow");
+  }
+}
+
+function printOffers(out: Terminal, found: Offers, more: readonly (readonly [string, string])[]): void {
+  const { task, offers, declined, account, token } = found;
+  const { spec } = task;
+  const needs = formatResources(spec.resources);
+  const paidBytes = privateBytesOf(spec.remoteInputs);
+  const isElastic = spec.minWorkers !== undefined;
+  const count = isElastic ? `${spec.minWorkers} to ${spec.workers}` : `${spec.workers}`;
+  const hired = hiredOf(found);
+  const where = found.hires > 1 ? ` at ${found.hires} providers` : "";
+  const workers = hired !== undefined && found.hires > 1 ? `${hired.workers}` : count;
+  const pods = spec.workers === 1 ? needs : `${workers} workers${where} with ${needs} each`;
+  out.line(`${out.bold(spec.name)}: ${pods}, ${formatSeconds(spec.duration)} at most`);
+  printFields(out, [
+    ["command", commandWords(task)],
+    ...more,
+    ...(task.inputFacts === undefined ? [] : inputFields(task.inputFacts)),
+    ["fetches", spec.remoteInputs?.map(({ from }) => from.replace(/([@=]\w{8})\w+$/, "$1")).join(", ")],
+    [
+      "paid time",
+      paidBytes > 0 ? `downloading ${formatBytes(paidBytes)} of that, which needs your HF_TOKEN` : undefined,
+    ],
+    ["reaches", spec.network?.join(", ")],
+    [
+      "output",
+      `up to ${formatBytes(spec.output.maxBytes)}${spec.workers > 1 ? " from each worker" : ""} (output.maxSize)`,
+    ],
+  ]);
+  if (hired !== undefined) {
+    out.line();
+    printTable(
+      out,
+      [
+        { title: "PROVIDER" },
+        { title: "REGION", spare: 1 },
+        ...(isElastic ? [{ title: "WORKERS", right: true }] : []),
+        {
+          title: hired.chosen[0]?.workers === 1 || found.hires > 1 ? "PER HOUR" : "ALL WORKERS, PER HOUR",
+          right: true,
+        },
+        { title: "STARTS" },
+      ],
+      offers
+        .slice(0, SHOWN)
+        .map(({ provider, node, region, workers, ratePerHour, hasImage }) => [
+          provider || shortAddress(node),
+          region ?? "-",
+          ...(isElastic ? [`${workers}`] : []),
+          formatCost(ratePerHour, token),
+          hasImage
+            ? "at once"
+            : spec.login
+              ? "once it has the image, on paid time"
+              : "after it has the image",
+        ]),
+    );
+    if (offers.length > SHOWN) out.line(out.dim(`and ${offers.length - SHOWN} more`));
+    out.line();
+    const { atMost, lastsSeconds } = costWith(hired, found);
+    const free = formatMoney(account.free, token);
+    const saving = formatSeconds(HAND_OVER_SECONDS);
+    printFields(out, [
+      [
+        "cost",
+        `${out.bold(formatCost(atMost, token))} at most, with ${saving} to save the result; you pay by the second`,
+      ],
+      [
+        "login",
+        spec.login &&
+          `The ${found.hires > 1 ? "providers that you hire get" : "provider that you hire gets"} ${spec.login.username}'s login for ${parseImage(spec.image).host}`,
+      ],
+      ["hires", found.hires > 1 ? `the first ${found.hires} providers, in one transaction` : undefined],
+      ["links", waysWords(found.ways)],
+      ["balance", shortfallWith(found) ? free : `${free}, enough for ${formatSeconds(lastsSeconds)}`],
+    ]);
+  }
+  if (declined.length === 0) return;
+  out.line();
+  printTable(
+    out,
+    [{ title: "DECLINED" }, { title: "WHY", wraps: true }],
+    declined.map(({ provider, node, words }) => [provider || shortAddress(node), words]),
+  );
+}

@@ -1,0 +1,42 @@
+import { printTable } from "../output/table.ts";
+import type { Answer } from "../run.ts";
+import type { Trial } from "../running/plan-trials.ts";
+import { compare, wordsOf } from "../running/trials.ts";
+
+/** Compares the trials of a sweep by a metric. `more` adds keys to the JSON. */
+export function answerOf(trials: readonly Trial[], wanted: string | undefined, more: object): Answer {
+  const { metric, isHigherBetter, ranked } = compare(trials, wanted);
+  const [best] = ranked;
+  const names = Object.keys(trials[0]?.values ?? {});
+  const json = ranked.map(({ figures: _, ...trial }) => trial);
+  return {
+    json: { metric: metric || null, best: best?.value === undefined ? null : json[0], trials: json, ...more },
+    exitCode: trials.some(({ problem }) => problem !== undefined) ? 1 : 0,
+    print: (out) => {
+      out.line();
+      const titles = ["TRIAL", ...names, metric || "METRIC"].map((title) => ({ title }));
+      printTable(
+        out,
+        [...titles, { title: "RESULT", wraps: true }],
+        ranked.map(({ name, values, value, problem }) => [
+          name,
+          ...names.map((variable) => values[variable] ?? ""),
+          value === undefined ? "-" : String(Number(value.toPrecision(6))),
+          problem ?? "succeeded",
+        ]),
+      );
+      if (trials.some(({ isLogWithheld }) => isLogWithheld))
+        out.paragraph(
+          "The copy is public, so the logs stayed here. To copy them too, set `output.publicLog`.",
+        );
+      const failed = trials.find(({ problem }) => problem !== undefined);
+      if (best?.value === undefined && failed !== undefined) return out.next(`dekuper logs ${failed.name}`);
+      out.line();
+      if (best?.value === undefined)
+        return out.line("There is nothing to compare: the task wrote no metrics to /output/metrics.jsonl.");
+      const which = isHigherBetter ? "highest" : "lowest";
+      out.line(`${out.bold(wordsOf(best.values))} has the ${which} ${metric}. Its result: ${best.folder}`);
+      out.next(`dekuper show ${best.name}`);
+    },
+  };
+}

@@ -1,0 +1,120 @@
+/** What the command says before it hires, and after a run that did not finish. The node has room for one run. */
+import assert from "node:assert/strict";
+import { mkdir } from "node:fs/promises";
+import { describe, it } from "node:test";
+import { startMarket } from "./market-fixture.ts";
+import { runOnTerminal } from "./run-command.ts";
+
+const market = await startMarket({ deposit: 1, slots: 1 });
+process.chdir(market.stateDir);
+
+/** 20 hours cost 1 dUSD. */
+const lasting = (duration: string) => ({ resources: { cpu: 1, memory: "64Mi", storage: "64Mi", duration } });
+const SHORT = /Your balance ends before the run does: it lasts for (19h 5\dm|20h)\. Add 0\.5\d dUSD/;
+
+interface Told {
+  readonly command: string;
+  readonly warnings: readonly { readonly kind: string }[];
+  readonly shortfall: { readonly lastsSeconds: number; readonly othersPerHour: string } | null;
+}
+
+describe("before the hire", () => {
+  it("shows the command with the arguments that an earlier run has saved", async () => {
+    await market.write("job.sh", "true");
+    await market.write(
+      "job.task.yaml",
+      "template: batch\ncommand: sh job.sh --lr 3\nresources: { duration: 1m, storage: 3Gi }\n",
+    );
+    const { stdout } = await market.run(["plan", "job.sh"]);
+    assert.match(stdout, /^command +sh job\.sh --lr 3$/m);
+    assert.match(stdout, /^output +up to 3\.0 GiB \(output\.maxSize\)$/m);
+    assert.match((await market.run(["run", "job.sh"])).stderr, /^Command: sh job\.sh --lr 3$.*^Hiring /ms);
+  });
+
+  it("warns of a block without `set -e` in the plan, in a sweep, and next to JSON", async () => {
+    const file = await market.task("block", "false\necho finished\n");
+    assert.match((await market.run(["plan", file])).stdout, /^command +false\n +echo finished$.*set -e/ms);
+    for (const args of [["plan"], ["run"], ["run", "--sweep", "lr=1"]]) {
+      const { stderr, json } = await market.run([...args, file, "--json"]);
+      assert.equal(stderr.match(/^Command:\n {2}false\n {2}echo finished\n.*set -e/gm)?.length, 1, stderr);
+      assert.equal(json<Told>().command, "false\necho finished");
+      assert.equal(json<Told>().warnings.length, 1);
+    }
+  });
+
+  it("says that the balance ends before the run does, however the run is ordered", async () => {
+    const file = await market.task("long", "true", lasting("30h"));
+    assert.match((await market.run(["plan", file])).stdout, SHORT);
+    for (const flag of ["--yes", "--json"]) {
+      const { code, stderr } = await market.run(["run", file, flag]);
+      assert.equal(code, 0, stderr);
+      assert.equal(stderr.match(new RegExp(SHORT, "g"))?.length, 1, stderr);
+    }
+    const answers = [[/\[y\/N\] $/, "n\r"]] as const;
+    const { seen } = await runOnTerminal(["run", file], { stateDir: market.stateDir, answers });
+    assert.match(seen.replace(/\s+/g, " "), SHORT);
+    for (const line of seen.split("\n")) assert.ok((line.split("\r").at(-1) ?? "").length <= 80, line);
+  });
+
+  it("counts all trials of a sweep", async () => {
+    const file = await market.task("trial", "true", lasting("15h"));
+    assert.equal((await market.run(["plan", file, "--json"])).json<Told>().shortfall, null);
+    const { stderr } = await market.run(["run", file, "--sweep", "lr=1,2"]);
+    assert.match(stderr, /^Your balance ends before the 2 trials do\. Add 0\.5\d dUSD/m);
+  });
+
+  it("replaces a run that fills the only provider, and does not count it against the balance", async () => {
+    {
+      await using first = market.start([
+        "run",
+        await market.task("full", "echo begun; sleep 600", lasting("15h")),
+      ]);
+      await first.until(/^begun$/m);
+    }
+    const file = await market.task("full", "echo second", lasting("15h"));
+    const { code, stdout, stderr } = await market.run(["run", file, "--replace"]);
+    assert.equal(code, 0, stderr);
+    assert.match(stdout, /^second$/m);
+    assert.doesNotMatch(stderr, /balance/);
+  });
+
+  it("counts the account's other runs, and `show` says who stopped one with --now", async () => {
+    await market.addNode("More GPUs", 50_000n);
+    {
+      await using first = market.start([
+        "run",
+        await market.task("other", "echo begun; sleep 600", lasting("15h")),
+      ]);
+      await first.until(/^begun$/m);
+    }
+    const file = await market.task("next", "true", lasting("15h"));
+    const { shortfall } = (await market.run(["plan", file, "--json"])).json<Told>();
+    assert.equal(shortfall?.othersPerHour, "50000");
+    assert.equal(Math.round((shortfall?.lastsSeconds ?? 0) / 3600), 10);
+    await market.run(["stop", "other", "--now"]);
+    assert.match(
+      (await market.run(["show", "other"])).stdout,
+      /The run was stopped by you with the command\./,
+    );
+  });
+});
+
+describe("after a run that did not finish", () => {
+  it("offers --resume in `run` and `show`, and goes on only in the same project", async () => {
+    const script = "[ -e /output/step ] && exec echo continued; echo 1 > /output/step; exit 3";
+    const file = await market.task("steps", script);
+    const first = await market.run(["run", "steps.yaml"]);
+    assert.match(first.stdout, /^next: dekuper run steps\.yaml --resume$/m);
+    assert.match((await market.run(["show", "steps"])).stdout, /^next: dekuper run steps\.yaml --resume$/m);
+
+    await mkdir("elsewhere");
+    const foreign = await market.task("steps", script, {}, "elsewhere/steps.yaml");
+    assert.match((await market.run(["plan", foreign, "--resume"])).stdout, /^resume +from the beginning/m);
+
+    const second = await market.run(["run", file, "--resume"]);
+    assert.equal(second.code, 0, second.stderr);
+    assert.match(second.stderr, /^Resume: from .* run 0x/m);
+    assert.match(second.stdout, /^continued$/m);
+    assert.doesNotMatch(second.stdout, /--resume/);
+  });
+});
