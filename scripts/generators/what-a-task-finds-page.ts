@@ -28,8 +28,37 @@ A command starts in the working folder. If you sent no files, it starts in the f
 
 - New and changed files of the working folder, and all of \`${taskPaths.output}\`, while the task runs and at its end. Unchanged inputs do not come back.
 - Folders that tools fill do not come back from the working folder: ${await toolFolders()}.
-- At most \`output.maxSize\` for each worker (1 GiB unless you say otherwise). \`${taskPaths.output}\` comes first, and small files before large ones. The result lists files that did not fit.
+- At most \`output.maxSize\` for each worker (by default, all that fits into \`storage\`). \`${taskPaths.output}\` comes first, and small files before large ones. The result lists files that did not fit.
 - Worker 0's files are in \`output/\`, those of worker 1 in \`output/worker-1/\`, and so on.
+- The node takes a last copy of these files and of \`${taskPaths.checkpoint}\` at every end: success, failure, time limit, stop, empty balance, full disk or lack of memory.
+
+## What a new pod finds
+
+After a lost pod, at a replacement provider and with \`--resume\`, each worker finds the files of its last copy where it wrote them: in the working folder, in
+\`${taskPaths.output}\` and in \`${taskPaths.checkpoint}\`. Those of the working folder lie over the inputs. They arrive after \`setup\` has run, so a \`git clone\` belongs there and not into the command.
+
+## Half-written files
+
+If a program is rewriting a file when the node takes a copy, or when the command is killed, the last whole copy of that file stays. The log says so at the end.
+
+| A file that is open for writing | What the copy has |
+| --- | --- |
+| has an earlier whole copy, as after \`torch.save\` to the same path | that copy |
+| is an input that the program rewrites | nothing, so your own file stays |
+| only grows, or is a log by its name: \`*.log\`, \`*.out\`, \`*.err\`, \`log\`, \`log.txt\`, TensorBoard's events | the file as it is |
+| has been open for 10 minutes, like a database, or for an hour if it is shorter than its whole copy | the file as it is |
+| has no earlier copy | the file as it is. A new pod does not get half of a model file, such as \`*.pt\` or \`*.safetensors\`. |
+
+A program that catches an error in the middle of a save, and closes the file, leaves no sign of that. Write to another name and rename the file to be safe from this too.
+
+## A full disk
+
+\`df\` shows the machine's disk, and no write fails at the limit. When the task's files exceed \`storage\`, the command gets SIGTERM, and the run fails with its files and a line in the log.
+Downloads, caches and installed packages count too.
+
+## Secrets in the log
+
+The log has \`***\` in place of the value of each secret, of each of its lines, and of the value as a shell, JSON or a URL quotes it. Files and the output of \`dekuper shell\` are not masked.
 
 ## Installing things
 

@@ -3,11 +3,13 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fetchCheckpoint, memorySink, newSpendingKey, placeOf, stopRun } from "@dekuper/client";
+import { fetchCheckpoint, memorySink, newSpendingKey, placeOf, type Run, stopRun } from "@dekuper/client";
 import { signalProcess } from "@dekuper/kubernetes/processes";
+import type { Digest } from "@dekuper/protocol";
 import { podOf } from "../../cli/src/network/demo/pod.ts";
 import { fundAccounts } from "../../cli/src/network/funding.ts";
 import { openSession } from "../../cli/src/session.ts";
+import { download } from "../../client/src/data/download.ts";
 import { start } from "../lib/command-line.ts";
 import { filesWith } from "../lib/leftovers.ts";
 import { NetworkFixture } from "../lib/network-fixture.ts";
@@ -20,6 +22,20 @@ describe("a run on real Kubernetes", () => {
   after(async () => {
     await network?.[Symbol.asyncDispose]();
   });
+
+  /** Waits until the node's newest copy of a folder has a file with this text. */
+  async function untilCopied(run: Run, folder: "output" | "checkpoint", path: string, text: string) {
+    const { links, key } = network.session;
+    const { node, taskId, index } = placeOf(run, 0, 1);
+    const read = (name: Digest) => links.get(node, name);
+    for (; ; await sleep(200)) {
+      const { [folder]: copy, phase } = await links.ask(node, "status", { taskId, index });
+      const sink = memorySink();
+      if (copy) await download({ key, sink, bundles: new Map([[0, { bundle: copy.digest, read }]]) });
+      if (new TextDecoder().decode(sink.files.get(path)) === text) return;
+      assert.notEqual(phase, "over", `the run is over, and ${path} has not come`);
+    }
+  }
 
   it("carries inputs in and output out, and costs the seconds that it ran", async () => {
     const { market, key } = network.session;
@@ -75,12 +91,12 @@ describe("a run on real Kubernetes", () => {
   it("keeps the output of a pod that is lost, ends its shell, and shows the restart", async () => {
     const run = await network.start({
       script:
-        "echo $ATTEMPT >> /output/attempts; touch epoch-$ATTEMPT; until [ -e /tmp/go ]; do sleep 0.1; done",
+        "echo $ATTEMPT >> /output/attempts; echo $ATTEMPT >> epochs; until [ -e /tmp/go ]; do sleep 0.1; done",
     });
-    await network.until(run, (event) => event.kind === "status" && event.status.output !== undefined);
+    await untilCopied(run, "output", "epochs", "1\n");
     const { node, ...worker } = placeOf(run, 0, 1);
     const shell = await network.session.links.shell(node, { ...worker, command: ["sleep", "600"] });
-    const ended = assert.rejects(shell.pieces().next(), { message: /The command has ended meanwhile/ });
+    const ended = assert.rejects(shell.pieces().next(), { message: /its pod was replaced/ });
     await network.killWorker(run, 0);
     await ended;
     shell.close();
@@ -94,7 +110,24 @@ describe("a run on real Kubernetes", () => {
     const show = start("dekuper", ["show", run.taskId], { DEKUPER_STATE: network.state.dir });
     assert.equal(await show.ended, 0, show.stderr());
     assert.match(show.stdout(), /^restarts +1$/m);
-    assert.deepEqual(Object.fromEntries(output), { attempts: "1\n2\n", "epoch-1": "", "epoch-2": "" });
+    assert.deepEqual(Object.fromEntries(output), { attempts: "1\n2\n", epochs: "1\n2\n" });
+  });
+
+  it("keeps the whole copies of files that a stop leaves half-written", async () => {
+    const run = await network.start({
+      script: `echo whole | tee last.pt > /checkpoint/last.pt; until [ -e /tmp/go ]; do sleep 0.1; done
+        exec 3> last.pt 4> /checkpoint/last.pt; echo half >&3; echo half >&4; echo saving; sleep 600`,
+    });
+    for (const folder of ["output", "checkpoint"] as const)
+      await untilCopied(run, folder, "last.pt", "whole\n");
+    await network.exec(run, ["touch", "/tmp/go"]);
+    await network.untilLogged(run, "saving");
+    const { market, links } = network.session;
+    await stopRun({ market, links, run });
+    const { output, log } = await network.result(run);
+    assert.equal(output.get("last.pt"), "whole\n");
+    assert.match(log, /last.pt was half-written/);
+    await untilCopied(run, "checkpoint", "last.pt", "whole\n");
   });
 
   it("goes on while no RPC answers, and ends when one is back", async () => {

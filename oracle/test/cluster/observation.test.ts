@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { FEATURES } from "@dekuper/protocol";
+import { agentStateSchema } from "../../src/cluster/agents/agent-state.ts";
+import { replacement } from "../../src/cluster/agents/session.ts";
 import type { LeaseObservation } from "../../src/cluster/driver.ts";
 import { type LeaseObjects, observationOf, type StateOf } from "../../src/cluster/workers/observe.ts";
 import {
@@ -211,5 +214,57 @@ describe("a namespace that no oracle made", () => {
       const lease = { namespace: { metadata: { name: "other", annotations } } as never, pods: [] };
       assert.equal(observationOf(lease, saying()), undefined);
     }
+  });
+});
+
+describe("commands that an agent has ended", () => {
+  const two = aLease([aPod(0), aPod(1)]);
+  const late = atEnd({ reason: "time-limit" });
+
+  it("have reached their time limit even if they exit with 0", () => {
+    for (const other of [late, atEnd({ endedAt: 2_000 }), atEnd({ exitCode: 1, endedAt: 6_000 })])
+      assert.equal(observe(two, saying(other, late)).end?.timeLimit, true);
+  });
+
+  it("have not reached it if one of them failed before", () => {
+    assert.equal(observe(two, saying(atEnd({ exitCode: 1, endedAt: 4_000 }), late)).end?.timeLimit, false);
+  });
+
+  it("show a full disk while the others still run", () => {
+    const { stage, diskFull } = observe(two, saying(atWork(), atEnd({ reason: "disk-full" })));
+    assert.deepEqual([stage, diskFull], ["running", true]);
+  });
+});
+
+describe("agents of other releases", () => {
+  const two = aLease([aPod(0), aPod(1)]);
+  const current = { ...atWait, features: ["restore", "mask-secrets", "of-a-later-release"] };
+
+  it("take away the features that one of them lacks", () => {
+    assert.equal(observe(two).features, undefined);
+    assert.deepEqual(observe(two, saying(current, current)).features, FEATURES);
+    assert.deepEqual(
+      observe(two, saying(current, atWait)).features,
+      FEATURES.filter((name) => !current.features.includes(name)),
+    );
+  });
+
+  it("may report fields, phases and reasons that the daemon does not know", () => {
+    const paused = agentStateSchema.parse({ ...atWork(), phase: "paused", temperature: 70 });
+    const ended = agentStateSchema.parse(atEnd({ reason: "too-hot", exitCode: 3 }));
+    assert.equal(observe(two, saying(paused, ended)).stage, "running");
+    assert.equal(observe(two, saying(atEnd(), ended)).end?.exitCode, 3);
+  });
+});
+
+describe("a shell that comes back", () => {
+  it("is told that its pod was replaced if there is none, or one without a command", () => {
+    for (const pod of [undefined, aPod()])
+      assert.match(replacement(pod, saying(atWait))?.message ?? "", /its pod was replaced/);
+  });
+
+  it("is not told so while the agent is silent, or has run a command", () => {
+    for (const state of [undefined, atWork(), atEnd()])
+      assert.equal(replacement(aPod(), saying(state)), undefined);
   });
 });

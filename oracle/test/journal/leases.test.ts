@@ -155,3 +155,45 @@ describe("a lease's parts", () => {
     assert.equal(journal.parts.wanted(clock.now + DAY).length, 0);
   });
 });
+
+describe("the end of a run in the journal", () => {
+  it("has the checkpoint before the last, whose parts its consumer may still read", (t) => {
+    const { journal, clock } = open(t);
+    const [first, second, third] = [aBundle(0x31), aBundle(0x32), aBundle(0x33)];
+    for (const { bundle, parts } of [first, second, third])
+      journal.recordBundle(LEASE, "checkpoint", bundle, parts);
+    journal.recordResult(LEASE, aResult(), NOTHING);
+    journal.close(LEASE);
+    assert.deepEqual(journal.find(LEASE)?.previousCheckpoint, second.bundle);
+    const wanted = journal.parts.wanted(clock.now);
+    assert.ok(
+      second.all.every((name) => wanted.includes(name) && journal.parts.readerOf(name) === address(3)),
+    );
+    assert.ok(first.all.every((name) => !wanted.includes(name)));
+  });
+
+  it("has the consumer's first reason, unless the node had stopped the run before", (t) => {
+    for (const [cause, reason] of [
+      ["consumer", "idle"],
+      ["money", undefined],
+    ] as const) {
+      const { journal, afterCrash } = open(t);
+      journal.recordStop(LEASE, cause);
+      journal.recordStop(LEASE, "consumer", { reason: "idle" });
+      journal.recordStop(LEASE, "consumer", { reason: "replaced" });
+      assert.equal(afterCrash().find(LEASE)?.stopReason?.reason, reason);
+    }
+  });
+
+  it("is not brought nearer by a lost pod whose command has worked for a while and saved output", (t) => {
+    const { journal } = open(t);
+    const strikesAfter = (seconds: number, fill: number) => {
+      const { bundle, parts } = aBundle(fill);
+      journal.recordStart(LEASE, 100);
+      journal.recordBundle(LEASE, "output", bundle, parts);
+      journal.recordRestart(LEASE, 100 + seconds, "worker-lost");
+      return journal.find(LEASE)?.strikes;
+    };
+    assert.deepEqual([strikesAfter(5, 0x31), strikesAfter(600, 0x31), strikesAfter(600, 0x32)], [1, 2, 0]);
+  });
+});

@@ -60,6 +60,17 @@ describe("a consumer who hands over the task's key", () => {
     assert.equal(journal.find(lease)?.key, undefined);
   });
 
+  it("is told if the output to restore is missing", async (t) => {
+    const { runs, caller, request } = await start(t);
+    await assert.rejects(runs.start({ ...request, output: bytes32(9) }, caller), { code: "BLOB_NOT_FOUND" });
+  });
+
+  it("has the names of its secrets stored with the key", async (t) => {
+    const { journal, runs, caller, request } = await start(t);
+    await runs.start({ ...request, secrets: ["HF_TOKEN"] }, caller);
+    assert.deepEqual(journal.find(lease)?.key?.masked, ["HF_TOKEN"]);
+  });
+
   it("is told if the node has lost a part that the client had sent", async (t) => {
     const { journal, runs, caller, request } = await start(t);
     journal.parts.add(lease, "input", bytes32(9), [bytes32(9)]);

@@ -16,11 +16,11 @@ const key = new TaskKey(hexToBytes(secrets.seed), secrets.salt);
 const aTree = (fill: number): Snapshot => ({ root: bytes32(fill), parts: [bytes32(fill)], size: 100 });
 
 /** A running lease of two workers, and what their folders hold, by rank. */
-function running(t: TestContext) {
+function running(t: TestContext, given: { checkpoint?: Digest } = {}) {
   const journal = new LeaseJournal(openDatabase(t).db, new Uint8Array(32), Date.now);
   const { envelope, ...lease } = aLease();
   journal.prepare({ ...lease, envelope: { ...envelope, workers: 2 } });
-  journal.recordKey(lease, secrets);
+  journal.recordKey(lease, { ...secrets, ...given });
   const clock = { now: 1_000_000, takesMs: 1_000 };
   const folders: { output: (Snapshot | undefined)[]; checkpoint: (Snapshot | undefined)[] } = {
     output: [],
@@ -61,7 +61,7 @@ function running(t: TestContext) {
     const bundle = stored.get(record()[folder]?.digest ?? "0x");
     return bundle && (await openBundle(key, bundle)).workers.map(({ tree }) => tree);
   };
-  return { clock, folders, snapshots, record, consider, treesIn, takes: () => takes, held, faults };
+  return { journal, clock, folders, snapshots, record, consider, treesIn, takes: () => takes, held, faults };
 }
 
 describe("snapshots of running workers", () => {
@@ -82,6 +82,14 @@ describe("snapshots of running workers", () => {
     await snapshots.save(record(), [0, 1], signal);
     await snapshots.save(record(), [0, 1], signal);
     assert.deepEqual(held[4]?.toSorted(), [bytes32(1), bytes32(7)]);
+  });
+
+  it("may use the parts of the consumer's checkpoint until the worker has saved one", async (t) => {
+    const { journal, folders, snapshots, record, held } = running(t, { checkpoint: bytes32(8) });
+    journal.parts.add(record(), "input", bytes32(9), [bytes32(9)]);
+    folders.checkpoint = [aTree(1)];
+    for (let round = 0; round < 2; round++) await snapshots.save(record(), [0], signal);
+    assert.deepEqual(held, [[bytes32(9)], [], [bytes32(1)], []]);
   });
 
   it("go on where the last one broke off", async (t) => {

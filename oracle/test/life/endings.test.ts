@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { quoteTypedData, signedQuote, taskIdOf, taskRegistryAbi, type WorkerState } from "@dekuper/protocol";
 import { getAbiItem, zeroHash } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
+import { MAX_STRIKES } from "../../src/plan/run.ts";
 import { chain } from "./chain.ts";
 import { startConsumer } from "./consumer.ts";
 import { startRun } from "./run.ts";
@@ -15,6 +16,53 @@ describe("a run ends", () => {
     const { statement, sink } = await result();
     assert.equal(statement.outcome, "Stopped");
     assert.equal(sink.files.size, 1);
+  });
+
+  it("with its last checkpoint when its command succeeds", async (t) => {
+    const { cluster, status, result } = await startRun(t, { config: { snapshotInterval: 3_600 } });
+    cluster.checkpoint = { "step.txt": "7" };
+    cluster.exit();
+    await result();
+    assert.notEqual((await status()).checkpoint, undefined);
+  });
+
+  it("with the reason that its consumer gives", async (t) => {
+    const { node, consumer, taskId, status, result } = await startRun(t);
+    const why = { reason: "idle", by: "command" };
+    await consumer.links.ask(node, "stop", { taskId, index: 0, why });
+    await result();
+    assert.deepEqual((await status()).ended, why);
+  });
+
+  it("with the last copy of its files when the kubelet deletes its pod for a full disk", async (t) => {
+    const { cluster, status, result } = await startRun(t, { config: { snapshotInterval: 1 } });
+    await until("there is an output", async () => (await status()).output !== undefined);
+    cluster.evict();
+    const { statement, sink } = await result();
+    assert.deepEqual(
+      [statement.outcome, (await status()).ended],
+      ["NonZeroExit", { reason: "task-disk-full" }],
+    );
+    assert.deepEqual([...sink.files.keys()], ["result.txt"]);
+    assert.match(new TextDecoder().decode(sink.logBytes()), /Raise `resources.storage`/);
+  });
+
+  it("with a last copy of the other workers' files when it is given up", async (t) => {
+    const change = {
+      config: { snapshotInterval: 3_600 },
+      task: { workers: 2 },
+      checkpoint: { "step.txt": "7" },
+    };
+    const { node, cluster, consumer, taskId, status } = await startRun(t, change);
+    for (let attempt = 1; attempt <= MAX_STRIKES + 1; attempt++) {
+      await until("the attempt runs", async () => (await status()).attempt === attempt);
+      cluster.replace(1);
+    }
+    await until("the node leaves", () => consumer.isOver(node, taskId));
+    const { left, output, checkpoint } = await status();
+    assert.equal(left?.reason, "pod-lost");
+    for (const copy of [output, checkpoint])
+      assert.ok((await consumer.links.get(node, copy?.digest ?? zeroHash)).length > 0);
   });
 
   it("with what it has written when its consumer stops it on chain", async (t) => {

@@ -53,6 +53,8 @@ export class MemoryCluster implements ClusterDriver {
   log = "hello\n";
   /** Why new pods do not come up, in Kubernetes' words. */
   refusal: string | undefined;
+  /** The kubelet has evicted the pods, because their files exceeded the storage. */
+  diskFull = false;
   gpus = 0;
   private readonly leases = new Map<string, Lease>();
   private readonly images_: ReadonlySet<string>;
@@ -85,6 +87,13 @@ export class MemoryCluster implements ClusterDriver {
   lose(): void {
     for (const lease of this.leases.values()) lease.isGone = true;
     this.hint();
+  }
+
+  /** The kubelet deletes every pod for its full disk. */
+  evict(): void {
+    this.diskFull = true;
+    for (const { workers } of this.leases.values()) for (const worker of workers) worker.state = "lost";
+    this.lose();
   }
 
   /** One worker of every lease is lost, and a new pod takes its place. */
@@ -131,6 +140,7 @@ export class MemoryCluster implements ClusterDriver {
           ...(attempt === 0 || worker.isOut ? {} : { place: crew.indexOf(worker) }),
         })),
         terminating: false,
+        ...(this.diskFull ? { diskFull: true } : {}),
         imageDigest: `0x${"ef".repeat(32)}` as const,
         ...(stage === "ended" ? { end } : {}),
         ...(reason === undefined ? {} : { reason, message: reason }),

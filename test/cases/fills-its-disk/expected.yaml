@@ -1,0 +1,2 @@
+outcome: NonZeroExit
+files: { metrics.txt: "0.93" }

@@ -1,0 +1,3 @@
+outcome: TimeLimit
+exitCode: 0
+files: { last.pt: saved }
