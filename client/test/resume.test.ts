@@ -28,11 +28,13 @@ import {
   sealIndex,
   sealTree,
   type TreeFile,
+  type TreePart,
 } from "@dekuper/protocol";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { leaseDataOf } from "../src/data/restore.ts";
+import { sendParts } from "../src/data/send.ts";
 import { inputDigestsOf } from "../src/resume/changed-inputs.ts";
-import { aNetwork, aRun, aSpec } from "./builders.ts";
+import { address, aNetwork, aRun, aSpec } from "./builders.ts";
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -103,7 +105,9 @@ const gone = { ask: () => Promise.reject(new DekuperError("PEER_UNREACHABLE", "a
 async function found(task: PreparedTask & Restoring): Promise<Texts[]> {
   const { output, parts } = await leaseDataOf(task, 0);
   const sealed = new Map<Digest, Uint8Array>();
-  for (const { name, size, seal } of parts) equal(sealed.set(name, await seal()).get(name)?.length, size);
+  const put = async (_node: unknown, _lease: unknown, { name, size, seal }: TreePart) =>
+    equal(sealed.set(name, await seal()).get(name)?.length, size);
+  await sendParts({ put }, address(1), { taskId: salt, index: 0 }, parts);
   const read = async (name: Digest | undefined) => sealed.get(name ?? "0x") ?? new Uint8Array();
   const workers: Texts[] = [];
   for (const { tree } of output ? (await openBundle(taskKey, await read(output))).workers : []) {
@@ -198,6 +202,11 @@ describe("resumeTask", () => {
     const sink = await folderSink(join(folder, "open"));
     const links = await nodeWith({ "open.pt": "half", "last.pt": "whole" });
     deepEqual((await fetchLastOutput({ links, key, run: aRun(), sink }))?.unfinished, ["open.pt"]);
+    const saved = await findSavedWork({ key, run: aRun(), output: sink });
+    deepEqual(
+      saved?.outputs[0]?.index.files.map(({ unfinished }) => unfinished),
+      [undefined, true],
+    );
   });
 
   it("finds nothing if the node is gone and this machine has no copy", async () => {

@@ -15,7 +15,8 @@ const AT_ONCE = 4;
 const BLOCK_BYTES = 4096;
 
 /** A file that can be read again, at any offset. */
-export interface SourceFile extends Pick<TreeFile, "path" | "mode" | "mtime" | "size" | "work"> {
+export interface SourceFile
+  extends Pick<TreeFile, "path" | "mode" | "mtime" | "size" | "work" | "unfinished"> {
   /** At most `length` bytes from `offset` on; fewer only where the file ends. */
   read(offset: number, length: number): Uint8Array | Promise<Uint8Array>;
   /** Absolute path, if the file lies on a disk that other threads can read. */
@@ -40,6 +41,8 @@ export interface TreePart {
   readonly name: Digest;
   /** Sealed bytes. */
   readonly size: number;
+  /** True if the part may have more bytes than `size`. Only `seal` tells. */
+  readonly isEstimate?: boolean;
   /**
    * Returns the sealed bytes. Throws `INPUT_CHANGED` if a file has changed.
    * @param memory may hold the result
@@ -168,6 +171,7 @@ export class FolderTree {
         size: file.size,
         parts: found.get(file) ?? [],
         ...(file.work && { work: file.work }),
+        ...(file.unfinished && { unfinished: file.unfinished }),
       })),
       links: byPath(this.folder.links ?? []),
       folders: byPath(this.folder.folders ?? []),

@@ -114,7 +114,9 @@ export async function download(from: {
   for (const { path, mode, origin } of folders) sink.makeFolder(path, mode, origin);
   for (const { path, target, origin } of links) sink.link(path, target, origin);
   const output = files.filter(({ path }) => path.startsWith(OUTPUT));
-  const unfinished = output.flatMap((file) => (file.unfinished ? file.path.slice(OUTPUT.length) : []));
+  const unfinished = output.flatMap((file) =>
+    file.origin?.unfinished ? file.path.slice(OUTPUT.length) : [],
+  );
   return {
     ...(unfinished.length > 0 && { unfinished }),
     files: output.map((file) => ({ path: file.path.slice(OUTPUT.length), size: file.size })),

@@ -21,7 +21,6 @@ export interface Piece {
 export interface PlacedFile extends ResultFile {
   readonly size: number;
   readonly pieces: readonly Piece[];
-  readonly unfinished?: true | undefined;
 }
 
 /** An entry that is missing in a result. */
@@ -74,7 +73,13 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
         offset,
         length,
       }));
-      return { ...fileOf(path, pieces), mode, mtime, size, unfinished, origin: originOf(work) };
+      return {
+        ...fileOf(path, pieces),
+        mode,
+        mtime,
+        size,
+        origin: { ...originOf(work), ...(unfinished && { unfinished }) },
+      };
     };
     const shadowed = new Map(index.shadowed?.files?.map((file) => [file.path, file]));
     for (const file of index.files)
@@ -83,7 +88,7 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
         // `cp model.pt /output/` must not take twice the space.
         const isTwice =
           shadowed.get(file.path)?.parts.join() === file.parts.join() && shadowed.delete(file.path);
-        layout.files.push(isTwice ? { ...placed, origin: { rank, isTwice } } : placed);
+        layout.files.push(isTwice ? { ...placed, origin: { ...placed.origin, rank, isTwice } } : placed);
       });
     for (const [path, file] of shadowed)
       if (hidden.take(own + path, false)) layout.shadowed.push(placedFile(SHADOWED + own + path, file));

@@ -20,6 +20,8 @@ export interface Origin {
   readonly work?: true | undefined;
   /** True if the working folder and /output have the same file. */
   readonly isTwice?: true | undefined;
+  /** True if a command had the file open for writing when it was copied. */
+  readonly unfinished?: true | undefined;
 }
 
 /** Copies that release 0.1.0 made have no origin. */
@@ -91,6 +93,12 @@ export async function sealCopy(
 /** Returns an entry as its worker had it: see `layoutOf`. */
 function placed<Entry extends Copied<{ readonly path: string }>>(entry: Entry, workers: number) {
   const named = Number(/^worker-([1-9]\d*)\//.exec(entry.path)?.[1] ?? 0);
-  const { rank, work }: Origin = entry.origin ?? { rank: named < workers ? named : 0 };
-  return { ...entry, rank, work, path: entry.path.slice(rank === 0 ? 0 : `worker-${rank}/`.length) };
+  const { rank, work, unfinished }: Origin = entry.origin ?? { rank: named < workers ? named : 0 };
+  return {
+    ...entry,
+    rank,
+    work,
+    unfinished,
+    path: entry.path.slice(rank === 0 ? 0 : `worker-${rank}/`.length),
+  };
 }

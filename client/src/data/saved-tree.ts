@@ -31,6 +31,9 @@ export type TreeEntry = TreeIndex["files" | "links" | "folders"][number];
 type Entries = NonNullable<TreeIndex["shadowed"]> & Pick<TreeIndex, "shadowed">;
 type Read = (name: Digest) => Promise<Uint8Array>;
 
+/** Files below this size may share a part, in bytes. */
+const MAX_SHARED_BYTES = 2 ** 20;
+
 /** Returns all entries of a tree, also the shadowed ones. */
 export function entriesOf({ files = [], links = [], folders = [], shadowed }: Entries): readonly TreeEntry[] {
   return [...files, ...links, ...folders, ...(shadowed ? entriesOf(shadowed) : [])];
@@ -65,22 +68,23 @@ async function openTree(key: TaskKey, root: Digest, read: Read, node?: Address):
 
 /** Returns the parts that hold the contents of a tree's files. */
 export function contentsOf(index: TreeIndex, read: Read, at?: TreePart["at"]): TreePart[] {
-  return [...usedBytes(index)].map(([number, length]) => {
+  const used = new Map<number, { readonly end: number; readonly isShared: boolean }>();
+  for (const file of filesOf(index))
+    for (const [part, offset, length] of file.parts)
+      used.set(part, {
+        end: Math.max(used.get(part)?.end ?? 0, offset + length),
+        isShared: file.size < MAX_SHARED_BYTES,
+      });
+  return [...used].map(([number, { end, isShared }]) => {
     const name = index.parts[number] as Digest;
-    return { name, size: sealedSize(length), seal: () => read(name), ...(at && { at }) };
+    // A part that small files share may end with one that the tree does not have any more.
+    return { name, size: sealedSize(end), isEstimate: isShared, seal: () => read(name), ...(at && { at }) };
   });
 }
 
-/** Returns where the last piece in each part ends, by the part's number. That is the part's plain size. */
-function usedBytes({ files = [], shadowed }: Entries): Map<number, number> {
-  const ends = new Map<number, number>();
-  for (const file of [...files, ...(shadowed?.files ?? [])])
-    for (const [part, offset, length] of file.parts)
-      ends.set(part, Math.max(ends.get(part) ?? 0, offset + length));
-  return ends;
-}
+const filesOf = ({ files = [], shadowed }: Entries) => [...files, ...(shadowed?.files ?? [])];
 
-/** Makes a tree of the entries that `change` returns. Reads only parts whose last file is left out. */
+/** Makes a tree of the entries that `change` returns. Reads no contents. */
 export async function changeTree(
   key: TaskKey,
   { index, parts }: SavedTree,
@@ -94,17 +98,9 @@ export async function changeTree(
   const kept = { ...changed(index), shadowed: index.shadowed && changed(index.shadowed) };
   if (entriesOf(kept).length === 0) return undefined;
   const byName = new Map(parts.map((part) => [part.name, part]));
-  const numbers = new Map<number, number>();
-  const contents: TreePart[] = [];
-  for (const [number, length] of usedBytes(kept)) {
-    const part = byName.get(index.parts[number] as Digest) as TreePart;
-    // Readers work out a part's size from its files, so it must end with one.
-    const isWhole = part.size === sealedSize(length);
-    numbers.set(number, contents.length);
-    contents.push(
-      isWhole ? part : partOf(await key.seal((await key.open(await part.seal())).subarray(0, length))),
-    );
-  }
+  const used = new Set(filesOf(kept).flatMap((file) => file.parts.map(([part]) => part)));
+  const numbers = new Map([...used].map((part, number) => [part, number]));
+  const contents = [...used].map((part) => byName.get(index.parts[part] as Digest) as TreePart);
   const renumbered = (file: TreeFile): TreeFile => ({
     ...file,
     parts: file.parts.map(([part, offset, length]) => [numbers.get(part) as number, offset, length]),

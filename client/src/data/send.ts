@@ -41,6 +41,13 @@ export async function sendTask(
   await sendParts(links, node, lease, ends, { signal: options.signal });
 }
 
+/** Returns a part with its exact size, which a node must be told first. */
+async function measured(part: TreePart): Promise<TreePart> {
+  if (part.isEstimate !== true) return part;
+  const bytes = await part.seal();
+  return { name: part.name, size: bytes.length, seal: async () => bytes };
+}
+
 /** Number of parts that a node gets from another one with one request. */
 const COPIED_AT_ONCE = 2;
 
@@ -104,12 +111,13 @@ export async function sendParts(
     memory.lend(async (room) => {
       signal?.throwIfAborted();
       let before = 0;
-      const report = (bytes: number) => {
+      const report = (sentBytes: number) => {
+        const bytes = Math.min(sentBytes, part.size);
         done += bytes - before; // less than before, if the connection broke
         before = bytes;
         onProgress?.(done, total);
       };
-      const named = "named" in part ? await part.named(room) : part;
+      const named = "named" in part ? await part.named(room) : await measured(part);
       if (!sent.has(named.name))
         await links.put(node, lease, { ...named, seal: () => named.seal(room) }, signal, report);
       sent.add(named.name);
