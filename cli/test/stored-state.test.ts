@@ -1,0 +1,138 @@
+import assert from "node:assert/strict";
+import { globSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { runFolder } from "@dekuper/client/node";
+import { aRun } from "../../client/test/builders.ts";
+import { until } from "../../oracle/test/until.ts";
+import { scratchFolder } from "../../protocol/test/scratch.ts";
+import { runsFolder } from "../src/folders.ts";
+import { NetworkState } from "../src/network/state.ts";
+import { findNetwork } from "../src/network-file.ts";
+import { keep, keepingOf } from "../src/running/keeping.ts";
+import { saltOf } from "../src/running/salt.ts";
+import type { Session } from "../src/session.ts";
+import { startMarket } from "./market-fixture.ts";
+
+const jsonOf = (path: string) => JSON.parse(readFileSync(path, "utf8"));
+
+/** A file for each release: the state folder that its code wrote, by path. The keys are made up. */
+const FIXTURES = join(import.meta.dirname, "fixtures");
+const TASK_FILE = "/home/ada/project/task.yaml";
+const { taskId } = aRun();
+
+async function stateOf(fixture: string) {
+  const dir = scratchFolder(jsonOf(join(FIXTURES, fixture)));
+  const found = await findNetwork(undefined, { DEKUPER_STATE: dir });
+  const folder = runsFolder(dir, found.network);
+  const [begun = "", kept = ""] = ["begun", "kept"].flatMap((name) => globSync(join(folder, name, "*.json")));
+  const session = { folder, runs: runFolder(folder) } as unknown as Session;
+  return { dir, found, session, begun, kept, local: join(dir, "local.json") };
+}
+
+for (const fixture of readdirSync(FIXTURES)) {
+  it(`opens every record of a state folder of release ${fixture.replace(".json", "")}`, async () => {
+    const { dir, found, session, begun, kept, local } = await stateOf(fixture);
+    assert.deepEqual({ ...found.network, burnerKey: found.burnerKey }, jsonOf(join(dir, "network.json")));
+    assert.deepEqual(new NetworkState(dir).load(), jsonOf(local));
+    assert.deepEqual(
+      (await session.runs.all()).map((run) => run.taskId),
+      [taskId],
+    );
+    assert.deepEqual(keepingOf(session, taskId), jsonOf(kept));
+    const { salt } = jsonOf(begun);
+    assert.equal(await saltOf(session, TASK_FILE), salt);
+  });
+}
+
+describe("the command's records", () => {
+  async function rewritesAfter(change: object) {
+    const { dir, session, begun, kept, local } = await stateOf("0.1.0.json");
+    const network = jsonOf(local);
+    const rewrites: [string, () => Promise<unknown>][] = [
+      [begun, () => saltOf(session, TASK_FILE)],
+      [kept, async () => keep(session, taskId, { folder: "", isSettled: true })],
+      [local, async () => new NetworkState(dir).save(network)],
+    ];
+    for (const [path] of rewrites) writeFileSync(path, JSON.stringify({ ...jsonOf(path), ...change }));
+    return rewrites;
+  }
+
+  it("keep unknown fields over a rewrite", async () => {
+    for (const [path, rewrite] of await rewritesAfter({ later: 1 })) {
+      await rewrite();
+      assert.equal(jsonOf(path).later, 1, path);
+    }
+  });
+
+  it("are not overwritten if a newer release wrote them", async () => {
+    for (const [path, rewrite] of await rewritesAfter({ version: 99 })) {
+      const before = readFileSync(path, "utf8");
+      await assert.rejects(rewrite, { code: "VERSION_UNSUPPORTED" }, path);
+      assert.equal(readFileSync(path, "utf8"), before);
+    }
+  });
+});
+
+it("asks for an upgrade if a network file has a newer form", async () => {
+  const dir = scratchFolder({ "network.json": '{"version":2,"deployments":[]}' });
+  await assert.rejects(findNetwork(undefined, { DEKUPER_STATE: dir }), { code: "VERSION_UNSUPPORTED" });
+});
+
+const market = await startMarket();
+
+describe("a running run whose records this release cannot read", () => {
+  const listed = async () => (await market.run(["list", "--json"])).json<{ name: string; state: string }[]>();
+
+  /** Starts a run that nobody follows, and changes its records. */
+  async function startWith(name: string, change: (text: string) => string) {
+    const started = join(market.stateDir, `${name}.started`);
+    const file = await market.task(name, `touch ${started}; sleep 600`, {
+      resources: { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "10m" },
+    });
+    const args = ["run", file, "--to", join(market.stateDir, name), "--yes"];
+    {
+      await using _ = market.start(args);
+      await until(() => globSync(started).length > 0);
+    }
+    const records = globSync(
+      ["runs/*/0x*.json", "runs/*/kept/0x*.json"].map((path) => join(market.stateDir, path)),
+    );
+    assert.equal(records.length, 2);
+    const texts = records.map((path) => change(readFileSync(path, "utf8")));
+    for (const [index, path] of records.entries()) writeFileSync(path, texts[index] ?? "");
+    return { args, records, texts };
+  }
+
+  it("gets no second hire, can be listed and stopped, and keeps its newer records", async (t) => {
+    const { args, records, texts } = await startWith("newer", (text) =>
+      JSON.stringify({ ...JSON.parse(text), version: 99 }),
+    );
+    t.after(() => records.map((path) => rmSync(path)));
+    for (const more of [[], ["--new"], ["--sweep", "LR=1,2"]]) {
+      const { code, stderr } = await market.run([...args, ...more]);
+      assert.equal(code, 1, stderr);
+      assert.match(stderr, /Upgrade Dekuper here.*VERSION_UNSUPPORTED/s);
+    }
+    assert.deepEqual(
+      (await listed()).map(({ state }) => state),
+      ["running"],
+    );
+    assert.match((await market.run(["list"])).stderr, /A newer Dekuper wrote the run record/);
+    const stopped = await market.run(["stop", "newer"]);
+    assert.equal(stopped.code, 0, stopped.stderr);
+    assert.notEqual((await listed())[0]?.state, "running");
+    assert.deepEqual(
+      records.map((path) => readFileSync(path, "utf8")),
+      texts,
+    );
+  });
+
+  it("is reported if they are damaged, and can be stopped", async () => {
+    await startWith("damaged", (text) => text.slice(0, 40));
+    const { code, stderr } = await market.run(["stop", "damaged"]);
+    assert.equal(code, 0, stderr);
+    assert.match(stderr, /The run record \S+ is damaged/);
+    assert.notEqual((await listed())[0]?.state, "running");
+  });
+});
