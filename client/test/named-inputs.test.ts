@@ -205,6 +205,14 @@ describe("what git ignores", () => {
     deepEqual(pathsOf(await project.read([".."], { at: "src" })), ["project/.gitignore", "project/src/m.py"]);
   });
 
+  it("may be a link to a disk, of which the task file names a part", async () => {
+    const linked = new Project({ ".gitignore": "data\n" });
+    linked.link("data", scratchFolder({ "train/a": "a", "test/b": "b" }));
+    const part = await linked.read([".", "data/train"]);
+    deepEqual([pathsOf(part), part.leftOut], [[".gitignore", "data/train/a"], ["data/test"]]);
+    deepEqual((await linked.read([".", "data"])).leftOut, []);
+  });
+
   it("is not listed as staying here if another input sends it", async () => {
     const { leftOut } = await project.read([".", "data/a/x.bin", { from: "src/m.bin", to: "other" }]);
     deepEqual(leftOut, [".git", "data/a/y.bin", "data/b", "src/__pycache__"]);

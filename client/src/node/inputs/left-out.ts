@@ -17,15 +17,20 @@ export async function leftOutOf(inputs: readonly Walked[]): Promise<string[]> {
   }
   const roots = new Set(inputs.filter(({ entries }) => entries.length > 0).map(({ root }) => root));
   const paths = new Set<string>();
-  const add = async ({ path, absolute }: LeftOut): Promise<void> => {
-    const real = await realpath(absolute).catch(() => absolute);
+  const add = async ({ path, absolute, isLink }: LeftOut): Promise<void> => {
+    const real = isLink ? await realpath(absolute).catch(() => absolute) : absolute;
     if (sent.has(absolute) || roots.has(real)) return;
     // A link to a folder above an input, such as the home folder, is not taken apart.
     const isPartly =
       holders.has(real) && (real === absolute || inputs.some(({ own }) => own?.startsWith(`${path}/`)));
     if (!isPartly) return void paths.add(path);
-    for (const name of (await readdir(real).catch(() => [])).sort())
-      await add({ path: below(path, name), absolute: join(real, name) });
+    const entries = await readdir(real, { withFileTypes: true }).catch(() => []);
+    for (const entry of entries.sort((one, other) => (one.name < other.name ? -1 : 1)))
+      await add({
+        path: below(path, entry.name),
+        absolute: join(real, entry.name),
+        isLink: entry.isSymbolicLink(),
+      });
   };
   for (const { leftOut } of inputs) for (const entry of leftOut) await add(entry);
   return [...paths];

@@ -24,6 +24,7 @@ export interface LeftOut {
   /** Its path below /input, as the task would see it. */
   readonly path: string;
   readonly absolute: string;
+  readonly isLink?: boolean;
 }
 
 /** What was found in one input. */
@@ -150,7 +151,7 @@ class Walk {
       const [child, place] = [join(absolute, name), below(path, name)];
       const verdict = position.own?.ignores(child, isFolder);
       if ((verdict ?? ignored?.has(name)) || this.isPrivate(child, facts))
-        this.leftOut.push({ path: this.shown(place), absolute: child });
+        this.leftOut.push({ path: this.shown(place), absolute: child, isLink: facts.isSymbolicLink() });
       else if (facts.isSymbolicLink()) await this.link(child, place, position);
       else
         await this.entry(child, place, facts, async () => ({
@@ -187,7 +188,7 @@ class Walk {
     }
     const facts = await stat(source);
     const holders = [dirname(absolute), ...above];
-    if (this.hasKeys(source, facts, basename(absolute))) return this.leave(absolute, path);
+    if (this.hasKeys(source, facts, basename(absolute))) return this.leave(absolute, path, true);
     if (holders.some((holder) => isWithin(holder, source)))
       throw refused(absolute, `is a link to ${target}, which holds it`, "Name the link in .dekuperignore.");
     await this.entry(source, path, facts, () => this.start(source, holders));
@@ -218,9 +219,9 @@ class Walk {
     return names.some((one) => reading(absolute, () => holdsKey(absolute, one, facts.size)));
   }
 
-  private leave(absolute: string, path: string): void {
+  private leave(absolute: string, path: string, isLink = false): void {
     this.madeHere.add(absolute);
-    this.leftOut.push({ path: this.shown(path), absolute });
+    this.leftOut.push({ path: this.shown(path), absolute, isLink });
   }
 
   private shown(path: string): string {
