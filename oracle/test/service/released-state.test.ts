@@ -125,7 +125,8 @@ for (const release of readdirSync(FIXTURES)) {
       );
       const running = leases.find(({ key }) => key !== undefined);
       assert.ok(running);
-      const pieces = await Array.fromAsync(logs.whole({ taskId: running.taskId, index: 0, rank: 0 }));
+      const pieces: Uint8Array[] = [];
+      for await (const piece of logs.whole({ taskId: running.taskId, index: 0, rank: 0 })) pieces.push(piece);
       assert.equal(`${Buffer.concat(pieces)}`, log);
     });
   });
