@@ -1,4 +1,5 @@
-import { open, readdir, readFile, writeFile } from "node:fs/promises";
+import { createReadStream } from "node:fs";
+import { readdir, readFile, writeFile } from "node:fs/promises";
 import { basename, dirname, join, parse as parsePath } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { scriptStarter } from "@dekuper/client";
@@ -88,9 +89,10 @@ interface Changes {
 }
 
 async function beginningOf(script: string): Promise<string> {
-  await using file = await open(script);
-  const { buffer, bytesRead } = await file.read(Buffer.alloc(SEARCHED_BYTES));
-  return buffer.toString("utf8", 0, bytesRead);
+  const chunks: Buffer[] = await createReadStream(script, { end: SEARCHED_BYTES }).toArray();
+  return Buffer.concat(chunks)
+    .toString("utf8")
+    .replace(/^\ufeff/, "");
 }
 
 /** Lets a saved command follow the script's `#!` line. Returns undefined if people have chosen another way to start it. */

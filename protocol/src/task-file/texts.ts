@@ -10,6 +10,8 @@ const SCRIPTS: ReadonlySet<string> = new Set(["command", "setup"]);
 /** `A: 1` in a list of variables. */
 const NAMED = /^([A-Za-z_]\w*):(?:\s+|$)/;
 
+const QUOTED = /^(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')/s;
+
 /** The anchors and aliases that a file may contain, each with its `&` or `*`. */
 type Marks = ReadonlySet<string>;
 
@@ -97,15 +99,8 @@ function quoteAt(
     return;
   }
   const isListed = field === "env" && first.trimStart().startsWith("-");
-  const whole = [value, ...below].join("\n");
-  // In `- A: "x"`, the quotes are YAML's.
-  const named = isListed && NAMED.test(value) ? whole.replace(NAMED, "") : undefined;
-  if (
-    named !== undefined &&
-    (/^["'|>]/.test(named) ? isYaml(named, field, marks) : named.split("\n").every(isBlank))
-  )
-    return;
-  if (isYaml(whole, field, marks)) return;
+  if (isListed && NAMED.test(value) && isYamlVariable(value, below)) return;
+  if (isYaml([value, ...below].join("\n"), field, marks)) return;
   // These are fields with a wrong indentation, or a map. YAML reports which.
   if ([column === indentOf(first) ? value : "", ...below].some((text) => isField(text, field))) return;
   const parts = [value, ...below].map(withoutComment).filter((part) => part !== "");
@@ -122,7 +117,7 @@ function quoteAt(
       expected: `"${field}: |" above a script of several lines, or \\ at the end of a line that goes on`,
     });
   });
-  const text = joined.filter((part) => part !== "").join(" ");
+  const text = joined.filter((part, index) => part !== "" || index === 0).join(" ");
   lines[line] = first.slice(0, column) + JSON.stringify(isListed ? text.replace(NAMED, "$1=") : text);
   lines.fill("", line + 1, end);
 }
@@ -148,12 +143,24 @@ function isYaml(value: string, field: string, marks: Marks): boolean {
   const [, anchor] = /^[*&]([\w-]+)/.exec(value) ?? [];
   if (anchor !== undefined) return marks.has(`${value.startsWith("&") ? "*" : "&"}${anchor}`);
   if (/^["']/.test(value)) {
-    const [quoted] = /^(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')/s.exec(value) ?? [];
-    return quoted === undefined || value.slice(quoted.length).split("\n").every(isBlank);
+    return !QUOTED.test(value) || isQuoted(value);
   }
   if (!value.startsWith("[") || field === "env") return false;
   const { error, documents } = parseYaml(value);
   return (error === undefined && isSeq(documents[0]?.contents)) || !value.includes("]");
+}
+
+/** Tells whether a value is one text in quotes, apart from comments. */
+function isQuoted(value: string): boolean {
+  return QUOTED.test(value) && value.replace(QUOTED, "").split("\n").every(isBlank);
+}
+
+/** Tells whether `A: ...` in a list has YAML's quotes, a block or no value. */
+function isYamlVariable(first: string, below: readonly string[]): boolean {
+  const value = first.replace(NAMED, "");
+  if (below.every(isBlank) && isBlank(value)) return true;
+  const isBlock = /^[|>][-+]?\s*$/.test(value) && !below.every(isBlank);
+  return isBlock || isQuoted([value, ...below].join("\n"));
 }
 
 /** Removes a comment. It begins with a `#` after a space, outside of quotes. */

@@ -22,7 +22,10 @@ export function readVariables(yaml: YamlFile, fileName: string): void {
   const env = yaml.root.get("env", true);
   if (!isMap(env) && !isSeq(env)) return;
   if (env.flow) refuseCutValues(env.items.map(entryOf), yaml, fileName);
-  if (isSeq(env)) env.items = env.items.flatMap((item) => (isMap(item) ? listedVariables(item) : [item]));
+  if (isSeq(env))
+    env.items = env.items.flatMap((item) =>
+      isMap(item) ? listedVariables(item, env.flow === true) : [item],
+    );
   // YAML reads the names TRUE and NULL as values.
   else
     for (const { key } of env.items)
@@ -30,7 +33,7 @@ export function readVariables(yaml: YamlFile, fileName: string): void {
 }
 
 /** Reads `- A: 1`, and Kubernetes' `- name: A` with `value: 1`, as `A=1`. Leaves other maps for the schema to refuse. */
-function listedVariables(map: YAMLMap): Node[] {
+function listedVariables(map: YAMLMap, isInBrackets: boolean): Node[] {
   if (!map.items.every(({ value }) => value === null || isScalar(value))) return [map];
   const pairs = map.items.map(
     ({ key, value }) => [textOf(key), isScalar(value) ? value.value : null] as const,
@@ -38,7 +41,9 @@ function listedVariables(map: YAMLMap): Node[] {
   const { name, value } = Object.fromEntries(pairs);
   const isNamed = pairs.length === 2 && name !== undefined && value !== undefined;
   return (isNamed ? [[name, value ?? ""]] : pairs).map(([name, value]) =>
-    Object.assign(new Scalar(value === null ? name : `${name}=${value}`), { range: map.range ?? null }),
+    Object.assign(new Scalar(value === null && !isInBrackets ? name : `${name}=${value ?? ""}`), {
+      range: map.range ?? null,
+    }),
   );
 }
 
