@@ -41,6 +41,23 @@ describe("the files of a lost provider", () => {
     );
   });
 
+  it("include what was saved while this machine was off, if the node still has it", async () => {
+    const go = place("off.go");
+    const script = `[ -e step ] && exec cat step; echo early > step; until [ -e ${go} ]; do sleep 0.1; done
+      echo late > step; until [ -e ${go}2 ]; do sleep 0.1; done`;
+    const args = ["run", await market.task("off", script, { budget: 1 }), "--to", place("off")];
+    {
+      await using _ = market.start(args);
+      await until(() => existsSync(place("off/output/step")));
+    }
+    const before = broken.lastStatus()?.output?.digest;
+    await market.write("off.go", "");
+    await until(() => broken.lastStatus()?.output?.digest !== before);
+    await market.write("off.go2", "");
+    await until(() => broken.lastStatus()?.phase === "over");
+    assert.match((await market.run(args)).stdout, /^late$/m);
+  });
+
   it("can be fetched if the run has no result: from the node, and then from this machine", async () => {
     const args = [
       "run",

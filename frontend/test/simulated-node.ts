@@ -334,6 +334,8 @@ export async function startSimulatedNode(
     get received() {
       return received;
     },
+    /** The status of the newest run. */
+    lastStatus: () => [...leases.values()].at(-1)?.status,
     /** Deletes the data of all runs, as a node does some days after their end. */
     forget: () => readers.clear(),
     /** Says of the newest run that a worker is lost, and after `noticed` that all have begun again. The commands go on. */

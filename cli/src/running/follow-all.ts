@@ -2,7 +2,7 @@ import { relative } from "node:path";
 import type { PreparedTask, Run, RunEvent } from "@dekuper/client";
 import { folderSink } from "@dekuper/client/node";
 import type { Hex } from "viem";
-import { named, nameOf } from "../consumer/find-run.ts";
+import { handleOf, named } from "../consumer/find-run.ts";
 import type { CommandContext } from "../context.ts";
 import { FOLLOWED_RUN, logFileOf } from "./detach.ts";
 import { followRun } from "./follow.ts";
@@ -31,12 +31,13 @@ export async function followAll(
   const { taskId } = started;
   await claimFolder(session, started, sink.folder);
   keepHere(session, taskId, { folder, logFile });
-  const replace = (run: Run, site: number) => goOnElsewhere(context, { run, site, task, file });
+  const replace = (run: Run, site: number) =>
+    goOnElsewhere(context, { run, site, task, file, isFollowed: true });
   try {
     return await followRun(context, session, started, sink, replace);
   } catch (error) {
     if (!context.signal.aborted) throw error;
-    const name = nameOf(named(started));
+    const name = await handleOf(session, named(started));
     progress.clear();
     out.note(`\n${name} keeps running. Its output so far: ${relative("", folder)}`);
     out.note(out.typed(`follow: dekuper logs ${name} -f\nstop:   dekuper stop ${name}`));

@@ -7,7 +7,9 @@ import {
   type Run,
   replaceRun,
   stopRun,
+  watchRun,
 } from "@dekuper/client";
+import { folderSink } from "@dekuper/client/node";
 import { DekuperError, isDekuperError, ranksOfSite } from "@dekuper/protocol";
 import { readTask } from "../consumer/find-offers.ts";
 import type { CommandContext } from "../context.ts";
@@ -19,19 +21,25 @@ import { outputHere, resumedTask } from "./resume.ts";
 /** Time limit for finding another provider, in milliseconds. */
 const SEARCH_MS = 600_000;
 const AGAIN_MS = 5_000;
+const ANSWER_MS = 10_000;
+
+interface Lost {
+  readonly run: Run;
+  readonly site: number;
+  readonly task: PreparedTask;
+  /** The path of the task file. */
+  readonly file: string;
+  /** True if this process has followed the run up to the loss, so its copies are the newest. */
+  readonly isFollowed?: boolean;
+}
 
 /**
- * Hires another provider for one that is lost, and goes on from the last checkpoint and the saved files. `file` is the task's. Throws
+ * Hires another provider for one that is lost, and goes on from the last checkpoint and the saved files. Throws
  * `NO_NODE_FITS` if no other provider takes it within ten minutes, and `WRONG_STATE` after `dekuper stop`.
  */
 export async function goOnElsewhere(
   context: CommandContext,
-  {
-    run,
-    site,
-    task,
-    file,
-  }: { readonly run: Run; readonly site: number; readonly task: PreparedTask; readonly file: string },
+  { run, site, task, file, isFollowed = false }: Lost,
 ): Promise<Run> {
   const { out, progress, signal } = context;
   const session = await context.session();
@@ -39,6 +47,7 @@ export async function goOnElsewhere(
   const isStopped = () => keepingOf(session, run.taskId)?.isSettled === true;
   const stopped = new DekuperError("WRONG_STATE", "The run was stopped.");
   if (isStopped()) throw stopped;
+  if (!isFollowed) await catchUp(context, run, site);
   const checkpoints = checkpointsOf(session, run);
   const checkpoint = await checkpoints(site).newest();
   const output = outputHere(session, run);
@@ -74,6 +83,25 @@ export async function goOnElsewhere(
     }
   }
   throw stopped;
+}
+
+/** Copies the last state of a lease that ended while this machine was off, if its node still answers. */
+async function catchUp(context: CommandContext, run: Run, site: number): Promise<void> {
+  const session = await context.session();
+  const { market, links, key } = session;
+  const { signal } = context;
+  const { node, taskId, index } = run.leases[site] as HiredLease;
+  const until = AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS)]);
+  const status = await links.ask(node, "status", { taskId, index }, until).catch(() => undefined);
+  const folder = keepingOf(session, run.taskId)?.folder;
+  if (status?.phase !== "over" || !folder) return;
+  context.progress.step("copying what the run has saved");
+  const copies = {
+    output: await folderSink(folder, { salt: run.spec.salt }),
+    checkpoints: checkpointsOf(session, run),
+  };
+  for await (const event of watchRun({ market, links, key, run, ...copies, signal }))
+    if (event.kind === "notice" && event.notice === "not-copied") context.out.warn(event.words);
 }
 
 /** Returns the run's task with the run's salt. That of a resumed run has the data that it began with, if that still exists. */

@@ -152,12 +152,13 @@ export class FolderSink implements ResultSink {
     if (this.state === undefined) return;
     const entries = Object.entries(this.state.entries).filter(([, { kind }]) => kind !== "link");
     const earlier = { ...this.state.earlier };
+    const aside = await this.freeName(new Set(Object.values(earlier)));
     for (const [path, entry] of start === undefined ? [] : entries) {
       if (entry.kind !== "file" || path.startsWith(OWN_FOLDER)) continue;
       // A file that was changed by hand is never sent, and a log always begins again.
       const isSent = start?.isRestored === true && path.startsWith(OUTPUT);
       const isBack = isSent && (await this.isInPlace({ ...entry, path }));
-      if (!isBack) earlier[path] ??= `earlier-${this.starts.length}`;
+      if (!isBack) earlier[path] ??= aside;
     }
     const preserved = entries.map(([path]) => path);
     this.state = { ...this.state, preserved, earlier, starts: [...this.starts] };
@@ -200,6 +201,14 @@ export class FolderSink implements ResultSink {
     }
     const { size, mtimeMs } = await lstat(absolute);
     return { kind: "file", content, mode, mtime, onDisk: { size, mtimeMs }, origin };
+  }
+
+  /** Returns the name of a new subfolder for earlier files. */
+  private async freeName(reserved: ReadonlySet<string>): Promise<string> {
+    for (let number = 1; ; number++) {
+      const name = `earlier-${number}`;
+      if (!reserved.has(name) && (await factsOf(join(this.folder, name))) === undefined) return name;
+    }
   }
 
   /** Moves a file that `preserve` has marked out of the way, once. */

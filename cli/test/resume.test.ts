@@ -1,0 +1,78 @@
+import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { startMarket } from "./market-fixture.ts";
+
+const market = await startMarket();
+const place = (name: string) => join(market.stateDir, name);
+const read = (path: string) => readFile(place(path), "utf8");
+
+/** Counts its runs in the working folder, /output and CHECKPOINT_DIR, and then fails. */
+const COUNT = `for file in step /output/count $CHECKPOINT_DIR/step; do
+  count=$(($(cat $file 2>/dev/null || echo 0) + 1)); echo $count > $file; printf "$count "
+done; cat rate; echo changed > rate; exit 3`;
+
+describe("dekuper run --resume", () => {
+  const task = (duration: string) =>
+    market.task("count", COUNT, {
+      inputs: ["rate"],
+      resources: { cpu: 1, memory: "64Mi", storage: "64Mi", duration },
+    });
+  const resume = async (to: string) => market.run(["run", await task("2m"), "--resume", "--to", place(to)]);
+
+  it("starts from the beginning if there is no earlier run, and is offered after a run that failed", async () => {
+    await market.write("rate", "first\n");
+    const { stdout, stderr } = await market.run(["run", await task("1m"), "--resume", "--to", place("a")]);
+    assert.match(stdout + stderr, /from the beginning/);
+    assert.match(stdout, /^1 1 1 first$/m);
+    assert.match(stdout, /dekuper run .*--resume/);
+  });
+
+  it("brings back checkpoint, working folder and /output, with another duration and into the same folder", async () => {
+    const { stdout, stderr } = await resume("a");
+    assert.match(stdout + stderr, /from the checkpoint and 3 saved files of run 0x/);
+    assert.match(stdout, /^2 2 2 changed$/m);
+    assert.deepEqual([await read("a/output/step"), await read("a/earlier-1/log")], ["2\n", "1 1 1 first\n"]);
+  });
+
+  it("refuses to fetch the earlier run over the result of the later one", async () => {
+    const [, earlier] = (await market.run(["list", "--json"])).json<{ taskId: string }[]>();
+    const { code, stderr } = await market.run(["fetch", earlier?.taskId ?? "", "--to", place("a")]);
+    assert.equal(code, 1);
+    assert.match(stderr, /has the result of run 0x/);
+  });
+
+  it("lists a changed input in the plan and lets it win, with this machine's copies if the node has none", async () => {
+    await market.write("rate", "second\n");
+    market.node.forget();
+    const plan = await market.run(["run", await task("2m"), "--resume", "--dry-run"]);
+    assert.match(plan.stdout, /^changed +rate\b/m);
+    assert.match((await resume("b")).stdout, /^3 3 3 second$/m);
+  });
+
+  it("goes on from the checkpoint alone, and says so, if only providers of release 0.1.0 are left", async () => {
+    await market.addNode("Old GPUs", 10_000n, { isReleased: true });
+    const preferred = await resume("c");
+    assert.match(preferred.stdout, /^4 4 4 changed$/m);
+    const file = await market.task("count", COUNT, { inputs: ["rate"], rate: "0.02 dUSD" });
+    const { stdout, stderr } = await market.run(["run", file, "--resume", "--to", place("c")]);
+    assert.match(stdout + stderr, /only the checkpoint\s+comes back/);
+    assert.match(stdout, /^1 1 5 second$/m);
+    assert.equal(await read("c/earlier-1/output/step"), "4\n");
+  });
+});
+
+describe("a result with files that did not fit", () => {
+  it("fails `run` and `fetch`, names the setting, and saves the rest", async () => {
+    const script = "echo 1 > small; head -c 2000000 /dev/zero > model";
+    const file = await market.task("large", script, { output: { maxSize: "1Mi" } });
+    const ran = await market.run(["run", file, "--to", place("large")]);
+    assert.equal(ran.code, 1);
+    assert.match(ran.stdout, /model did not fit into output\.maxSize/);
+    assert.equal(await read("large/output/small"), "1\n");
+    const fetched = await market.run(["fetch", "large", "--json"]);
+    const { outcome, problem } = fetched.json<{ outcome: string; problem: { code: string } }>();
+    assert.deepEqual([fetched.code, outcome, problem.code], [1, "Success", "RESULT_INCOMPLETE"]);
+  });
+});
