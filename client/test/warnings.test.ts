@@ -25,7 +25,13 @@ describe("a block of several lines", () => {
         "# why\na\n\n",
         "python3 - <<'A'\nb\nc\nA\n",
       ],
-      ...['python3 -c "\na\nb"', "#!/usr/bin/env python3\na\nb", "a || exit 1\nb", "a $(\nb\nc\n)"],
+      ...[
+        'python3 -c "\na\nb"',
+        "#!/usr/bin/env python3\na\nb",
+        "a || exit 1\nb",
+        "set -x\na",
+        "a $(\nb\nc\n)",
+      ],
       ...[
         ["a b", "c d"],
         ["sh", "-ec", "a\nb"],

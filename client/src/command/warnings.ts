@@ -45,7 +45,8 @@ function hiddenFailure(command: TaskCommand): TaskWarning | undefined {
     .some(([program, ...options]) => program?.text === "set" && options.some(({ text }) => isErrexit(text)));
   const isChecked = (line: readonly SimpleCommand[]) =>
     line.some(({ end }) => end === "||") && line.some((one) => argumentsOf(one)[0]?.text === "exit");
-  if (setsErrexit || linesOf(commands).slice(0, -1).every(isChecked)) return undefined;
+  const work = commands.filter((one) => argumentsOf(one)[0]?.text !== "set" || one.end !== "\n");
+  if (setsErrexit || linesOf(work).slice(0, -1).every(isChecked)) return undefined;
   return {
     kind: "no-set-e",
     message:
