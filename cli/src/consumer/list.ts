@@ -1,5 +1,5 @@
 import { listRuns, type NamedRun } from "@dekuper/client";
-import type { Outcome } from "@dekuper/protocol";
+import { isKnownOutcome, type Outcome } from "@dekuper/protocol";
 import { formatCost, formatSeconds, formatTime, shortId } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
@@ -46,6 +46,7 @@ export const list: Handler = async (context) => {
 /** The state in colour. The chain does not know how the command ended; `outcome` does. */
 export function stateOf(out: Terminal, { state }: Pick<NamedRun, "state">, outcome?: Outcome): string {
   if (outcome === "Stopped") return out.paint("yellow", "stopped");
+  if (outcome !== undefined && !isKnownOutcome(outcome)) return out.paint("yellow", outcome);
   if (outcome !== undefined && outcome !== "Success") return out.paint("red", "failed");
   const words = { running: "running", stopped: "stopping", completed: "done", left: "no result" } as const;
   const colours = { running: "cyan", stopped: "yellow", completed: "green", left: "red" } as const;

@@ -173,7 +173,7 @@ function printWorkers(out: Terminal, status: RunStatus | undefined): void {
   if (status.result?.statement.outcome === "Stopped") return;
   const exitCode = status.result?.statement.exitCode;
   const codeOf = (state: WorkerState) => {
-    if (exitCode === undefined || state === "lost") return "-";
+    if (exitCode === undefined || state === "lost" || state === "unknown") return "-";
     return state === "failed" ? `${exitCode}` : "0";
   };
   const shown = status.workers.slice(0, SHOWN);

@@ -37,7 +37,10 @@ async function onlyRunning(session: Session): Promise<NamedRun> {
   const running = (await listRuns(session)).filter((run) => isRunning(session, run));
   const [only] = running;
   if (only !== undefined && running.length === 1) return only;
-  throw new DekuperError("USAGE", only === undefined ? "Nothing runs." : `${running.length} runs go on.`, {
+  const lines = running.map(({ taskId, name }) => `${taskId.slice(0, 10)} ${name}`);
+  const message =
+    only === undefined ? "Nothing runs." : [`${running.length} runs go on.`, ...lines].join("\n");
+  throw new DekuperError("USAGE", message, {
     hint: "`dekuper list` shows your runs; name the one to stop.",
   });
 }
