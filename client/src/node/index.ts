@@ -2,12 +2,19 @@ export { resolveImage } from "@dekuper/protocol/node";
 export { checkpointFolder } from "./checkpoint-folder.ts";
 export { type FolderSink, folderSink } from "./folder-sink.ts";
 export { type ForwardOptions, type ForwardState, forwardPort, type PortForward } from "./forward.ts";
-export { readInputs } from "./inputs.ts";
 export { createNodeLinks } from "./links.ts";
 export { readOutputCopy } from "./output-copy.ts";
-export { openPartLine } from "./part-line.ts";
-export { readRecord, tryReadRecord, writeRecord } from "./record-file.ts";
 export { copyResult } from "./results.ts";
 export { runFolder } from "./run-folder.ts";
-export { readSettingsFile } from "./settings-file.ts";
 export { loadTask, readTaskFile } from "./task-file.ts";
+
+// Internal: these serve Dekuper's own packages. Released names stay, but new programs should not use them.
+
+/** @internal */
+export { readInputs } from "./inputs.ts";
+/** @internal */
+export { openPartLine } from "./part-line.ts";
+/** @internal */
+export { readRecord, tryReadRecord, writeRecord } from "./record-file.ts";
+/** @internal */
+export { readSettingsFile } from "./settings-file.ts";

@@ -28,7 +28,7 @@ export function runGit(
 ): Promise<string> {
   const inherited = Object.entries(process.env).filter(([name]) => !OF_THE_CALLER.test(name));
   const options = {
-    env: { ...Object.fromEntries(inherited), GIT_TERMINAL_PROMPT: "0", ...env },
+    env: { ...(Object.fromEntries(inherited) as NodeJS.ProcessEnv), GIT_TERMINAL_PROMPT: "0", ...env },
     maxBuffer: Number.POSITIVE_INFINITY,
     signal,
   };

@@ -1,12 +1,23 @@
-export {
-  encryptKeystore,
-  LIGHT_SCRYPT,
-  readKeystore,
-  STANDARD_SCRYPT,
-  writeKeystore,
-} from "./keystore.ts";
-export * from "./public-addresses.ts";
-export * from "./registry.ts";
-export { openInThread, threadSealer } from "./seal-threads.ts";
+export { encryptKeystore, readKeystore, writeKeystore } from "./keystore.ts";
+export { resolveImage } from "./registry.ts";
 export { Secret } from "./secret.ts";
+
+// Internal: these serve Dekuper's own packages. Released names stay, but new programs should not use them.
+
+/** @internal */
+export { LIGHT_SCRYPT, STANDARD_SCRYPT } from "./keystore.ts";
+/** @internal */
+export { closedAddresses, isPublicAddress, openLookup } from "./public-addresses.ts";
+/** @internal */
+export {
+  fetchPublic,
+  findImage,
+  type RegistryAnswer,
+  type RegistryFetch,
+  type RegistryImage,
+  registryOf,
+} from "./registry.ts";
+/** @internal */
+export { openInThread, threadSealer } from "./seal-threads.ts";
+/** @internal */
 export { Threads } from "./threads.ts";
