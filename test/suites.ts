@@ -16,7 +16,7 @@ const frontend: Inputs = [...client, "frontend"];
 const everything: Inputs = ["."];
 
 /** Groups that start clusters. */
-const onCluster = ["integration", "end-to-end", "cases"];
+const onCluster = ["integration", "end-to-end", "cases", "releases"];
 
 const check = (group: string, name: string, command: Suite["command"], inputs?: Inputs): Suite => ({
   group,
@@ -76,6 +76,7 @@ const preparations: readonly Suite[] = [
   ),
   preparation("programs of the embedded cluster", ["node", "kubernetes/src/main.ts", "build"], onCluster),
   preparation("images of the embedded cluster", ["node", "kubernetes/src/main.ts", "images"], onCluster),
+  preparation("earlier releases", ["node", "test/releases/install.ts"], ["releases"]),
 ];
 
 /** The slowest suites come first, so that short ones fill the end. */
@@ -103,8 +104,21 @@ const tests: readonly Suite[] = [
     ...clusterTests("realistic jobs", ["test/cases/cases.test.ts"], [...network, "test/cases"]),
     group: "cases",
   },
+  {
+    ...clusterTests(
+      "releases in one market",
+      ["test/releases/together.test.ts"],
+      [...network, "test/releases"],
+    ),
+    group: "releases",
+  },
   clusterTests("embedded Kubernetes", ["kubernetes/test/integration/*.test.ts"], kubernetes),
-  nodeTests("units", "oracle", ["oracle/test/!(integration)/*.test.ts"], [...oracle, ...contracts]),
+  nodeTests(
+    "units",
+    "oracle",
+    ["oracle/test/!(integration)/*.test.ts"],
+    [...oracle, ...client, ...contracts],
+  ),
   nodeTests("browser", "dApp", ["frontend/test/*.test.ts"], [...network, ...frontend]),
   nodeTests(
     "units",
@@ -126,6 +140,12 @@ const tests: readonly Suite[] = [
     counts: "mocha",
     inputs: [...contracts, ...protocol, "test/contracts"],
   },
+  nodeTests(
+    "releases",
+    "what releases offer",
+    ["test/releases/!(together).test.ts"],
+    [...network, ...frontend, "test/releases"],
+  ),
   nodeTests("units", "protocol", ["protocol/test/*.test.ts"], protocol),
   check(
     "units",

@@ -31,13 +31,23 @@ export function start(
 ): CommandLine {
   const [file, ...before] = PROGRAMS[program];
   const after = program === "terminal" ? [args.join(" ")] : args;
+  return startProgram(file, [...before, ...after], { env, hasStdin: program === "terminal" });
+}
+
+/** Runs any program, by default in the repository's root. */
+export function startProgram(
+  file: string,
+  args: readonly string[],
+  options: { env?: Readonly<Record<string, string>>; cwd?: string; hasStdin?: boolean } = {},
+): CommandLine {
+  const { env = {}, cwd = root, hasStdin = false } = options;
   // npm and node's test runner leave variables behind that would change what the command does.
   const inherited = { ...process.env };
   for (const name in inherited) if (/^(?:npm_|NODE_|DEKUPER_)/.test(name)) delete inherited[name];
-  const child = spawn(file, [...before, ...after], {
-    cwd: root,
+  const child = spawn(file, args, {
+    cwd,
     env: { ...inherited, NO_COLOR: "1", ...env },
-    stdio: [program === "terminal" ? "pipe" : "ignore", "pipe", "pipe"],
+    stdio: [hasStdin ? "pipe" : "ignore", "pipe", "pipe"],
     detached: true,
   });
   const output = { stdout: "", stderr: "" };
@@ -58,7 +68,7 @@ export function start(
     while (!pattern.test(output.stdout) && !pattern.test(output.stderr)) {
       if (over || Date.now() > deadline) {
         throw new Error(
-          `${program} ${args.join(" ")} ${over ? "ended" : "ran on"} without ${pattern}:\n${output.stderr.slice(-4_000)}\n${output.stdout.slice(-2_000)}`,
+          `${file} ${args.join(" ")} ${over ? "ended" : "ran on"} without ${pattern}:\n${output.stderr.slice(-4_000)}\n${output.stdout.slice(-2_000)}`,
         );
       }
       await new Promise((resolve) => setTimeout(resolve, 100));

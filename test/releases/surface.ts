@@ -14,6 +14,25 @@ const load = <Module>({ folder }: Version, path: string): Promise<Module> =>
 const readJson = <Value>({ folder }: Version, path: string): Value =>
   JSON.parse(readFileSync(join(folder, path), "utf8"));
 
+/** Reads source files with the compiler. */
+function compile(
+  { folder }: Version,
+  paths: readonly string[],
+): { checker: ts.TypeChecker; exportsIn(path: string): ts.Symbol[] } {
+  const options = { module: ts.ModuleKind.NodeNext, target: ts.ScriptTarget.ESNext, strict: true, types: [] };
+  const program = ts.createProgram(
+    paths.map((path) => join(folder, path)),
+    options,
+  );
+  const checker = program.getTypeChecker();
+  const exportsIn = (path: string): ts.Symbol[] => {
+    const source = program.getSourceFile(join(folder, path));
+    const module = source && checker.getSymbolAtLocation(source);
+    return module ? checker.getExportsOfModule(module) : [];
+  };
+  return { checker, exportsIn };
+}
+
 /** The programs of the packages, and each entry point's values, types and members of types. */
 async function exportsOf(version: Version): Promise<string[]> {
   type Manifest = { name: string; bin?: object; exports?: Record<string, string> };
@@ -24,19 +43,16 @@ async function exportsOf(version: Version): Promise<string[]> {
       path: join(at, file),
     })),
   );
-  const program = ts.createProgram(
-    entries.map(({ path }) => join(version.folder, path)),
-    { module: ts.ModuleKind.NodeNext, target: ts.ScriptTarget.ESNext, strict: true, types: [] },
+  const { checker, exportsIn } = compile(
+    version,
+    entries.map(({ path }) => path),
   );
-  const checker = program.getTypeChecker();
   const facts = manifests.flatMap(({ name, bin = {} }) =>
     Object.keys(bin).map((each) => `${name}: program ${each}`),
   );
   for (const { name, path } of entries) {
     for (const value of Object.keys(await load<object>(version, path))) facts.push(`${name}: value ${value}`);
-    const source = program.getSourceFile(join(version.folder, path));
-    const module = source && checker.getSymbolAtLocation(source);
-    for (const symbol of module ? checker.getExportsOfModule(module) : [])
+    for (const symbol of exportsIn(path))
       facts.push(...typeFacts(checker, symbol).map((fact) => `${name}: type ${fact}`));
   }
   return facts;
@@ -59,6 +75,34 @@ function typeFacts(checker: ts.TypeChecker, exported: ts.Symbol): string[] {
           .map(({ name }) => `.${name}`),
   );
   return ["", ...members].map((member) => exported.name + member);
+}
+
+/** Answers that no tour collects, with their types: the demo makes its own market, and the doctor probes other hosts. */
+const DECLARED_ANSWERS = [
+  { command: "demo", path: "cli/src/network/demo/result.ts", type: "DemoResult" },
+  { command: "node doctor", path: "oracle/src/doctor/doctor.ts", type: "DoctorReport" },
+] as const;
+
+async function declaredKeysOf(version: Version): Promise<string[]> {
+  const { checker, exportsIn } = compile(
+    version,
+    DECLARED_ANSWERS.map(({ path }) => path),
+  );
+  const keysIn = (type: ts.Type, path: string): string[] => {
+    if (type.isUnion()) return type.types.flatMap((each) => keysIn(each, path));
+    if (checker.isArrayLikeType(type))
+      return keysIn(type.getNumberIndexType() ?? checker.getNeverType(), `${path}[]`);
+    if (!(type.flags & (ts.TypeFlags.Object | ts.TypeFlags.Intersection))) return [];
+    return type.getProperties().flatMap((member) => {
+      const key = `${path}.${member.name}`;
+      return [key, ...keysIn(checker.getTypeOfSymbol(member), key)];
+    });
+  };
+  return DECLARED_ANSWERS.flatMap(({ command, path, type }) =>
+    exportsIn(path)
+      .filter(({ name }) => name === type)
+      .flatMap((symbol) => keysIn(checker.getDeclaredTypeOfSymbol(symbol), `${command}: `)),
+  );
 }
 
 /** Each command with the numbers of arguments that it takes, its flags, and their defaults. */
@@ -148,6 +192,7 @@ async function routesOf({ folder }: Version): Promise<string[]> {
 export const surfaces: Readonly<Record<string, (version: Version) => Promise<string[]>>> = {
   exports: exportsOf,
   commands: commandsOf,
+  "declared-keys": declaredKeysOf,
   "error-codes": errorCodesOf,
   "task-fields": taskFieldsOf,
   "node-settings": nodeSettingsOf,

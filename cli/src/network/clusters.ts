@@ -22,6 +22,8 @@ export interface ClusterSource {
   readonly agentImage: string;
   /** Program on this machine that connects workers of different providers. */
   readonly linksProgram?: string;
+  /** Path of the `dekuper` that runs the provider's daemon. Default: this one. */
+  readonly command?: string;
   /** Whether tasks can reach the Internet. */
   readonly internet: boolean;
   /** Short names to references by digest. */

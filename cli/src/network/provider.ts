@@ -62,15 +62,22 @@ export async function startProvider(options: {
     imageHosts: hostsOf([...Object.values(network.images), agentImage]),
   });
   state.update((record) => ({ ...record, providers: [...record.providers, provider] }));
-  await startDaemon(state, provider, { signal });
+  await startDaemon(state, provider, { signal, command: cluster.command });
   progress.done(`${name}: node ${operator.address} is for hire`);
+}
+
+interface DaemonOptions {
+  readonly signal?: AbortSignal | undefined;
+  readonly env?: Readonly<Record<string, string>>;
+  /** Path of the `dekuper` to run. Default: this one. */
+  readonly command?: string | undefined;
 }
 
 /** Starts a provider's daemon, for the first time or again, and waits until its node can be hired. */
 export async function startDaemon(
   state: NetworkState,
   { name, nodeDir, statusUrl, operator }: LocalProvider,
-  { signal, env = {} }: { signal?: AbortSignal | undefined; env?: Readonly<Record<string, string>> } = {},
+  { signal, env = {}, command = join(repositoryRoot, "cli/bin/dekuper.mjs") }: DaemonOptions = {},
 ): Promise<void> {
   signal?.throwIfAborted();
   const daemon = startDetached({
@@ -78,7 +85,7 @@ export async function startDaemon(
     file: process.execPath,
     args: [
       "--disable-warning=ExperimentalWarning",
-      join(repositoryRoot, "cli/bin/dekuper.mjs"),
+      command,
       ...["node", "start", "--yes", "--config", join(nodeDir, "node.yaml")],
     ],
     logFile: join(nodeDir, "daemon.log"),

@@ -5,7 +5,7 @@ import { createPublicClient, type Hex, http } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import { isAlive } from "../processes.ts";
 import { DEV_DEPLOYER, mineEverySecond, startChain } from "./chain.ts";
-import { openClusters } from "./clusters.ts";
+import { type ClusterSource, openClusters } from "./clusters.ts";
 import { deployMarket } from "./deploy.ts";
 import { stopNetwork } from "./down.ts";
 import { fundAccounts } from "./funding.ts";
@@ -32,6 +32,8 @@ export interface UpOptions {
   readonly agentImage?: string | undefined;
   /** With `kubeconfigs`: image names that tasks may use, with their references by digest. */
   readonly imageNames?: Readonly<Record<string, string>>;
+  /** Changes what a provider runs before its daemon first starts, such as to another release. */
+  readonly adaptCluster?: (cluster: ClusterSource) => Promise<ClusterSource>;
   /** Whether to keep finished pods until `down`, for inspection. */
   readonly keepFinishedPods?: boolean;
   /** Whether daemons read the chain and copy results as seldom as on a public network. */
@@ -86,7 +88,8 @@ async function start(options: UpOptions): Promise<StartedNetwork> {
     images: { ...clusters[0]?.images, ...options.imageNames },
   };
   state.update((record) => ({ ...record, network }));
-  const keys = clusters.map((cluster) => ({ cluster, owner: freshAccount(), operator: freshAccount() }));
+  const adapted = await all(...clusters.map(async (cluster) => options.adaptCluster?.(cluster) ?? cluster));
+  const keys = adapted.map((cluster) => ({ cluster, owner: freshAccount(), operator: freshAccount() }));
   await fundAccounts(network, deployer, [
     { to: consumer.address, ether: "10", dollars: 1_000 },
     ...keys.flatMap(({ owner, operator }) => [

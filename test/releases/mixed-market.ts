@@ -1,0 +1,112 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { createMarket, walletClientOf } from "@dekuper/client";
+import { clusterLayout, defaultCacheDir, ensureBinaries } from "@dekuper/kubernetes";
+import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
+import type { Hex } from "viem";
+import { privateKeyToAccount } from "viem/accounts";
+import { parse } from "yaml";
+import { podOf } from "../../cli/src/network/demo/pod.ts";
+import { fundAccounts } from "../../cli/src/network/funding.ts";
+import { stopProcess } from "../../cli/src/network/processes.ts";
+import { startDaemon } from "../../cli/src/network/provider.ts";
+import { freshAccount, type LocalProvider } from "../../cli/src/network/state.ts";
+import { importImage } from "../../kubernetes/src/images/image-store.ts";
+import { NetworkFixture } from "../lib/network-fixture.ts";
+import { buildPodPrograms } from "./install.ts";
+import { User } from "./user.ts";
+import { checkout, type Version } from "./version.ts";
+
+/** One provider of the market. */
+export interface Provider extends LocalProvider {
+  /** A task that asks for this GPU fits only here. */
+  readonly gpu: string;
+  /** Path of its node.yaml. */
+  readonly config: string;
+  /** The pod agent that it started with, by digest. */
+  readonly agentImage: string;
+}
+
+/** What each user has in escrow, in token base units. As much again is in the wallet. */
+const DEPOSIT = 100_000_000n;
+
+/** A local market of two providers. One runs the daemon, agent and mesh relay of a release, the other those of the checkout. */
+export class MixedMarket implements AsyncDisposable {
+  readonly network: NetworkFixture;
+  readonly released: Provider;
+  readonly current: Provider;
+  private readonly users: User[] = [];
+  private funding: Promise<unknown> = Promise.resolve();
+
+  private constructor(network: NetworkFixture) {
+    this.network = network;
+    this.released = this.provider("provider1", "H100");
+    this.current = this.provider("provider2", "L40S");
+  }
+
+  static async open(release: Version): Promise<MixedMarket> {
+    const { agentImage, linksProgram } = await buildPodPrograms(release.folder);
+    const network = await NetworkFixture.open({
+      providers: 2,
+      adaptCluster: async (cluster) => {
+        if (cluster.provider !== "provider1" || cluster.clusterDir === undefined) return cluster;
+        const programs = await ensureBinaries({ cacheDir: defaultCacheDir() });
+        await importImage(programs, clusterLayout(cluster.clusterDir).containerdSocket, agentImage);
+        return { ...cluster, command: release.command, agentImage: agentImage.reference, linksProgram };
+      },
+    });
+    const market = new MixedMarket(network);
+    // Clusters and daemons outlive this process unless it stops them.
+    for (const signal of ["SIGINT", "SIGTERM"] as const)
+      process.once(signal, () => market[Symbol.asyncDispose]().finally(() => process.exit(1)));
+    return market;
+  }
+
+  /** Makes a user with an account, a project and a state folder of their own, so that tests can run side by side. */
+  async user(version: Version): Promise<User> {
+    const { network, accounts } = this.network.record;
+    const { address: to, privateKey } = freshAccount();
+    // One at a time, because the deployer's transactions are numbered.
+    this.funding = this.funding.then(() =>
+      fundAccounts(network, accounts.deployer, [{ to, ether: "1", dollars: 200 }]),
+    );
+    await this.funding;
+    const wallet = walletClientOf(network, privateKeyToAccount(privateKey));
+    await createMarket({ network, wallet }).deposit(DEPOSIT);
+    const user = new User(version, network, privateKey);
+    this.users.push(user);
+    return user;
+  }
+
+  /** Upgrades the released provider as its owner would: stops the daemon, names the new programs, starts the new daemon. */
+  async upgrade(): Promise<void> {
+    const { released } = this;
+    const { agentImage, linksProgram: program } = await buildPodPrograms(checkout.folder);
+    await stopProcess(this.network.process(`${released.name} daemon`));
+    const config = parse(readFileSync(released.config, "utf8"));
+    const changed = { ...config, agentImage: agentImage.reference, links: { ...config.links, program } };
+    writeFileSync(released.config, JSON.stringify(changed));
+    await startDaemon(this.network.state, released);
+  }
+
+  /** Asks the cluster for the pod of a run's worker 0, and for the image that gave it its agent. */
+  async pod({ kubeconfig }: Provider, taskId: Hex): Promise<{ uid: string; agent: string | undefined }> {
+    const { namespace, podName: name, podUid: uid } = await podOf(kubeconfig, taskId);
+    const config = new KubeConfig();
+    config.loadFromFile(kubeconfig);
+    const { spec } = await config.makeApiClient(CoreV1Api).readNamespacedPod({ namespace, name });
+    return { uid, agent: spec?.initContainers?.[0]?.image };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.users.map((user) => user.endAll()));
+    await this.network[Symbol.asyncDispose]();
+  }
+
+  private provider(name: string, gpu: string): Provider {
+    const provider = this.network.record.providers.find((each) => each.name === name);
+    if (provider === undefined) throw new Error(`The market has no ${name}.`);
+    const config = join(provider.nodeDir, "node.yaml");
+    return { ...provider, gpu, config, agentImage: parse(readFileSync(config, "utf8")).agentImage };
+  }
+}

@@ -1,0 +1,27 @@
+/** Writes the snapshots of a release from its own code: `node test/releases/snapshot.ts VERSION`. */
+import { MixedMarket } from "./mixed-market.ts";
+import { releases } from "./releases.ts";
+import { writeSnapshot } from "./snapshots.ts";
+import { surfaces } from "./surface.ts";
+import { accountTour, retireTour, runTour, twoProvidersTour } from "./tours.ts";
+import { versionOf } from "./version.ts";
+
+const release = releases.find(({ version }) => version === process.argv[2]);
+if (release === undefined) {
+  console.error(
+    `Name a release of test/releases/releases.ts: ${releases.map(({ version }) => version).join(", ")}.`,
+  );
+  process.exit(2);
+}
+const version = await versionOf(release);
+for (const [name, factsOf] of Object.entries(surfaces)) writeSnapshot(release, name, await factsOf(version));
+
+await using market = await MixedMarket.open(version);
+const tours = {
+  "json-run": runTour(market, version, market.released),
+  "json-two-providers": twoProvidersTour(market, version),
+  "json-account": accountTour(market, version, market.released),
+};
+await Promise.allSettled(Object.values(tours)); // the market must outlive all of them
+for (const [name, keys] of Object.entries(tours)) writeSnapshot(release, name, await keys);
+writeSnapshot(release, "json-retire", await retireTour(market, version, market.released));

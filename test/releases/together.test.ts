@@ -1,0 +1,220 @@
+/** Each release and the checkout in one market, on a real chain with real pods. */
+import assert from "node:assert/strict";
+import { readFileSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { findOffers } from "@dekuper/client";
+import { loadTask } from "@dekuper/client/node";
+import type { Hex } from "viem";
+import { readJson } from "../../cli/src/node/status.ts";
+import { MixedMarket, type Provider } from "./mixed-market.ts";
+import { releases } from "./releases.ts";
+import { assertOffers } from "./snapshots.ts";
+import { accountTour, retireTour, runTour, type Shown, twoProvidersTour } from "./tours.ts";
+import { SECRET, type User, until } from "./user.ts";
+import { checkout, type Version, versionOf } from "./version.ts";
+
+/** Counts in its log until the test lets it end. A second start would show in the log and in /output/starts. */
+const COUNTING = `set -e
+echo started >> /output/starts
+step=0
+until [ -e /tmp/end ]; do step=$((step + 1)); echo "step $step"; echo $step > "$CHECKPOINT_DIR/step"; sleep 1; done
+echo $step > /output/steps`;
+
+const endCounting = (user: User, name: string): Promise<unknown> =>
+  user.start("shell", name, "--", "touch", "/tmp/end").ended;
+
+/** The log of `COUNTING` if nothing is lost or repeated. */
+const countedTo = (steps: string): string =>
+  Array.from({ length: Number(steps) }, (_, index) => `step ${index + 1}\n`).join("");
+
+for (const release of releases)
+  describe(`release ${release.version} and the checkout`, { timeout: 1_800_000 }, () => {
+    let released: Version;
+    let market: MixedMarket;
+    before(async () => {
+      released = await versionOf(release);
+      market = await MixedMarket.open(released);
+    });
+    after(() => market?.[Symbol.asyncDispose]());
+
+    async function runProgram(version: Version, provider: Provider): Promise<void> {
+      const user = await market.user(version);
+      user.write({ "program.mts": readFileSync(join(import.meta.dirname, "sdk-program.ts"), "utf8") });
+      symlinkSync(join(version.folder, "node_modules"), join(user.project, "node_modules"));
+      const script =
+        'set -e\necho 42 > /output/answer\necho 7 > "$CHECKPOINT_DIR/step"\necho ready\nsleep 900';
+      const file = user.task("program", script, { gpu: provider.gpu, env: ["TOKEN"] });
+      assert.deepEqual(await user.answerOf("program", user.node("program.mts", file, user.privateKey)), {
+        node: provider.operator.address,
+        log: "ready\n",
+        shell: `${SECRET}\n`,
+        usesMemory: true,
+        checkpoint: "7\n",
+        heard: [market.released.operator.address, market.current.operator.address].sort(),
+        outcome: "Stopped",
+        output: "42\n",
+      });
+    }
+
+    async function untilHeard({ name, statusUrl }: Provider): Promise<void> {
+      await until(`a heartbeat at ${name}`, async () => {
+        const status = (await readJson(`${statusUrl}/status`)) as
+          | { heartbeats?: { peers: number } }
+          | undefined;
+        return status?.heartbeats?.peers === 1;
+      });
+    }
+
+    describe("side by side", { concurrency: 3 }, () => {
+      it("the released command works with the new daemon and agent", async () => {
+        assertOffers(release, "json-run", await runTour(market, released, market.current));
+      });
+
+      it("the new command works with the released daemon and agent", async () => {
+        assertOffers(release, "json-run", await runTour(market, checkout, market.released));
+      });
+
+      it("the new command gives all released JSON keys with the new daemon", async () => {
+        assertOffers(release, "json-run", await runTour(market, checkout, market.current));
+      });
+
+      it("the new command gives all released JSON keys for accounts, nodes and sweeps", async () => {
+        assertOffers(release, "json-account", await accountTour(market, checkout, market.current));
+      });
+
+      it("the released SDK works with the new daemon, and hears both nodes", () =>
+        runProgram(released, market.current));
+
+      it("the new SDK works with the released daemon, and hears both nodes", () =>
+        runProgram(checkout, market.released));
+
+      it("each daemon hears the other's heartbeats", async () => {
+        await Promise.all([market.released, market.current].map(untilHeard));
+      });
+
+      it("the released command runs one task at both providers", async () => {
+        await twoProvidersTour(market, released);
+      });
+
+      it("the new command runs one task at both providers", async () => {
+        assertOffers(release, "json-two-providers", await twoProvidersTour(market, checkout));
+      });
+
+      it("the new command follows a run that the released one started, and hires nobody", async () => {
+        const user = await market.user(released);
+        user.write({ "data.txt": "unchanged\n" });
+        const file = user.task("begun", COUNTING, { env: ["TOKEN"], inputs: ["data.txt"] });
+        const first = user.start("run", file, "--yes", "--to", "begun");
+        await first.until(/^step 2$/m);
+        first.child.kill("SIGINT");
+        await first.ended;
+        user.version = checkout;
+        const second = user.start("run", file, "--yes");
+        await second.until(/^step 3$/m);
+        assert.equal((await user.json<unknown[]>("list")).length, 1, second.stderr());
+        await endCounting(user, "begun");
+        assert.equal(await second.ended, 0, second.stderr());
+        assert.equal(user.read("begun/log"), countedTo(user.read("begun/output/steps")));
+      });
+
+      it("a task that needs a feature of a later release gets no offer from either node", async () => {
+        const { market: chain, links, key, token } = market.network.session;
+        const user = await market.user(checkout);
+        const path = join(user.project, user.task("later", "true"));
+        const plain = await loadTask({ path, network: chain.network, token, key });
+        const task = { ...plain, spec: { ...plain.spec, needs: ["of-a-later-release"] } };
+        const { offers, declined } = await findOffers({ market: chain, links, task });
+        assert.deepEqual(offers, []);
+        assert.equal(declined.length, 2);
+        for (const { words, isForNow } of declined)
+          assert.deepEqual([/upgrade/i.test(words), isForNow], [true, false], words);
+      });
+    });
+
+    // One after the other: these tests change the released provider.
+    describe("an upgrade of the released provider", () => {
+      // The agent of 0.1.0 saves the working folder and /output as one tree, so all files return to /output.
+      const RESUMING =
+        "set -e\nif [ -e /output/state ]; then cp /output/state /output/found; else echo saved > state; exit 3; fi";
+      const skip = release.version !== "0.1.0" && "later releases restore files";
+      let waiting: User;
+      let absent: User;
+      let file: string;
+      const resume = (): string[] => ["run", file, "--resume", "--yes", "--json", "--to", "resumed"];
+
+      it("is asked for before any order, if a run needs its saved files back", { skip }, async () => {
+        waiting = await market.user(checkout);
+        file = waiting.task("resuming", RESUMING, { gpu: market.released.gpu });
+        await waiting.answerOf("run", waiting.start("run", file, "--yes", "--json"), 3);
+        const refused = waiting.start(...resume());
+        const { error } = await waiting.answerOf<{ error: { code: string } }>("run", refused, 1);
+        assert.equal(error.code, "VERSION_UNSUPPORTED", refused.stdout());
+        assert.match(refused.stdout(), /upgrade/i);
+        assert.equal((await waiting.json<unknown[]>("list")).length, 1);
+      });
+
+      it("in the middle of a lease keeps the pod, and the released follower gets the whole log and one result", async () => {
+        const { gpu, agentImage } = market.released;
+        absent = await market.user(released);
+        await absent.json("run", absent.task("earlier", "echo before > /output/when", { gpu }));
+        const user = await market.user(released);
+        const follower = user.start(
+          "run",
+          user.task("long", COUNTING, { gpu, env: ["TOKEN"] }),
+          "--yes",
+          "--to",
+          "long",
+        );
+        await follower.until(/^step 3$/m);
+        const { taskId } = await user.json<Shown>("show", "long");
+        const pod = await market.pod(market.released, taskId);
+        assert.equal(pod.agent, agentImage);
+
+        await market.upgrade();
+        const seen = follower.stdout().match(/^step /gm)?.length ?? 0;
+        await follower.until(new RegExp(`^step ${seen + 3}$`, "m"));
+        assert.deepEqual(await market.pod(market.released, taskId), pod);
+        await user.json("stats", "long");
+        await until("a checkpoint that the new daemon took", async () => {
+          await user.json("fetch --checkpoint", "long", "--to", "checkpoint");
+          return Number(user.read("checkpoint/output/step")) > seen;
+        });
+        await endCounting(user, "long");
+
+        assert.equal(await follower.ended, 0, follower.stderr());
+        const log = countedTo(user.read("long/output/steps"));
+        assert.equal(user.read("long/log"), log);
+        assert.equal(
+          follower
+            .stdout()
+            .match(/^step .*\n/gm)
+            ?.join(""),
+          log,
+        );
+        assert.equal(user.read("long/output/starts"), "started\n");
+        assert.doesNotMatch(follower.stderr(), /lost|replac|stopp|error/i);
+        const runs = await user.json<{ taskId: Hex; state: string }[]>("list");
+        assert.deepEqual(
+          runs.map((run) => [run.taskId, run.state]),
+          [[taskId, "completed"]],
+        );
+      });
+
+      it("keeps the results of the released daemon", async () => {
+        await absent.json("fetch", "earlier", "--to", "again");
+        assert.equal(absent.read("again/output/when"), "before\n");
+      });
+
+      it("lets the run go on that was refused", { skip }, async () => {
+        const resumed = waiting.start(...resume());
+        await waiting.answerOf("run", resumed);
+        assert.match(resumed.stderr(), /All come back in \/output/);
+        assert.equal(waiting.read("resumed/output/found"), "saved\n");
+      });
+
+      it("leaves a node that its owner can retire", async () => {
+        assertOffers(release, "json-retire", await retireTour(market, checkout, market.released));
+      });
+    });
+  });
