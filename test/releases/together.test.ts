@@ -30,6 +30,7 @@ const countedTo = (steps: string): string =>
 
 for (const release of releases)
   describe(`release ${release.version} and the checkout`, { timeout: 1_800_000 }, () => {
+    const skip = release.version !== "0.1.0" && "only 0.1.0 lacks this feature";
     let released: Version;
     let market: MixedMarket;
     before(async () => {
@@ -112,10 +113,21 @@ for (const release of releases)
         user.version = checkout;
         const second = user.start("run", file, "--yes");
         await second.until(/^step 3$/m);
+        assert.match(second.stderr(), /Going on with run/);
         assert.equal((await user.json<unknown[]>("list")).length, 1, second.stderr());
         await endCounting(user, "begun");
         assert.equal(await second.ended, 0, second.stderr());
         assert.equal(user.read("begun/log"), countedTo(user.read("begun/output/steps")));
+      });
+
+      it("the new command warns that the released agent leaves secrets in the log", { skip }, async () => {
+        const user = await market.user(checkout);
+        const warningsAt = async ({ gpu }: Provider): Promise<string> =>
+          JSON.stringify(
+            (await user.json("plan", user.task("secret", "true", { gpu, env: ["TOKEN"] }))).warnings,
+          );
+        assert.match(await warningsAt(market.released), /provider1.*mask/i);
+        assert.equal(await warningsAt(market.current), "[]");
       });
 
       it("a task that needs a feature of a later release gets no offer from either node", async () => {
@@ -137,7 +149,6 @@ for (const release of releases)
       // The agent of 0.1.0 saves the working folder and /output as one tree, so all files return to /output.
       const RESUMING =
         "set -e\nif [ -e /output/state ]; then cp /output/state /output/found; else echo saved > state; exit 3; fi";
-      const skip = release.version !== "0.1.0" && "later releases restore files";
       let waiting: User;
       let absent: User;
       let file: string;
