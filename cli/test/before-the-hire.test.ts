@@ -1,9 +1,10 @@
 /** What the command says before it hires, and after a run that did not finish. The node has room for one run. */
 import assert from "node:assert/strict";
-import { mkdir } from "node:fs/promises";
+import { mkdir, readFile } from "node:fs/promises";
 import { describe, it } from "node:test";
+import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { startMarket } from "./market-fixture.ts";
-import { runOnTerminal } from "./run-command.ts";
+import { runOnTerminal, startHere } from "./run-command.ts";
 
 const market = await startMarket({ deposit: 1, slots: 1 });
 process.chdir(market.stateDir);
@@ -76,6 +77,22 @@ describe("before the hire", () => {
     assert.equal(code, 0, stderr);
     assert.match(stdout, /^second$/m);
     assert.doesNotMatch(stderr, /balance/);
+  });
+
+  it("orders nothing if another machine has started the name while --wait waited", async () => {
+    const network = await readFile("network.json", "utf8");
+    const laptop = { stateDir: scratchFolder({ "network.json": network }) };
+    await using blocker = market.start(["run", await market.task("blocker", "echo begun; sleep 600")]);
+    await blocker.until(/^begun$/m);
+    const file = await market.task("late", "echo begun; sleep 600", { rate: "0.06" });
+    await using waiting = market.start(["run", file, "--wait"]);
+    await waiting.until(/waiting for a free provider/);
+    await market.addNode("Dear GPUs", 90_000n);
+    await using other = startHere(["run", await market.task("late", "echo begun; sleep 600")], laptop);
+    await other.until(/^begun$/m);
+    await market.run(["stop", "blocker"]);
+    await waiting.until(/late was started elsewhere in the meantime.*RUN_EXISTS/s);
+    assert.equal((await market.run(["stop", "late"])).code, 0);
   });
 
   it("counts the account's other runs, and `show` says who stopped one with --now", async () => {

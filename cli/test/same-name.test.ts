@@ -118,6 +118,26 @@ describe("dekuper run without a terminal, while a run of its name is running", (
     assert.deepEqual(await running(), [first]);
   });
 
+  it("follows a run that was resumed, with or without --resume", async () => {
+    await market.write(
+      "again.sh",
+      "[ -e step ] || { touch step; exit 3; }; echo kept > kept; echo begun; sleep 600",
+    );
+    const file = await market.task("again", "sh again.sh", { inputs: ["again.sh"] });
+    assert.equal((await market.run(["run", file])).code, 3);
+    const resumed = await leave([file, "--resume"]);
+    for (const flags of [[], ["--resume"]]) {
+      await using command = market.start(["run", file, ...flags]);
+      await command.until(/^Going on with run/m);
+    }
+    assert.deepEqual(await running(), [resumed]);
+
+    await market.write("again.sh", "cat kept");
+    const { stdout, stderr } = await market.run(["run", file, "--replace", "--resume"]);
+    assert.match(stdout, /^kept$/m, stderr);
+    assert.match(stderr, /^Changed: again\.sh/m);
+  });
+
   it("refuses a sweep whose trial has changed before it hires any, and replaces only that trial", async () => {
     const file = await market.task("grid", `echo "lr $lr" > /output/lr; [ $lr = 3 ] || sleep 600`);
     {

@@ -127,25 +127,25 @@ describe("runs in a browser, against a node's real peer", { timeout: 600_000 }, 
 
   it("shows the command and its warnings before the order, and that the balance ends first", async () => {
     await page.goto(`${dapp.url}/submit`);
-    await page.getByLabel("Script (sh)").fill("python3 train.py\necho finished\n");
+    await page.getByLabel("Script (sh)").fill("python3 train.py\nsleep 600\n");
     const limit = page.getByLabel("Stop after", { exact: true });
-    const before = await limit.inputValue();
     await limit.fill("29d");
     const price = page.getByRole("complementary", { name: "Price" });
     await price.getByRole("figure").getByText("python3 train.py").waitFor();
     await price.getByText("set -e").first().waitFor();
     await price.getByText(/^Your balance ends before the run does/).waitFor();
     await looksRight(page, "warnings");
-    await limit.fill(before);
   });
 
-  it("starts a run from the keyboard", async () => {
+  it("starts a run from the keyboard, and its page repeats that the balance is short", async () => {
     await page.goto(`${dapp.url}/submit`);
     await page.getByRole("button", { name: /^Run for/ }).waitFor();
     await page.getByLabel("Name").fill("by-keyboard");
     await page.getByRole("button", { name: /^Run for/ }).waitFor();
     await page.getByLabel("Name").press("Enter");
     await page.waitForURL(/\/runs\/0x/);
+    await page.getByRole("heading", { name: /^Running for/ }).waitFor();
+    await page.getByText(/^Your balance ends before the run does/).waitFor();
   });
 
   it("lists all runs with their names and endings", async () => {

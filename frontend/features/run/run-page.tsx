@@ -8,6 +8,7 @@ import { type Hex, isHex } from "viem";
 import { HexText } from "../../ui/address.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Facts } from "../../ui/facts.tsx";
+import { InlineCode } from "../../ui/inline-code.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { Card, Empty, PageHeader, Section, Skeleton } from "../../ui/page.tsx";
 import { useNow } from "../../ui/use-now.ts";
@@ -19,6 +20,7 @@ import type { RunView } from "../watch/run-view.ts";
 import { useRunView } from "../watch/watches-provider.tsx";
 import { WorkerLogs } from "../workers/worker-logs.tsx";
 import { Again } from "./again.tsx";
+import { BalanceNotice } from "./balance-notice.tsx";
 import { Files } from "./files.tsx";
 import styles from "./run.module.css";
 import { RunMap } from "./run-map.tsx";
@@ -75,7 +77,11 @@ function RunDetails({ run, token }: { run: RunSummary; token: Token }) {
             <h2 className={styles.stateTitle} data-tone={words.tone} data-live={words.isLive}>
               {words.title}
             </h2>
-            {words.text !== undefined && <p>{words.text}</p>}
+            {words.text !== undefined && (
+              <p>
+                <InlineCode text={words.text} />
+              </p>
+            )}
           </div>
           <p className={styles.money}>
             <strong>{formatMoney(costSoFar(run, now), token)}</strong>
@@ -89,6 +95,7 @@ function RunDetails({ run, token }: { run: RunSummary; token: Token }) {
             Stops by itself in {formatSeconds(Math.max(0, stopsAt(run, view.status?.startedAt) - now))}.
           </p>
         )}
+        {isMine && words.isLive && <BalanceNotice run={run} token={token} />}
         {view.moments.length > 0 && <Moments moments={view.moments.slice(-MOMENTS)} />}
         {view.notice !== undefined && <Notice tone="warning">{view.notice}</Notice>}
         {view.error !== undefined && <ErrorNotice error={view.error} />}
