@@ -3,8 +3,17 @@ import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { replaceRun, watchRun } from "@dekuper/client";
+import {
+  findOffers,
+  findSavedWork,
+  prepareTask,
+  replaceRun,
+  resumeTask,
+  startRun,
+  watchRun,
+} from "@dekuper/client";
 import { folderSink, loadTask } from "@dekuper/client/node";
+import { parseTaskFile } from "@dekuper/protocol";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { start } from "../lib/command-line.ts";
 import { NetworkFixture } from "../lib/network-fixture.ts";
@@ -52,6 +61,34 @@ describe("a script that saves beside its code", { timeout: 900_000 }, () => {
     assert.equal(code, 0, shown);
     assert.match(shown, /^1\n2 2 2 second$/m);
     assert.equal(await readFile(join(limited, "got/output/out/step"), "utf8"), "2\n");
+  });
+
+  it("gets each worker's files from the earlier node to another provider, although nobody followed the run", async () => {
+    const { market, links, key, runs: store, token } = network.session;
+    const command = `if [ -e sum ]; then md5sum -c sum && cat rank $CHECKPOINT_DIR/* > /output/found
+      else head -c 10000000 /dev/urandom > model; md5sum model > sum; echo $NODE_RANK | tee rank $CHECKPOINT_DIR/$NODE_RANK; fi`;
+    const resources = { cpu: 1, memory: "64Mi", storage: "128Mi", duration: "5m" };
+    const file = parseTaskFile(
+      JSON.stringify({ name: "two", template: "batch", workers: 2, command, resources }),
+    );
+    const earlier = await network.start({
+      script: command,
+      resources,
+      more: { workers: 2, output: undefined },
+    });
+    await network.until(earlier, ({ kind }) => kind === "over");
+    const saved = await findSavedWork({ links, key, run: earlier });
+    assert.ok(saved !== undefined);
+    const fresh = await prepareTask({ file, network: market.network, token, key, salt: saved.salt });
+    const { task } = await resumeTask({ market, links, key, task: fresh, saved });
+    const { offers } = await findOffers({
+      market,
+      links,
+      task,
+      without: earlier.leases.map(({ node }) => node),
+    });
+    const { output, log } = await network.result(await startRun({ market, links, key, store, task, offers }));
+    assert.deepEqual([output.get("found"), output.get("worker-1/found")], ["0\n0\n1\n", "1\n0\n1\n"], log);
   });
 
   it("goes on at another provider from this machine's copy, when its own is lost", async () => {
