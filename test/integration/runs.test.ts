@@ -32,6 +32,7 @@ describe("a run on real Kubernetes", () => {
       const { [folder]: copy, phase } = await links.ask(node, "status", { taskId, index });
       const sink = memorySink();
       if (copy) await download({ key, sink, bundles: new Map([[0, { bundle: copy.digest, read }]]) });
+      await sink.commit();
       if (new TextDecoder().decode(sink.files.get(path)) === text) return;
       assert.notEqual(phase, "over", `the run is over, and ${path} has not come`);
     }

@@ -190,8 +190,8 @@ export class LeaseSteps {
     const key = leaseName(record);
     const context = { record, terms: chain.termsOf(record), seen: cluster.find(record) };
     const end = metrics.actionSeconds.startTimer({ action: kind });
-    // Agents report no progress while they open the inputs.
-    const openingMs = kind === "run" ? 1000 * loadingSeconds(record.envelope.inputBytes) : 0;
+    // Agents report no progress while they open the inputs and restore saved files.
+    const openingMs = kind === "run" ? 1000 * loadingSeconds(bytesToOpen(record)) : 0;
     const limit = new SilenceLimit(signal, SILENT_MS + openingMs);
     try {
       await actions.take(action, context, limit);
@@ -221,6 +221,12 @@ export class LeaseSteps {
     this.deps.health.note(error);
     return this.retries.failed(key, now) - now;
   }
+}
+
+/** Returns the most that a worker opens before an attempt. Saved files may fill its storage. */
+function bytesToOpen({ envelope, attempt, key }: LeaseRecord): number {
+  const hasSaved = attempt > 1 || (key?.output ?? key?.checkpoint) !== undefined;
+  return hasSaved ? envelope.resources.storageMiB * 2 ** 20 : envelope.inputBytes;
 }
 
 function describe(plan: Plan): string {

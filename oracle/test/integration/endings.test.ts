@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import type { Digest } from "@dekuper/protocol";
 import { namespaceOf } from "../../src/cluster/objects/names.ts";
 import { kubectl } from "./embedded-cluster.ts";
 import {
@@ -41,6 +42,33 @@ describe("how a command ends", { concurrency: 5 }, () => {
     const { end } = await runToEnd(driver, lease);
     assert.deepEqual([end?.exitCode, end?.outOfMemory], [137, true]);
     assert.equal((await folderOf(driver, lease)).files.get("kept")?.toString(), "kept\n");
+  });
+
+  it("is out of memory in the middle of a save, and the whole copy stays", async () => {
+    const script = `echo whole >/output/last.pt; echo saved; until [ -e /tmp/go ]; do sleep 0.1; done
+      exec 3>/output/last.pt; echo half >&3; echo saving; until [ -e /tmp/grow ]; do sleep 0.1; done
+      a=x; while :; do a=$a$a; done`;
+    await using lease = await aLease({ command: sh(script), resources: { memoryMiB: 32 } });
+    const wish = { folder: "output", maxBytes: 2 ** 20 } as const;
+    const snapshotAt = async (line: string, next: string, have: readonly Digest[] = []) => {
+      const { bytes } = await driver.readLog(lease, { rank: 0, offset: 0, follow: true }, soon());
+      let log = "";
+      for await (const piece of bytes) {
+        log += Buffer.from(piece).toString();
+        if (log.includes(line)) break;
+      }
+      const taken = await driver.snapshot(lease, 0, { ...wish, have }, lease.parts, soon());
+      await kubectl(["exec", "-n", namespaceOf(lease), podName, "-c", "main", "--", "touch", next]).catch(
+        () => undefined,
+      );
+      return taken ?? assert.fail("there is no snapshot");
+    };
+    const podName = (await start(driver, lease)).workers[0]?.podName ?? "";
+    const whole = await snapshotAt("saved", "/tmp/go");
+    await snapshotAt("saving", "/tmp/grow", whole.parts);
+    assert.equal((await untilStage(driver, lease, "ended")).end?.outOfMemory, true);
+    const last = await driver.snapshot(lease, 0, { ...wish, have: whole.parts }, lease.parts, soon());
+    assert.equal(last?.root, whole.root);
   });
 
   it("is by its time limit, even if it ignores SIGTERM, and its output can still be read", async () => {

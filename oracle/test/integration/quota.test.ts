@@ -14,6 +14,7 @@ import {
   soon,
   start,
   type TestLease,
+  until,
   untilStage,
 } from "./leases.ts";
 
@@ -78,8 +79,18 @@ describe("a task that uses all available resources", { concurrency: true }, () =
         resources: { storageMiB: 16 },
       });
       await start(driver, lease);
-      const gone = await untilStage(driver, lease, "gone");
-      assert.deepEqual([gone.reason, gone.diskFull], ["Evicted", true]);
+      await until(driver, lease, "its disk is full", (seen) => seen?.diskFull === true);
       await assertUnharmed();
     });
+
+  it("is deleted by the kubelet if it goes on filling its disk after SIGTERM", async () => {
+    await using lease = await aLease({
+      command: sh("trap '' TERM; dd if=/dev/zero of=/output/fill bs=1M count=48; sleep 600"),
+      resources: { storageMiB: 16 },
+      grace: 60,
+    });
+    await start(driver, lease);
+    const gone = await untilStage(driver, lease, "gone");
+    assert.deepEqual([gone.reason, gone.diskFull], ["Evicted", true]);
+  });
 });
