@@ -1,9 +1,10 @@
 package sealed
 
 import (
-	"crypto/sha256"
+	"hash/crc32"
 	"io"
 	"os"
+	"path"
 	"slices"
 	"syscall"
 )
@@ -11,13 +12,33 @@ import (
 // sampleBytes from each end of a file tell whether a later version only has more at its end.
 const sampleBytes = 4 << 10
 
+const (
+	// With more files than this, the agent keeps no track of the small ones in crowded folders. That bounds its memory.
+	manyFiles     = 20_000
+	crowdedFolder = 50
+)
+
+// markBulk marks the files that are items of a data set rather than saves.
+func markBulk(files []*treeFile) {
+	if len(files) <= manyFiles {
+		return
+	}
+	counts := map[string]int{}
+	for _, file := range files {
+		counts[path.Dir(file.Path)]++
+	}
+	for _, file := range files {
+		folder := path.Dir(file.Path)
+		file.isBulk = file.Size < ownParts && folder != "." && counts[folder] >= crowdedFolder
+	}
+}
+
 // savedCopy is a whole version of a file, as the receiver of snapshots has it.
 type savedCopy struct {
-	mode        uint32
-	mtime, size int64
-	room        int64
-	pieces      []savedPiece
-	sample      [sha256.Size]byte
+	mode, sample uint32
+	mtime, size  int64
+	room         int64
+	pieces       []savedPiece
 	// before is the copy that the receiver still has if the snapshot with this one has not arrived.
 	before *savedCopy
 }
@@ -55,7 +76,7 @@ func (c *savedCopy) isContinuedBy(file *treeFile) bool {
 }
 
 // sampleOf hashes both ends of a file's first `size` bytes.
-func sampleOf(root *os.Root, name string, size int64) (sample [sha256.Size]byte) {
+func sampleOf(root *os.Root, name string, size int64) (sample uint32) {
 	file, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return sample
@@ -68,7 +89,7 @@ func sampleOf(root *os.Root, name string, size int64) (sample [sha256.Size]byte)
 			return sample
 		}
 	}
-	return sha256.Sum256(ends[:])
+	return crc32.ChecksumIEEE(ends[:])
 }
 
 // rememberRestored records restored files as the last whole copies.
@@ -78,7 +99,11 @@ func (f *Folder) rememberRestored(dir string, files []*treeFile, sizes map[strin
 		return
 	}
 	defer root.Close()
+	markBulk(files)
 	for _, file := range files {
+		if file.isBulk {
+			continue
+		}
 		info, err := root.Lstat(file.Path)
 		if err != nil {
 			continue
@@ -98,13 +123,14 @@ func (f *Folder) rememberRestored(dir string, files []*treeFile, sizes map[strin
 
 // remember records the whole files of a snapshot that was sent.
 func (f *Folder) remember(files []*treeFile, s *snapshot) {
-	copies := make(map[location]*savedCopy, len(files))
+	copies := map[location]*savedCopy{}
 	f.unfinished = map[location]*savedCopy{}
 	for _, file := range files {
 		last := f.copies[file.location()]
 		switch {
 		case file.earlier != nil:
 			copies[file.location()] = file.earlier
+		case file.isBulk:
 		case file.Unfinished:
 			f.unfinished[file.location()] = &savedCopy{mtime: file.MTime, size: file.Size}
 		default:
@@ -112,6 +138,9 @@ func (f *Folder) remember(files []*treeFile, s *snapshot) {
 			saved.sample = file.sample
 			if held := last.held(s.has); held != nil && !slices.Equal(held.pieces, saved.pieces) {
 				saved.before, held.before = held, nil
+			}
+			if last != nil && last.matches(file) && last.mode == saved.mode && slices.Equal(last.pieces, saved.pieces) && last.held(s.has) == last {
+				saved, last.before = last, nil // Most files are unchanged, and there may be a million.
 			}
 			copies[file.location()] = saved
 		}

@@ -98,6 +98,7 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 	defer found.close()
 	s := newSnapshot(key, out, wish.Have, f.parts)
 	time.Sleep(clockTick)
+	markBulk(found.Files)
 	mustBeSteady := f.steady && !wish.Ended
 	if isSaving := f.settle(found.Files, wish, s.has); found.isEmpty() || isSaving && mustBeSteady {
 		return Report{}, writeFrame(out, nothing, 0, nil)
@@ -152,7 +153,7 @@ func (f *Folder) send(ctx context.Context, s *snapshot, files []*treeFile, wish 
 		}
 		var again []*treeFile
 		for _, file := range files {
-			if file.Unfinished {
+			if file.Unfinished || file.isBulk {
 				continue
 			}
 			if last := f.copies[file.location()]; last != nil && last.matches(file) {
@@ -160,7 +161,7 @@ func (f *Folder) send(ctx context.Context, s *snapshot, files []*treeFile, wish 
 			} else {
 				file.sample = sampleOf(file.root, file.Path, file.Size)
 			}
-			if !s.wasRead[file] || !file.hasChanged() {
+			if !file.wasRead || !file.hasChanged() {
 				continue
 			}
 			if info, err := file.root.Lstat(file.Path); err == nil && round < rereads && info.Mode().IsRegular() && info.Size() <= MaxPart {

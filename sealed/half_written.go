@@ -4,7 +4,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -44,6 +43,16 @@ func IDOf(info fs.FileInfo) FileID {
 	return FileID{uint64(stat.Dev), stat.Ino}
 }
 
+// stamp tells the versions of a file apart.
+type stamp struct {
+	id             FileID
+	size, modified int64 // Bytes, and Unix nanoseconds.
+}
+
+func stampOf(info fs.FileInfo) stamp {
+	return stamp{IDOf(info), info.Size(), info.ModTime().UnixNano()}
+}
+
 // Cut tells what the end of a command has done to the files that it wrote. The zero value: nothing.
 type Cut struct {
 	// Broken files were open when their writers died. Doubtful ones were open too, but the writers may have finished them.
@@ -54,18 +63,17 @@ type Cut struct {
 }
 
 // breaks tells whether the cut has left a file half-written. wholeSize is that of its last whole copy, 0 if there is none.
-func (c Cut) breaks(info fs.FileInfo, wholeSize int64) bool {
-	id := IDOf(info)
-	if c.Broken[id] {
+func (c Cut) breaks(file stamp, wholeSize int64) bool {
+	if c.Broken[file.id] {
 		return true
 	}
 	smallest := int64(smallestFailedSave)
 	if c.IsKilled {
 		smallest = smallestKilledSave
 	}
-	isRecent := !c.FailedAt.IsZero() && wholeSize >= smallest && c.FailedAt.Sub(info.ModTime()) < lastMoments
+	isRecent := !c.FailedAt.IsZero() && wholeSize >= smallest && c.FailedAt.Sub(time.Unix(0, file.modified)) < lastMoments
 	// Saves of the same state differ a little in their size.
-	return (c.Doubtful[id] || isRecent) && info.Size() < wholeSize-wholeSize/100
+	return (c.Doubtful[file.id] || isRecent) && file.size < wholeSize-wholeSize/100
 }
 
 // isLog tells by its name whether a file is useful at any moment.
@@ -78,7 +86,7 @@ func isLog(name string) bool {
 func (f *Folder) logsAmong(files []*treeFile) map[location]bool {
 	logs := map[location]bool{}
 	for _, file := range files {
-		since, isOpen := f.openSince[IDOf(file.info)]
+		since, isOpen := f.openSince[file.listed.id]
 		if isLog(file.Path) || isOpen && f.now().Sub(since) > longestSave {
 			logs[file.location()] = true
 		}
@@ -102,7 +110,7 @@ func (f *Folder) settle(files []*treeFile, wish Wish, has map[string]bool) (isSa
 		}
 	}
 	for _, file := range files {
-		id, whole := IDOf(file.info), f.copies[file.location()].held(has)
+		id, whole := file.listed.id, f.copies[file.location()].held(has)
 		wholeSize := f.inputs[file.location()].size
 		if whole != nil {
 			wholeSize = whole.size
@@ -113,7 +121,7 @@ func (f *Folder) settle(files []*treeFile, wish Wish, has map[string]bool) (isSa
 		openFor := f.now().Sub(f.openSince[id])
 		isLong := open[id] && openFor > longestSave
 		switch {
-		case !open[id] && !cut.breaks(file.info, wholeSize):
+		case !open[id] && !cut.breaks(file.listed, wholeSize):
 			last := f.unfinished[file.location()]
 			file.Unfinished = last != nil && last.matches(file)
 		case isLong && (file.Size >= wholeSize || openFor > longestShortSave):
@@ -144,7 +152,7 @@ func (f *Folder) setAside(file *treeFile, whole *savedCopy) {
 // hasChanged tells whether a file is no longer as it was listed.
 func (f *treeFile) hasChanged() bool {
 	now, err := f.root.Lstat(f.Path)
-	return err != nil || !os.SameFile(now, f.info) || now.Size() != f.info.Size() || !now.ModTime().Equal(f.info.ModTime())
+	return err != nil || stampOf(now) != f.listed
 }
 
 // brokenBy returns the files that a cut has left half-written, and that have a whole copy.
@@ -161,7 +169,7 @@ func (f *Folder) brokenBy(cut Cut) map[location]bool {
 				continue
 			}
 			info, err := root.Lstat(at.path)
-			if err != nil || !info.Mode().IsRegular() || !cut.breaks(info, whole.size) {
+			if err != nil || !info.Mode().IsRegular() || !cut.breaks(stampOf(info), whole.size) {
 				continue
 			}
 			file := fileOf(root, at, info)
@@ -185,8 +193,13 @@ func inputsIn(dir string) map[location]savedCopy {
 	}
 	defer root.Close()
 	for folders := []string{"."}; len(folders) > 0 && len(inputs) < mostInputs; folders = folders[1:] {
-		entries, _ := os.ReadDir(filepath.Join(dir, folders[0]))
-		for _, entry := range entries[:min(len(entries), mostInputs/10)] {
+		folder, err := root.Open(folders[0])
+		if err != nil {
+			continue
+		}
+		entries, _ := folder.ReadDir(mostInputs / 10)
+		folder.Close()
+		for _, entry := range entries {
 			name := path.Join(folders[0], entry.Name())
 			if entry.IsDir() {
 				folders = append(folders, name)

@@ -109,7 +109,7 @@ func (l *listing) add(dir string, isWork bool, since time.Time) error {
 func fileOf(root *os.Root, at location, info fs.FileInfo) *treeFile {
 	file := &treeFile{
 		Path: at.path, Mode: uint32(info.Mode().Perm()), MTime: max(0, info.ModTime().UnixMilli()), Size: info.Size(), Parts: [][3]int64{},
-		Work: at.isWork, root: root, info: info,
+		Work: at.isWork, root: root, listed: stampOf(info),
 	}
 	file.measure(info)
 	return file

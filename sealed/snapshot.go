@@ -58,14 +58,13 @@ type snapshot struct {
 	holes         map[int64]sealedPart // Parts that hold only zeros, by length. A sparse file may have thousands of them.
 	names         []string             // Of the parts that are sent, by number.
 	numbers       map[string]int64
-	sizes         map[string]int     // Sealed bytes.
-	wasRead       map[*treeFile]bool // False if all parts of the file are those of the last snapshot.
+	sizes         map[string]int // Sealed bytes.
 }
 
 func newSnapshot(key *Key, out io.Writer, have []string, before map[identity]sealedPart) *snapshot {
 	s := &snapshot{
 		key: key, out: out, has: map[string]bool{}, before: before, parts: map[identity]sealedPart{}, holes: map[int64]sealedPart{},
-		numbers: map[string]int64{}, sizes: map[string]int{}, wasRead: map[*treeFile]bool{},
+		numbers: map[string]int64{}, sizes: map[string]int{},
 	}
 	for _, name := range have {
 		s.has[name] = true
@@ -103,15 +102,15 @@ func (s *snapshot) sendContents(ctx context.Context, files []*treeFile) error {
 				offset += length
 			}
 			piece.file.unreadable = piece.file.unreadable || length < 0
-			s.wasRead[piece.file] = s.wasRead[piece.file] || !part.isKnown
+			piece.file.wasRead = piece.file.wasRead || !part.isKnown
 		}
 		if !slices.Contains(part.lengths, -1) {
 			s.parts[part.identity] = part
 		}
 	}
 	for _, file := range files {
-		s.wasRead[file] = s.wasRead[file] || file.Size == 0 // A save may just have emptied it.
-		file.Size = 0                                       // It may have become shorter.
+		file.wasRead = file.wasRead || file.Size == 0 // A save may just have emptied it.
+		file.Size = 0                                 // It may have become shorter.
 		for _, piece := range file.Parts {
 			file.Size += piece[2]
 		}
@@ -184,7 +183,7 @@ func divide(files []*treeFile) (parts [][]piece) {
 func (s *snapshot) seal(pieces []piece) sealedPart {
 	hash := sha256.New()
 	for _, piece := range pieces {
-		fmt.Fprintf(hash, "%q %t %d %d %o %d\n", piece.file.Path, piece.file.Work, piece.file.info.ModTime().UnixNano(), piece.file.Size, piece.file.Mode, piece.offset)
+		fmt.Fprintf(hash, "%q %t %d %d %o %d\n", piece.file.Path, piece.file.Work, piece.file.listed.modified, piece.file.Size, piece.file.Mode, piece.offset)
 	}
 	part := sealedPart{identity: identity(hash.Sum(nil)), lengths: make([]int64, len(pieces))}
 	if last, found := s.before[part.identity]; found && s.has[last.name] {

@@ -3,11 +3,9 @@ package sealed
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"slices"
 )
@@ -73,10 +71,12 @@ type treeFile struct {
 	sparse     bool
 	room       int64 // Size without holes.
 	unreadable bool
-	info       fs.FileInfo
-	sample     [sha256.Size]byte // See savedCopy.
-	isOmitted  bool              // It is half-written, and its whole copy is one of the inputs.
-	earlier    *savedCopy        // Its last whole copy, if that takes its place.
+	listed     stamp
+	wasRead    bool       // False if all its parts are those of the last snapshot.
+	sample     uint32     // See savedCopy.
+	isBulk     bool       // See markBulk.
+	isOmitted  bool       // It is half-written, and its whole copy is one of the inputs.
+	earlier    *savedCopy // Its last whole copy, if that takes its place.
 	// While it is written:
 	names []string // Of the tree's parts.
 	left  int      // Pieces that are not written.

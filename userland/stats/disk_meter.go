@@ -23,7 +23,8 @@ type DiskMeter struct {
 	began   time.Time
 }
 
-// NewDiskMeter must be called when the container starts. Files outside the volumes count if they have changed since.
+// NewDiskMeter must be called when the container starts. Files outside the volumes count if they were created since,
+// which includes the copies of the image's files that a write makes.
 func NewDiskMeter(root string, volumes ...string) *DiskMeter {
 	return &DiskMeter{root, volumes, time.Now()}
 }
@@ -39,7 +40,7 @@ func (m *DiskMeter) Measure() DiskUse {
 	return DiskUse{total, largest}
 }
 
-// count adds up the blocks of the files below top that have changed since a time. It enters no volume and no other mount.
+// count adds up the blocks of the files below top that were created since a time. It enters no volume and no other mount.
 func (m *DiskMeter) count(top string, since time.Time) (bytes int64) {
 	mount, err := os.Stat(top)
 	if err != nil {
@@ -59,11 +60,11 @@ func (m *DiskMeter) count(top string, since time.Time) (bytes int64) {
 		if entry.IsDir() && (stat.Dev != mount.Sys().(*syscall.Stat_t).Dev || path == agents || slices.Contains(m.volumes, path)) {
 			return filepath.SkipDir
 		}
-		if time.Unix(stat.Ctim.Unix()).After(since) && !linked[stat.Ino] {
+		if !linked[stat.Ino] && (since.IsZero() || isCreatedSince(path, stat, since)) {
+			if stat.Nlink > 1 && !entry.IsDir() {
+				linked[stat.Ino] = true
+			}
 			bytes += stat.Blocks * 512
-		}
-		if stat.Nlink > 1 && !entry.IsDir() {
-			linked[stat.Ino] = true
 		}
 		return nil
 	})

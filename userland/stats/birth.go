@@ -1,0 +1,43 @@
+package stats
+
+import (
+	"runtime"
+	"syscall"
+	"time"
+	"unsafe"
+)
+
+// statx(2), which package syscall lacks.
+var statxCall = map[string]uintptr{"amd64": 332, "arm64": 291}[runtime.GOARCH]
+
+const (
+	atWorkingFolder = -100
+	atNoFollow      = 0x100
+	statxBirth      = 0x800
+)
+
+// statxAnswer has the fields of `struct statx` that tell when a file was created.
+type statxAnswer struct {
+	mask             uint32
+	_                [76]byte
+	birthSeconds     int64
+	birthNanoseconds uint32
+	_                [164]byte
+}
+
+// isCreatedSince tells whether a file is newer than a time. Its change time does not prove that: a machine that shares an
+// image's files by hard links changes it too.
+func isCreatedSince(path string, stat *syscall.Stat_t, since time.Time) bool {
+	if !time.Unix(stat.Ctim.Unix()).After(since) {
+		return false
+	}
+	if name, err := syscall.BytePtrFromString(path); err == nil && statxCall != 0 {
+		var answer statxAnswer
+		folder := atWorkingFolder
+		_, _, errno := syscall.Syscall6(statxCall, uintptr(folder), uintptr(unsafe.Pointer(name)), atNoFollow, statxBirth, uintptr(unsafe.Pointer(&answer)), 0)
+		if errno == 0 && answer.mask&statxBirth != 0 {
+			return time.Unix(answer.birthSeconds, int64(answer.birthNanoseconds)).After(since)
+		}
+	}
+	return time.Unix(stat.Mtim.Unix()).After(since) // The file system does not know.
+}
