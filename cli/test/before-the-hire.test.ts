@@ -113,6 +113,8 @@ describe("before the hire", () => {
       (await market.run(["show", "other"])).stdout,
       /The run was stopped by you with the command\./,
     );
+    const again = await market.run(["run", await market.task("other", "true")]);
+    assert.equal(again.code, 0, again.stderr);
   });
 });
 

@@ -26,6 +26,7 @@ import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 import { followerOf, type Keeping, keepingOf } from "../running/keeping.ts";
+import { isRunning } from "../running/namesakes.ts";
 import { resumeCommandOf } from "../running/resume-offer.ts";
 import { learnEnd, notesOf } from "../running/run-notes.ts";
 import type { Session } from "../session.ts";
@@ -49,7 +50,9 @@ interface Moment {
 export const show: Handler = async (context, [text = ""]) => {
   const session = await context.session();
   const { market, token } = session;
-  const run = await findRun(session, text);
+  const found = await findRun(session, text);
+  const run =
+    found.state === "running" && !isRunning(session, found) ? { ...found, state: "stopped" as const } : found;
   context.progress.step("asking chain and provider");
   const [statuses, names, payments, states] = await Promise.all([
     Promise.all(run.leases.map((lease) => askStatus(session, lease, context.signal))),
@@ -79,7 +82,7 @@ export const show: Handler = async (context, [text = ""]) => {
   ]);
   return {
     json: {
-      ...run,
+      ...found,
       leases: run.leases.map((lease, site) => ({ ...lease, provider: names[site] })),
       node: run.leases[0]?.node,
       provider: names[0],

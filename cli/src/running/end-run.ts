@@ -23,6 +23,7 @@ export async function endRun(
     unlessNewer(session, () => keep(session, taskId, { ...keeping, isSettled: true }));
   if (run.state === "completed" || run.state === "left") return;
   await stopRun({ market, links, run, now, why, signal: context.signal });
+  noteRun(session, taskId, { isStopped: true });
   const folder = reason === "replaced" ? (keeping?.folder ?? "") : "";
   if (!isFollowed) unlessNewer(session, () => keep(session, taskId, { folder, isSettled: true }));
 }

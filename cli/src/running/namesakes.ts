@@ -7,7 +7,7 @@ import {
   type Run,
   readableRuns,
 } from "@dekuper/client";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, MIN_SECONDS } from "@dekuper/protocol";
 import { formatCost, formatTime } from "../output/format.ts";
 import type { Session } from "../session.ts";
 import { followerOf, keepingOf } from "./keeping.ts";
@@ -26,7 +26,9 @@ export interface Namesake {
 
 /** Tells whether a run is paid now, or has a follower that looks for another provider. */
 export function isRunning(session: Session, run: NamedRun): boolean {
-  if (run.state === "running") return true;
+  // A stopped run is paid for its first minute. After that, only the chain counts.
+  const isFirstMinute = Date.now() / 1000 < run.orderedAt + 2 * MIN_SECONDS;
+  if (run.state === "running") return !(isFirstMinute && notesOf(session, run.taskId).isStopped);
   const keeping = keepingOf(session, run.taskId);
   return run.state !== "completed" && keeping?.isSettled === false && followerOf(keeping) !== undefined;
 }

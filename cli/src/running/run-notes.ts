@@ -15,12 +15,20 @@ export interface RunNotes {
   readonly startedIn?: string | undefined;
   /** Why the run was stopped, and by whom. */
   readonly ended?: EndReason | undefined;
+  /** True once this machine has stopped the run's clock. The chain shows it as running until its first minute is paid. */
+  readonly isStopped?: boolean | undefined;
 }
 
 const NOTES: RecordFormat<RunNotes> = {
   name: "notes on a run",
   version: 1,
-  fields: { file: "string?", project: "string?", startedIn: "string?", ended: "object?" },
+  fields: {
+    file: "string?",
+    project: "string?",
+    startedIn: "string?",
+    ended: "object?",
+    isStopped: "boolean?",
+  },
 };
 
 type Folder = Pick<Session, "folder" | "onUnreadable">;
