@@ -27,6 +27,9 @@ const (
 
 // runTask runs the task's own command. Programs that it leaves in the background can still write to the log.
 func (f *first) runTask(order Order, told <-chan struct{}) (exitCode int) {
+	if folder, err := syscall.Getwd(); err == nil {
+		defer userland.WatchUnsaved(f.log, folder, f.root.Input(), f.root.Output(), f.root.Checkpoint())()
+	}
 	exitCode = f.run(order, [3]*os.File{nil, f.log, f.log}, told) // nil: /dev/null.
 	select {
 	case <-told:

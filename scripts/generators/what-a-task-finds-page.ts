@@ -22,7 +22,8 @@ like. Only what you write into the working folder and \`${taskPaths.output}\` co
 
 ${table(["Place", "What it is"], places)}
 
-A command starts in the working folder. If you sent no files, it starts in the folder that the image names, if any.
+A command starts in the working folder. If you sent no files, it starts in the folder that the image names, if any. That folder does not come
+back, so save to \`/output\` there. The log warns if the command writes into it.
 
 ## What comes back
 
