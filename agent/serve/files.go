@@ -192,7 +192,7 @@ func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 		setting := map[string]string{"output": "output.maxSize", "checkpoint": "resources.storage"}[order.Folder]
 		s.warnOnce(fmt.Sprint(state.Attempt, order.Folder),
 			"/%s is larger than the %d MiB that are delivered. Its largest files are left out: %d MiB. Raise `%s`.",
-			order.Folder, order.MaxBytes>>20, report.LeftOut>>20, setting)
+			order.Folder, order.MaxBytes>>20, (report.LeftOut+1<<20-1)>>20, setting)
 	}
 	for _, path := range report.HalfWritten[:min(len(report.HalfWritten), mostNamed)] {
 		if wish.Ended {

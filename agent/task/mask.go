@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +17,8 @@ const (
 	// A part of a secret that has fewer bytes is not masked by itself, because ordinary output contains it too.
 	shortestPart = 8
 )
+
+var apostrophes = regexp.MustCompile(`'+`)
 
 // Mask passes output on with secrets replaced. It holds back only an end of the output that is the beginning of a secret.
 type Mask struct {
@@ -29,7 +32,7 @@ type Mask struct {
 // NewMask makes a Mask that knows no secret yet.
 func NewMask(to io.Writer) *Mask { return &Mask{to: to} }
 
-// Add masks a value from now on: as a whole, each of its lines, and as shells, JSON and URLs quote it.
+// Add masks a value from now on: as a whole, each of its lines, and as shells, Python, JSON and URLs quote it.
 func (m *Mask) Add(value string) {
 	value = strings.TrimSpace(value)
 	var quoted bytes.Buffer
@@ -39,6 +42,8 @@ func (m *Mask) Add(value string) {
 	forms := []string{
 		value, strings.ReplaceAll(value, "'", `'\''`), string(quoted.Bytes()[1 : quoted.Len()-2]),
 		url.QueryEscape(value), strings.ReplaceAll(url.QueryEscape(value), "+", "%20"),
+		apostrophes.ReplaceAllString(strings.Trim(value, "'"), `'"$0"'`),                               // The trace of busybox.
+		strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(value), strings.ReplaceAll(value, `\`, `\\`), // Python's repr.
 	}
 	for line := range strings.Lines(value) {
 		if line = strings.TrimSpace(line); len(line) >= shortestPart {

@@ -2,6 +2,7 @@ package task
 
 import (
 	"math/rand/v2"
+	"os/exec"
 	"strings"
 	"testing"
 )
@@ -59,6 +60,30 @@ func TestMuchOfASecretStaysMaskedWhenTheCommandEndsInItsMiddle(t *testing.T) {
 		mask.Write([]byte(text))
 		if mask.Flush(); log.String() != want {
 			t.Errorf("got %q, wanted %q", log, want)
+		}
+	}
+}
+
+func TestRealShellsAndPythonShowNoSecretWithQuotes(t *testing.T) {
+	const trace = `set -x; P="$SECRET"; test -n "$SECRET"`
+	programs := [][]string{
+		{"sh", "-c", trace}, {"bash", "-c", trace}, {"busybox", "sh", "-c", trace},
+		{"python3", "-c", "import os; print([os.environ['SECRET']])"},
+	}
+	for _, program := range programs {
+		if _, err := exec.LookPath(program[0]); err != nil {
+			continue
+		}
+		for _, secret := range []string{`it's my-pass99`, `a''b "c" $d\e-pass99`, `back\slash-pass99`} {
+			mask, log := maskOf(secret)
+			command := exec.Command(program[0], program[1:]...)
+			command.Env, command.Stdout, command.Stderr = append(command.Environ(), "SECRET="+secret), mask, mask
+			if err := command.Run(); err != nil {
+				t.Fatal(err)
+			}
+			if mask.Flush(); strings.Contains(log.String(), "pass99") || !strings.Contains(log.String(), masked) {
+				t.Errorf("%s printed %q", program[0], log)
+			}
 		}
 	}
 }
