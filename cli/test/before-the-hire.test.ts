@@ -130,6 +130,10 @@ describe("after a run that did not finish", () => {
     const foreign = await market.task("steps", script, {}, "elsewhere/steps.yaml");
     assert.match((await market.run(["plan", foreign, "--resume"])).stdout, /^resume +from the beginning/m);
 
+    assert.match(
+      (await market.run(["plan", file])).stdout,
+      /^This starts from the beginning\. With --resume/m,
+    );
     const second = await market.run(["run", file, "--resume"]);
     assert.equal(second.code, 0, second.stderr);
     assert.match(second.stderr, /^Resume: from .* run 0x/m);

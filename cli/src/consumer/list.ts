@@ -46,8 +46,10 @@ export const list: Handler = async (context) => {
 /** The state in colour. The chain does not know how the command ended; `outcome` does. */
 export function stateOf(out: Terminal, { state }: Pick<NamedRun, "state">, outcome?: Outcome): string {
   if (outcome === "Stopped") return out.paint("yellow", "stopped");
+  if (outcome === "TimeLimit") return out.paint("yellow", "time limit");
   if (outcome !== undefined && !isKnownOutcome(outcome)) return out.paint("yellow", outcome);
   if (outcome !== undefined && outcome !== "Success") return out.paint("red", "failed");
+  if (outcome === undefined && state === "completed") return "ended";
   const words = { running: "running", stopped: "stopping", completed: "done", left: "no result" } as const;
   const colours = { running: "cyan", stopped: "yellow", completed: "green", left: "red" } as const;
   return out.paint(colours[state], words[state]);

@@ -3,7 +3,7 @@ import { Briefing, briefingJson } from "../running/briefing.ts";
 import { runLine, runningUnder } from "../running/namesakes.ts";
 import { lastRunOf } from "../running/project.ts";
 import { resumedTask } from "../running/resume.ts";
-import { withResume } from "../running/resume-offer.ts";
+import { unusedWorkWords, withResume } from "../running/resume-offer.ts";
 import { askProviders, problemOf, readTask } from "./find-offers.ts";
 import { offersJson } from "./offers.ts";
 import { findTask, runCommand, type ScriptOptions } from "./script.ts";
@@ -23,6 +23,7 @@ export const plan: Handler<ScriptOptions & { readonly resume?: boolean | undefin
     : { task: read, resume: undefined };
   const [found, running] = await Promise.all([askProviders(context, task), runningUnder(session, name)]);
   const problem = problemOf(found);
+  const unused = options.resume ? undefined : await unusedWorkWords(session, path, name);
   const briefing = new Briefing(context);
   if (context.out.json) briefing.brief(found, resume);
   return {
@@ -37,6 +38,7 @@ export const plan: Handler<ScriptOptions & { readonly resume?: boolean | undefin
       briefing.plan(found, resume);
       if (running.length > 0) out.paragraph("\nStill running under this name:", "yellow");
       for (const { run, record } of running) out.paragraph(runLine(session, run, record !== undefined));
+      if (unused !== undefined) out.paragraph(`\n${unused}`, "yellow");
       const command = runCommand(args, options);
       if (problem === undefined) return out.next(options.resume ? withResume(command) : command);
       out.line();

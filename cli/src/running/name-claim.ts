@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RecordFormat } from "@dekuper/client";
 import { tryReadRecord, writeRecord } from "@dekuper/client/node";
+import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { identify, isAlive, type ProcessIdentity } from "../processes.ts";
 
@@ -15,16 +16,19 @@ const CLAIM: RecordFormat<{ readonly process?: ProcessIdentity | undefined }> = 
 
 /** Longest pause between two tries, in milliseconds. Each pause is random, so that two commands do not meet again. */
 const AGAIN_MS = 400;
+/** How long to wait for another command, which may have a question open on a terminal that nobody looks at. In milliseconds. */
+const PATIENCE_MS = 120_000;
 
 /**
  * Reserves a run's name on this machine, so that two commands cannot both find it unused and order. Waits while another
- * command holds it, unless `isShared`. Each command writes its own file and then looks for others, so the claim of a
- * killed process needs no takeover. Returns the function that releases the name.
+ * command holds it, unless `isShared`, and throws `RUN_EXISTS` after `patienceMs`. Each command writes its own file and
+ * then looks for others, so the claim of a killed process needs no takeover. Returns the function that releases the name.
  */
 export async function claimName(
   context: CommandContext,
   name: string,
   isShared = false,
+  patienceMs = PATIENCE_MS,
 ): Promise<() => void> {
   const { folder: state, key } = await context.session();
   const folder = join(state, "ordering");
@@ -32,13 +36,18 @@ export async function claimName(
   const own = join(folder, `${prefix}-${randomUUID()}.json`);
   const release = () => rmSync(own, { force: true });
   const record = { process: identify(process.pid) };
-  for (;;) {
+  for (const until = Date.now() + patienceMs; ; ) {
     writeRecord(CLAIM, own, record);
     const files = globSync(`${prefix}-*.json`, { cwd: folder }).map((file) => join(folder, file));
     const [holder] = files.filter((file) => file !== own).flatMap((file) => holderOf(file) ?? []);
     if (holder === undefined || isShared) return release;
     release();
-    context.progress.step(`waiting for process ${holder.pid}, which is starting ${name} too`);
+    if (Date.now() >= until)
+      throw new DekuperError("RUN_EXISTS", `Process ${holder.pid} is about to order a run called ${name}.`, {
+        details: { run: name, pid: holder.pid },
+        hint: "It sends files, or waits for a provider or for your answer. Let it finish or end it; --new pays for both.",
+      });
+    context.progress.step(`waiting for process ${holder.pid}, which has the name ${name} open`);
     await sleep(Math.random() * AGAIN_MS, undefined, { signal: context.signal });
   }
 }

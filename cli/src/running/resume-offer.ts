@@ -29,6 +29,20 @@ export async function isResumable(
 export const resumeAdvice = (outcome: Outcome): string =>
   `${FIRST[outcome] ?? ""}--resume goes on from what it has saved`;
 
+/** Tells a user who does not resume that this machine has saved work of the project's last run. Undefined if it has none. */
+export async function unusedWorkWords(
+  session: Session,
+  file: string,
+  name: string,
+): Promise<string | undefined> {
+  const last = await lastRunOf(session, file, name);
+  if (last === undefined || isRunning(session, last)) return undefined;
+  const record = await session.runs.load(last.taskId);
+  if (record === undefined || keepingOf(session, last.taskId)?.outcome === undefined) return undefined;
+  if (!(await isResumable(session, record, undefined))) return undefined;
+  return `This starts from the beginning. With --resume it goes on from what run ${last.taskId.slice(0, 10)} has saved.`;
+}
+
 /** Adds --resume to a `dekuper run` command line, before the arguments of a script. */
 export const withResume = (command: string): string =>
   command.replace(/^dekuper run ('[^']*'|\\.|[^\s'\\])+/, "$& --resume");

@@ -87,7 +87,7 @@ export function resumeFields(facts: ResumeFacts): (readonly [string, string])[] 
     .join(" and ");
   const start =
     from === null ? "from the beginning" : `from ${what} of run ${idOf(from)} (${formatBytes(bytes)})`;
-  const changed = `${listedPaths(changedInputs, LISTED)}: these inputs win over saved files`;
+  const changed = `${listedPaths(changedInputs, LISTED)} (a changed input wins over a saved file)`;
   return [
     ["resume", [start, ...notes].join("\n")],
     ...(changedInputs.length > 0 ? [["changed", changed] as const] : []),

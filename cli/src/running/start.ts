@@ -17,6 +17,7 @@ import { claimName } from "./name-claim.ts";
 import { namesakesOf } from "./namesakes.ts";
 import { lastRunOf } from "./project.ts";
 import { resumedTask } from "./resume.ts";
+import { unusedWorkWords } from "./resume-offer.ts";
 import { saltOf } from "./salt.ts";
 
 /** The flags of `dekuper run` that decide whether and what it hires. */
@@ -128,6 +129,11 @@ async function hired(
       ? resumedTask(context, { path, file, earlier: await lastRunOf(session, path, read.spec.name) })
       : { task: read, resume: undefined };
   const briefing = new Briefing(context);
+  const unused = options.resume ? undefined : await unusedWorkWords(session, path, read.spec.name);
+  if (unused !== undefined) {
+    context.progress.clear();
+    context.out.warn(unused);
+  }
   let replaced: Hiring["replaced"];
   if (replaces !== undefined) {
     // What a resumed task begins with is final only once the old run has ended.

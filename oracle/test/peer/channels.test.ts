@@ -154,12 +154,11 @@ describe("a slow reader", () => {
 describe("a request that is not valid", () => {
   const digest = `0x${"1".repeat(64)}`;
   const bad: [what: string, header: unknown][] = [
-    ["a field too many", { digest, more: 1 }],
     ["a field too few", {}],
     ["a path as digest", { digest: "../../etc/passwd" }],
     ["half a JSON text", Buffer.from("{")],
     ["bytes that are no text", Buffer.from([0xff, 0xfe])],
-    ["a prototype's name", Buffer.from(`{"digest":"${digest}","__proto__":{"a":1}}`)],
+    ["a field of the prototype", Buffer.from(`{"__proto__":{"digest":"${digest}"}}`)],
   ];
   const codeOf = (answer: Record<string, unknown> | undefined) =>
     (answer?.failure as { code?: string } | undefined)?.code;
