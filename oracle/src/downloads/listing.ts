@@ -66,16 +66,18 @@ export function linkedFiles(base: string, { query, files }: InputLinks): RemoteF
   }));
 }
 
-/** A page of a repository's list. Only files need a size and a hash. */
+/** A page of a repository's list. Only files need a size and a hash: git's, or that of LFS. */
 const hubPageSchema = z.array(
   z.union([
-    z.object({
-      type: z.literal("file"),
-      path: z.string().min(1),
-      oid: z.string(),
-      size: z.int().nonnegative(),
-      lfs: z.object({ oid: z.string() }).nullish(),
-    }),
+    z
+      .object({
+        type: z.literal("file"),
+        path: z.string().min(1),
+        oid: z.string().default(""),
+        size: z.int().nonnegative(),
+        lfs: z.object({ oid: z.string() }).nullish(),
+      })
+      .refine(({ oid, lfs }) => (lfs?.oid ?? oid) !== ""),
     z.object({ type: z.string().refine((type) => type !== "file") }).transform(() => undefined),
   ]),
 );
