@@ -64,10 +64,15 @@ export function describePods(pair: ClusterPair): void {
 
     it("sends TCP packets beyond 64 KiB over its loopback", { skip: !HAS_BIG_TCP }, async () => {
       const network = await PodNetwork.of(pair.first, NAMESPACE, "one");
-      await network.runScript(STREAM_TO_ITSELF);
-      const [loopback] = JSON.parse(await network.run("ip", "-json", "-stats", "link", "show", "lo"));
-      const { bytes, packets } = loopback.stats64.tx;
-      assert.ok(bytes / packets > 2 ** 16, `${bytes} bytes in ${packets} packets`);
+      const sent = async () =>
+        JSON.parse(await network.run("ip", "-json", "-stats", "link", "show", "lo"))[0].stats64.tx;
+      // Acknowledgements count as packets too, and their number depends on the scheduler.
+      await eventually("a stream whose packets average more than 64 KiB", async () => {
+        const before = await sent();
+        await network.runScript(STREAM_TO_ITSELF);
+        const { bytes, packets } = await sent();
+        return (bytes - before.bytes) / (packets - before.packets) > 2 ** 16;
+      });
     });
 
     it("sees no credential and no socket of the cluster", async () => {
