@@ -21,6 +21,8 @@ const (
 	// That is assumed only for files that had this many bytes. A status file often becomes shorter at the end.
 	smallestKilledSave = 512
 	smallestFailedSave = 1 << 20
+	// A save may begin between the last look and SIGTERM. Its writer is dead this soon before or after the signal.
+	aroundTerm = 200 * time.Millisecond
 )
 
 // logEndings mark files that programs empty at their start, and then keep open.
@@ -31,7 +33,7 @@ var saveEndings = []string{".ckpt", ".keras", ".msgpack", ".npz", ".pkl", ".pt",
 
 // isHalfOfASave tells whether a file is not worth restoring. A script that loads its newest save would fail on it in every attempt.
 func isHalfOfASave(file *treeFile) bool {
-	return file.Unfinished && slices.Contains(saveEndings, path.Ext(file.Path))
+	return (file.Unfinished || file.Size == 0) && slices.Contains(saveEndings, path.Ext(file.Path))
 }
 
 // FileID identifies a file in all containers of a pod.
@@ -60,6 +62,8 @@ type Cut struct {
 	// FailedAt is when the command failed by itself or was killed. IsKilled: a signal ended it.
 	FailedAt time.Time
 	IsKilled bool
+	// TermAt is when the command got SIGTERM, just after the last look at its open files.
+	TermAt time.Time
 }
 
 // breaks tells whether the cut has left a file half-written. wholeSize is that of its last whole copy, 0 if there is none.
@@ -67,13 +71,25 @@ func (c Cut) breaks(file stamp, wholeSize int64) bool {
 	if c.Broken[file.id] {
 		return true
 	}
+	modified := time.Unix(0, file.modified)
+	isCutAt := func(end time.Time) bool { return !end.IsZero() && end.Sub(modified) < lastMoments }
+	if isEmptied(file, wholeSize) && (isCutAt(c.TermAt) || isCutAt(c.FailedAt)) {
+		return true
+	}
 	smallest := int64(smallestFailedSave)
 	if c.IsKilled {
 		smallest = smallestKilledSave
 	}
-	isRecent := !c.FailedAt.IsZero() && wholeSize >= smallest && c.FailedAt.Sub(time.Unix(0, file.modified)) < lastMoments
+	isRecent := wholeSize >= smallest && isCutAt(c.FailedAt) ||
+		wholeSize >= smallestFailedSave && c.TermAt.Sub(modified).Abs() < aroundTerm
 	// Saves of the same state differ a little in their size.
 	return (c.Doubtful[file.id] || isRecent) && file.size < wholeSize-wholeSize/100
+}
+
+// isEmptied tells whether a file may be at the very beginning of a save. Emptying a large file takes long, and no process has it
+// open until that is done.
+func isEmptied(file stamp, wholeSize int64) bool {
+	return file.size == 0 && wholeSize > 0
 }
 
 // isLog tells by its name whether a file is useful at any moment.
@@ -121,6 +137,8 @@ func (f *Folder) settle(files []*treeFile, wish Wish, has map[string]bool) (isSa
 		openFor := f.now().Sub(f.openSince[id])
 		isLong := open[id] && openFor > longestSave
 		switch {
+		case !open[id] && !wish.Ended && isEmptied(file.listed, wholeSize):
+			f.setAside(file, whole)
 		case !open[id] && !cut.breaks(file.listed, wholeSize):
 			last := f.unfinished[file.location()]
 			file.Unfinished = last != nil && last.matches(file)

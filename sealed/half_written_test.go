@@ -131,3 +131,39 @@ func TestHalfOfAFirstSaveIsDeliveredButNotRestored(t *testing.T) {
 	must(t, os.Remove(b.path("step-2.pt")))
 	sameFolders(t, b.dir, b.to)
 }
+
+// The first step of torch.save empties the file, and no process has it open meanwhile.
+func TestAFileThatNobodyWasSeenToWriteKeepsItsWholeCopy(t *testing.T) {
+	const whole = 2 << 20
+	for name, test := range map[string]struct {
+		size, wanted int64
+		hasEnded     bool
+		termAfter    time.Duration // After the file's date. 0: no SIGTERM.
+	}{
+		"emptied while the command runs":     {0, whole, false, 0},
+		"emptied after SIGTERM":              {0, whole, true, -5 * time.Second},
+		"begun just before SIGTERM":          {100, whole, true, time.Millisecond},
+		"emptied by a command that succeeds": {0, 0, true, 0},
+		"emptied long before SIGTERM":        {0, 0, true, time.Minute},
+		"saved by a handler of SIGTERM":      {100, 100, true, -time.Second},
+	} {
+		b := newBox(t)
+		b.write("model", strings.Repeat("1", whole))
+		folder := NewFolder(b.dir, false)
+		first := b.snapshot(folder, 1<<30)
+		b.rewrite("model", strings.Repeat("2", int(test.size)))
+		info, err := os.Stat(b.path("model"))
+		must(t, err)
+		var cut Cut
+		if test.termAfter != 0 {
+			cut.TermAt = info.ModTime().Add(test.termAfter)
+		}
+		var out bytes.Buffer
+		writing := func() (map[FileID]bool, Cut) { return nil, cut }
+		_, err = folder.Snapshot(t.Context(), b.key, &out, Wish{MaxBytes: 1 << 30, Have: first.tree, Ended: test.hasEnded, Writing: writing})
+		must(t, err)
+		if file := b.index(b.receive(&out, first.tree...).root).Files[0]; file.Size != test.wanted {
+			t.Errorf("%s: got %d bytes, wanted %d", name, file.Size, test.wanted)
+		}
+	}
+}

@@ -85,7 +85,7 @@ func (w *writers) beforeTerm() {
 func (w *writers) cutSoFar() sealed.Cut {
 	w.lock.Lock()
 	defer w.lock.Unlock()
-	cut := sealed.Cut{Broken: map[sealed.FileID]bool{}, Doubtful: map[sealed.FileID]bool{}}
+	cut := sealed.Cut{Broken: map[sealed.FileID]bool{}, Doubtful: map[sealed.FileID]bool{}, TermAt: w.termAt}
 	for _, file := range w.killed {
 		cut.Broken[idOf(file)] = !hasChanged(file)
 	}
