@@ -31,7 +31,7 @@ back, so save to \`/output\` there. The log warns if the command writes into it.
 - Folders that tools fill do not come back from the working folder: ${await toolFolders()}.
 - At most \`output.maxSize\` for each worker (by default, all that fits into \`storage\`). \`${taskPaths.output}\` comes first, and small files before large ones. The result lists files that did not fit.
 - Worker 0's files are in \`output/\`, those of worker 1 in \`output/worker-1/\`, and so on.
-- The node takes a last copy of these files and of \`${taskPaths.checkpoint}\` at every end: success, failure, time limit, stop, empty balance, full disk or lack of memory.
+- The node takes a last copy of these files and of \`${taskPaths.checkpoint}\` at every end: success, failure, time limit, stop, empty balance, full disk or lack of memory. If Kubernetes evicts the pod for a full disk first, only earlier copies come back, and there may be none.
 
 ## What a new pod finds
 
