@@ -1,11 +1,13 @@
-/** Imports go one way: protocol <- client <- frontend, protocol <- oracle. Only cli imports client, oracle and kubernetes. */
+/** Imports go one way: protocol <- client <- frontend, protocol <- oracle, client and oracle <- cli <- the local market. */
+const [protocol, client, kubernetes] = ["packages/protocol", "packages/client", "devnet/kubernetes"];
+
 const only = (from, allowed) => ({
   name: `${from}-imports-only-${allowed.join("-") || "nothing"}`,
   severity: "error",
   comment: `docs/architecture.md: ${from} may import ${allowed.join(", ") || "no other workspace"}`,
   from: { path: `^${from}/`, pathNot: `^${from}/test/` },
   to: {
-    path: "^(protocol|client|oracle|cli|kubernetes|frontend|bench|test|scripts)/",
+    path: "^(packages|oracle|cli|devnet|frontend|bench|test|scripts)/",
     pathNot: [`^${from}/`, ...allowed.map((name) => `^${name}/`)],
   },
 });
@@ -19,19 +21,13 @@ module.exports = {
       to: { circular: true, viaOnly: { dependencyTypesNot: ["type-only"] } },
     },
     { name: "no-unresolvable", severity: "error", from: {}, to: { couldNotResolve: true } },
-    only("protocol", []),
-    only("client", ["protocol"]),
-    only("oracle", ["protocol"]),
-    only("kubernetes", []),
-    only("frontend", ["protocol", "client"]),
-    only("cli", ["protocol", "client", "oracle", "kubernetes"]),
-    {
-      name: "the-installed-command-has-no-local-network",
-      severity: "error",
-      comment: "package.json of cli leaves cli/src/network out, and only the tables of commands load it",
-      from: { path: "^cli/src/", pathNot: "^cli/src/(network/|commands|former-commands)" },
-      to: { path: "^(cli/src/network|kubernetes)/" },
-    },
+    only(protocol, []),
+    only(client, [protocol]),
+    only("oracle", [protocol]),
+    only(kubernetes, []),
+    only("frontend", [protocol, client]),
+    only("cli", [protocol, client, "oracle"]),
+    only("devnet/market", [protocol, client, "oracle", "cli", kubernetes]),
     {
       name: "a-plan-is-pure",
       severity: "error",
@@ -46,7 +42,7 @@ module.exports = {
       name: "what-acts-does-not-decide",
       severity: "error",
       comment: "docs/architecture.md: these talk to the outside, and other folders put them together",
-      from: { path: "^oracle/src/(chain|cluster|result|peer|journal|config)/" },
+      from: { path: "^oracle/src/(chain|cluster|result|peer|store|journal|config)/" },
       to: { path: "^oracle/src/(plan|market|lease|service|parts|doctor)/" },
     },
     {
@@ -60,14 +56,17 @@ module.exports = {
       name: "the-browser-has-no-node",
       severity: "error",
       comment: "protocol and client run in the browser, except for their src/node",
-      from: { path: "^(protocol|client)/src", pathNot: "^(protocol|client)/src/node/" },
+      from: { path: "^packages/[^/]+/src", pathNot: "^packages/[^/]+/src/node/" },
       to: { dependencyTypes: ["core"] },
     },
     {
       name: "the-browser-imports-no-node-part",
       severity: "error",
-      from: { path: "^(protocol/src|client/src|frontend)/", pathNot: "^(protocol|client)/src/node/" },
-      to: { path: "^(protocol|client)/src/node/" },
+      from: {
+        path: "^(packages/protocol/src|packages/client/src|frontend)/",
+        pathNot: "^packages/[^/]+/src/node/",
+      },
+      to: { path: "^packages/[^/]+/src/node/" },
     },
   ],
   options: {

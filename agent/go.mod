@@ -1,4 +1,4 @@
-module dekuper.io
+module dekuper.io/agent
 
 go 1.26.0
 

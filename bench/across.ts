@@ -1,4 +1,4 @@
-import { runCommand } from "../kubernetes/src/machine/command.ts";
+import { runCommand } from "../devnet/kubernetes/src/machine/command.ts";
 import { NetworkFixture } from "../test/lib/network-fixture.ts";
 import { root } from "../test/lib/run-suite.ts";
 import { measureAllReduce, measureRecovery } from "./across/clusters.ts";
@@ -62,8 +62,8 @@ async function measureLongLine() {
 const measureDoors = (name: string, rounds: number) =>
   runCommand(
     "go",
-    ["test", "-run", "^$", "-bench", `^Benchmark${name}$`, "-benchtime", `${rounds}x`, "./internet/door"],
-    { cwd: root },
+    ["test", "-run", "^$", "-bench", `^Benchmark${name}$`, "-benchtime", `${rounds}x`, "./internal/net/door"],
+    { cwd: `${root}/agent` },
   );
 
 function figure(text: string, pattern: RegExp): number {

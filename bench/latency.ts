@@ -10,7 +10,7 @@ import {
 } from "@dekuper/client";
 import { createNodeLinks } from "@dekuper/client/node";
 import type { Network } from "@dekuper/protocol";
-import { memoryRuns } from "../client/test/memory-stores.ts";
+import { memoryRuns } from "../packages/client/test/memory-stores.ts";
 import { BareJobs } from "./bare-jobs.ts";
 import { openLocalMarket } from "./local-market.ts";
 import { markdownTable, quantile, type Report } from "./report.ts";

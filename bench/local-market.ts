@@ -1,10 +1,10 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { stopNetwork } from "../cli/src/network/down.ts";
-import { terminalProgress } from "../cli/src/network/progress.ts";
-import { NetworkState, type StartedNetwork } from "../cli/src/network/state.ts";
-import { startNetwork, type UpOptions } from "../cli/src/network/up.ts";
+import { stopNetwork } from "../devnet/market/src/down.ts";
+import { terminalProgress } from "../devnet/market/src/progress.ts";
+import { NetworkState, type StartedNetwork } from "../devnet/market/src/state.ts";
+import { startNetwork, type UpOptions } from "../devnet/market/src/up.ts";
 
 /** A local network in a temporary folder. */
 export interface LocalMarket extends AsyncDisposable {

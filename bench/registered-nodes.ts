@@ -1,7 +1,7 @@
 import { encodeNodeOffer, type Network, nodeRegistryAbi, registryPublicKey } from "@dekuper/protocol";
 import { encodeFunctionData, type Hex, toHex } from "viem";
 import { generatePrivateKey, type PrivateKeyAccount, privateKeyToAccount } from "viem/accounts";
-import { DEV_DEPLOYER, rpc } from "../cli/src/network/chain.ts";
+import { DEV_DEPLOYER, rpc } from "../devnet/market/src/chain.ts";
 
 /** Registrations in one block. */
 const PER_BLOCK = 1_000;

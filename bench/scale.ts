@@ -5,10 +5,10 @@ import { createMarket, findOffers, prepareTask, publicClientOf, spendingKeyOf } 
 import { createNodeLinks } from "@dekuper/client/node";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import { type Network, nodeRegistryAbi } from "@dekuper/protocol";
-import { DEV_DEPLOYER, mineEverySecond, rpc, startChain } from "../cli/src/network/chain.ts";
-import { stopProcess } from "../cli/src/network/processes.ts";
-import { startDaemon } from "../cli/src/network/provider.ts";
 import type { LocalProcess } from "../cli/src/processes.ts";
+import { DEV_DEPLOYER, mineEverySecond, rpc, startChain } from "../devnet/market/src/chain.ts";
+import { stopProcess } from "../devnet/market/src/processes.ts";
+import { startDaemon } from "../devnet/market/src/provider.ts";
 import { HeartbeatCrowd } from "./heartbeats.ts";
 import { type LocalMarket, openLocalMarket } from "./local-market.ts";
 import { registerNodes } from "./registered-nodes.ts";

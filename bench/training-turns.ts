@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stopRun } from "@dekuper/client";
-import { runCommand } from "../kubernetes/src/machine/command.ts";
+import { runCommand } from "../devnet/kubernetes/src/machine/command.ts";
 import type { NetworkFixture } from "../test/lib/network-fixture.ts";
 import type { Kubectl } from "./bare-jobs.ts";
 import { startBareTraining } from "./bare-training.ts";

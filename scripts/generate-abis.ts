@@ -1,5 +1,5 @@
 /**
- * The contracts' ABIs for `protocol/src/abi/`, out of the compiler's artifacts.
+ * The contracts' ABIs for `packages/protocol/src/abi/`, out of the compiler's artifacts.
  *
  * Each ABI also holds the errors of the other contracts, libraries included: a call passes its peers' errors through, and the caller
  * wants them decoded.
@@ -50,6 +50,6 @@ async function render(output: (typeof outputs)[number]): Promise<string> {
 }
 
 export const abis: readonly GeneratedFile[] = outputs.map((output) => ({
-  path: `protocol/src/abi/${output.file}.ts`,
+  path: `packages/protocol/src/abi/${output.file}.ts`,
   render: () => render(output),
 }));

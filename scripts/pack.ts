@@ -8,14 +8,19 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs, promisify } from "node:util";
-import { buildArguments } from "../kubernetes/src/build/binary-recipes.ts";
-import { PROGRAMS } from "../kubernetes/src/images/agent-layer.ts";
+import { buildArguments } from "../devnet/kubernetes/src/build/binary-recipes.ts";
+import { PROGRAMS } from "../devnet/kubernetes/src/images/agent-layer.ts";
 
 const run = promisify(execFile);
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 /** The folders of the packages, and what goes in beside the compiled sources. */
-const packages = { protocol: ["task.schema.json"], client: ["README.md"], oracle: [], cli: ["bin"] } as const;
+const packages = {
+  "packages/protocol": ["task.schema.json"],
+  "packages/client": ["README.md"],
+  oracle: [],
+  cli: ["bin"],
+} as const;
 /** Oldest Node that the packages run on. */
 const NODE = ">=22.13";
 const ARCHITECTURES = ["amd64", "arm64"] as const;
@@ -71,8 +76,8 @@ async function pack(to: string): Promise<string[]> {
     for (const [name, extras] of Object.entries(packages)) {
       const folder = join(stage, name);
       await writeManifest(name, folder);
-      for (const extra of ["../LICENSE", ...extras])
-        await cp(join(root, name, extra), join(folder, extra.replace("../", "")), { recursive: true });
+      await copyFile(join(root, "LICENSE"), join(folder, "LICENSE"));
+      for (const extra of extras) await cp(join(root, name, extra), join(folder, extra), { recursive: true });
     }
     const command = join(stage, "cli", "bin", "dekuper.mjs");
     await writeFile(command, (await readFile(command, "utf8")).replace('.ts"', '.js"'));

@@ -44,7 +44,7 @@ class SetupError extends Error {
 try {
   const withCluster = options.includes("--with-cluster");
   await installDebianPackages([
-    ...(withCluster ? ["kubernetes/debian-packages.txt"] : []),
+    ...(withCluster ? ["devnet/kubernetes/debian-packages.txt"] : []),
     ...(options.includes("--with-tests") ? ["test/debian-packages.txt"] : []),
     ...(options.includes("--with-bench") ? ["bench/debian-packages.txt"] : []),
   ]);

@@ -6,12 +6,12 @@ type Inputs = readonly string[];
 
 /** The files of each part: its own folder, and the parts that it imports. */
 const contracts: Inputs = ["contracts", "ignition", "hardhat.config.ts", "scripts/*.ts"];
-const protocol: Inputs = ["protocol"];
-const client: Inputs = [...protocol, "client"];
-const agent: Inputs = ["agent", "internet", "sealed", "sessions", "userland", "go.mod", "go.sum"];
-const kubernetes: Inputs = ["kubernetes", ...agent];
+const protocol: Inputs = ["packages/protocol"];
+const client: Inputs = [...protocol, "packages/client"];
+const agent: Inputs = ["agent"];
+const kubernetes: Inputs = ["devnet/kubernetes", ...agent];
 const oracle: Inputs = [...protocol, ...agent, "oracle", "deploy"];
-const network: Inputs = [...contracts, ...client, ...kubernetes, ...oracle, "cli", "examples"];
+const network: Inputs = [...contracts, ...client, ...kubernetes, ...oracle, "cli", "devnet", "examples"];
 const frontend: Inputs = [...client, "frontend"];
 const everything: Inputs = ["."];
 
@@ -74,8 +74,16 @@ const preparations: readonly Suite[] = [
     [bin("hardhat"), "build", "--no-tests"],
     ["types", "generated", "contracts", "units", "packages", ...onCluster, "browser"],
   ),
-  preparation("programs of the embedded cluster", ["node", "kubernetes/src/main.ts", "build"], onCluster),
-  preparation("images of the embedded cluster", ["node", "kubernetes/src/main.ts", "images"], onCluster),
+  preparation(
+    "programs of the embedded cluster",
+    ["node", "devnet/kubernetes/src/main.ts", "build"],
+    onCluster,
+  ),
+  preparation(
+    "images of the embedded cluster",
+    ["node", "devnet/kubernetes/src/main.ts", "images"],
+    onCluster,
+  ),
   preparation("earlier releases", ["node", "test/releases/install.ts"], ["releases"]),
 ];
 
@@ -112,7 +120,7 @@ const tests: readonly Suite[] = [
     ),
     group: "releases",
   },
-  clusterTests("embedded Kubernetes", ["kubernetes/test/integration/*.test.ts"], kubernetes),
+  clusterTests("embedded Kubernetes", ["devnet/kubernetes/test/integration/*.test.ts"], kubernetes),
   nodeTests(
     "units",
     "oracle",
@@ -123,7 +131,7 @@ const tests: readonly Suite[] = [
   nodeTests(
     "units",
     "command",
-    ["cli/test/**/*.test.ts"],
+    ["cli/test/**/*.test.ts", "devnet/market/test/*.test.ts"],
     [...network, "frontend/test", "docs", "README.md"],
   ),
   nodeTests(
@@ -132,7 +140,7 @@ const tests: readonly Suite[] = [
     ["test/packages/*.test.ts"],
     [...network, "test/packages", "scripts"],
   ),
-  nodeTests("units", "client", ["client/test/**/*.test.ts"], [...client, ...contracts]),
+  nodeTests("units", "client", ["packages/client/test/**/*.test.ts"], [...client, ...contracts]),
   {
     group: "contracts",
     name: "contracts",
@@ -146,19 +154,25 @@ const tests: readonly Suite[] = [
     ["test/releases/!(together).test.ts"],
     [...network, ...frontend, "test/releases"],
   ),
-  nodeTests("units", "protocol", ["protocol/test/*.test.ts"], protocol),
+  nodeTests("units", "protocol", ["packages/protocol/test/*.test.ts"], protocol),
   check(
     "units",
     "programs in pods",
-    ["go", "test", "./..."],
-    [...agent, "protocol/test/vectors", "test/wire"],
+    ["go", "-C", "agent", "test", "./..."],
+    [...agent, "packages/protocol/test/vectors"],
   ),
-  nodeTests("units", "kubernetes", ["kubernetes/test/*.test.ts"], kubernetes),
+  nodeTests("units", "kubernetes", ["devnet/kubernetes/test/*.test.ts"], kubernetes),
   nodeTests(
     "units",
     "set-up and test run",
     ["test/setup/*.test.ts"],
-    ["scripts/setup.mjs", "scripts/gpu-check", "test/setup", "protocol/test/scratch.ts", ...kubernetes],
+    [
+      "scripts/setup.mjs",
+      "scripts/gpu-check",
+      "test/setup",
+      "packages/protocol/test/scratch.ts",
+      ...kubernetes,
+    ],
   ),
   check("lint", "Biome", [bin("biome"), "check", "--error-on-warnings", "."], everything),
   check(
@@ -168,7 +182,14 @@ const tests: readonly Suite[] = [
       bin("depcruise"),
       "--config",
       ".dependency-cruiser.cjs",
-      ...["protocol/src", "client/src", "oracle/src", "kubernetes/src", "cli/src"],
+      ...[
+        "packages/protocol/src",
+        "packages/client/src",
+        "oracle/src",
+        "devnet/kubernetes/src",
+        "cli/src",
+        "devnet/market/src",
+      ],
       ...["frontend/app", "frontend/features", "frontend/ui"],
     ],
     [...network, ...frontend, ".dependency-cruiser.cjs"],
@@ -181,10 +202,11 @@ const tests: readonly Suite[] = [
   ),
   nodeTests("lint", "the repository's own rules", ["test/docs/*.test.ts"], everything),
   check("generated", "generated files are fresh", ["node", "scripts/generate.ts", "--check"], everything),
-  types("protocol", "protocol", protocol),
-  types("client", "client", client),
+  types("protocol", "packages/protocol", protocol),
+  types("client", "packages/client", client),
   types("oracle", "oracle", oracle),
-  types("kubernetes", "kubernetes", kubernetes),
+  types("kubernetes", "devnet/kubernetes", kubernetes),
+  types("the local market", "devnet/market", network),
   types("cli", "cli", network),
   types("frontend", "frontend", frontend),
   types("all else", ".", everything),

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { endingWithUs, runCommand, succeeds } from "../../kubernetes/src/machine/command.ts";
+import { endingWithUs, runCommand, succeeds } from "../../devnet/kubernetes/src/machine/command.ts";
 import { root } from "../../test/lib/run-suite.ts";
 
 /** Two network namespaces with a long line between them: see test/wire. */
@@ -35,7 +35,9 @@ export class Line implements AsyncDisposable {
 
   private async start(settings: readonly string[]): Promise<void> {
     const program = join(this.folder, "line");
-    await runCommand("go", ["build", "-o", program, "./bench/across/line"], { cwd: root });
+    await runCommand("go", ["build", "-o", program, "./internal/net/wire/line"], {
+      cwd: join(root, "agent"),
+    });
     const [command = "", ...args] = endingWithUs([program, ...settings, ...Line.namespaces]);
     const child = spawn(command, args, { stdio: ["ignore", "pipe", "inherit"] });
     this.program = child;

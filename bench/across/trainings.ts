@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { defaultCacheDir, ensureImage } from "@dekuper/kubernetes";
 import { METRICS_FILE, readMetrics } from "@dekuper/protocol";
-import { runCommand } from "../../kubernetes/src/machine/command.ts";
+import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
 import { root } from "../../test/lib/run-suite.ts";
 import { Line } from "./line.ts";
 

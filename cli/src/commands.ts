@@ -1,3 +1,4 @@
+import { fromLocalMarket } from "./local-market.ts";
 import { type Entry, REPEATED } from "./run.ts";
 
 /** Options for a script instead of a task file. */
@@ -214,19 +215,19 @@ export const networkCommands: readonly Entry[] = [
     usage: "start",
     about: "start a local market with the app and a sample task; Ctrl-C stops it",
     options: parts,
-    load: async () => (await import("./network/commands.ts")).startUntilInterrupted,
+    load: fromLocalMarket("startUntilInterrupted"),
   },
   {
     usage: "up",
     about: "start a local market, or show the running one: chain, contracts, providers with real Kubernetes",
     options: [...parts, ["--dapp", "serve the app too"]],
-    load: async () => (await import("./network/commands.ts")).up,
+    load: fromLocalMarket("up"),
   },
   {
     usage: "down",
     about: "stop the local market and delete all its data",
     options: [parts[0]],
-    load: async () => (await import("./network/commands.ts")).down,
+    load: fromLocalMarket("down"),
   },
   {
     usage: "demo",
@@ -237,6 +238,6 @@ export const networkCommands: readonly Entry[] = [
       ["--task <file>", "another task file"],
       ["--keep", "leave the market running"],
     ],
-    load: async () => (await import("./network/commands.ts")).demo,
+    load: fromLocalMarket("demo"),
   },
 ];

@@ -1,3 +1,4 @@
+import { fromLocalMarket } from "./local-market.ts";
 import type { Entry } from "./run.ts";
 
 /** A mechanism that does not exist any more: the reason, and what to use. */
@@ -174,7 +175,7 @@ export const formerCommands: Readonly<Record<string, Alias | Gone>> = {
       usage: "status",
       about: "show what runs of the local market",
       options: [["--state <folder>", "folder for all data of the network (default: in this user's home)"]],
-      load: async () => (await import("./network/commands.ts")).status,
+      load: fromLocalMarket("status"),
     },
   },
   up: { flags: { ...helperImage, "--torch": { isDefault: true } } },

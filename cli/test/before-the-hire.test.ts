@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { mkdir, readFile } from "node:fs/promises";
 import { describe, it } from "node:test";
-import { scratchFolder } from "../../protocol/test/scratch.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { startMarket } from "./market-fixture.ts";
 import { runOnTerminal, startHere } from "./run-command.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
-import { startS3 } from "../../client/test/s3-server.ts";
+import { startS3 } from "../../packages/client/test/s3-server.ts";
 import { startMarket } from "./market-fixture.ts";
 
 const [market, s3] = await Promise.all([startMarket(), startS3()]);

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer, get, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { freePort } from "../src/network/processes.ts";
+import { freePort } from "../../devnet/market/src/processes.ts";
 import { startMarket } from "./market-fixture.ts";
 
 const market = await startMarket();

@@ -7,7 +7,7 @@ import {
   type SimulatedOptions,
   startSimulatedNode,
 } from "../../frontend/test/simulated-node.ts";
-import { scratchFolder } from "../../protocol/test/scratch.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { runHere, startHere } from "./run-command.ts";
 
 /**

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { newSpendingKey } from "@dekuper/client";
-import { scratchFolder } from "../../protocol/test/scratch.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { claimName } from "../src/running/name-claim.ts";
 
 it("a command does not wait for ever for a name that another one holds", async () => {

@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { loadConfig } from "@dekuper/node";
-import { scratchFolder } from "../../protocol/test/scratch.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { configText } from "../src/node/config-text.ts";
 import { runHere } from "./run-command.ts";
 

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import { scratchFolder } from "../../protocol/test/scratch.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { identify } from "../src/processes.ts";
 import { runHere } from "./run-command.ts";
 

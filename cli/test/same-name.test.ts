@@ -5,7 +5,7 @@ import { mkdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, describe, it } from "node:test";
 import { until } from "../../oracle/test/until.ts";
-import { scratchFolder } from "../../protocol/test/scratch.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { startMarket } from "./market-fixture.ts";
 import { runHere, runOnTerminal, startHere } from "./run-command.ts";
 

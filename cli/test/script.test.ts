@@ -3,7 +3,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { readTaskFile } from "@dekuper/client/node";
-import { scratchFolder } from "../../protocol/test/scratch.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { findTask, saveTask } from "../src/consumer/script.ts";
 
 const folderWith = (...names: string[]) => scratchFolder(Object.fromEntries(names.map((name) => [name, ""])));

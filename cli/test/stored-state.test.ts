@@ -3,11 +3,11 @@ import { globSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { runFolder } from "@dekuper/client/node";
-import { aRun } from "../../client/test/builders.ts";
+import { NetworkState } from "../../devnet/market/src/state.ts";
 import { until } from "../../oracle/test/until.ts";
-import { scratchFolder } from "../../protocol/test/scratch.ts";
+import { aRun } from "../../packages/client/test/builders.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { runsFolder } from "../src/folders.ts";
-import { NetworkState } from "../src/network/state.ts";
 import { findNetwork } from "../src/network-file.ts";
 import { keep, keepingOf } from "../src/running/keeping.ts";
 import { saltOf } from "../src/running/salt.ts";

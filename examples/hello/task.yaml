@@ -1,4 +1,4 @@
-# yaml-language-server: $schema=../../protocol/task.schema.json
+# yaml-language-server: $schema=../../packages/protocol/task.schema.json
 name: hello
 template: batch
 command: |

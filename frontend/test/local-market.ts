@@ -1,6 +1,6 @@
 import { bytesToHex } from "viem";
-import { rpc } from "../../cli/src/network/chain.ts";
-import { startTestChain } from "../../client/test/chain.ts";
+import { rpc } from "../../devnet/market/src/chain.ts";
+import { startTestChain } from "../../packages/client/test/chain.ts";
 
 export type LocalMarket = Awaited<ReturnType<typeof startLocalMarket>>;
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import type { Browser, Page } from "playwright-core";
-import { aNetwork } from "../../client/test/builders.ts";
+import { aNetwork } from "../../packages/client/test/builders.ts";
 import { launchBrowser, looksRight } from "./browser.ts";
 import { serveDapp } from "./dapp-server.ts";
 

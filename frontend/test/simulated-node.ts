@@ -22,14 +22,14 @@ import {
   taskIdOf,
 } from "@dekuper/protocol";
 import { type Address, bytesToHex, type Hex, hexToBytes, zeroHash } from "viem";
-import { anOffer, registerNode } from "../../client/test/operator.ts";
 import { startPartServer } from "../../oracle/src/part-server/server.ts";
-import { createBlobStore } from "../../oracle/src/peer/blob-store.ts";
-import { createLogStore } from "../../oracle/src/peer/log-store.ts";
 import type { Answers, ReadPolicy } from "../../oracle/src/peer/peer.ts";
 import { createPeerNode } from "../../oracle/src/peer/peer-node.ts";
 import { sealDelivery } from "../../oracle/src/result/delivery.ts";
 import { signResult } from "../../oracle/src/result/statement.ts";
+import { createBlobStore } from "../../oracle/src/store/blob-store.ts";
+import { createLogStore } from "../../oracle/src/store/log-store.ts";
+import { anOffer, registerNode } from "../../packages/client/test/operator.ts";
 import type { LocalMarket } from "./local-market.ts";
 import { filesOf, type StartData, storeCheckpoint, storeOutput } from "./simulated-data.ts";
 import { startWorker } from "./simulated-run.ts";

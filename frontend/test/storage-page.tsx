@@ -1,5 +1,5 @@
 import { createRoot } from "react-dom/client";
-import { aNetwork, aRun } from "../../client/test/builders.ts";
+import { aNetwork, aRun } from "../../packages/client/test/builders.ts";
 import "../app/globals.css";
 import { keepKey, readKey } from "../features/key/kept-key.ts";
 import { browserRuns } from "../features/storage/browser-runs.ts";

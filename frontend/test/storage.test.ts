@@ -9,7 +9,7 @@ import { after, describe, it, type TestContext } from "node:test";
 import { encodeRun } from "@dekuper/client";
 import { build, transform } from "esbuild";
 import type { Page } from "playwright-core";
-import { aNetwork, aRun } from "../../client/test/builders.ts";
+import { aNetwork, aRun } from "../../packages/client/test/builders.ts";
 import { launchBrowser, looksRight } from "./browser.ts";
 import type { StoragePage } from "./storage-page.tsx";
 
@@ -104,7 +104,9 @@ describe("the browser's database", () => {
   it("gives all that release 0.1.0 has stored, which can still read it afterwards", async (t) => {
     const open = await profile(t);
     const old = await open("/released");
-    const fixture = JSON.parse(readFileSync(join(here, "../../client/test/fixtures/0.1.0.json"), "utf8"));
+    const fixture = JSON.parse(
+      readFileSync(join(here, "../../packages/client/test/fixtures/0.1.0.json"), "utf8"),
+    );
     const record: string = fixture[`runs/${aRun().taskId}.json`];
     await old.evaluate(async (record) => {
       await released.browserStore("runs").put(JSON.parse(record).taskId, record);

@@ -3,7 +3,7 @@ import type { Network } from "@dekuper/protocol";
 import type { BrowserContext } from "playwright-core";
 import { type Hex, hexToBigInt, numberToHex } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
-import { rpc } from "../../cli/src/network/chain.ts";
+import { rpc } from "../../devnet/market/src/chain.ts";
 
 /** What a wallet asks its owner in a window of its own. */
 export type WalletWindow = "connect" | "sign" | "transaction" | "batch";

@@ -1,5 +1,5 @@
 import type { Machine, Resources, TaskSpec } from "@dekuper/protocol";
-import { spec } from "../../protocol/test/builders.ts";
+import { spec } from "../../packages/protocol/test/builders.ts";
 
 /** A valid spec for a small pod without GPUs; a test names what matters to it. */
 export function aTaskSpec(

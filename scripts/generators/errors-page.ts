@@ -1,12 +1,12 @@
 import { globSync, readFileSync } from "node:fs";
-import { catalogue, type ErrorEntry } from "../../protocol/src/error-catalogue.ts";
+import { catalogue, type ErrorEntry } from "../../packages/protocol/src/base/error-catalogue.ts";
 import { type GeneratedFile, pageHeader, pathOf } from "./generated-file.ts";
 
 /** The parts in which errors arise, with the patterns of their sources. */
 const parts: readonly (readonly [part: string, sources: string])[] = [
-  ["all parts", "protocol/src/**/*.ts"],
-  ["the SDK of command and dApp", "client/src/**/*.ts"],
-  ["the command", "cli/src/**/*.ts"],
+  ["all parts", "packages/protocol/src/**/*.ts"],
+  ["the SDK of command and dApp", "packages/client/src/**/*.ts"],
+  ["the command", "{cli,devnet/market}/src/**/*.ts"],
   ["the dApp", "frontend/{app,features,ui}/**/*.{ts,tsx}"],
   ["the oracle", "oracle/src/**/*.ts"],
   ["set-up", "scripts/setup.mjs"],
@@ -23,7 +23,7 @@ export const errorsPage: GeneratedFile = {
       if (origins.length === 0) throw new Error(`${code} is in the catalogue and arises nowhere`);
       return section(code, entry, origins);
     });
-    return `${pageHeader("Errors", "protocol/src/error-catalogue.ts")}
+    return `${pageHeader("Errors", "packages/protocol/src/base/error-catalogue.ts")}
 Each error has one of these codes, a message, details, and a hint. The command prints it on stderr, and with \`--json\` as one JSON value on stdout:
 \`{ "error": { "code", "message", "details", "hint", "retryable" } }\`. Its exit code is 2 for \`USAGE\`, 130 after Ctrl-C, else 1.
 \`DEKUPER_DEBUG=1\` adds the stack trace.

@@ -1,6 +1,6 @@
 import { stringify } from "yaml";
-import { MAX_SECRETS } from "../../protocol/src/channels.ts";
-import { taskFileJsonSchema } from "../../protocol/src/task-file.ts";
+import { taskFileJsonSchema } from "../../packages/protocol/src/task-file/task-file.ts";
+import { MAX_SECRETS } from "../../packages/protocol/src/wire/channels.ts";
 import { type GeneratedFile, pageHeader, table } from "./generated-file.ts";
 
 /** The part of a JSON Schema that a reader needs. */
@@ -58,7 +58,7 @@ plain settings such as numbers, paths and names of models. So does every value t
 /** `docs/task-file.md`: every field of a task file, from its schema. */
 export const taskFilePage: GeneratedFile = {
   path: "docs/task-file.md",
-  render: () => `${pageHeader("The task file", "protocol/src/task-file.ts")}
+  render: () => `${pageHeader("The task file", "packages/protocol/src/task-file/task-file.ts")}
 A task file is YAML. Only \`command\`, an image and a time limit are needed:
 
 \`\`\`yaml

@@ -1,8 +1,8 @@
 import { execFileSync } from "node:child_process";
-import { taskFileJsonSchema } from "../../protocol/src/task-file.ts";
+import { taskFileJsonSchema } from "../../packages/protocol/src/task-file/task-file.ts";
 import { type GeneratedFile, pathOf } from "./generated-file.ts";
 
-const path = "protocol/task.schema.json";
+const path = "packages/protocol/task.schema.json";
 
 /** The JSON Schema of `task.yaml`, for editors. */
 export const taskSchema: GeneratedFile = {

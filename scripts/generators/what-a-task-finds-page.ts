@@ -6,7 +6,7 @@ import {
   type Variable,
 } from "../../oracle/src/cluster/agents/environment.ts";
 import { proxyVariables } from "../../oracle/src/cluster/agents/proxy-variables.ts";
-import type { TaskSpec } from "../../protocol/src/spec.ts";
+import type { TaskSpec } from "../../packages/protocol/src/task/spec.ts";
 import { type GeneratedFile, pageHeader, pathOf, table } from "./generated-file.ts";
 
 /** `docs/what-a-task-finds.md`: what every task can rely on. */
@@ -123,8 +123,8 @@ const row = ({ name, text, value }: Variable): string[] => [
 
 /** The agent's list. */
 async function toolFolders(): Promise<string> {
-  const source = await readFile(pathOf("sealed/listing.go"), "utf8");
+  const source = await readFile(pathOf("agent/internal/sealed/listing.go"), "utf8");
   const list = /madeByTools = \[\]string\{(.*)\}/.exec(source)?.[1];
-  if (list === undefined) throw new Error("sealed/listing.go has no list madeByTools");
+  if (list === undefined) throw new Error("agent/internal/sealed/listing.go has no list madeByTools");
   return list.replaceAll('"', "`");
 }

@@ -21,7 +21,7 @@ export const read = (path: string): string => readFileSync(join(root, path), "ut
 
 /** Tells whether this file is code written by people, not generated. */
 export function isHandWritten(path: string): boolean {
-  return /\.(tsx?|mjs|cjs|sol|go|css|sh)$/.test(path) && !path.startsWith("protocol/src/abi/");
+  return /\.(tsx?|mjs|cjs|sol|go|css|sh)$/.test(path) && !path.startsWith("packages/protocol/src/abi/");
 }
 
 /** `a/b/c.md` is in `a` and `a/b`. */

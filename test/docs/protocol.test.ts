@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { START_SECONDS } from "../../oracle/src/plan/lease.ts";
 import { CUT_OFF_SECONDS } from "../../oracle/src/plan/sites.ts";
-import * as protocol from "../../protocol/src/index.ts";
+import * as protocol from "../../packages/protocol/src/index.ts";
 import { read } from "./checkout.ts";
 
 const page = read("docs/protocol.md");
@@ -58,15 +58,15 @@ describe("docs/protocol.md", () => {
       "A hired node gives up without the task's key after": inWords(START_SECONDS),
       "A node gives up without the run's other providers after": inWords(CUT_OFF_SECONDS),
       "The client stops a node whose command has not started after": inWords(
-        constantIn("client/src/watch/standstill.ts", "START_SECONDS"),
+        constantIn("packages/client/src/watch/standstill.ts", "START_SECONDS"),
       ),
       "More time for that if the image is private": inWords(
-        constantIn("client/src/watch/standstill.ts", "PULL_SECONDS"),
+        constantIn("packages/client/src/watch/standstill.ts", "PULL_SECONDS"),
       ),
       "A node keeps a fetched result for": inWords(protocol.KEPT_FETCHED_SECONDS),
       "A node keeps an unfetched result for": inWords(protocol.KEPT_SECONDS),
       "Clients ignore nodes that were silent on the chain for": inWords(
-        constantIn("client/src/chain/nodes.ts", "ALIVE_SECONDS"),
+        constantIn("packages/client/src/chain/nodes.ts", "ALIVE_SECONDS"),
       ),
     };
     assert.deepEqual(Object.fromEntries(rows), expected);

@@ -88,13 +88,16 @@ it("Go packages import each other as docs/architecture.md says", () => {
     sealed: /^sealed/,
     sessions: /^sessions/,
     userland: /^userland/,
-    internet: /^(internet|test)/,
+    net: /^net/,
   };
   const wrong = [...files]
     .filter((path) => path.endsWith(".go"))
     .flatMap((path) =>
-      [...read(path).matchAll(/^\s*"dekuper\.io\/(.+)"$/gm)].map(([, name = ""]) => ({ path, name })),
+      [...read(path).matchAll(/^\s*"dekuper\.io\/agent\/internal\/(.+)"$/gm)].map(([, name = ""]) => ({
+        path,
+        name,
+      })),
     )
-    .filter(({ path, name }) => allowed[path.split("/")[0] ?? ""]?.test(name) === false);
+    .filter(({ path, name }) => allowed[path.split("/")[2] ?? ""]?.test(name) === false);
   assert.deepEqual(wrong, []);
 });

@@ -3,9 +3,9 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { signalProcess } from "@dekuper/kubernetes/processes";
-import { startDaemon } from "../../cli/src/network/provider.ts";
-import { NetworkState } from "../../cli/src/network/state.ts";
 import { isAlive } from "../../cli/src/processes.ts";
+import { startDaemon } from "../../devnet/market/src/provider.ts";
+import { NetworkState } from "../../devnet/market/src/state.ts";
 import { runJson, start } from "../lib/command-line.ts";
 
 /** A progress bar as tqdm writes it, and a web page on the pod's loopback. */

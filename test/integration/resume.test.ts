@@ -14,7 +14,7 @@ import {
 } from "@dekuper/client";
 import { folderSink, loadTask } from "@dekuper/client/node";
 import { parseTaskFile } from "@dekuper/protocol";
-import { scratchFolder } from "../../protocol/test/scratch.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { start } from "../lib/command-line.ts";
 import { NetworkFixture } from "../lib/network-fixture.ts";
 

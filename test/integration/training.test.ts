@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { type Run, stopRun } from "@dekuper/client";
 import { METRICS_FILE, type MetricPoint, readMetrics } from "@dekuper/protocol";
-import { podOf } from "../../cli/src/network/demo/pod.ts";
+import { podOf } from "../../devnet/market/src/demo/pod.ts";
 import { killComponent, killInPod, loseCluster, setRoom } from "../lib/disasters.ts";
 import { NetworkFixture, type TestResult } from "../lib/network-fixture.ts";
 import { TrainingWatch } from "../lib/training-watch.ts";

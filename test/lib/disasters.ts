@@ -2,8 +2,8 @@ import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { clusterStatus, stopCluster } from "@dekuper/kubernetes";
 import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
-import type { LocalProvider } from "../../cli/src/network/state.ts";
-import { runCommand } from "../../kubernetes/src/machine/command.ts";
+import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
+import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { podPids } from "./pod-pids.ts";
 
 /** Ends the processes of a pod whose command line matches: its words, with a zero behind each. */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stopCluster } from "@dekuper/kubernetes";
 import { allProcesses, readOfProcess, signalProcess } from "@dekuper/kubernetes/processes";
-import { readMachine } from "../../kubernetes/src/machine/machine-registry.ts";
+import { readMachine } from "../../devnet/kubernetes/src/machine/machine-registry.ts";
 
 /** How long killed processes may take to end, milliseconds. */
 const KILL_MS = 15_000;

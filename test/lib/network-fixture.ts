@@ -20,15 +20,15 @@ import { loadTask, readTaskFile } from "@dekuper/client/node";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import type { TaskFile } from "@dekuper/protocol";
 import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
-import { rpc } from "../../cli/src/network/chain.ts";
-import { podOf } from "../../cli/src/network/demo/pod.ts";
-import { stopNetwork } from "../../cli/src/network/down.ts";
-import { noProgress } from "../../cli/src/network/progress.ts";
-import { startDaemon } from "../../cli/src/network/provider.ts";
-import { type LocalProvider, NetworkState, type StartedNetwork } from "../../cli/src/network/state.ts";
-import { startNetwork, type UpOptions } from "../../cli/src/network/up.ts";
 import { isAlive, type LocalProcess } from "../../cli/src/processes.ts";
 import { openSession, type Session } from "../../cli/src/session.ts";
+import { rpc } from "../../devnet/market/src/chain.ts";
+import { podOf } from "../../devnet/market/src/demo/pod.ts";
+import { stopNetwork } from "../../devnet/market/src/down.ts";
+import { noProgress } from "../../devnet/market/src/progress.ts";
+import { startDaemon } from "../../devnet/market/src/provider.ts";
+import { type LocalProvider, NetworkState, type StartedNetwork } from "../../devnet/market/src/state.ts";
+import { startNetwork, type UpOptions } from "../../devnet/market/src/up.ts";
 import { root } from "./run-suite.ts";
 
 /** The settings of a test's task. All others are small and fast. */

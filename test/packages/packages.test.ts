@@ -103,7 +103,8 @@ export const wrong: number = createMarket;\n`;
 
   it("run a task by the program in the SDK's README", async () => {
     const [, program = ""] =
-      /```ts\n([\s\S]*?)```/.exec(await readFile(join(root, "client", "README.md"), "utf8")) ?? [];
+      /```ts\n([\s\S]*?)```/.exec(await readFile(join(root, "packages", "client", "README.md"), "utf8")) ??
+      [];
     const key = spendingKeyOf(await market.newAccount(50_000_000n));
     const command = "echo from the SDK | tee /output/words";
     const task = {

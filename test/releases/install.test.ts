@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { describe, it } from "node:test";
 import { pathToFileURL } from "node:url";
-import { scratchFolder, writeFiles } from "../../protocol/test/scratch.ts";
+import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
 import { installRelease, WORKSPACES } from "./install.ts";
 
 const git = (cwd: string, ...args: string[]): string =>
@@ -23,7 +23,7 @@ const origin = scratchFolder({
   ...Object.fromEntries(
     WORKSPACES.map((name) => [
       `${name}/package.json`,
-      JSON.stringify({ name: `@test/${name}`, version: "1.0.0" }),
+      JSON.stringify({ name: `@test/${basename(name)}`, version: "1.0.0" }),
     ]),
   ),
   "cli/words": "released",

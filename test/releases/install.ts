@@ -2,13 +2,20 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { type ClusterImage, defaultCacheDir, printProgress } from "@dekuper/kubernetes";
-import { type CacheOptions, makeOnce } from "../../kubernetes/src/build/make-once.ts";
-import { runCommand } from "../../kubernetes/src/machine/command.ts";
+import { type CacheOptions, makeOnce } from "../../devnet/kubernetes/src/build/make-once.ts";
+import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
 import { root } from "../lib/run-suite.ts";
+import { pathIn } from "./layout.ts";
 import { type Release, releases } from "./releases.ts";
 
 /** The workspaces that run. The app and the development tools are left out. */
-export const WORKSPACES: readonly string[] = ["protocol", "client", "oracle", "cli", "kubernetes"];
+export const WORKSPACES: readonly string[] = [
+  "packages/protocol",
+  "packages/client",
+  "oracle",
+  "cli",
+  "devnet/kubernetes",
+];
 
 /**
  * Returns the folder with a release's sources and the packages of its own lock file. The folder appears only when it is
@@ -36,7 +43,7 @@ export function installRelease(
         ...options,
         cwd: draft,
       });
-      const workspaces = WORKSPACES.map((name) => `--workspace=${name}`);
+      const workspaces = WORKSPACES.map((name) => `--workspace=${pathIn(draft, name)}`);
       const flags = ["--omit=dev", "--ignore-scripts", "--prefer-offline", `--prefix=${draft}`];
       await runCommand("npm", ["ci", ...flags, ...workspaces], { ...options, cwd: draft });
     },
@@ -72,7 +79,7 @@ export interface PodPrograms {
 
 /** Builds the Go programs of the sources in `folder` by their own recipe, or finds them in the cache. */
 export async function buildPodPrograms(folder: string): Promise<PodPrograms> {
-  const entry = pathToFileURL(join(folder, "kubernetes/src/index.ts")).href;
+  const entry = pathToFileURL(join(folder, pathIn(folder, "devnet/kubernetes/src/index.ts"))).href;
   const { buildAgent, ensureImage }: typeof import("@dekuper/kubernetes") = await import(entry);
   const [cacheDir, onProgress] = [defaultCacheDir(), printProgress()];
   return {

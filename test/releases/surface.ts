@@ -4,15 +4,16 @@ import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { Command } from "commander";
 import ts from "typescript";
+import { pathIn } from "./layout.ts";
 import type { Version } from "./version.ts";
 
 /** The folders of the published packages. */
-const PACKAGES = ["protocol", "client", "oracle", "cli"];
+const PACKAGES = ["packages/protocol", "packages/client", "oracle", "cli"];
 
 const load = <Module>({ folder }: Version, path: string): Promise<Module> =>
-  import(pathToFileURL(join(folder, path)).href);
+  import(pathToFileURL(join(folder, pathIn(folder, path))).href);
 const readJson = <Value>({ folder }: Version, path: string): Value =>
-  JSON.parse(readFileSync(join(folder, path), "utf8"));
+  JSON.parse(readFileSync(join(folder, pathIn(folder, path)), "utf8"));
 
 /** Reads source files with the compiler. */
 function compile(
@@ -21,12 +22,12 @@ function compile(
 ): { checker: ts.TypeChecker; exportsIn(path: string): ts.Symbol[] } {
   const options = { module: ts.ModuleKind.NodeNext, target: ts.ScriptTarget.ESNext, strict: true, types: [] };
   const program = ts.createProgram(
-    paths.map((path) => join(folder, path)),
+    paths.map((path) => join(folder, pathIn(folder, path))),
     options,
   );
   const checker = program.getTypeChecker();
   const exportsIn = (path: string): ts.Symbol[] => {
-    const source = program.getSourceFile(join(folder, path));
+    const source = program.getSourceFile(join(folder, pathIn(folder, path)));
     const module = source && checker.getSymbolAtLocation(source);
     return module ? checker.getExportsOfModule(module) : [];
   };
@@ -79,7 +80,7 @@ function typeFacts(checker: ts.TypeChecker, exported: ts.Symbol): string[] {
 
 /** Answers that no tour collects, with their types: the demo makes its own market, and the doctor probes other hosts. */
 const DECLARED_ANSWERS = [
-  { command: "demo", path: "cli/src/network/demo/result.ts", type: "DemoResult" },
+  { command: "demo", path: "devnet/market/src/demo/result.ts", type: "DemoResult" },
   { command: "node doctor", path: "oracle/src/doctor/doctor.ts", type: "DoctorReport" },
 ] as const;
 
@@ -138,7 +139,10 @@ async function commandsOf(version: Version): Promise<string[]> {
 }
 
 async function errorCodesOf(version: Version): Promise<string[]> {
-  const { catalogue } = await load<typeof import("@dekuper/protocol")>(version, "protocol/src/index.ts");
+  const { catalogue } = await load<typeof import("@dekuper/protocol")>(
+    version,
+    "packages/protocol/src/index.ts",
+  );
   return Object.keys(catalogue);
 }
 
@@ -169,7 +173,7 @@ async function taskFieldsOf(version: Version): Promise<string[]> {
       ...factsOf(field, `${path}.${key}`),
     ]),
   ];
-  return factsOf(readJson(version, "protocol/task.schema.json"), "task");
+  return factsOf(readJson(version, "packages/protocol/task.schema.json"), "task");
 }
 
 /** Each key of node.yaml with its variable, and whether it can be left out. */

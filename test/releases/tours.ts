@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import type { Hex } from "viem";
-import { freePort } from "../../cli/src/network/processes.ts";
+import { freePort } from "../../devnet/market/src/processes.ts";
 import type { MixedMarket, Provider } from "./mixed-market.ts";
 import { SECRET, until } from "./user.ts";
 import type { Version } from "./version.ts";

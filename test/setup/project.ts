@@ -60,9 +60,10 @@ export class Project {
       await rm(this.dir, { recursive: true, force: true, maxRetries: 20, retryDelay: 100 });
     });
     chmodSync(this.dir, 0o777);
-    for (const folder of ["scripts", "kubernetes", "bin", "installed", "asked"]) mkdirSync(this.path(folder));
+    for (const folder of ["scripts", "devnet/kubernetes", "bin", "installed", "asked"])
+      mkdirSync(this.path(folder), { recursive: true });
     copyFileSync(join(root, "scripts", "setup.mjs"), this.path("scripts", "setup.mjs"));
-    writeFileSync(this.path("kubernetes", "debian-packages.txt"), (wish.packages ?? []).join("\n"));
+    writeFileSync(this.path("devnet/kubernetes", "debian-packages.txt"), (wish.packages ?? []).join("\n"));
     writeFileSync(
       this.path("package.json"),
       JSON.stringify({ name: "tiny", version: "1.0.0", private: true }),

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"dekuper.io/agent/task"
+	"dekuper.io/agent/internal/task"
 )
 
 func TestAttemptNeverStartsTwice(t *testing.T) {

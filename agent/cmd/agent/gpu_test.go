@@ -23,7 +23,7 @@ func TestGPUsTrainThroughTheAgent(t *testing.T) {
 	}
 	t.Logf("GPUs:\n%storch %s", gpus, torch)
 
-	script, err := os.ReadFile("../examples/train-ddp/train.py")
+	script, err := os.ReadFile("../../../examples/train-ddp/train.py")
 	must(t, err)
 	p := startPod(t)
 	must(t, os.WriteFile(filepath.Join(p.root.Input(), "train.py"), script, 0o644))

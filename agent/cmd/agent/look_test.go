@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"dekuper.io/sessions/frames"
-	"dekuper.io/userland/stats"
+	"dekuper.io/agent/internal/sessions/frames"
+	"dekuper.io/agent/internal/userland/stats"
 )
 
 // session is a request whose body and answer are frames.

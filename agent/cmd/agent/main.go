@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"os"
 
-	"dekuper.io/agent/container"
-	"dekuper.io/agent/paths"
-	"dekuper.io/agent/remote"
-	"dekuper.io/agent/serve"
-	"dekuper.io/sealed"
-	"dekuper.io/userland"
-	"dekuper.io/userland/stats"
+	"dekuper.io/agent/internal/container"
+	"dekuper.io/agent/internal/paths"
+	"dekuper.io/agent/internal/remote"
+	"dekuper.io/agent/internal/sealed"
+	"dekuper.io/agent/internal/serve"
+	"dekuper.io/agent/internal/userland"
+	"dekuper.io/agent/internal/userland/stats"
 )
 
 const usage = "usage: agent init | run | serve | connect | rsh HOST COMMAND..."

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"dekuper.io/agent/paths"
+	"dekuper.io/agent/internal/paths"
 )
 
 // How long to wait for `serve` in a pod that has just started.

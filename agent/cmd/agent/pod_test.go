@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"dekuper.io/agent/paths"
-	"dekuper.io/agent/task"
+	"dekuper.io/agent/internal/paths"
+	"dekuper.io/agent/internal/task"
 )
 
 const (

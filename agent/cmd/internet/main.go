@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"os"
 
-	"dekuper.io/internet/door"
-	"dekuper.io/internet/gateway"
-	"dekuper.io/internet/mesh"
-	"dekuper.io/internet/probe"
+	"dekuper.io/agent/internal/net/door"
+	"dekuper.io/agent/internal/net/gateway"
+	"dekuper.io/agent/internal/net/mesh"
+	"dekuper.io/agent/internal/net/probe"
 )
 
 var programs = map[string]func(words []string) error{

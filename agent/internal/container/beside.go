@@ -6,8 +6,8 @@ import (
 	"io"
 	"os"
 
-	"dekuper.io/sessions/frames"
-	"dekuper.io/userland"
+	"dekuper.io/agent/internal/sessions/frames"
+	"dekuper.io/agent/internal/userland"
 	"github.com/creack/pty"
 )
 

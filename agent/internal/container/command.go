@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"dekuper.io/userland"
+	"dekuper.io/agent/internal/userland"
 )
 
 const (

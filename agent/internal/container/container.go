@@ -16,7 +16,7 @@ import (
 	"strings"
 	"syscall"
 
-	"dekuper.io/sessions/frames"
+	"dekuper.io/agent/internal/sessions/frames"
 )
 
 // ErrGone means that the task's container has ended.

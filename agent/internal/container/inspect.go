@@ -5,7 +5,7 @@ import (
 	"os"
 	"time"
 
-	"dekuper.io/userland/stats"
+	"dekuper.io/agent/internal/userland/stats"
 )
 
 // Questions that only a process of the task's container can answer.

@@ -12,12 +12,12 @@ import (
 	"syscall"
 	"time"
 
-	"dekuper.io/agent/paths"
-	"dekuper.io/internet/mesh"
-	"dekuper.io/internet/redirect"
-	"dekuper.io/sessions/frames"
-	"dekuper.io/userland"
-	"dekuper.io/userland/stats"
+	"dekuper.io/agent/internal/net/mesh"
+	"dekuper.io/agent/internal/net/redirect"
+	"dekuper.io/agent/internal/paths"
+	"dekuper.io/agent/internal/sessions/frames"
+	"dekuper.io/agent/internal/userland"
+	"dekuper.io/agent/internal/userland/stats"
 )
 
 // The file in which the kernel counts out-of-memory kills: with version 2 of cgroups, with version 1, and where neither is visible.

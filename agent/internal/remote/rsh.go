@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"dekuper.io/agent/paths"
-	"dekuper.io/sessions/frames"
-	"dekuper.io/userland"
+	"dekuper.io/agent/internal/paths"
+	"dekuper.io/agent/internal/sessions/frames"
+	"dekuper.io/agent/internal/userland"
 )
 
 // Port is the TCP port on which the agents of a run reach each other.

@@ -14,7 +14,7 @@ const (
 	maxTargetBytes = 4096
 )
 
-// allowedPath tells whether a tree may contain the path. protocol/src/path.ts has the same rule.
+// allowedPath tells whether a tree may contain the path. packages/protocol/src/sealed/path.ts has the same rule.
 func allowedPath(name string) bool {
 	odd := func(r rune) bool { return unicode.IsControl(r) || r == utf8.RuneError }
 	return len(name) <= maxPathBytes && name != "." && fs.ValidPath(name) && !strings.ContainsFunc(name, odd)

@@ -12,7 +12,7 @@ import (
 
 var update = flag.Bool("update", false, "write the vectors again")
 
-const vectorsFile = "../protocol/test/vectors/sealed-parts.json"
+const vectorsFile = "../../../packages/protocol/test/vectors/sealed-parts.json"
 
 // vectors are read by the TypeScript side's test too.
 type vectors struct {

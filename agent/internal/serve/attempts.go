@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"time"
 
-	"dekuper.io/agent/remote"
-	"dekuper.io/agent/task"
-	"dekuper.io/internet/mesh"
+	"dekuper.io/agent/internal/net/mesh"
+	"dekuper.io/agent/internal/remote"
+	"dekuper.io/agent/internal/task"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"time"
 
-	"dekuper.io/agent/container"
-	"dekuper.io/sessions/frames"
+	"dekuper.io/agent/internal/container"
+	"dekuper.io/agent/internal/sessions/frames"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"slices"
 	"strings"
 
-	"dekuper.io/agent/task"
-	"dekuper.io/sealed"
+	"dekuper.io/agent/internal/sealed"
+	"dekuper.io/agent/internal/task"
 )
 
 // mostNamed is how many half-written files the log names.

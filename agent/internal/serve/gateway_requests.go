@@ -4,8 +4,8 @@ import (
 	"net"
 	"net/http"
 
-	"dekuper.io/internet/gateway"
-	"dekuper.io/internet/proxy"
+	"dekuper.io/agent/internal/net/gateway"
+	"dekuper.io/agent/internal/net/proxy"
 )
 
 // useGateway opens the task's proxy to the Internet, or switches it to another gateway.

@@ -3,7 +3,7 @@ package serve
 import (
 	"net/http"
 
-	"dekuper.io/internet/mesh"
+	"dekuper.io/agent/internal/net/mesh"
 )
 
 // joinMesh connects this worker to those at other providers.

@@ -14,14 +14,14 @@ import (
 	"syscall"
 	"time"
 
-	"dekuper.io/agent/container"
-	"dekuper.io/agent/paths"
-	"dekuper.io/agent/remote"
-	"dekuper.io/agent/task"
-	"dekuper.io/internet/mesh"
-	"dekuper.io/internet/proxy"
-	"dekuper.io/sealed"
-	"dekuper.io/sessions"
+	"dekuper.io/agent/internal/container"
+	"dekuper.io/agent/internal/net/mesh"
+	"dekuper.io/agent/internal/net/proxy"
+	"dekuper.io/agent/internal/paths"
+	"dekuper.io/agent/internal/remote"
+	"dekuper.io/agent/internal/sealed"
+	"dekuper.io/agent/internal/sessions"
+	"dekuper.io/agent/internal/task"
 )
 
 // Time for open streams to end.

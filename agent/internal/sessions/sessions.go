@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"dekuper.io/sessions/frames"
+	"dekuper.io/agent/internal/sessions/frames"
 )
 
 const (

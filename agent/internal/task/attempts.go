@@ -8,12 +8,12 @@ import (
 	"sync"
 	"time"
 
-	"dekuper.io/agent/container"
-	"dekuper.io/agent/paths"
-	"dekuper.io/internet/proxy"
-	"dekuper.io/sealed"
-	"dekuper.io/sessions/frames"
-	"dekuper.io/userland"
+	"dekuper.io/agent/internal/container"
+	"dekuper.io/agent/internal/net/proxy"
+	"dekuper.io/agent/internal/paths"
+	"dekuper.io/agent/internal/sealed"
+	"dekuper.io/agent/internal/sessions/frames"
+	"dekuper.io/agent/internal/userland"
 )
 
 // ErrNotStarted means that the worker does not run the attempt that a command belongs to.

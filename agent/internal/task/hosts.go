@@ -5,7 +5,7 @@ import (
 	"os"
 	"strings"
 
-	"dekuper.io/agent/paths"
+	"dekuper.io/agent/internal/paths"
 )
 
 // writeHosts lists the workers as worker-0 and so on in two files: with their addresses in the task's

@@ -18,7 +18,7 @@ type State struct {
 	Features []string `json:"features"`
 }
 
-// features are what this agent can do beyond release 0.1.0, by the names in protocol/src/features.ts.
+// features are what this agent can do beyond release 0.1.0, by the names in packages/protocol/src/wire/features.ts.
 var features = []string{"restore", "mask-secrets"}
 
 // Exit codes after a signal, as in a shell.

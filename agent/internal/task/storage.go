@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"time"
 
-	"dekuper.io/userland/stats"
+	"dekuper.io/agent/internal/userland/stats"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"dekuper.io/sealed"
-	"dekuper.io/userland/stats"
+	"dekuper.io/agent/internal/sealed"
+	"dekuper.io/agent/internal/userland/stats"
 )
 
 const (

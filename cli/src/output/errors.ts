@@ -1,4 +1,5 @@
 import { DekuperError, type ErrorDetails, isDekuperError, toJson } from "@dekuper/protocol";
+import { LOCAL_MARKET } from "../local-market.ts";
 import { brokenInto, LEAST_ROOM, padEnd } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -32,7 +33,7 @@ function missingPart({ code, message }: NodeJS.ErrnoException): DekuperError | u
   if (code !== "ERR_MODULE_NOT_FOUND") return undefined;
   if (message.includes("'@dekuper/node'"))
     return new DekuperError("PART_MISSING", "To run a node, install the package @dekuper/node too.");
-  if (!/[/\\]network[/\\]commands\.js'/.test(message)) return undefined;
+  if (!message.includes(`'${LOCAL_MARKET}'`)) return undefined;
   return new DekuperError("PART_MISSING", "Only Dekuper's repository can start a local market.", {
     hint: "Clone it and run `npm start` there. This command then finds the market by itself.",
   });

@@ -11,7 +11,7 @@ import {
   stopCluster,
 } from "./index.ts";
 
-const USAGE = `node kubernetes/src/main.ts COMMAND [options]
+const USAGE = `node devnet/kubernetes/src/main.ts COMMAND [options]
 
   build                      build every program into the cache
   images                     make every image in the cache

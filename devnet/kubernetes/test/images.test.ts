@@ -27,6 +27,6 @@ describe("the torch image", () => {
     const contents = torchContents();
     assert.match(contents, /^accelerate==\S+ --hash=/m);
     assert.ok(torchArguments("MIRROR", "OUT").includes("MIRROR"));
-    assert.ok(!contents.includes(import.meta.dirname.replace(/kubernetes\/test$/, "")));
+    assert.ok(!contents.includes(import.meta.dirname.replace(/devnet\/kubernetes\/test$/, "")));
   });
 });

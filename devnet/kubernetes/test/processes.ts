@@ -18,7 +18,7 @@ export async function eventually(what: string, holds: () => unknown, everyMs = 3
   throw new Error(`not within ${LIMIT_SECONDS} s: ${what}`, { cause });
 }
 
-/** Runs code in a process that a test can kill. Its imports are relative to `kubernetes/src`. */
+/** Runs code in a process that a test can kill. Its imports are relative to `devnet/kubernetes/src`. */
 export function runElsewhere(code: string) {
   return spawn(process.execPath, ["--input-type=module", "--eval", code], {
     cwd: new URL("../src", import.meta.url),

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
-import { type LocalProcess, startDetached } from "../processes.ts";
+import { type LocalProcess, startDetached } from "../../../cli/src/processes.ts";
 import { freePort, untilReady } from "./processes.ts";
 import type { LocalAccount } from "./state.ts";
 

@@ -5,7 +5,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { acquireLock } from "@dekuper/kubernetes";
-import { startDetached } from "../processes.ts";
+import { startDetached } from "../../../cli/src/processes.ts";
 import { repositoryRoot, runNode } from "./deploy.ts";
 import { freePort, untilReady } from "./processes.ts";
 import type { Progress } from "./progress.ts";
@@ -18,7 +18,7 @@ const LOCK_MS = 30 * 60_000;
 const START_MS = 180_000;
 const NEXT_ENV = { NEXT_TELEMETRY_DISABLED: "1", NODE_ENV: "production" } as const;
 /** What the build is made from. */
-const SOURCES = ["frontend", "protocol", "client", "package-lock.json"];
+const SOURCES = ["frontend", "packages", "package-lock.json"];
 
 /** Builds the dApp if its sources have changed, and serves it on a free port of loopback. */
 export async function startDapp(

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { stopCluster } from "@dekuper/kubernetes";
-import { runsFolder } from "../folders.ts";
-import { backgroundIn } from "../running/keeping.ts";
+import { runsFolder } from "../../../cli/src/folders.ts";
+import { backgroundIn } from "../../../cli/src/running/keeping.ts";
 import { clearCluster } from "./external-cluster.ts";
 import { stopProcess } from "./processes.ts";
 import type { Progress } from "./progress.ts";

@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import { DekuperError } from "@dekuper/protocol";
-import { isAlive, type LocalProcess } from "../processes.ts";
+import { isAlive, type LocalProcess } from "../../../cli/src/processes.ts";
 
 /** Ends a process of `startDetached` with SIGTERM, and with SIGKILL after `graceMs`. Never affects other processes. */
 export async function stopProcess(target: LocalProcess, graceMs = 12_000): Promise<void> {

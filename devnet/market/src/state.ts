@@ -5,9 +5,9 @@ import { readRecord, writeRecord } from "@dekuper/client/node";
 import { DekuperError, type Network } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
-import { runsFolder } from "../folders.ts";
-import type { LocalProcess } from "../processes.ts";
-import { writeWhole } from "../write-whole.ts";
+import { runsFolder } from "../../../cli/src/folders.ts";
+import type { LocalProcess } from "../../../cli/src/processes.ts";
+import { writeWhole } from "../../../cli/src/write-whole.ts";
 
 /** An account of the local network. Its key lies in the state folder, which only this user can read. */
 export interface LocalAccount {

@@ -3,7 +3,7 @@ import { createMarket, walletClientOf } from "@dekuper/client";
 import { DekuperError, type Network } from "@dekuper/protocol";
 import { createPublicClient, type Hex, http } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
-import { isAlive } from "../processes.ts";
+import { isAlive } from "../../../cli/src/processes.ts";
 import { DEV_DEPLOYER, mineEverySecond, startChain } from "./chain.ts";
 import { type ClusterSource, openClusters } from "./clusters.ts";
 import { deployMarket } from "./deploy.ts";

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { isAlive } from "../processes.ts";
+import { isAlive } from "../../../cli/src/processes.ts";
 import type { Progress } from "./progress.ts";
 import type { NetworkState } from "./state.ts";
 

@@ -11,7 +11,7 @@ import {
 } from "@dekuper/protocol";
 import { type Hex, hexToBytes } from "viem";
 import { connectThreads } from "../part-server/thread-calls.ts";
-import { writeSynced } from "../peer/write-synced.ts";
+import { writeSynced } from "../store/write-synced.ts";
 import { untilDone } from "./content.ts";
 import { type Get, publicGet, Unfit } from "./get.ts";
 import { type Pieces, type StoredFile, takeIn } from "./intake.ts";

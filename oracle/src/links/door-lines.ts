@@ -32,7 +32,7 @@ const RELEASED_FEATURES = ["pipe", "control", "measure"] as const;
 /** What this daemon asks of its door. */
 export const NEEDED_FEATURES: readonly string[] = RELEASED_FEATURES;
 
-/** A line that the door writes: see internet/README.md. */
+/** A line that the door writes: see agent/internal/net/README.md. */
 export const doorLineSchema = z.union([
   z.object({ port: z.int(), features: z.array(z.string()).default([...RELEASED_FEATURES]) }),
   z.object({ lease: z.string(), links: z.array(doorLinkSchema) }),

@@ -19,7 +19,7 @@ import {
 } from "@dekuper/protocol/thread";
 import type { Address } from "viem";
 import { Shares } from "../peer/limits/shares.ts";
-import { writeSynced } from "../peer/write-synced.ts";
+import { writeSynced } from "../store/write-synced.ts";
 import { partKeyOf } from "./keys.ts";
 import { connectThreads } from "./thread-calls.ts";
 

@@ -11,8 +11,8 @@ import type {
 } from "@dekuper/protocol";
 import type { Address } from "viem";
 
-export type { BlobStore } from "./blob-store.ts";
-export type { LogStore } from "./log-store.ts";
+export type { BlobStore } from "../store/blob-store.ts";
+export type { LogStore } from "../store/log-store.ts";
 export type { PeerNode } from "./peer-node.ts";
 export type { DirectoryNode, PeerDirectory, Presence };
 

@@ -2,8 +2,8 @@ import { join } from "node:path";
 import { downloadTables } from "../downloads/file-cache.ts";
 import type { Tables } from "../journal/database.ts";
 import { journal } from "../journal/schema.ts";
-import { logTables } from "../peer/log-store.ts";
-import { partTables } from "../peer/part-index.ts";
+import { logTables } from "../store/log-store.ts";
+import { partTables } from "../store/part-index.ts";
 
 /** Returns every database of a state folder, and the folder in which it lies. */
 export function databasesIn(

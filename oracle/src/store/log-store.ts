@@ -1,7 +1,7 @@
 import { EventEmitter, once } from "node:events";
 import { Database, type Tables } from "../journal/database.ts";
 import { open, seal } from "../journal/sealed.ts";
-import type { LogId, LogSource } from "./peer.ts";
+import type { LogId, LogSource } from "../peer/peer.ts";
 
 /** What is kept of a long log, in bytes. */
 export interface LogBounds {

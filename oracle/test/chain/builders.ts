@@ -1,6 +1,6 @@
 import type { TestContext } from "node:test";
 import type { Deployment } from "@dekuper/protocol";
-import { deployment } from "../../../protocol/test/builders.ts";
+import { deployment } from "../../../packages/protocol/test/builders.ts";
 import { ChainReader, type ChainReaderOptions } from "../../src/chain/reader.ts";
 import type { FakeChain } from "./fake-chain.ts";
 import { RpcServer } from "./rpc-server.ts";

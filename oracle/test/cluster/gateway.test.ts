@@ -82,7 +82,10 @@ describe("the gateway of a lease", () => {
   });
 
   it("checks the same addresses as its policy", () => {
-    const text = readFileSync(new URL("../../../internet/gateway/closed.txt", import.meta.url), "utf8");
+    const text = readFileSync(
+      new URL("../../../agent/internal/net/gateway/closed.txt", import.meta.url),
+      "utf8",
+    );
     assert.deepEqual(text.match(/^[0-9a-f].*?(?= )/gm), closedAddresses);
   });
 

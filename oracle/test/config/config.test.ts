@@ -7,8 +7,8 @@ import { DekuperError } from "@dekuper/protocol";
 import { Secret } from "@dekuper/protocol/node";
 import { pino } from "pino";
 import { stringify } from "yaml";
-import { deployment } from "../../../protocol/test/builders.ts";
-import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import { deployment } from "../../../packages/protocol/test/builders.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { loadConfig, networkOf, parseConfig } from "../../src/config/load.ts";
 
 const minimal = {

@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { Findings } from "./in-own-internet.ts";
 
 const SITE = "93.184.215.14";

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type InputLinks, type RemoteInput, TaskKey } from "@dekuper/protocol";
 import { type Address, hexToBytes } from "viem";
 import { type DownloadStanding, Downloads } from "../../src/downloads/downloads.ts";
-import { createBlobStore } from "../../src/peer/blob-store.ts";
+import { createBlobStore } from "../../src/store/blob-store.ts";
 import { readTree } from "../trees.ts";
 
 export interface Findings {

@@ -8,7 +8,7 @@ import { after } from "node:test";
 import { fileURLToPath } from "node:url";
 import { clusterStatus, defaultCacheDir, type RunningCluster, startCluster } from "@dekuper/kubernetes";
 import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
-import { kubectl as runKubectl } from "../../../kubernetes/test/integration/cluster-fixture.ts";
+import { kubectl as runKubectl } from "../../../devnet/kubernetes/test/integration/cluster-fixture.ts";
 
 /** GPUs that the node says it has. */
 export const simulatedGpus = { count: 2, product: "NVIDIA-H100-80GB-HBM3", memoryMiB: 81_559 } as const;

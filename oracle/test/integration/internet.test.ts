@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { openInternet, SITE, type TestInternet } from "../../../kubernetes/test/internet/internet.ts";
+import { openInternet, SITE, type TestInternet } from "../../../devnet/kubernetes/test/internet/internet.ts";
 import { namespaceOf } from "../../src/cluster/objects/names.ts";
 import { cluster, kubectl } from "./embedded-cluster.ts";
 import { aLease, driver, inPod, logOf, look, runToEnd, sh, start } from "./leases.ts";

@@ -1,7 +1,7 @@
-import { clusterLayout } from "../../../kubernetes/src/layout.ts";
-import { lockHolder } from "../../../kubernetes/src/machine/file-lock.ts";
-import { signalProcess } from "../../../kubernetes/src/machine/processes.ts";
-import { withoutFilter } from "../../../kubernetes/test/integration/isolation.ts";
+import { clusterLayout } from "../../../devnet/kubernetes/src/layout.ts";
+import { lockHolder } from "../../../devnet/kubernetes/src/machine/file-lock.ts";
+import { signalProcess } from "../../../devnet/kubernetes/src/machine/processes.ts";
+import { withoutFilter } from "../../../devnet/kubernetes/test/integration/isolation.ts";
 import { cluster } from "./embedded-cluster.ts";
 
 /**

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { clusterStatus } from "@dekuper/kubernetes";
 import type { RegistryLogin } from "@dekuper/protocol";
-import { writeBusyboxLayer } from "../../../kubernetes/src/images/busybox-layer.ts";
-import { writeOciArchive } from "../../../kubernetes/src/images/oci-archive.ts";
-import { clusterLayout } from "../../../kubernetes/src/layout.ts";
-import { inNetworkNamespace } from "../../../kubernetes/src/network/network.ts";
+import { writeBusyboxLayer } from "../../../devnet/kubernetes/src/images/busybox-layer.ts";
+import { writeOciArchive } from "../../../devnet/kubernetes/src/images/oci-archive.ts";
+import { clusterLayout } from "../../../devnet/kubernetes/src/layout.ts";
+import { inNetworkNamespace } from "../../../devnet/kubernetes/src/network/network.ts";
 
 export const REGISTRY = "registry.example.org:5000";
 const NAME = "private";

@@ -1,5 +1,5 @@
 import { cpSync } from "node:fs";
-import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { Database } from "../../src/journal/database.ts";
 
 /** A test, or the whole file. */

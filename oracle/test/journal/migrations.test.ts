@@ -4,7 +4,7 @@ import { chmodSync, copyFileSync, cpSync, readdirSync, statSync, writeFileSync }
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import type { DekuperError } from "@dekuper/protocol";
-import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { Database, type Tables } from "../../src/journal/database.ts";
 import type { Migration } from "../../src/journal/migrations.ts";
 import { filesOf } from "./files-of.ts";

@@ -3,10 +3,10 @@ import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { DekuperError, type LeaseRef } from "@dekuper/protocol";
-import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { ClusterDriver, LogWish } from "../../src/cluster/driver.ts";
 import { LogCapture } from "../../src/lease/log-capture.ts";
-import { createLogStore } from "../../src/peer/log-store.ts";
+import { createLogStore } from "../../src/store/log-store.ts";
 import { bytes32 } from "../journal/builders.ts";
 import { until } from "../until.ts";
 

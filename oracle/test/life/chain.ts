@@ -1,5 +1,5 @@
 import { after } from "node:test";
-import { startTestChain } from "../../../client/test/chain.ts";
+import { startTestChain } from "../../../packages/client/test/chain.ts";
 
 /** The chain that all tests of a file share. */
 export const chain = await startTestChain();

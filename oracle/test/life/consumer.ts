@@ -16,7 +16,7 @@ import {
 import { envelopeOf, type RunStatus, type TaskFile, taskIdOf } from "@dekuper/protocol";
 import { tcp } from "@libp2p/tcp";
 import { type Address, bytesToHex, type Hex } from "viem";
-import { sendTask } from "../../../client/src/data/send.ts";
+import { sendTask } from "../../../packages/client/src/data/send.ts";
 import { chain } from "./chain.ts";
 
 /** Tries again until the node answers: it may be down. */

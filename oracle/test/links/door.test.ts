@@ -1,4 +1,4 @@
-/** The daemon's side of the real program. What happens on the wire is tested in `internet/door`. */
+/** The daemon's side of the real program. What happens on the wire is tested in `agent/internal/net/door`. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";

@@ -12,7 +12,7 @@ import {
 } from "@dekuper/protocol";
 import { parseEther } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
-import { sendAs, type TestAccount } from "../../../client/test/chain.ts";
+import { sendAs, type TestAccount } from "../../../packages/client/test/chain.ts";
 import { systemClock } from "../../src/chain/clock.ts";
 import { ChainReader } from "../../src/chain/reader.ts";
 import type { LeaseObservation } from "../../src/cluster/driver.ts";

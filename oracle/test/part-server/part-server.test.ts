@@ -10,10 +10,10 @@ import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { openPartLine } from "@dekuper/client/node";
 import { type AnswerOf, MAX_SEALED_BYTES } from "@dekuper/protocol";
 import { type Address, getAddress, type Hex } from "viem";
-import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { type PartServer, startPartServer } from "../../src/part-server/server.ts";
-import { createBlobStore } from "../../src/peer/blob-store.ts";
 import type { ReadPolicy } from "../../src/peer/peer.ts";
+import { createBlobStore } from "../../src/store/blob-store.ts";
 import { aPart, type TestPart, taskIdOf } from "../peer/network.ts";
 
 const owner = getAddress(`0x${"11".repeat(20)}`);

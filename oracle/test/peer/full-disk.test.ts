@@ -4,10 +4,10 @@ import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { after, before, describe, it } from "node:test";
-import { scratchFolder } from "../../../protocol/test/scratch.ts";
-import { createBlobStore } from "../../src/peer/blob-store.ts";
-import { createLogStore } from "../../src/peer/log-store.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { BlobStore } from "../../src/peer/peer.ts";
+import { createBlobStore } from "../../src/store/blob-store.ts";
+import { createLogStore } from "../../src/store/log-store.ts";
 import { aPart, type TestPart, taskIdOf } from "./network.ts";
 
 // A small disk is a mount: that takes root, as the embedded cluster does.

@@ -13,13 +13,13 @@ import {
 } from "@dekuper/protocol";
 import { type Address, getAddress, type Hex } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
-import { deployment } from "../../../protocol/test/builders.ts";
-import { scratchFolder } from "../../../protocol/test/scratch.ts";
-import { type BlobQuotas, createBlobStore } from "../../src/peer/blob-store.ts";
-import { createLogStore } from "../../src/peer/log-store.ts";
+import { deployment } from "../../../packages/protocol/test/builders.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { CountPeer, PeerCounter, PeerLimits } from "../../src/peer/options.ts";
 import type { Answers, Sessions } from "../../src/peer/peer.ts";
 import { createPeerNode } from "../../src/peer/peer-node.ts";
+import { type BlobQuotas, createBlobStore } from "../../src/store/blob-store.ts";
+import { createLogStore } from "../../src/store/log-store.ts";
 import { until } from "../until.ts";
 
 export { deployment };

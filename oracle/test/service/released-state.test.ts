@@ -4,17 +4,17 @@ import { join, relative } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { describe, it } from "node:test";
 import { digestOf } from "@dekuper/protocol";
-import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { FileCache } from "../../src/downloads/file-cache.ts";
 import { BACKUP_KEPT_MS } from "../../src/journal/backups.ts";
 import { Database, type Row } from "../../src/journal/database.ts";
 import { fromJson } from "../../src/journal/json.ts";
 import { LeaseJournal, type LeaseRecord } from "../../src/journal/leases.ts";
 import { type JournalledTransaction, TransactionJournal } from "../../src/journal/transactions.ts";
-import { createBlobStore } from "../../src/peer/blob-store.ts";
-import { createLogStore } from "../../src/peer/log-store.ts";
 import { databasesIn } from "../../src/service/databases.ts";
 import { openStateFolder } from "../../src/service/state-folder.ts";
+import { createBlobStore } from "../../src/store/blob-store.ts";
+import { createLogStore } from "../../src/store/log-store.ts";
 import { filesOf } from "../journal/files-of.ts";
 
 /** A folder for each release: dumps of the databases that its code wrote, and what its readers returned for them. */

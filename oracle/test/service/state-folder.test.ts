@@ -4,7 +4,7 @@ import { readdirSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { after, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
-import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { openStateFolder } from "../../src/service/state-folder.ts";
 
 const program = fileURLToPath(new URL("./hold-state-folder.ts", import.meta.url));

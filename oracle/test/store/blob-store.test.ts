@@ -7,11 +7,11 @@ import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { type Digest, MAX_SEALED_BYTES } from "@dekuper/protocol";
-import { scratchFolder } from "../../../protocol/test/scratch.ts";
-import { type BlobQuotas, createBlobStore } from "../../src/peer/blob-store.ts";
-import { createLogStore } from "../../src/peer/log-store.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { BlobStore } from "../../src/peer/peer.ts";
-import { aPart, type TestPart, taskIdOf } from "./network.ts";
+import { type BlobQuotas, createBlobStore } from "../../src/store/blob-store.ts";
+import { createLogStore } from "../../src/store/log-store.ts";
+import { aPart, type TestPart, taskIdOf } from "../peer/network.ts";
 
 let now = 1_000_000;
 async function aStore(quotas: Partial<BlobQuotas> = {}, dir = scratchFolder()): Promise<BlobStore> {

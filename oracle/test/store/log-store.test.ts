@@ -3,10 +3,10 @@ import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { describe, it } from "node:test";
-import { scratchFolder } from "../../../protocol/test/scratch.ts";
-import { createLogStore } from "../../src/peer/log-store.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { LogId, LogStore } from "../../src/peer/peer.ts";
-import { taskIdOf } from "./network.ts";
+import { createLogStore } from "../../src/store/log-store.ts";
+import { taskIdOf } from "../peer/network.ts";
 
 const DAY = 86_400;
 const secret = Buffer.alloc(32, 7);

@@ -1,8 +1,8 @@
 /** A process that puts parts and appends to a log, and tells how far it has come, until it is killed. Argument: the folder. */
 import { createHash } from "node:crypto";
 import { join } from "node:path";
-import { createBlobStore } from "../../src/peer/blob-store.ts";
-import { createLogStore } from "../../src/peer/log-store.ts";
+import { createBlobStore } from "../../src/store/blob-store.ts";
+import { createLogStore } from "../../src/store/log-store.ts";
 
 const [dir = ""] = process.argv.slice(2);
 const parts = await createBlobStore({ dir: join(dir, "parts"), quotas: { minFreeBytes: 0 } });

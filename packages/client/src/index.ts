@@ -6,10 +6,26 @@ export {
   type Shortfall,
   shortfallOf,
   shortfallWords,
-} from "./balance.ts";
+} from "./account/balance.ts";
+export { readKeyFile, writeKeyFile } from "./account/key-file.ts";
+export {
+  deriveSpendingKey,
+  newSpendingKey,
+  runName,
+  type SpendingKey,
+  spendingKeyOf,
+} from "./account/keys.ts";
 export type { AccountInfo, Funds, TokenInfo } from "./chain/account.ts";
 export type { DepositOptions } from "./chain/deposit.ts";
 export type { LeaseState, TaskState } from "./chain/leases.ts";
+export { createMarket, type Market } from "./chain/market.ts";
+export {
+  chainOf,
+  type MarketWallet,
+  parseNetwork,
+  publicClientOf,
+  walletClientOf,
+} from "./chain/network-client.ts";
 export type { MarketNode, NodeDirectory } from "./chain/nodes.ts";
 export type { LeaseSummary, RunState, RunSummary } from "./chain/runs.ts";
 export type { SentTransaction } from "./chain/send.ts";
@@ -26,14 +42,11 @@ export {
   type ResultSink,
 } from "./data/sink.ts";
 export { blobFile, bytesFile } from "./data/sources.ts";
-export { type FetchedRun, fetchRun, type SignedResult } from "./fetch.ts";
-export { fetchCheckpoint } from "./fetch-checkpoint.ts";
-export { fetchLastOutput } from "./fetch-last-output.ts";
-export { type DeclinedOffer, type FoundOffer, type FoundOffers, findOffers } from "./find.ts";
-export type { InputFacts } from "./input-facts.ts";
-export { readKeyFile, writeKeyFile } from "./key-file.ts";
-export { deriveSpendingKey, newSpendingKey, runName, type SpendingKey, spendingKeyOf } from "./keys.ts";
-export { rateOfAll } from "./limits.ts";
+export { type DeclinedOffer, type FoundOffer, type FoundOffers, findOffers } from "./order/find.ts";
+export { rateOfAll } from "./order/limits.ts";
+export { findRun, type StartOptions, type StartProgress, startRun } from "./order/order.ts";
+export { type ReplaceOptions, replaceRun } from "./order/replace.ts";
+export type { Way } from "./order/ways.ts";
 export {
   type AskedKind,
   createLinks,
@@ -41,22 +54,13 @@ export {
   type LinksOptions,
   type LogPiece,
   type SessionKind,
-} from "./links.ts";
-export { listRuns, type NamedRun } from "./list-runs.ts";
-export { createMarket, type Market } from "./market.ts";
-export { type MissingNetwork, missingNetworkOf, networkWords } from "./missing-network.ts";
-export {
-  chainOf,
-  type MarketWallet,
-  parseNetwork,
-  publicClientOf,
-  walletClientOf,
-} from "./network-client.ts";
-export { findRun, type StartOptions, type StartProgress, startRun } from "./order.ts";
-export { commandWords, warningsOf } from "./preview.ts";
-export { type ReplaceOptions, replaceRun } from "./replace.ts";
+} from "./peer/links.ts";
+export { type FetchedRun, fetchRun, type SignedResult } from "./results/fetch.ts";
+export { fetchCheckpoint } from "./results/fetch-checkpoint.ts";
+export { fetchLastOutput } from "./results/fetch-last-output.ts";
 export { findSavedWork, type SavedWork, type SavedWorkOptions } from "./resume/find-saved.ts";
 export { type ResumeFacts, type ResumeOptions, resumeTask } from "./resume/resume-task.ts";
+export { listRuns, type NamedRun } from "./runs/list-runs.ts";
 export {
   type HiredLease,
   type LeaseAt,
@@ -65,24 +69,30 @@ export {
   type RunRef,
   type RunStore,
   workersOf,
-} from "./run.ts";
-export { type EarlierRuns, type RunInputs, runInputsOf } from "./run-inputs.ts";
-export { decodeRun, encodeRun, type ListableRuns, readableRuns } from "./run-record.ts";
-export { isSameWork, type Work } from "./same-work.ts";
+} from "./runs/run.ts";
+export { decodeRun, encodeRun, type ListableRuns, readableRuns } from "./runs/run-record.ts";
 export { lineWords, statementCsv } from "./statement/render.ts";
 export type { PayLine, Period, Statement, StatementLine, TransferLine } from "./statement/statement.ts";
-export { imageOf, type PreparedTask, prepareTask, type TaskWarning } from "./task.ts";
+export type { InputFacts } from "./task/input-facts.ts";
+export { type MissingNetwork, missingNetworkOf, networkWords } from "./task/missing-network.ts";
+export { commandWords, warningsOf } from "./task/preview.ts";
+export { type EarlierRuns, type RunInputs, runInputsOf } from "./task/run-inputs.ts";
+export { isSameWork, type Work } from "./task/same-work.ts";
+export { imageOf, type PreparedTask, prepareTask, type TaskWarning } from "./task/task.ts";
 export { endWords, stopWords } from "./watch/end-words.ts";
 export { stopRun } from "./watch/stop.ts";
 export { type Notice, type RunEvent, type WatchOptions, watchRun } from "./watch/watch.ts";
-export type { Way } from "./ways.ts";
 
 // Internal: these serve Dekuper's own packages. Released names stay, but new programs should not use them.
 
 /** @internal */
-export { afterStopping, shortfallOfRunning } from "./balance.ts";
+export { afterStopping, shortfallOfRunning } from "./account/balance.ts";
+/** @internal */
+export { taskKeyOf } from "./account/keys.ts";
 /** @internal */
 export { chainError } from "./chain/errors.ts";
+/** @internal */
+export { transportOf } from "./chain/network-client.ts";
 /** @internal */
 export { scriptStarter } from "./command/interpreter.ts";
 /** @internal */
@@ -92,19 +102,15 @@ export type { Restore, Restoring } from "./data/restore.ts";
 /** @internal */
 export type { EnvFiles } from "./env/task-variables.ts";
 /** @internal */
-export { taskKeyOf } from "./keys.ts";
-/** @internal */
-export { transportOf } from "./network-client.ts";
-/** @internal */
-export { decodeRecord, encodeRecord, isUnreadable, type RecordFormat } from "./record-format.ts";
-/** @internal */
-export type { ReleasedWork } from "./released-work.ts";
-/** @internal */
 export { listedPaths } from "./resume/resume-task.ts";
 /** @internal */
-export { placeOf } from "./run.ts";
+export { decodeRecord, encodeRecord, isUnreadable, type RecordFormat } from "./runs/record-format.ts";
 /** @internal */
-export { imageNameOf } from "./task.ts";
+export { placeOf } from "./runs/run.ts";
+/** @internal */
+export type { ReleasedWork } from "./task/released-work.ts";
+/** @internal */
+export { imageNameOf } from "./task/task.ts";
 /** @internal */
 export { FOLLOWED_LOGS } from "./watch/logs.ts";
 /** @internal */

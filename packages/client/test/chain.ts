@@ -15,11 +15,11 @@ import {
 import { demoDollarAbi, type Network, taskRegistryAbi } from "@dekuper/protocol";
 import { type Address, createTestClient, http, parseEther, type TestClient } from "viem";
 import { type PrivateKeyAccount, privateKeyToAccount } from "viem/accounts";
-import { anvil, DEV_DEPLOYER, rpc } from "../../cli/src/network/chain.ts";
-import { freePort } from "../../cli/src/network/processes.ts";
+import { anvil, DEV_DEPLOYER, rpc } from "../../../devnet/market/src/chain.ts";
+import { freePort } from "../../../devnet/market/src/processes.ts";
 import { aNetwork } from "./builders.ts";
 
-const root = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
+const root = join(dirname(fileURLToPath(import.meta.url)), "..", "..", "..");
 const DEPLOYER = DEV_DEPLOYER.privateKey;
 /** Fee of the test market, hundredths of a percent. */
 const FEE_BPS = 100;

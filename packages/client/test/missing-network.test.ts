@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { TaskSpec } from "@dekuper/protocol";
-import { missingNetworkOf } from "../src/missing-network.ts";
+import { missingNetworkOf } from "../src/task/missing-network.ts";
 import { folderOf } from "./bundle-builder.ts";
 
 type Task = Partial<Pick<TaskSpec, "setup" | "env" | "network">>;

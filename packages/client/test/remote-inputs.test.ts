@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { closedTo, destinationsOf, parseTaskFile, remoteInputsSchema } from "@dekuper/protocol";
-import { remoteInputsOf } from "../src/remote-inputs.ts";
+import { remoteInputsOf } from "../src/task/remote-inputs.ts";
 
 const commit = "0123456789abcdef0123456789abcdef01234567";
 const digest = "ab".repeat(32);

@@ -1,8 +1,8 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import { freePort } from "../../cli/src/network/processes.ts";
-import { pythonPrograms } from "../../scripts/python-programs.ts";
+import { freePort } from "../../../devnet/market/src/processes.ts";
+import { pythonPrograms } from "../../../scripts/python-programs.ts";
 
 /** An S3 on this machine. */
 export interface S3Server {

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { bytesFile, isSameWork, newSpendingKey, type PreparedTask, prepareTask } from "@dekuper/client";
 import { parseTaskFile, type SourceFolder, type TaskSpec } from "@dekuper/protocol";
 import { zeroHash } from "viem";
-import { taskOfRun } from "../src/same-work.ts";
+import { taskOfRun } from "../src/task/same-work.ts";
 import { aNetwork } from "./builders.ts";
 
 const settings = { network: aNetwork(), token: { symbol: "dUSD", decimals: 6 }, key: newSpendingKey() };

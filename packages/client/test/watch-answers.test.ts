@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { type RunEvent, watchRun } from "@dekuper/client";
 import { DekuperError, type ErrorCode, type RunStatus } from "@dekuper/protocol";
-import { handOver } from "../src/hand-over.ts";
+import { handOver } from "../src/order/hand-over.ts";
 import { wholeStatus } from "../src/watch/whole-status.ts";
 import { aRun, aSpec } from "./builders.ts";
 import { key, linksOf, marketOf, over, run, running, taskId } from "./watch-builders.ts";

@@ -3,7 +3,57 @@ export { demoDollarAbi } from "./abi/demoDollar.ts";
 export { nodeRegistryAbi } from "./abi/nodeRegistry.ts";
 export { paymentEscrowAbi } from "./abi/paymentEscrow.ts";
 export { taskRegistryAbi } from "./abi/taskRegistry.ts";
-export { toJson } from "./canonical-json.ts";
+export { toJson } from "./base/canonical-json.ts";
+export { type Digest, digestOf } from "./base/digest.ts";
+export { catalogue, type ErrorCode, type ErrorEntry } from "./base/error-catalogue.ts";
+export { DekuperError, type ErrorDetails, isDekuperError } from "./base/errors.ts";
+export {
+  formatAmount,
+  formatBytes,
+  formatSeconds,
+  MAX_WORKERS,
+  parseAmount,
+  parseBytes,
+  parseMiB,
+  parseSeconds,
+} from "./base/units.ts";
+export { type Deployment, deploymentSchema, type Network, networkSchema } from "./chain/deployment.ts";
+export { formatCost, formatMoney, type Token } from "./chain/format-money.ts";
+export { costOf, type Rates, rateOf, TOKEN_DECIMALS } from "./chain/money.ts";
+export { decodeNodeOffer, type NodeOffer } from "./chain/offer.ts";
+export {
+  HAND_OVER_SECONDS,
+  KEPT_FETCHED_SECONDS,
+  KEPT_SECONDS,
+  MAX_LEASES,
+  MIN_SECONDS,
+  type Order,
+  PREPAID_SECONDS,
+  taskIdOf,
+} from "./chain/order.ts";
+export type { Quote } from "./chain/quote.ts";
+export {
+  isKnownOutcome,
+  type KnownOutcome,
+  type Outcome,
+  outcomes,
+  type ResultStatement,
+  resultDigest,
+  resultSigner,
+  resultTypedData,
+} from "./chain/result.ts";
+export type { SigningDomain } from "./chain/typed-data.ts";
+export type { SourceFile, SourceFolder } from "./sealed/seal-tree.ts";
+export { destinationSets } from "./task/destinations.ts";
+export { type GpuWish, parseGpu } from "./task/gpu.ts";
+export { type ImageReference, parseImage, type RegistryLogin } from "./task/image.ts";
+export { METRICS_FILE, type MetricPoint, readMetrics } from "./task/metrics.ts";
+export type { RemoteInput } from "./task/remote-inputs.ts";
+export { type Isolation, isolationClasses, type Machine, type Resources } from "./task/resources.ts";
+export { type Envelope, envelopeOf, type RunInput, specDigest, type TaskSpec } from "./task/spec.ts";
+export { type Template, type TemplateName, templateNames, templates } from "./task/templates.ts";
+export { parseTaskFile } from "./task-file/read.ts";
+export { type TaskFile, taskFileJsonSchema, taskFileSchema } from "./task-file/task-file.ts";
 export {
   type AnswerOf,
   type BundleInfo,
@@ -17,152 +67,35 @@ export {
   runPhases,
   type WorkerState,
   workerStates,
-} from "./channels.ts";
-export { type Deployment, deploymentSchema, type Network, networkSchema } from "./deployment.ts";
-export { destinationSets } from "./destinations.ts";
-export { type Digest, digestOf } from "./digest.ts";
-export { catalogue, type ErrorCode, type ErrorEntry } from "./error-catalogue.ts";
-export { DekuperError, type ErrorDetails, isDekuperError } from "./errors.ts";
-export { FEATURES, type Feature, featureWords, missingFeatures } from "./features.ts";
-export { formatCost, formatMoney, type Token } from "./format-money.ts";
-export { type GpuWish, parseGpu } from "./gpu.ts";
-export type { Heartbeat } from "./heartbeat.ts";
-export type { Presence } from "./heartbeat-book.ts";
-export { type ImageReference, parseImage, type RegistryLogin } from "./image.ts";
-export { METRICS_FILE, type MetricPoint, readMetrics } from "./metrics.ts";
-export { costOf, type Rates, rateOf, TOKEN_DECIMALS } from "./money.ts";
-export { decodeNodeOffer, type NodeOffer } from "./offer.ts";
-export {
-  HAND_OVER_SECONDS,
-  KEPT_FETCHED_SECONDS,
-  KEPT_SECONDS,
-  MAX_LEASES,
-  MIN_SECONDS,
-  type Order,
-  PREPAID_SECONDS,
-  taskIdOf,
-} from "./order.ts";
-export type { Quote } from "./quote.ts";
-export { refusalWords } from "./refusals.ts";
-export type { RemoteInput } from "./remote-inputs.ts";
-export { type Isolation, isolationClasses, type Machine, type Resources } from "./resources.ts";
-export {
-  isKnownOutcome,
-  type KnownOutcome,
-  type Outcome,
-  outcomes,
-  type ResultStatement,
-  resultDigest,
-  resultSigner,
-  resultTypedData,
-} from "./result.ts";
-export type { SourceFile, SourceFolder } from "./seal-tree.ts";
-export type { SiteLink } from "./sites.ts";
-export { type Envelope, envelopeOf, type RunInput, specDigest, type TaskSpec } from "./spec.ts";
-export { parseTaskFile } from "./task-file/read.ts";
-export { type TaskFile, taskFileJsonSchema, taskFileSchema } from "./task-file.ts";
-export { type Template, type TemplateName, templateNames, templates } from "./templates.ts";
-export type { SigningDomain } from "./typed-data.ts";
-export {
-  formatAmount,
-  formatBytes,
-  formatSeconds,
-  MAX_WORKERS,
-  parseAmount,
-  parseBytes,
-  parseMiB,
-  parseSeconds,
-} from "./units.ts";
-export { type SessionPiece, type TerminalSize, WorkerSession } from "./worker-session.ts";
-export { busyCpus, type WorkerStats } from "./worker-stats.ts";
+} from "./wire/channels.ts";
+export { FEATURES, type Feature, featureWords, missingFeatures } from "./wire/features.ts";
+export type { Heartbeat } from "./wire/heartbeat.ts";
+export type { Presence } from "./wire/heartbeat-book.ts";
+export { refusalWords } from "./wire/refusals.ts";
+export type { SiteLink } from "./wire/sites.ts";
+export { type SessionPiece, type TerminalSize, WorkerSession } from "./wire/worker-session.ts";
+export { busyCpus, type WorkerStats } from "./wire/worker-stats.ts";
 
 // Internal: these serve Dekuper's own packages. Released names stay, but new programs should not use them.
 
 /** @internal */
-export { canonicalJson, parseJson, tryParseJson } from "./canonical-json.ts";
+export { canonicalJson, parseJson, tryParseJson } from "./base/canonical-json.ts";
 /** @internal */
-export {
-  ask,
-  callGet,
-  callLogs,
-  callPut,
-  checkRequest,
-  decodeAnswer,
-  decodeRequest,
-  encodeAnswer,
-  encodeFailure,
-  encodeRequest,
-  MAX_LOG_FRAME_BYTES,
-} from "./channel-calls.ts";
+export { address as addressSchema } from "./base/codecs.ts";
 /** @internal */
-export { channelName, channelNames, whoMustUpgrade } from "./channel-names.ts";
+export { saltedDigest } from "./base/digest.ts";
 /** @internal */
-export {
-  channels,
-  isAbsent,
-  MAX_HEADER_BYTES,
-  MAX_SECRETS,
-  PREPARED_SECONDS,
-  requestBytesOf,
-} from "./channels.ts";
+export { inParallel } from "./base/in-parallel.ts";
 /** @internal */
-export { address as addressSchema } from "./codecs.ts";
+export { AMOUNT, formatMiB, parseProviders, parseVCpus, parseWorkers, unreadable } from "./base/units.ts";
 /** @internal */
-export {
-  closedTo,
-  DESTINATIONS,
-  destinationSchema,
-  destinationsSchema,
-  MAX_DESTINATIONS,
-  namesOf,
-} from "./destinations.ts";
+export { formatNumber } from "./chain/format-money.ts";
 /** @internal */
-export { saltedDigest } from "./digest.ts";
+export { worth } from "./chain/money.ts";
 /** @internal */
-export { type DirectoryNode, dialAddress, type PeerDirectory } from "./directory.ts";
+export { encodeNodeOffer, MAX_OFFER_BYTES, nodeOfferSchema } from "./chain/offer.ts";
 /** @internal */
-export { isNewerRelease, lacksFeatures, newerThanThis, nodeTooOld } from "./features.ts";
-/** @internal */
-export { formatNumber } from "./format-money.ts";
-/** @internal */
-export { type ByteStream, encodeFrame, FramedStream, YAMUX_OPTIONS } from "./framed-stream.ts";
-/** @internal */
-export { keepGossiping } from "./gossip-streams.ts";
-/** @internal */
-export { type GpuKind, gpuModelOf, isGpuWanted } from "./gpu.ts";
-/** @internal */
-export {
-  decodeHeartbeat,
-  encodeHeartbeat,
-  HEARTBEAT_INTERVAL_MS,
-  heartbeatProblem,
-  heartbeatTopic,
-  MAX_HEARTBEAT_BYTES,
-  MAX_HEARTBEAT_SKEW_MS,
-  PRESENCE_TIMEOUT_MS,
-} from "./heartbeat.ts";
-/** @internal */
-export { HeartbeatBook, type HeartbeatVerdict, MIN_HEARTBEAT_GAP_MS } from "./heartbeat-book.ts";
-/** @internal */
-export { isImageByDigest } from "./image.ts";
-/** @internal */
-export { inParallel } from "./in-parallel.ts";
-/** @internal */
-export { linkSigner, linkTypedData } from "./link.ts";
-/** @internal */
-export { worth } from "./money.ts";
-/** @internal */
-export { addressOfPublicKey, compressedPublicKey, registryPublicKey } from "./node-key.ts";
-/** @internal */
-export { encodeNodeOffer, MAX_OFFER_BYTES, nodeOfferSchema } from "./offer.ts";
-/** @internal */
-export { CLAIM_SECONDS, hideName, orderSchema, showName } from "./order.ts";
-/** @internal */
-export { newPartMemory, PartMemory, type SharedBytes } from "./part-memory.ts";
-/** @internal */
-export { directHost, PART_SERVER_TLS, type PartServerWay, partServerTls } from "./part-server.ts";
-/** @internal */
-export { MAX_PATH_BYTES, pathProblem, staysInside } from "./path.ts";
+export { CLAIM_SECONDS, hideName, orderSchema, showName } from "./chain/order.ts";
 /** @internal */
 export {
   QUOTE_SECONDS,
@@ -171,27 +104,15 @@ export {
   quoteSigner,
   quoteTypedData,
   signedQuote,
-} from "./quote.ts";
+} from "./chain/quote.ts";
 /** @internal */
-export { isPassing } from "./refusals.ts";
+export { resultStatementSchema } from "./chain/result.ts";
 /** @internal */
-export {
-  destinationsOf,
-  type InputLinks,
-  inputLinksSchema,
-  isRemote,
-  MAX_LINK_BYTES,
-  needsLinks,
-  needsToken,
-  privateBytesOf,
-  remoteInputsSchema,
-  type WantedLinks,
-  wantedLinksSchema,
-} from "./remote-inputs.ts";
+export { domainOf } from "./chain/typed-data.ts";
 /** @internal */
-export { type Misfit, machineSchema, misfitOf, resourcesSchema, roomFor } from "./resources.ts";
+export { newPartMemory, PartMemory, type SharedBytes } from "./sealed/part-memory.ts";
 /** @internal */
-export { resultStatementSchema } from "./result.ts";
+export { MAX_PATH_BYTES, pathProblem, staysInside } from "./sealed/path.ts";
 /** @internal */
 export {
   FolderTree,
@@ -206,47 +127,7 @@ export {
   sealTree,
   type TreePart,
   type UnnamedPart,
-} from "./seal-tree.ts";
-/** @internal */
-export {
-  doorSchema,
-  endpointSchema,
-  type LinksOffer,
-  linksOfferSchema,
-  type Measured,
-  type Member,
-  measuredSchema,
-  memberSchema,
-  ranksOfSite,
-  siteLinkSchema,
-  siteOf,
-  workersOfSite,
-} from "./sites.ts";
-/** @internal */
-export {
-  decodeSpec,
-  encodeSpec,
-  envelopeSchema,
-  fewestOf,
-  leaseSeconds,
-  MAX_GRACE_SECONDS,
-  MAX_RUN_SECONDS,
-  MAX_SPEC_BYTES,
-  RESERVED_ENV,
-  taskSpecSchema,
-} from "./spec.ts";
-/** @internal */
-export { stopLibp2p } from "./stop-libp2p.ts";
-/** @internal */
-export { withLine } from "./task-file/read.ts";
-/** @internal */
-export {
-  environmentOf,
-  isListOfLines,
-  isVariableName,
-  MAX_TASK_FILE_BYTES,
-  tooLargeError,
-} from "./task-file.ts";
+} from "./sealed/seal-tree.ts";
 /** @internal */
 export {
   MAX_PART_BYTES,
@@ -256,7 +137,7 @@ export {
   sealedSalt,
   sealedSize,
   TaskKey,
-} from "./task-key.ts";
+} from "./sealed/task-key.ts";
 /** @internal */
 export {
   type Bundle,
@@ -273,12 +154,131 @@ export {
   type TreeFile,
   type TreeIndex,
   type TreeRoot,
-} from "./tree.ts";
+} from "./sealed/tree.ts";
 /** @internal */
-export { domainOf } from "./typed-data.ts";
+export {
+  closedTo,
+  DESTINATIONS,
+  destinationSchema,
+  destinationsSchema,
+  MAX_DESTINATIONS,
+  namesOf,
+} from "./task/destinations.ts";
 /** @internal */
-export { AMOUNT, formatMiB, parseProviders, parseVCpus, parseWorkers, unreadable } from "./units.ts";
+export { type GpuKind, gpuModelOf, isGpuWanted } from "./task/gpu.ts";
 /** @internal */
-export { type SessionStream, sessionFrame, sessionStreams } from "./worker-session.ts";
+export { isImageByDigest } from "./task/image.ts";
 /** @internal */
-export { workerStatsSchema } from "./worker-stats.ts";
+export {
+  destinationsOf,
+  type InputLinks,
+  inputLinksSchema,
+  isRemote,
+  MAX_LINK_BYTES,
+  needsLinks,
+  needsToken,
+  privateBytesOf,
+  remoteInputsSchema,
+  type WantedLinks,
+  wantedLinksSchema,
+} from "./task/remote-inputs.ts";
+/** @internal */
+export { type Misfit, machineSchema, misfitOf, resourcesSchema, roomFor } from "./task/resources.ts";
+/** @internal */
+export {
+  decodeSpec,
+  encodeSpec,
+  envelopeSchema,
+  fewestOf,
+  leaseSeconds,
+  MAX_GRACE_SECONDS,
+  MAX_RUN_SECONDS,
+  MAX_SPEC_BYTES,
+  RESERVED_ENV,
+  taskSpecSchema,
+} from "./task/spec.ts";
+/** @internal */
+export { withLine } from "./task-file/read.ts";
+/** @internal */
+export {
+  environmentOf,
+  isListOfLines,
+  isVariableName,
+  MAX_TASK_FILE_BYTES,
+  tooLargeError,
+} from "./task-file/task-file.ts";
+/** @internal */
+export {
+  ask,
+  callGet,
+  callLogs,
+  callPut,
+  checkRequest,
+  decodeAnswer,
+  decodeRequest,
+  encodeAnswer,
+  encodeFailure,
+  encodeRequest,
+  MAX_LOG_FRAME_BYTES,
+} from "./wire/channel-calls.ts";
+/** @internal */
+export { channelName, channelNames, whoMustUpgrade } from "./wire/channel-names.ts";
+/** @internal */
+export {
+  channels,
+  isAbsent,
+  MAX_HEADER_BYTES,
+  MAX_SECRETS,
+  PREPARED_SECONDS,
+  requestBytesOf,
+} from "./wire/channels.ts";
+/** @internal */
+export { type DirectoryNode, dialAddress, type PeerDirectory } from "./wire/directory.ts";
+/** @internal */
+export { isNewerRelease, lacksFeatures, newerThanThis, nodeTooOld } from "./wire/features.ts";
+/** @internal */
+export { type ByteStream, encodeFrame, FramedStream, YAMUX_OPTIONS } from "./wire/framed-stream.ts";
+/** @internal */
+export { keepGossiping } from "./wire/gossip-streams.ts";
+/** @internal */
+export {
+  decodeHeartbeat,
+  encodeHeartbeat,
+  HEARTBEAT_INTERVAL_MS,
+  heartbeatProblem,
+  heartbeatTopic,
+  MAX_HEARTBEAT_BYTES,
+  MAX_HEARTBEAT_SKEW_MS,
+  PRESENCE_TIMEOUT_MS,
+} from "./wire/heartbeat.ts";
+/** @internal */
+export { HeartbeatBook, type HeartbeatVerdict, MIN_HEARTBEAT_GAP_MS } from "./wire/heartbeat-book.ts";
+/** @internal */
+export { linkSigner, linkTypedData } from "./wire/link.ts";
+/** @internal */
+export { addressOfPublicKey, compressedPublicKey, registryPublicKey } from "./wire/node-key.ts";
+/** @internal */
+export { directHost, PART_SERVER_TLS, type PartServerWay, partServerTls } from "./wire/part-server.ts";
+/** @internal */
+export { isPassing } from "./wire/refusals.ts";
+/** @internal */
+export {
+  doorSchema,
+  endpointSchema,
+  type LinksOffer,
+  linksOfferSchema,
+  type Measured,
+  type Member,
+  measuredSchema,
+  memberSchema,
+  ranksOfSite,
+  siteLinkSchema,
+  siteOf,
+  workersOfSite,
+} from "./wire/sites.ts";
+/** @internal */
+export { stopLibp2p } from "./wire/stop-libp2p.ts";
+/** @internal */
+export { type SessionStream, sessionFrame, sessionStreams } from "./wire/worker-session.ts";
+/** @internal */
+export { workerStatsSchema } from "./wire/worker-stats.ts";

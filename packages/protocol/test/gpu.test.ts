@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { gpuModelOf, isGpuWanted, parseGpu } from "../src/gpu.ts";
+import { gpuModelOf, isGpuWanted, parseGpu } from "../src/task/gpu.ts";
 
 describe("the short name of a GPU", () => {
   const known: Readonly<Record<string, string>> = {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { readMetrics } from "../src/metrics.ts";
+import { readMetrics } from "../src/task/metrics.ts";
 
 it("metrics.jsonl gives a curve for each figure; after a restart the newer line of a step counts", () => {
   const lines = [

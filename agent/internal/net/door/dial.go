@@ -8,8 +8,8 @@ import (
 	"net/netip"
 	"syscall"
 
-	"dekuper.io/internet/gateway"
-	"dekuper.io/internet/mesh"
+	"dekuper.io/agent/internal/net/gateway"
+	"dekuper.io/agent/internal/net/mesh"
 )
 
 // dialer connects to doors. Other providers choose the addresses, so only public ones are dialled, unless isPrivate.

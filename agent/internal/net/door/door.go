@@ -17,7 +17,7 @@ import (
 	"sync"
 	"time"
 
-	"dekuper.io/internet/mesh"
+	"dekuper.io/agent/internal/net/mesh"
 )
 
 // order is a line that the daemon writes. README.md describes the fields.

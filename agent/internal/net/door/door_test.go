@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"testing"
 
-	"dekuper.io/internet/mesh"
+	"dekuper.io/agent/internal/net/mesh"
 )
 
 const agentPort = "29399"

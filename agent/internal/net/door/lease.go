@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"dekuper.io/internet/mesh"
+	"dekuper.io/agent/internal/net/mesh"
 )
 
 // retry is the pause after something did not answer.

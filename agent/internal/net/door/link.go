@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"dekuper.io/internet/gateway"
+	"dekuper.io/agent/internal/net/gateway"
 )
 
 const (

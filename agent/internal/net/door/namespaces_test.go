@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"dekuper.io/test/wire"
+	"dekuper.io/agent/internal/net/wire"
 )
 
 // connect joins two namespaces for the time of a test: 203.0.113.1 and 203.0.113.2.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"dekuper.io/internet/mesh"
-	"dekuper.io/test/wire"
+	"dekuper.io/agent/internal/net/mesh"
+	"dekuper.io/agent/internal/net/wire"
 )
 
 // provider describes one of two sites that run in network namespaces of their own.

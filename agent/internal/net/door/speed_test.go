@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"dekuper.io/internet/mesh"
+	"dekuper.io/agent/internal/net/mesh"
 )
 
 const streamBytes = 1 << 30

@@ -4,7 +4,7 @@ import (
 	"net"
 	"sync"
 
-	"dekuper.io/internet/rawio"
+	"dekuper.io/agent/internal/net/rawio"
 )
 
 // Join copies in both directions until both ends have closed or one breaks. The kernel moves the bytes

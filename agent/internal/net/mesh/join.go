@@ -5,7 +5,7 @@ import (
 	"net"
 	"sync"
 
-	"dekuper.io/internet/rawio"
+	"dekuper.io/agent/internal/net/rawio"
 )
 
 // join copies in both directions until both ends have closed. If one breaks, the other breaks too.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"syscall"
 
-	"dekuper.io/internet/rawio"
+	"dekuper.io/agent/internal/net/rawio"
 )
 
 // A system call for each TLS record costs more than its encryption, so busy connections move many records at a time.

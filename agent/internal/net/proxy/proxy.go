@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"dekuper.io/internet/gateway"
+	"dekuper.io/agent/internal/net/gateway"
 )
 
 // Address is the address of the proxy for the task.

@@ -16,7 +16,7 @@ import (
 	"sync"
 	"testing"
 
-	"dekuper.io/internet/gateway"
+	"dekuper.io/agent/internal/net/gateway"
 )
 
 const gatewayAddress = "127.29.253.1"

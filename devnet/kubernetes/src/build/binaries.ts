@@ -54,11 +54,7 @@ async function buildMissing(
 
 /** Computes a digest of a recipe from its files without tests, its command line and the compiler. */
 function recipeKey(recipe: BinaryRecipe, goVersion: string): string {
-  const list = (folder: string): string[] =>
-    readdirSync(join(recipe.moduleDir, folder), { recursive: true, encoding: "utf8" }).map((name) =>
-      join(folder, name),
-    );
-  const files = (recipe.folders ? ["go.mod", "go.sum", ...recipe.folders.flatMap(list)] : list("")).filter(
+  const files = readdirSync(recipe.moduleDir, { recursive: true, encoding: "utf8" }).filter(
     (name) => /\.(go|mod|sum|txt)$/.test(name) && !name.endsWith("_test.go"),
   );
   const contents = files

@@ -6,8 +6,6 @@ export interface BinaryRecipe {
   name: string;
   /** Holds go.mod, go.sum and sometimes main.go. */
   moduleDir: string;
-  /** Folders of the module with the sources of these programs. Default: all. */
-  folders?: readonly string[];
   packages: string[];
   tags: string;
   /** Assignments by the linker, as `path.Name=value`. */

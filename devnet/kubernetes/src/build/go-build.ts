@@ -113,7 +113,7 @@ function buildFailed({ name }: BinaryRecipe, said: string, cause: unknown): Kube
   return new KubernetesError("BUILD_FAILED", `${name} did not build: ${said}`, {
     cause,
     details: { recipe: name },
-    hint: "install what kubernetes/debian-packages.txt lists, and check that the Go module proxy answers",
+    hint: "install what devnet/kubernetes/debian-packages.txt lists, and check that the Go module proxy answers",
   });
 }
 

@@ -12,9 +12,8 @@ import { header } from "./oci-archive.ts";
 /** The programs of this repository that run in pods: the pod agent, and what connects pods to the Internet. */
 export const PROGRAMS: BinaryRecipe = {
   name: "pod-programs",
-  moduleDir: fileURLToPath(new URL("../../..", import.meta.url)),
-  folders: ["agent", "internet", "sealed", "sessions", "userland"],
-  packages: ["./agent", "./internet"],
+  moduleDir: fileURLToPath(new URL("../../../../agent", import.meta.url)),
+  packages: ["./cmd/agent", "./cmd/internet"],
   tags: "",
   variables: [],
   cgo: false,

@@ -73,7 +73,7 @@ export async function ensureImage(name: ImageName, options: CacheOptions): Promi
     const said = cause instanceof Error ? cause.message : String(cause);
     throw new KubernetesError("IMAGE_FAILED", `the image ${name} could not be made: ${said}`, {
       cause,
-      hint: "install what kubernetes/debian-packages.txt lists and run `apt-get update`",
+      hint: "install what devnet/kubernetes/debian-packages.txt lists and run `apt-get update`",
     });
   });
   return JSON.parse(readFileSync(join(folder, "image.json"), "utf8"));

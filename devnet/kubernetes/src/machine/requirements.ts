@@ -33,7 +33,7 @@ export async function checkMachine(name: string): Promise<void> {
   if (missing.length > 0) {
     throw new KubernetesError("TOOL_MISSING", `programs are missing: ${missing.join(", ")}`, {
       details: { missing },
-      hint: "install what kubernetes/debian-packages.txt lists",
+      hint: "install what devnet/kubernetes/debian-packages.txt lists",
     });
   }
 }

@@ -59,7 +59,7 @@ export function chooseSubnet(choice: SubnetChoice): number {
     "every address plan is in use by a cluster or overlaps the host's routes",
     {
       details: { taken: choice.taken },
-      hint: "stop clusters that are not needed: `node kubernetes/src/main.ts down --state DIR`",
+      hint: "stop clusters that are not needed: `node devnet/kubernetes/src/main.ts down --state DIR`",
     },
   );
 }

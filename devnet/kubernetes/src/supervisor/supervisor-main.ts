@@ -10,7 +10,9 @@ const { values } = parseArgs({ options: { state: { type: "string" } } });
 const layout = clusterLayout(values.state ?? "");
 const settings = readJson<ClusterSettings>(layout.clusterFile);
 if (!settings) {
-  console.error(`${layout.clusterFile} is missing: start a cluster by \`node kubernetes/src/main.ts up\``);
+  console.error(
+    `${layout.clusterFile} is missing: start a cluster by \`node devnet/kubernetes/src/main.ts up\``,
+  );
   process.exit(2);
 }
 

@@ -1,8 +1,8 @@
 import { formatAmount } from "@dekuper/protocol";
-import { type Figures, printFigures } from "../../consumer/figures.ts";
-import { formatCount, shortAddress } from "../../output/format.ts";
-import { printFields, printTable } from "../../output/table.ts";
-import type { Terminal } from "../../output/terminal.ts";
+import { type Figures, printFigures } from "../../../../cli/src/consumer/figures.ts";
+import { formatCount, shortAddress } from "../../../../cli/src/output/format.ts";
+import { printFields, printTable } from "../../../../cli/src/output/table.ts";
+import type { Terminal } from "../../../../cli/src/output/terminal.ts";
 import type { DemoResult } from "./result.ts";
 
 const DOLLAR = { symbol: "dUSD", decimals: 6 };

@@ -1,6 +1,6 @@
 import { costOf, formatCost, formatSeconds, type LeaseRef, type Token } from "@dekuper/protocol";
 import type { Address } from "viem";
-import type { Market } from "./market.ts";
+import type { Market } from "../chain/market.ts";
 
 /** A running lease, as it draws on the balance. Times are seconds from now. */
 export interface Commitment extends LeaseRef {

@@ -3,7 +3,7 @@ import { hkdf } from "@noble/hashes/hkdf.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type Address, bytesToHex, type Hex, hexToBytes } from "viem";
 import { type PrivateKeyAccount, privateKeyToAccount } from "viem/accounts";
-import type { MarketWallet } from "./network-client.ts";
+import type { MarketWallet } from "../chain/network-client.ts";
 
 const KEY_BYTES = 32;
 const text = new TextEncoder();

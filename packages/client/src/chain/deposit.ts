@@ -1,9 +1,9 @@
 import { DekuperError, demoDollarAbi, formatAmount, paymentEscrowAbi } from "@dekuper/protocol";
 import { type Address, encodeFunctionData, type Hex, parseSignature } from "viem";
 import { getCapabilities, sendCalls, waitForCallsStatus } from "viem/actions";
-import { chainOf, type MarketWallet } from "../network-client.ts";
 import { readFunds, type TokenInfo } from "./account.ts";
 import { chainError, failedTo } from "./errors.ts";
+import { chainOf, type MarketWallet } from "./network-client.ts";
 import { mined, requireWallet, type Sender, type SentTransaction, send } from "./send.ts";
 
 export interface DepositOptions {

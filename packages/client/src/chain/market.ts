@@ -7,11 +7,13 @@ import {
   taskRegistryAbi,
 } from "@dekuper/protocol";
 import type { Address, Hex, PublicClient } from "viem";
-import { type AccountInfo, type Funds, readFunds, readToken, type TokenInfo } from "./chain/account.ts";
-import { checkNetwork } from "./chain/check.ts";
-import { type DepositOptions, deposit, withdraw } from "./chain/deposit.ts";
-import { failedTo } from "./chain/errors.ts";
-import { History, isOver, type TaskHistory } from "./chain/history.ts";
+import { readStatement } from "../statement/read.ts";
+import type { Period, Statement } from "../statement/statement.ts";
+import { type AccountInfo, type Funds, readFunds, readToken, type TokenInfo } from "./account.ts";
+import { checkNetwork } from "./check.ts";
+import { type DepositOptions, deposit, withdraw } from "./deposit.ts";
+import { failedTo } from "./errors.ts";
+import { History, isOver, type TaskHistory } from "./history.ts";
 import {
   coinFor,
   createTask,
@@ -21,13 +23,11 @@ import {
   readTask,
   stopLeases,
   type TaskState,
-} from "./chain/leases.ts";
-import { type MarketNode, type NodeDirectory, NodeReader } from "./chain/nodes.ts";
-import { type RunSummary, startsOf, summaryOf } from "./chain/runs.ts";
-import { type SentTransaction, send } from "./chain/send.ts";
+} from "./leases.ts";
 import { type MarketWallet, publicClientOf } from "./network-client.ts";
-import { readStatement } from "./statement/read.ts";
-import type { Period, Statement } from "./statement/statement.ts";
+import { type MarketNode, type NodeDirectory, NodeReader } from "./nodes.ts";
+import { type RunSummary, startsOf, summaryOf } from "./runs.ts";
+import { type SentTransaction, send } from "./send.ts";
 
 /** One deployment of the market: reads its state, and sends the transactions of one account. Every error is a `DekuperError`. */
 export interface Market {

@@ -1,6 +1,6 @@
 import type { Digest, Order } from "@dekuper/protocol";
 import { type Address, zeroHash } from "viem";
-import type { LeaseAt, RunRef } from "../run.ts";
+import type { LeaseAt, RunRef } from "../runs/run.ts";
 import type { LeaseEvent } from "./events.ts";
 import type { TaskHistory } from "./history.ts";
 import type { LeaseState } from "./leases.ts";

@@ -9,8 +9,8 @@ import {
   NonceTooLowError,
   type PublicClient,
 } from "viem";
-import { chainOf, type MarketWallet } from "../network-client.ts";
 import { chainError } from "./errors.ts";
+import { chainOf, type MarketWallet } from "./network-client.ts";
 
 /** A mined transaction. */
 export interface SentTransaction {

@@ -8,8 +8,8 @@ import {
   sealedSalt,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { type SpendingKey, taskKeyOf } from "../keys.ts";
-import type { Links } from "../links.ts";
+import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
+import type { Links } from "../peer/links.ts";
 import { AT_ONCE } from "./parallel.ts";
 
 /** A checkpoint of all workers. This client has its parts. */

@@ -13,7 +13,7 @@ import {
   type TreeIndex,
   workersOfSite,
 } from "@dekuper/protocol";
-import { type SpendingKey, taskKeyOf } from "../keys.ts";
+import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
 import { saltOf } from "./checkpoint.ts";
 import { layoutOf, type PlacedFile, type Skipped, type WorkerData } from "./layout.ts";
 import { AT_ONCE, readAhead } from "./parallel.ts";

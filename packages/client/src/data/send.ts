@@ -1,7 +1,7 @@
 import { inParallel, type LeaseRef, PartMemory, type TreePart, type UnnamedPart } from "@dekuper/protocol";
 import type { Address } from "viem";
-import type { Links } from "../links.ts";
-import type { PreparedTask } from "../task.ts";
+import type { Links } from "../peer/links.ts";
+import type { PreparedTask } from "../task/task.ts";
 import { AT_ONCE } from "./parallel.ts";
 import { leaseDataOf, type Restoring } from "./restore.ts";
 

@@ -2,7 +2,7 @@ import { mkdir, readdir, readFile, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { type Digest, isDekuperError } from "@dekuper/protocol";
 import type { CheckpointStore, HeldCheckpoint } from "../data/checkpoint.ts";
-import type { RecordFormat } from "../record-format.ts";
+import type { RecordFormat } from "../runs/record-format.ts";
 import { readRecord, writeRecord } from "./record-file.ts";
 import { writeWhole } from "./write-whole.ts";
 

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { DekuperError, isDekuperError, type LeaseRef, type WorkerSession } from "@dekuper/protocol";
 import type { Address } from "viem";
-import type { Links } from "../links.ts";
+import type { Links } from "../peer/links.ts";
 import { pause } from "../peer/retries.ts";
 
 /** Maximum number of open connections, about as many streams as a node allows one consumer. Others wait. */

@@ -3,7 +3,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { DekuperError } from "@dekuper/protocol";
-import { invalid } from "../task.ts";
+import { invalid } from "../task/task.ts";
 import type { Env } from "./bucket/login.ts";
 import { type CopiedResult, isLog, type ResultCopy } from "./result-files.ts";
 

@@ -8,7 +8,7 @@ import {
   encodeRecord,
   isUnreadable,
   type RecordFormat,
-} from "../record-format.ts";
+} from "../runs/record-format.ts";
 
 /**
  * Reads a record from a file, and changes nothing. Returns undefined if the file is missing.

@@ -11,12 +11,12 @@ import {
 } from "@dekuper/protocol";
 import { registryOf, resolveImage, threadSealer } from "@dekuper/protocol/node";
 import type { Hex } from "viem";
+import type { SpendingKey } from "../account/keys.ts";
 import type { TokenInfo } from "../chain/account.ts";
 import { variablesOf } from "../env/task-variables.ts";
-import type { SpendingKey } from "../keys.ts";
-import { remoteInputsOf } from "../remote-inputs.ts";
-import { type EarlierRuns, runInputsOf } from "../run-inputs.ts";
-import { imageNameOf, imageOf, type PreparedTask, prepareTask } from "../task.ts";
+import { remoteInputsOf } from "../task/remote-inputs.ts";
+import { type EarlierRuns, runInputsOf } from "../task/run-inputs.ts";
+import { imageNameOf, imageOf, type PreparedTask, prepareTask } from "../task/task.ts";
 import { bucketInputsOf } from "./bucket/inputs.ts";
 import { dockerLogin } from "./docker-login.ts";
 import { readEnvFiles } from "./env-files.ts";

@@ -8,14 +8,14 @@ import {
   taskIdOf,
 } from "@dekuper/protocol";
 import { type Address, isAddressEqual } from "viem";
+import { isCut } from "../peer/retries.ts";
+import type { Run } from "../runs/run.ts";
+import { shapesOf } from "../task/spread.ts";
+import { fitted, type PreparedTask } from "../task/task.ts";
 import type { FoundOffer } from "./find.ts";
 import { rateOfAll, tooDear } from "./limits.ts";
 import type { StartOptions } from "./order.ts";
-import { isCut } from "./peer/retries.ts";
 import { keepReady, prepareNode, unready } from "./prepare.ts";
-import type { Run } from "./run.ts";
-import { shapesOf } from "./spread.ts";
-import { fitted, type PreparedTask } from "./task.ts";
 import { connect } from "./ways.ts";
 
 /** A provider that has the task ready, and its signed price. */

@@ -13,12 +13,12 @@ import {
   refusalWords,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
-import type { MarketNode } from "./chain/nodes.ts";
+import type { Market } from "../chain/market.ts";
+import type { MarketNode } from "../chain/nodes.ts";
+import type { Links } from "../peer/links.ts";
+import { isCut, pause } from "../peer/retries.ts";
+import { type Shape, shapesOf, spreadOver } from "../task/spread.ts";
 import { type Limits, payable, rateOfAll, tooDear } from "./limits.ts";
-import type { Links } from "./links.ts";
-import type { Market } from "./market.ts";
-import { isCut, pause } from "./peer/retries.ts";
-import { type Shape, shapesOf, spreadOver } from "./spread.ts";
 import { connect, type Way } from "./ways.ts";
 
 /** An offer of a node that can run the task now. */

@@ -1,6 +1,6 @@
 import { costOf, formatAmount, leaseSeconds } from "@dekuper/protocol";
-import type { TokenInfo } from "./chain/account.ts";
-import type { PreparedTask } from "./task.ts";
+import type { TokenInfo } from "../chain/account.ts";
+import type { PreparedTask } from "../task/task.ts";
 
 /** A task's `rate` and `budget`. Both count for all its providers together. */
 export type Limits = Pick<PreparedTask, "spec" | "rateCap" | "budget">;

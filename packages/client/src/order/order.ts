@@ -7,21 +7,21 @@ import {
   taskIdOf,
 } from "@dekuper/protocol";
 import { type Address, formatEther, type Hex } from "viem";
+import { readCommitments, type Shortfall, shortfallOf } from "../account/balance.ts";
+import type { SpendingKey } from "../account/keys.ts";
+import type { Market } from "../chain/market.ts";
+import { type LeaseData, leaseDataOf, type Restoring } from "../data/restore.ts";
+import type { Links } from "../peer/links.ts";
+import { pause } from "../peer/retries.ts";
+import { inputDigestsOf } from "../resume/changed-inputs.ts";
+import type { HiredLease, Run, RunStore } from "../runs/run.ts";
+import { isSameSpec, isSameWork, type Work } from "../task/same-work.ts";
+import { shapesOf } from "../task/spread.ts";
+import type { PreparedTask } from "../task/task.ts";
 import { type Agreed, type AgreeOptions, agree } from "./agree.ts";
-import { readCommitments, type Shortfall, shortfallOf } from "./balance.ts";
-import { type LeaseData, leaseDataOf, type Restoring } from "./data/restore.ts";
 import type { FoundOffer } from "./find.ts";
 import { handOver } from "./hand-over.ts";
-import type { SpendingKey } from "./keys.ts";
 import { payable, rateOfAll } from "./limits.ts";
-import type { Links } from "./links.ts";
-import type { Market } from "./market.ts";
-import { pause } from "./peer/retries.ts";
-import { inputDigestsOf } from "./resume/changed-inputs.ts";
-import type { HiredLease, Run, RunStore } from "./run.ts";
-import { isSameSpec, isSameWork, type Work } from "./same-work.ts";
-import { shapesOf } from "./spread.ts";
-import type { PreparedTask } from "./task.ts";
 
 interface AtNode {
   readonly node: Address;

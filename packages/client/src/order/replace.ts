@@ -1,18 +1,18 @@
 import { costOf, DekuperError, isDekuperError, needsLinks, ranksOfSite } from "@dekuper/protocol";
-import type { RunSummary } from "./chain/runs.ts";
-import type { Checkpoints } from "./data/checkpoint.ts";
-import { type Restore, type Restoring, restoresFiles, withRestore } from "./data/restore.ts";
-import type { ResultSink } from "./data/sink.ts";
+import type { RunSummary } from "../chain/runs.ts";
+import type { Checkpoints } from "../data/checkpoint.ts";
+import { type Restore, type Restoring, restoresFiles, withRestore } from "../data/restore.ts";
+import type { ResultSink } from "../data/sink.ts";
+import { findSavedWork } from "../resume/find-saved.ts";
+import { guessPlaces } from "../resume/guess-places.ts";
+import type { Run } from "../runs/run.ts";
+import { taskOfRun } from "../task/same-work.ts";
+import { type PreparedTask, sealedWork } from "../task/task.ts";
+import { isClockStopped } from "../watch/stop.ts";
 import { findOffers, split } from "./find.ts";
 import { handOver } from "./hand-over.ts";
 import { rateOfAll } from "./limits.ts";
 import { orderLeases, type StartOptions } from "./order.ts";
-import { findSavedWork } from "./resume/find-saved.ts";
-import { guessPlaces } from "./resume/guess-places.ts";
-import type { Run } from "./run.ts";
-import { taskOfRun } from "./same-work.ts";
-import { type PreparedTask, sealedWork } from "./task.ts";
-import { isClockStopped } from "./watch/stop.ts";
 
 /** Minimum time limit of the new lease, in seconds. */
 const LEAST_SECONDS = 60;

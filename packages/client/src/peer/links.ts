@@ -26,15 +26,15 @@ import {
 } from "@dekuper/protocol";
 import type { Connection } from "@libp2p/interface";
 import { type Address, bytesToHex } from "viem";
-import type { NodeDirectory } from "./chain/nodes.ts";
-import type { OpenPart } from "./data/download.ts";
-import type { SpendingKey } from "./keys.ts";
-import { openChannel } from "./peer/channel-stream.ts";
-import type { Dialer } from "./peer/dialer.ts";
-import { LastingStream } from "./peer/lasting-stream.ts";
-import type { TransportFactory } from "./peer/libp2p.ts";
-import { type OpenPartLine, type PartLine, PartLines } from "./peer/part-lines.ts";
-import { isCut, Retries, unreachable } from "./peer/retries.ts";
+import type { SpendingKey } from "../account/keys.ts";
+import type { NodeDirectory } from "../chain/nodes.ts";
+import type { OpenPart } from "../data/download.ts";
+import { openChannel } from "./channel-stream.ts";
+import type { Dialer } from "./dialer.ts";
+import { LastingStream } from "./lasting-stream.ts";
+import type { TransportFactory } from "./libp2p.ts";
+import { type OpenPartLine, type PartLine, PartLines } from "./part-lines.ts";
+import { isCut, Retries, unreachable } from "./retries.ts";
 
 /** Requests with a single answer and no data after it. */
 export type AskedKind = Exclude<ChannelKind, "hello" | "logs" | "put" | "get" | SessionKind>;
@@ -353,7 +353,7 @@ class ClientLinks {
 
   private dialer(): Promise<Dialer> {
     this.stopped.signal.throwIfAborted();
-    this.starting ??= import("./peer/dialer.ts").then(({ startDialer }) =>
+    this.starting ??= import("./dialer.ts").then(({ startDialer }) =>
       startDialer(this.options.network, this.options.transports),
     );
     return this.starting;
@@ -361,7 +361,7 @@ class ClientLinks {
 
   private async listen(): Promise<void> {
     const { network, directory } = this.options;
-    const [{ libp2p }, heartbeats] = await Promise.all([this.dialer(), import("./peer/heartbeats.ts")]);
+    const [{ libp2p }, heartbeats] = await Promise.all([this.dialer(), import("./heartbeats.ts")]);
     const connect = (node: Address, signal: AbortSignal) => this.connect(node, signal);
     const stopped = this.stopped.signal;
     this.book = heartbeats.hearHeartbeats({ libp2p, network, directory, connect, stopped });

@@ -1,8 +1,8 @@
 import { type BundleInfo, DekuperError, isDekuperError } from "@dekuper/protocol";
-import type { Checkpoints } from "./data/checkpoint.ts";
-import { type Delivered, download, type SiteBundle } from "./data/download.ts";
+import type { Checkpoints } from "../data/checkpoint.ts";
+import { type Delivered, download, type SiteBundle } from "../data/download.ts";
+import type { LeaseAt } from "../runs/run.ts";
 import type { fetchRun } from "./fetch.ts";
-import type { LeaseAt } from "./run.ts";
 
 type Options = Omit<Parameters<typeof fetchRun>[0], "market"> & {
   /** The copies that `watchRun` made. They stand in for nodes that are lost, or have deleted the run. */

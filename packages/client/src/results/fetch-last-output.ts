@@ -1,8 +1,8 @@
 import { type Digest, ranksOfSite } from "@dekuper/protocol";
-import { type Delivered, download, type SiteBundle } from "./data/download.ts";
-import { bundleOf } from "./data/saved-tree.ts";
-import type { ResultSink } from "./data/sink.ts";
-import { findSavedWork, type SavedWorkOptions } from "./resume/find-saved.ts";
+import { type Delivered, download, type SiteBundle } from "../data/download.ts";
+import { bundleOf } from "../data/saved-tree.ts";
+import type { ResultSink } from "../data/sink.ts";
+import { findSavedWork, type SavedWorkOptions } from "../resume/find-saved.ts";
 
 /**
  * Downloads the last copy of a run's output that its nodes took, for a run that ended without a result. No node has signed it. Where a

@@ -8,15 +8,15 @@ import {
   resultSigner,
 } from "@dekuper/protocol";
 import { type Address, type Hex, isAddressEqual } from "viem";
-import { type Delivered, download } from "./data/download.ts";
-import type { ResultSink } from "./data/sink.ts";
-import type { SpendingKey } from "./keys.ts";
-import type { Links } from "./links.ts";
-import type { Market } from "./market.ts";
-import { isCut, pause } from "./peer/retries.ts";
-import type { LeaseAt, Run, RunRef } from "./run.ts";
-import { endWords } from "./watch/end-words.ts";
-import { decisive } from "./watch/whole-status.ts";
+import type { SpendingKey } from "../account/keys.ts";
+import type { Market } from "../chain/market.ts";
+import { type Delivered, download } from "../data/download.ts";
+import type { ResultSink } from "../data/sink.ts";
+import type { Links } from "../peer/links.ts";
+import { isCut, pause } from "../peer/retries.ts";
+import type { LeaseAt, Run, RunRef } from "../runs/run.ts";
+import { endWords } from "../watch/end-words.ts";
+import { decisive } from "../watch/whole-status.ts";
 
 /** What one provider has signed about its part of a run. */
 export interface SignedResult {

@@ -1,6 +1,6 @@
 import type { Digest, FolderTree, TaskSpec } from "@dekuper/protocol";
-import { taskOfRun } from "../same-work.ts";
-import type { PreparedTask } from "../task.ts";
+import { taskOfRun } from "../task/same-work.ts";
+import type { PreparedTask } from "../task/task.ts";
 import type { KnownRun } from "./find-saved.ts";
 
 /** Limits of a run's record: number of files, and bytes that are read again for their digests. */

@@ -1,13 +1,13 @@
 import { type Digest, isDekuperError, type RunStatus, workersOfSite } from "@dekuper/protocol";
 import type { Hex } from "viem";
+import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
 import { type Checkpoints, saltOf } from "../data/checkpoint.ts";
 import { sealCopy } from "../data/output-copy.ts";
 import type { Restore } from "../data/restore.ts";
 import { openTrees, type SavedTree, type SavedTrees } from "../data/saved-tree.ts";
 import type { ResultSink } from "../data/sink.ts";
-import { type SpendingKey, taskKeyOf } from "../keys.ts";
-import type { Links } from "../links.ts";
-import type { LeaseAt, Run, RunRef } from "../run.ts";
+import type { Links } from "../peer/links.ts";
+import type { LeaseAt, Run, RunRef } from "../runs/run.ts";
 
 const ANSWER_MS = 20_000;
 

@@ -1,6 +1,6 @@
 import { restoresFiles } from "../data/restore.ts";
 import { changeTree, entriesOf, type SavedTrees } from "../data/saved-tree.ts";
-import type { PreparedTask } from "../task.ts";
+import type { PreparedTask } from "../task/task.ts";
 import type { SavedWork } from "./find-saved.ts";
 
 const NAMES_OUTPUT = /(?<![\w.}/-])\/output\b|\bDEKUPER_OUTPUT_DIR\b/;

@@ -1,13 +1,13 @@
 import { DekuperError, formatBytes, formatMiB, type TaskSpec } from "@dekuper/protocol";
 import type { Hex } from "viem";
+import type { SpendingKey } from "../account/keys.ts";
+import type { Market } from "../chain/market.ts";
 import { parentsOf } from "../data/layout.ts";
 import { type Restoring, restoresFiles, withRestore } from "../data/restore.ts";
 import { changeTree, type SavedTrees, type TreeEntry } from "../data/saved-tree.ts";
-import { findOffers } from "../find.ts";
-import type { SpendingKey } from "../keys.ts";
-import type { Links } from "../links.ts";
-import type { Market } from "../market.ts";
-import { type PreparedTask, sealedWork } from "../task.ts";
+import { findOffers } from "../order/find.ts";
+import type { Links } from "../peer/links.ts";
+import { type PreparedTask, sealedWork } from "../task/task.ts";
 import { changedInputs } from "./changed-inputs.ts";
 import type { SavedWork } from "./find-saved.ts";
 import { guessPlaces } from "./guess-places.ts";

@@ -1,7 +1,7 @@
 import type { Hex } from "viem";
-import { type RunSummary, totalOf } from "./chain/runs.ts";
-import { runName, type SpendingKey } from "./keys.ts";
-import type { Market } from "./market.ts";
+import { runName, type SpendingKey } from "../account/keys.ts";
+import type { Market } from "../chain/market.ts";
+import { type RunSummary, totalOf } from "../chain/runs.ts";
 import type { RunStore } from "./run.ts";
 import { readableRuns } from "./run-record.ts";
 

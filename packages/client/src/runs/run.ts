@@ -8,7 +8,7 @@ import {
   workersOfSite,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import type { InputDigests } from "./resume/changed-inputs.ts";
+import type { InputDigests } from "../resume/changed-inputs.ts";
 
 /** A lease on the chain, and the node that holds it. */
 export interface LeaseAt extends LeaseRef {

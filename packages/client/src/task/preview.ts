@@ -1,5 +1,5 @@
 import { missingFeatures } from "@dekuper/protocol";
-import type { FoundOffer } from "./find.ts";
+import type { FoundOffer } from "../order/find.ts";
 import type { PreparedTask, TaskWarning } from "./task.ts";
 
 /** Shorter values are too common to be hidden. */

@@ -14,16 +14,16 @@ import {
   type TreePart,
 } from "@dekuper/protocol";
 import { bytesToHex } from "viem";
-import { saltOf } from "./data/checkpoint.ts";
-import { layoutOf, type PlacedFile, type WorkerData } from "./data/layout.ts";
-import { contentsOf } from "./data/saved-tree.ts";
-import { OUTPUT } from "./data/sink.ts";
-import { requireOnChain, signedResults } from "./fetch.ts";
-import { type SpendingKey, taskKeyOf } from "./keys.ts";
-import type { Links } from "./links.ts";
-import { listRuns, type NamedRun } from "./list-runs.ts";
-import type { Market } from "./market.ts";
-import type { RunStore } from "./run.ts";
+import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
+import type { Market } from "../chain/market.ts";
+import { saltOf } from "../data/checkpoint.ts";
+import { layoutOf, type PlacedFile, type WorkerData } from "../data/layout.ts";
+import { contentsOf } from "../data/saved-tree.ts";
+import { OUTPUT } from "../data/sink.ts";
+import type { Links } from "../peer/links.ts";
+import { requireOnChain, signedResults } from "../results/fetch.ts";
+import { listRuns, type NamedRun } from "../runs/list-runs.ts";
+import type { RunStore } from "../runs/run.ts";
 
 /** Where earlier runs are found. */
 export interface EarlierRuns {

@@ -7,8 +7,8 @@ import {
   workersOfSite,
 } from "@dekuper/protocol";
 import { bytesToHex, zeroHash } from "viem";
+import type { Run } from "../runs/run.ts";
 import type { ReleasedWork } from "./released-work.ts";
-import type { Run } from "./run.ts";
 
 /** The parts of a run or a prepared task that define its work. */
 export interface Work {

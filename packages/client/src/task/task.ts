@@ -34,14 +34,14 @@ import {
   type WantedLinks,
 } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
-import type { TokenInfo } from "./chain/account.ts";
-import { scriptSetup } from "./command/interpreter.ts";
-import { commandOf } from "./command/task-command.ts";
-import { commandWarnings } from "./command/warnings.ts";
-import { parentsOf } from "./data/layout.ts";
-import { type EnvFiles, reviewVariables, variablesOf } from "./env/task-variables.ts";
+import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
+import type { TokenInfo } from "../chain/account.ts";
+import { scriptSetup } from "../command/interpreter.ts";
+import { commandOf } from "../command/task-command.ts";
+import { commandWarnings } from "../command/warnings.ts";
+import { parentsOf } from "../data/layout.ts";
+import { type EnvFiles, reviewVariables, variablesOf } from "../env/task-variables.ts";
 import type { InputFacts } from "./input-facts.ts";
-import { type SpendingKey, taskKeyOf } from "./keys.ts";
 import { type MissingNetwork, missingNetworkOf } from "./missing-network.ts";
 import { type ReleasedWork, releasedWorkOf } from "./released-work.ts";
 import type { RunInputs } from "./run-inputs.ts";

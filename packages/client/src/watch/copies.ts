@@ -6,12 +6,12 @@ import {
   type TreeIndex,
   workersOfSite,
 } from "@dekuper/protocol";
+import type { SpendingKey } from "../account/keys.ts";
 import { type Checkpoints, copyCheckpoint } from "../data/checkpoint.ts";
 import { download, type SiteBundle } from "../data/download.ts";
 import type { NewStart, ResultSink } from "../data/sink.ts";
-import type { SpendingKey } from "../keys.ts";
-import type { Links } from "../links.ts";
-import type { LeaseAt, Run, RunRef } from "../run.ts";
+import type { Links } from "../peer/links.ts";
+import type { LeaseAt, Run, RunRef } from "../runs/run.ts";
 
 /** Minimum time between two copies of the output, in milliseconds. */
 const OUTPUT_MS = 3_000;

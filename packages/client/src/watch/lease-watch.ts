@@ -7,7 +7,7 @@ import {
 } from "@dekuper/protocol";
 import { restoresFiles } from "../data/restore.ts";
 import { pause } from "../peer/retries.ts";
-import type { HiredLease, LeaseAt } from "../run.ts";
+import type { HiredLease, LeaseAt } from "../runs/run.ts";
 import { isAnswer } from "./answers.ts";
 import type { Copies } from "./copies.ts";
 import { endWords, isProvidersFault } from "./end-words.ts";

@@ -1,6 +1,6 @@
-import type { Links } from "../links.ts";
+import type { Links } from "../peer/links.ts";
 import { pause } from "../peer/retries.ts";
-import type { LeaseAt } from "../run.ts";
+import type { LeaseAt } from "../runs/run.ts";
 
 /** Number of workers whose logs are followed: the first ones. */
 export const FOLLOWED_LOGS = 16;

@@ -1,8 +1,8 @@
 import { formatSeconds, HAND_OVER_SECONDS } from "@dekuper/protocol";
-import { readCommitments, shortfallOf } from "../balance.ts";
-import { rateOfAll } from "../limits.ts";
-import type { Market } from "../market.ts";
-import type { RunRef } from "../run.ts";
+import { readCommitments, shortfallOf } from "../account/balance.ts";
+import type { Market } from "../chain/market.ts";
+import { rateOfAll } from "../order/limits.ts";
+import type { RunRef } from "../runs/run.ts";
 
 /** Interval between checks of the balance, in milliseconds. */
 const MONEY_MS = 60_000;

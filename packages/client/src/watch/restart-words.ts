@@ -1,6 +1,6 @@
 import type { RunStatus } from "@dekuper/protocol";
 import { restoresFiles } from "../data/restore.ts";
-import type { HiredLease } from "../run.ts";
+import type { HiredLease } from "../runs/run.ts";
 
 type Seen = Pick<RunStatus, "phase" | "attempt" | "checkpoint" | "output">;
 

@@ -1,8 +1,8 @@
 import { type EndReason, HAND_OVER_SECONDS } from "@dekuper/protocol";
-import type { Links } from "../links.ts";
-import type { Market } from "../market.ts";
+import type { Market } from "../chain/market.ts";
+import type { Links } from "../peer/links.ts";
 import { pause } from "../peer/retries.ts";
-import type { LeaseAt, RunRef } from "../run.ts";
+import type { LeaseAt, RunRef } from "../runs/run.ts";
 
 /** Time without progress after which the client sends the transaction `stop`, in milliseconds. */
 const STANDSTILL_MS = 120_000;

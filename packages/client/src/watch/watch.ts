@@ -1,10 +1,10 @@
 import type { RunStatus } from "@dekuper/protocol";
-import { giveKey } from "../hand-over.ts";
-import type { Links } from "../links.ts";
-import type { Market } from "../market.ts";
+import type { Market } from "../chain/market.ts";
+import { giveKey } from "../order/hand-over.ts";
 import { EventQueue } from "../peer/event-queue.ts";
+import type { Links } from "../peer/links.ts";
 import { pause } from "../peer/retries.ts";
-import type { LeaseAt, Run, RunRef } from "../run.ts";
+import type { LeaseAt, Run, RunRef } from "../runs/run.ts";
 import { Copies, type CopyOptions, isFinal } from "./copies.ts";
 import { endWords } from "./end-words.ts";
 import { isHeldUp } from "./held-up.ts";

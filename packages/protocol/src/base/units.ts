@@ -1,6 +1,6 @@
 import { formatUnits, parseUnits } from "viem";
+import { MAX_LEASES } from "../chain/order.ts";
 import { DekuperError } from "./errors.ts";
-import { MAX_LEASES } from "./order.ts";
 
 /** Maximum number of workers of a task. */
 export const MAX_WORKERS = 512;

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { address, hex32 } from "./codecs.ts";
+import { address, hex32 } from "../base/codecs.ts";
 
 /** One deployment of the market: everything a client or a node needs to find it. */
 export const deploymentSchema = z.object({

@@ -1,4 +1,4 @@
-import type { Resources } from "./resources.ts";
+import type { Resources } from "../task/resources.ts";
 
 /** Decimals of the payment token; the contracts accept no other. */
 export const TOKEN_DECIMALS = 6;

@@ -1,11 +1,11 @@
 import { bytesToHex, type Hex, hexToBytes } from "viem";
 import { z } from "zod";
-import { canonicalJson, parseJson } from "./canonical-json.ts";
-import { printable, uint } from "./codecs.ts";
-import { destinationSchema } from "./destinations.ts";
-import { DekuperError } from "./errors.ts";
-import { isolationClasses, machineSchema } from "./resources.ts";
-import { linksOfferSchema } from "./sites.ts";
+import { canonicalJson, parseJson } from "../base/canonical-json.ts";
+import { printable, uint } from "../base/codecs.ts";
+import { DekuperError } from "../base/errors.ts";
+import { destinationSchema } from "../task/destinations.ts";
+import { isolationClasses, machineSchema } from "../task/resources.ts";
+import { linksOfferSchema } from "../wire/sites.ts";
 
 /** Longest offer that NodeRegistry stores, bytes. */
 export const MAX_OFFER_BYTES = 1024;

@@ -2,7 +2,7 @@ import { hkdf } from "@noble/hashes/hkdf.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type Address, bytesToHex, encodeAbiParameters, type Hex, hexToBytes, keccak256 } from "viem";
 import { z } from "zod";
-import { hex32, unixSeconds } from "./codecs.ts";
+import { hex32, unixSeconds } from "../base/codecs.ts";
 
 /** Maximum number of leases of one task. */
 export const MAX_LEASES = 64;

@@ -9,7 +9,7 @@ import {
   signatureToCompactSignature,
 } from "viem";
 import { z } from "zod";
-import { hex32, uint, unixSeconds } from "./codecs.ts";
+import { hex32, uint, unixSeconds } from "../base/codecs.ts";
 import { domainOf, type SigningDomain } from "./typed-data.ts";
 
 /** How long a quote is valid, in seconds. */

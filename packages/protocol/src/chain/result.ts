@@ -1,8 +1,8 @@
 import { type Address, type Hex, recoverTypedDataAddress } from "viem";
 import { z } from "zod";
-import { canonicalJson } from "./canonical-json.ts";
-import { count, hex32, keepingUnknown, unixSeconds } from "./codecs.ts";
-import { type Digest, digestOf } from "./digest.ts";
+import { canonicalJson } from "../base/canonical-json.ts";
+import { count, hex32, keepingUnknown, unixSeconds } from "../base/codecs.ts";
+import { type Digest, digestOf } from "../base/digest.ts";
 import { MAX_LEASES } from "./order.ts";
 import { domainOf, type SigningDomain } from "./typed-data.ts";
 

@@ -13,7 +13,7 @@ import { scryptAsync as portableScrypt } from "@noble/hashes/scrypt.js";
 import { bytesToHex, hexToBytes, keccak256 } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import { z } from "zod";
-import { DekuperError } from "../errors.ts";
+import { DekuperError } from "../base/errors.ts";
 import { Secret } from "./secret.ts";
 
 const nativeScrypt = promisify<string, Buffer, number, ScryptOptions, Buffer>(scrypt);

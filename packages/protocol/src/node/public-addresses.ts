@@ -3,7 +3,7 @@ import { BlockList, isIP, type LookupFunction } from "node:net";
 
 /**
  * Addresses where neither tasks nor untrusted input may lead, beside all IPv6 outside 2000::/3: IANA's
- * special-purpose registries (RFC 6890 and its updates) and one cloud's own. `internet/gateway/closed.txt` has the same list.
+ * special-purpose registries (RFC 6890 and its updates) and one cloud's own. `agent/internal/net/gateway/closed.txt` has the same list.
  */
 export const closedAddresses = [
   "0.0.0.0/8", // this network

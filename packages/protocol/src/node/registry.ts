@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { request } from "node:https";
 import { isIP } from "node:net";
 import { z } from "zod";
-import { DekuperError, isDekuperError } from "../errors.ts";
-import { parseImage, type RegistryLogin } from "../image.ts";
+import { DekuperError, isDekuperError } from "../base/errors.ts";
+import { parseImage, type RegistryLogin } from "../task/image.ts";
 import { isPublicAddress, openLookup } from "./public-addresses.ts";
 
 /** Maximum size of a manifest or a token response, in bytes. */

@@ -2,8 +2,15 @@
 import { createCipheriv, createDecipheriv, createHash, createHmac, hkdfSync } from "node:crypto";
 import { closeSync, openSync, readSync } from "node:fs";
 import { parentPort } from "node:worker_threads";
-import { openPart } from "../open-part.ts";
-import { KEY_BYTES, MAX_PART_BYTES, NONCE_BYTES, OVERHEAD_BYTES, SUBKEYS, VERSION } from "../part-format.ts";
+import { openPart } from "../sealed/open-part.ts";
+import {
+  KEY_BYTES,
+  MAX_PART_BYTES,
+  NONCE_BYTES,
+  OVERHEAD_BYTES,
+  SUBKEYS,
+  VERSION,
+} from "../sealed/part-format.ts";
 
 /** Pieces of files that are to become one part. */
 export interface SealWork {

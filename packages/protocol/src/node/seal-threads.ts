@@ -1,9 +1,9 @@
 import { extname } from "node:path";
 import { hexToBytes } from "viem";
-import { openedIn } from "../open-part.ts";
-import { MAX_SEALED_BYTES } from "../part-format.ts";
-import { inputChanged, type Piece, type SealPieces, sealerOf } from "../seal-tree.ts";
-import type { TaskKey } from "../task-key.ts";
+import { openedIn } from "../sealed/open-part.ts";
+import { MAX_SEALED_BYTES } from "../sealed/part-format.ts";
+import { inputChanged, type Piece, type SealPieces, sealerOf } from "../sealed/seal-tree.ts";
+import type { TaskKey } from "../sealed/task-key.ts";
 import type { OpenWork, Sealed, SealWork } from "./seal-thread.ts";
 import { Threads } from "./threads.ts";
 

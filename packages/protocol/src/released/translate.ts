@@ -2,7 +2,7 @@
  * Translates messages for peers of release 0.1.0, whose readers are strict. No other file knows their formats.
  * All functions take and return JSON values.
  */
-import { lacksFeatures, neededBy } from "../features.ts";
+import { lacksFeatures, neededBy } from "../wire/features.ts";
 import { releasedChannels, releasedErrorCodes, releasedHeartbeat, type Shape } from "./shapes.ts";
 
 type ReleasedKind = keyof typeof releasedChannels;

@@ -1,7 +1,7 @@
 import type { Address } from "viem";
-import { type Digest, digestOf } from "./digest.ts";
-import { DekuperError } from "./errors.ts";
-import { inParallel } from "./in-parallel.ts";
+import { type Digest, digestOf } from "../base/digest.ts";
+import { DekuperError } from "../base/errors.ts";
+import { inParallel } from "../base/in-parallel.ts";
 import { OVERHEAD_BYTES } from "./part-format.ts";
 import { PartMemory, type SharedBytes } from "./part-memory.ts";
 import { MAX_PART_BYTES, type SealedPart, type TaskKey } from "./task-key.ts";

@@ -1,8 +1,8 @@
 import { hkdf } from "@noble/hashes/hkdf.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, type Hex, hexToBytes } from "viem";
-import type { Digest } from "./digest.ts";
-import { DekuperError } from "./errors.ts";
+import type { Digest } from "../base/digest.ts";
+import { DekuperError } from "../base/errors.ts";
 import { openPart } from "./open-part.ts";
 import {
   HEAD_BYTES,

@@ -1,13 +1,13 @@
 import { concatBytes } from "viem";
 import { z } from "zod";
-import { parseJson } from "./canonical-json.ts";
-import { count, hex32 } from "./codecs.ts";
-import type { Digest } from "./digest.ts";
-import { DekuperError } from "./errors.ts";
-import { newerThanThis } from "./features.ts";
+import { parseJson } from "../base/canonical-json.ts";
+import { count, hex32 } from "../base/codecs.ts";
+import type { Digest } from "../base/digest.ts";
+import { DekuperError } from "../base/errors.ts";
+import { MAX_WORKERS } from "../base/units.ts";
+import { newerThanThis } from "../wire/features.ts";
 import { pathProblem } from "./path.ts";
 import { MAX_PART_BYTES, type TaskKey } from "./task-key.ts";
-import { MAX_WORKERS } from "./units.ts";
 
 const bytes = count(2 ** 53 - 1);
 const mode = count(0o777);

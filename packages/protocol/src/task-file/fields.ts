@@ -1,6 +1,6 @@
 import leven from "leven";
 import { isMap, isScalar, isSeq, type Pair, Scalar, YAMLMap } from "yaml";
-import { taskFileSchema } from "../task-file.ts";
+import { taskFileSchema } from "./task-file.ts";
 
 /** Names that other tools use for our fields. */
 const synonyms: Readonly<Record<string, readonly string[]>> = {

@@ -1,4 +1,4 @@
-import { DekuperError } from "../errors.ts";
+import { DekuperError } from "../base/errors.ts";
 
 /** Maximum size of a task file or a .env file, in bytes. */
 export const MAX_TASK_FILE_BYTES = 2 ** 20;

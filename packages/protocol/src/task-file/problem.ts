@@ -1,4 +1,4 @@
-import { DekuperError } from "../errors.ts";
+import { DekuperError } from "../base/errors.ts";
 
 /** One mistake in a task file. */
 export interface TaskFileProblem {

@@ -1,11 +1,11 @@
 import { isNode, isScalar, isSeq, type Node, visit, YAMLSeq } from "yaml";
 import type { z } from "zod";
-import { DekuperError } from "../errors.ts";
-import { type TaskFile, taskFileSchema } from "../task-file.ts";
+import { DekuperError } from "../base/errors.ts";
 import { adviceFor, fieldNames, hasPluralCommand, placeFields, strangers } from "./fields.ts";
 import { isListOfLines } from "./lines.ts";
 import { indexOf } from "./nodes.ts";
 import { invalidFile, shortened, type TaskFileProblem } from "./problem.ts";
+import { type TaskFile, taskFileSchema } from "./task-file.ts";
 import { readVariables, requireVariableNames } from "./variables.ts";
 import { readYaml, type YamlFile } from "./yaml.ts";
 

@@ -1,11 +1,5 @@
 import { z } from "zod";
-import { DESTINATIONS, destinationSchema, destinationsSchema } from "./destinations.ts";
-import { DekuperError, isDekuperError } from "./errors.ts";
-import { parseGpu } from "./gpu.ts";
-import { pathProblem } from "./path.ts";
-import { isolationClasses } from "./resources.ts";
-import { MAX_GRACE_SECONDS, MAX_RUN_SECONDS } from "./spec.ts";
-import { templateNames } from "./templates.ts";
+import { DekuperError, isDekuperError } from "../base/errors.ts";
 import {
   AMOUNT,
   formatSeconds,
@@ -15,10 +9,16 @@ import {
   parseSeconds,
   parseVCpus,
   parseWorkers,
-} from "./units.ts";
+} from "../base/units.ts";
+import { pathProblem } from "../sealed/path.ts";
+import { DESTINATIONS, destinationSchema, destinationsSchema } from "../task/destinations.ts";
+import { parseGpu } from "../task/gpu.ts";
+import { isolationClasses } from "../task/resources.ts";
+import { MAX_GRACE_SECONDS, MAX_RUN_SECONDS } from "../task/spec.ts";
+import { templateNames } from "../task/templates.ts";
 
-export { isVariableName, MAX_TASK_FILE_BYTES, tooLargeError } from "./task-file/limits.ts";
-export { isListOfLines } from "./task-file/lines.ts";
+export { isVariableName, MAX_TASK_FILE_BYTES, tooLargeError } from "./limits.ts";
+export { isListOfLines } from "./lines.ts";
 
 /** A string that `parse` accepts. The error of `parse` says what it expected. Editors suggest the `examples`. */
 const reads = <Schema extends z.ZodType>(

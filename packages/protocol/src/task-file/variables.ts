@@ -1,9 +1,9 @@
 import { isMap, isNode, isScalar, isSeq, type Node, type Pair, Scalar, type YAMLMap } from "yaml";
-import { DekuperError } from "../errors.ts";
-import { RESERVED_ENV } from "../spec.ts";
-import type { TaskFile } from "../task-file.ts";
+import { DekuperError } from "../base/errors.ts";
+import { RESERVED_ENV } from "../task/spec.ts";
 import { isVariableName } from "./limits.ts";
 import { invalidFile, shortened } from "./problem.ts";
+import type { TaskFile } from "./task-file.ts";
 import type { YamlFile } from "./yaml.ts";
 
 /** An item of `env` in YAML's brackets. */

@@ -1,4 +1,4 @@
-import { unreadable } from "./units.ts";
+import { unreadable } from "../base/units.ts";
 
 /** Words of a product label that do not identify the GPU's model. */
 const TRIMMINGS =

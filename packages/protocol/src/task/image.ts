@@ -1,4 +1,4 @@
-import { DekuperError } from "./errors.ts";
+import { DekuperError } from "../base/errors.ts";
 
 /** An image by digest: `host/name@sha256:...`. */
 export interface ImageReference {

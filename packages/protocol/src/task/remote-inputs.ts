@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { count, keepingUnknown } from "./codecs.ts";
-import { pathProblem } from "./path.ts";
+import { count, keepingUnknown } from "../base/codecs.ts";
+import { pathProblem } from "../sealed/path.ts";
 
 const HUB = /^hf:\/\/(datasets\/)?[\w.-]+(\/[\w.-]+)?@[0-9a-f]{40}$/;
 /** Without a user and password: every node that is asked for a price reads it. */

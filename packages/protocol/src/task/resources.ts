@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { count, keepingUnknown } from "./codecs.ts";
+import { count, keepingUnknown } from "../base/codecs.ts";
 import { isGpuWanted } from "./gpu.ts";
 
 /** How pods are isolated from their machine, the weakest first. */

@@ -1,18 +1,18 @@
 import { bytesToHex } from "viem";
 import { z } from "zod";
-import { canonicalJson, parseJson } from "./canonical-json.ts";
-import { count, hex32, keepingUnknown } from "./codecs.ts";
+import { canonicalJson, parseJson } from "../base/canonical-json.ts";
+import { count, hex32, keepingUnknown } from "../base/codecs.ts";
+import { type Digest, saltedDigest } from "../base/digest.ts";
+import { DekuperError } from "../base/errors.ts";
+import { MAX_WORKERS } from "../base/units.ts";
+import { HAND_OVER_SECONDS, MAX_LEASES } from "../chain/order.ts";
+import { pathProblem } from "../sealed/path.ts";
+import { featuresSchema } from "../wire/features.ts";
+import { workersOfSite } from "../wire/sites.ts";
 import { destinationsSchema } from "./destinations.ts";
-import { type Digest, saltedDigest } from "./digest.ts";
-import { DekuperError } from "./errors.ts";
-import { featuresSchema } from "./features.ts";
 import { isImageByDigest } from "./image.ts";
-import { HAND_OVER_SECONDS, MAX_LEASES } from "./order.ts";
-import { pathProblem } from "./path.ts";
 import { remoteInputsSchema } from "./remote-inputs.ts";
 import { resourcesSchema } from "./resources.ts";
-import { workersOfSite } from "./sites.ts";
-import { MAX_WORKERS } from "./units.ts";
 
 /** Maximum size of a canonical spec, in bytes. */
 export const MAX_SPEC_BYTES = 256 * 1024;

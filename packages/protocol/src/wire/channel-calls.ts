@@ -1,13 +1,18 @@
 import { z } from "zod";
-import { canonicalJson, parseJson } from "./canonical-json.ts";
+import { canonicalJson, parseJson } from "../base/canonical-json.ts";
+import type { Digest } from "../base/digest.ts";
+import { catalogue, type ErrorCode } from "../base/error-catalogue.ts";
+import { DekuperError, isDekuperError } from "../base/errors.ts";
+import {
+  isReleasedPeer,
+  toReleasedAnswer,
+  toReleasedCode,
+  toReleasedRequest,
+} from "../released/translate.ts";
+import { requireName } from "../sealed/task-key.ts";
 import { type AnswerOf, type ChannelKind, channels, MAX_HEADER_BYTES, type RequestOf } from "./channels.ts";
-import type { Digest } from "./digest.ts";
-import { catalogue, type ErrorCode } from "./error-catalogue.ts";
-import { DekuperError, isDekuperError } from "./errors.ts";
 import { FEATURES, lacksFeatures, missingFeatures, neededBy } from "./features.ts";
 import type { FramedStream } from "./framed-stream.ts";
-import { isReleasedPeer, toReleasedAnswer, toReleasedCode, toReleasedRequest } from "./released/translate.ts";
-import { requireName } from "./task-key.ts";
 
 /** Maximum size of one frame of a log, in bytes. */
 export const MAX_LOG_FRAME_BYTES = 64 * 1024;

@@ -1,14 +1,14 @@
 import { z } from "zod";
-import { address, count, hex32, hexOf, openEnum, printable, uint, unixSeconds } from "./codecs.ts";
+import { address, count, hex32, hexOf, openEnum, printable, uint, unixSeconds } from "../base/codecs.ts";
+import { MAX_WORKERS } from "../base/units.ts";
+import { MAX_LEASES, orderSchema } from "../chain/order.ts";
+import { quoteSchema } from "../chain/quote.ts";
+import { resultStatementSchema } from "../chain/result.ts";
+import { MAX_SEALED_BYTES } from "../sealed/task-key.ts";
+import { inputLinksSchema, MAX_LINK_BYTES, wantedLinksSchema } from "../task/remote-inputs.ts";
+import { envelopeSchema } from "../task/spec.ts";
 import { featuresSchema } from "./features.ts";
-import { MAX_LEASES, orderSchema } from "./order.ts";
-import { quoteSchema } from "./quote.ts";
-import { inputLinksSchema, MAX_LINK_BYTES, wantedLinksSchema } from "./remote-inputs.ts";
-import { resultStatementSchema } from "./result.ts";
 import { doorSchema, linksOfferSchema, measuredSchema, memberSchema, siteLinkSchema } from "./sites.ts";
-import { envelopeSchema } from "./spec.ts";
-import { MAX_SEALED_BYTES } from "./task-key.ts";
-import { MAX_WORKERS } from "./units.ts";
 import { workerStatsSchema } from "./worker-stats.ts";
 
 /** Maximum size of an answer's header, and of a request unless its channel says otherwise, in bytes. */

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { DekuperError } from "./errors.ts";
+import { DekuperError } from "../base/errors.ts";
 
 /**
  * What a release can do beyond 0.1.0, with the words for it. Clients, daemons, agents and mesh relays name their

@@ -1,5 +1,5 @@
 import { concatBytes } from "viem";
-import { DekuperError } from "./errors.ts";
+import { DekuperError } from "../base/errors.ts";
 
 /** The part of libp2p 3's `Stream` that framing needs. Declared here so that `protocol/` does not import libp2p. */
 export interface ByteStream {

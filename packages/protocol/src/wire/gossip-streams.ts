@@ -1,4 +1,4 @@
-import { DekuperError } from "./errors.ts";
+import { DekuperError } from "../base/errors.ts";
 
 /** The part of a libp2p peer id that is used here. */
 interface Peer {

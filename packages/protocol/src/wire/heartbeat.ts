@@ -1,8 +1,8 @@
 import type { Address } from "viem";
 import { z } from "zod";
-import { canonicalJson, parseJson, tryParseJson } from "./canonical-json.ts";
-import { address, count } from "./codecs.ts";
-import { toReleasedHeartbeat } from "./released/translate.ts";
+import { canonicalJson, parseJson, tryParseJson } from "../base/canonical-json.ts";
+import { address, count } from "../base/codecs.ts";
+import { toReleasedHeartbeat } from "../released/translate.ts";
 
 /** Maximum size of a heartbeat, in bytes. */
 export const MAX_HEARTBEAT_BYTES = 1024;

@@ -1,5 +1,5 @@
 import { type Address, type Hex, recoverTypedDataAddress } from "viem";
-import { domainOf, type SigningDomain } from "./typed-data.ts";
+import { domainOf, type SigningDomain } from "../chain/typed-data.ts";
 
 /**
  * The message that a consumer's spending key signs to authorise a libp2p key. Each client has its own libp2p

@@ -1,6 +1,6 @@
 import { secp256k1 } from "@noble/curves/secp256k1.js";
 import { type Address, bytesToHex, getAddress, type Hex, hexToBytes, keccak256 } from "viem";
-import { DekuperError } from "./errors.ts";
+import { DekuperError } from "../base/errors.ts";
 
 /**
  * The node's chain address is its network address: one secp256k1 key is both. libp2p holds it compressed (33 bytes),

@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { address, count, hex32, printable, unixSeconds } from "./codecs.ts";
-import { MAX_LEASES } from "./order.ts";
+import { address, count, hex32, printable, unixSeconds } from "../base/codecs.ts";
+import { MAX_LEASES } from "../chain/order.ts";
 
 /**
  * A run's workers may be spread over several providers. Each has a lease with the same number of workers: a

@@ -1,4 +1,4 @@
-import { DekuperError } from "./errors.ts";
+import { DekuperError } from "../base/errors.ts";
 import type { FramedStream } from "./framed-stream.ts";
 
 /**

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { count, printable } from "./codecs.ts";
+import { count, printable } from "../base/codecs.ts";
 
 const amount = count(2 ** 53 - 1);
 

@@ -11,7 +11,7 @@ import (
 	"log"
 	"time"
 
-	"dekuper.io/test/wire"
+	"dekuper.io/agent/internal/net/wire"
 )
 
 func main() {

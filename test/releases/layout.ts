@@ -1,0 +1,15 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
+/** Today's folders, and where release 0.1.0 has them. */
+const MOVED = [
+  ["packages/", ""],
+  ["devnet/kubernetes", "kubernetes"],
+  ["devnet/market/src", "cli/src/network"],
+] as const;
+
+/** Returns where the sources in `folder` have what the checkout has at `path`, relative to `folder`. */
+export function pathIn(folder: string, path: string): string {
+  const moved = MOVED.find(([today]) => path.startsWith(today) && !existsSync(join(folder, today)));
+  return moved ? moved[1] + path.slice(moved[0].length) : path;
+}
