@@ -2,7 +2,7 @@ import fc from "fast-check";
 import type { ChainLease, HiredLease } from "../../src/chain/leases.ts";
 import type { SignedResult, Step } from "../../src/journal/leases.ts";
 import type { ClusterFacts, LeaseFacts, NodeFacts, RecordFacts } from "../../src/plan/facts.ts";
-import { aCheckpoint, aKey, aNode, anEnd, aRecord, hired, T0 } from "./builders.ts";
+import { aCheckpoint, aKey, anEnd, aRecord, hired, T0 } from "./builders.ts";
 
 /** Times lie close together, so that every order of the limits comes up. */
 const time = fc.integer({ min: T0, max: T0 + 8_000 });
@@ -81,22 +81,55 @@ const anyNode: fc.Arbitrary<NodeFacts> = fc.record({
 });
 
 /** Any facts at all, the impossible ones included: what the planner promises holds for them too. */
-export const anyFacts: fc.Arbitrary<LeaseFacts> = fc
+const anyFacts: fc.Arbitrary<LeaseFacts> = fc
   .record({ chain: anyChain, known: maybe(anyHired), record: anyRecord, cluster: anyCluster, node: anyNode })
   .map(({ known, ...facts }) => ({ ...facts, terms: facts.chain.kind === "hired" ? facts.chain : known }));
 
-/** Facts of a lease that is paid for an hour, and that nothing has ended yet. */
-export const openFacts: fc.Arbitrary<LeaseFacts> = fc
-  .tuple(anyFacts, anyCluster, fc.constantFrom(undefined, aCheckpoint("dd")))
-  .map(([{ record }, cluster, checkpoint]) => ({
-    chain: hired(),
-    terms: hired(),
-    record: aRecord({ ...record, checkpoint, stopCause: undefined, result: undefined, left: undefined }),
-    cluster,
-    node: aNode(),
-  }));
+const anyTime = fc.oneof(fc.integer({ min: T0 - 10, max: T0 + 60 }), time);
 
-export const anyTime = fc.oneof(
-  fc.integer({ min: T0 - 10, max: T0 + 60 }),
-  fc.integer({ min: T0, max: T0 + 8_000 }),
-);
+/** What the planner decides from. */
+export interface Situation {
+  readonly facts: LeaseFacts;
+  readonly now: number;
+}
+
+export const anySituation: fc.Arbitrary<Situation> = fc.record({ facts: anyFacts, now: anyTime });
+
+/** Gives one of an object's fields the value that it has in any other. */
+function withOneChange<T extends object>(usual: T, other: T, pick: number): T {
+  const fields = Object.keys({ ...usual, ...other }) as (keyof T)[];
+  const field = fields[pick % fields.length] as keyof T;
+  return { ...usual, [field]: other[field] };
+}
+
+type Change = (usual: Situation, other: Situation, pick: number) => Situation;
+
+const ofFacts =
+  (change: (usual: LeaseFacts, other: LeaseFacts, pick: number) => Partial<LeaseFacts>): Change =>
+  ({ facts, now }, other, pick) => ({ facts: { ...facts, ...change(facts, other.facts, pick) }, now });
+
+const changeRecord = ofFacts((usual, other, pick) => ({
+  record: withOneChange(usual.record, other.record, pick),
+}));
+
+const changes: readonly Change[] = [
+  ({ facts }, { now }) => ({ facts, now }),
+  ofFacts((_, { chain, terms }) => ({ chain, terms })),
+  ofFacts((_, { cluster }) => ({ cluster })),
+  ofFacts(({ cluster }, { cluster: other }, pick) =>
+    cluster.isReachable && cluster.lease && other.isReachable && other.lease
+      ? { cluster: { ...cluster, lease: withOneChange(cluster.lease, other.lease, pick) } }
+      : {},
+  ),
+  ofFacts((usual, other, pick) => ({ node: withOneChange(usual.node, other.node, pick) })),
+  changeRecord,
+  changeRecord, // it has the most fields
+];
+
+/** Situations that differ from this one in one to four facts. A rule that forgets a condition fails in one of them. */
+export function near(usual: Situation): fc.Arbitrary<Situation> {
+  const change = fc.tuple(fc.constantFrom(...changes), fc.nat(9_999));
+  return fc
+    .tuple(anySituation, fc.array(change, { minLength: 1, maxLength: 4 }))
+    .map(([other, made]) => made.reduce((situation, [one, pick]) => one(situation, other, pick), usual));
+}

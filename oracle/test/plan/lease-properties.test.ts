@@ -1,32 +1,71 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
+import type { SignedResult } from "../../src/journal/leases.ts";
 import type { LeaseFacts } from "../../src/plan/facts.ts";
 import { planLease } from "../../src/plan/lease.ts";
 import { isClaimDue } from "../../src/plan/money.ts";
 import type { LeaseAction, Plan } from "../../src/plan/plan.ts";
 import { MAX_STRIKES } from "../../src/plan/run.ts";
-import { anyFacts, anyTime, openFacts } from "./arbitraries.ts";
-import { T0 } from "./builders.ts";
+import { anySituation, near, type Situation } from "./arbitraries.ts";
+import {
+  aCheckpoint,
+  anEnd,
+  aRun,
+  facts as factsOf,
+  PREPAID,
+  steps,
+  T0,
+  unreachable,
+  workers,
+} from "./builders.ts";
 
 const actionOf = (plan: Plan) => (plan.kind === "act" ? plan.action.kind : undefined);
 
-/** Checks a promise over any facts at any time, and that enough of them were what it is about. */
+const at = (seconds: number, change: Partial<LeaseFacts> = {}): Situation => ({
+  facts: factsOf(change),
+  now: T0 + seconds,
+});
+const result = {} as SignedResult;
+
+const justHired = at(5);
+const ready = at(5, { cluster: workers("ready") });
+const running = at(2_000, { record: aRun(), cluster: workers("running") });
+const unpaid = { ...running, now: T0 + PREPAID + 100 };
+const blind = at(500, { chain: { kind: "unknown" }, record: aRun(), cluster: unreachable });
+const replaced = at(500, { record: aRun(), cluster: workers("ready", { attempt: 1 }) });
+const failed = at(500, {
+  record: aRun({ checkpoint: aCheckpoint(), savedAttempt: 1 }),
+  cluster: workers("ended", { end: anEnd(1) }),
+});
+const sealed = at(500, { record: aRun({ result }), cluster: workers("ended", { end: anEnd() }) });
+const paid: Situation = { ...sealed, facts: { ...sealed.facts, chain: { kind: "over" } } };
+const cleared = at(500, {
+  chain: { kind: "over" },
+  record: aRun({ result, steps: steps("hired", "started", "completed", "torn_down") }),
+});
+
+const RUNS = 2_000;
+
+/**
+ * Checks a promise in any situation, and in many near a typical one that it is about. Most changes of a single fact leave
+ * the premise true, so a third or more of those meet it.
+ */
 function always(
+  typical: Situation,
   promise: (facts: LeaseFacts, plan: Plan, now: number) => boolean | undefined,
-  from: fc.Arbitrary<LeaseFacts> = anyFacts,
-  numRuns = 3_000,
 ): void {
+  const check = ({ facts, now }: Situation) => promise(facts, planLease(facts, now), now);
+  assert.equal(check(typical), true, "the typical situation meets the premise");
   let met = 0;
-  fc.assert(
-    fc.property(from, anyTime, (facts, now) => {
-      const holds = promise(facts, planLease(facts, now), now);
-      if (holds === true) met++;
-      return holds !== false;
-    }),
-    { numRuns },
-  );
-  assert.ok(met > 10, `the promise was put to the test only ${met} times`);
+  const holds = (situation: Situation) => {
+    const answer = check(situation);
+    if (answer === true) met++;
+    return answer !== false;
+  };
+  for (const situations of [near(typical), anySituation])
+    fc.assert(fc.property(situations, holds), { numRuns: RUNS });
+  assert.ok(met > RUNS / 10, `the promise was put to the test only ${met} times`);
 }
 
 /** Undefined where the promise has nothing to say. */
@@ -36,7 +75,7 @@ const seenIn = ({ cluster }: LeaseFacts) => (cluster.isReachable ? cluster.lease
 
 describe("from any facts, the planner", () => {
   it("starts commands only for a hire that the chain shows, with the key, and never after a stop", () =>
-    always((facts, plan) => {
+    always(ready, (facts, plan) => {
       if (!of(plan, "run")) return undefined;
       const { chain, record } = facts;
       const isThere = seenIn(facts) !== undefined;
@@ -44,40 +83,35 @@ describe("from any facts, the planner", () => {
     }));
 
   it("starts no attempt at workers of which some have begun it: all begin together", () =>
-    always((facts, plan) => {
+    always(ready, (facts, plan) => {
       const seen = seenIn(facts);
       return when(of(plan, "run") && seen?.stage === "ready", (seen?.attempt ?? 0) < facts.record.attempt);
-    }, openFacts));
+    }));
 
   it("starts no attempt a second time", () =>
-    always(({ record }, plan) => when(of(plan, "run", "prepare"), !record.steps.has("started"))));
+    always(ready, ({ record }, plan) => when(of(plan, "run", "prepare"), !record.steps.has("started"))));
 
   it("makes pods only if there are none", () =>
-    always(({ cluster }, plan) =>
+    always(justHired, ({ cluster }, plan) =>
       when(of(plan, "prepare"), cluster.isReachable && cluster.lease === undefined),
     ));
 
   it("counts another attempt only if the last ones led somewhere and the run was not stopped", () =>
-    always(({ record }, plan) =>
+    always(replaced, ({ record }, plan) =>
       when(of(plan, "restart"), record.stopCause === undefined && record.strikes < MAX_STRIKES),
     ));
 
   it("starts commands again that have failed only after progress, and with their last checkpoint", () =>
-    always(
-      (facts, plan) => {
-        const { record } = facts;
-        const seen = seenIn(facts);
-        if (!of(plan, "restart") || seen?.stage !== "ended" || seen.attempt < record.attempt)
-          return undefined;
-        const hasProgress = record.checkpoint !== undefined && record.checkpoint.digest !== record.resume;
-        return seen.end?.exitCode !== 0 && hasProgress && record.savedAttempt === record.attempt;
-      },
-      openFacts,
-      15_000,
-    ));
+    always(failed, (facts, plan) => {
+      const { record } = facts;
+      const seen = seenIn(facts);
+      if (!of(plan, "restart") || seen?.stage !== "ended" || seen.attempt < record.attempt) return undefined;
+      const hasProgress = record.checkpoint !== undefined && record.checkpoint.digest !== record.resume;
+      return seen.end?.exitCode !== 0 && hasProgress && record.savedAttempt === record.attempt;
+    }));
 
   it("deletes no pods from which a result is still wanted", () =>
-    always((facts, plan) => {
+    always(paid, (facts, plan) => {
       const { record } = facts;
       if (!of(plan, "tearDown", "release")) return undefined;
       if (record.result !== undefined || record.left !== undefined) return true;
@@ -85,7 +119,7 @@ describe("from any facts, the planner", () => {
     }));
 
   it("keeps the output of commands that have ended, whatever the chain says of money", () =>
-    always((facts, plan) => {
+    always(failed, (facts, plan) => {
       const { chain, record, cluster } = facts;
       const seen = seenIn(facts);
       const hasEnded = seen?.stage === "ended" && seen.attempt >= record.attempt;
@@ -98,18 +132,18 @@ describe("from any facts, the planner", () => {
     }));
 
   it("leaves no running commands because the chain or the cluster cannot be reached", () =>
-    always(({ chain, record, cluster }, plan) => {
+    always(blind, ({ chain, record, cluster }, plan) => {
       const isBlind = chain.kind === "unknown" && !cluster.isReachable && record.steps.has("started");
       return when(isBlind, !of(plan, "leave", "restart", "tearDown"));
     }));
 
   it("touches no cluster that cannot be reached", () =>
-    always(({ cluster }, plan) =>
+    always(blind, ({ cluster }, plan) =>
       when(!cluster.isReachable, actionOf(plan) === undefined || of(plan, "complete", "leave")),
     ));
 
   it("completes only with a result or a reason, once, and only if it may sign", () =>
-    always(({ record, chain, node }, plan) =>
+    always(sealed, ({ record, chain, node }, plan) =>
       when(
         of(plan, "complete"),
         chain.kind === "hired" &&
@@ -120,22 +154,18 @@ describe("from any facts, the planner", () => {
     ));
 
   it("lets no commands run on once the lease is over or the money has ended", () =>
-    always(
-      (facts, plan, now) => {
-        const { chain, record } = facts;
-        const seen = seenIn(facts);
-        const isRunning = seen?.stage === "running" && !seen.terminating && seen.attempt >= record.attempt;
-        if (!isRunning || chain.kind !== "hired" || !record.steps.has("started")) return undefined;
-        if (record.result !== undefined || record.left !== undefined) return undefined;
-        if (now < Math.min(chain.fundedUntil, chain.endsAt)) return undefined;
-        return of(plan, "stop") || (plan.kind === "wait" && plan.reason === "workers");
-      },
-      openFacts,
-      6_000,
-    ));
+    always(unpaid, (facts, plan, now) => {
+      const { chain, record } = facts;
+      const seen = seenIn(facts);
+      const isRunning = seen?.stage === "running" && !seen.terminating && seen.attempt >= record.attempt;
+      if (!isRunning || chain.kind !== "hired" || !record.steps.has("started")) return undefined;
+      if (record.result !== undefined || record.left !== undefined) return undefined;
+      if (now < Math.min(chain.fundedUntil, chain.endsAt)) return undefined;
+      return of(plan, "stop") || (plan.kind === "wait" && plan.reason === "workers");
+    }));
 
   it("finds nothing left to do only after the end", () =>
-    always(({ chain, record }, plan) =>
+    always(cleared, ({ chain, record }, plan) =>
       when(
         plan.kind === "done",
         chain.kind !== "hired" && chain.kind !== "unknown" && (record.result ?? record.left) !== undefined,
@@ -143,7 +173,7 @@ describe("from any facts, the planner", () => {
     ));
 
   it("claims only for a lease that is live, and not past its end", () =>
-    always((facts, _, now) => {
+    always(running, (facts, _, now) => {
       const { chain, record } = facts;
       if (!isClaimDue(facts, now)) return undefined;
       return (

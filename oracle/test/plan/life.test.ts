@@ -80,28 +80,34 @@ describe("a lease's life", () => {
     assert.equal(live([], { 120: "deposit" }, 200).record.stopCause, undefined);
   });
 
+  /** Checks what holds for every life, and returns how this one ended. */
+  function endOf(world: World): string {
+    assert.ok(world.isDone, story(world));
+    assert.equal(world.chain.lease, "over");
+    assert.ok(world.cluster.atOnce <= 1);
+    assert.ok(world.cluster.isEmpty);
+    assert.ok(world.results.size <= 1, "two results of one lease");
+    assert.equal(world.chain.result, world.record.result);
+    return world.record.left?.reason ?? world.record.stopCause ?? "success";
+  }
+
   it("ends with an empty cluster and one completion, whatever consumer, pods and faults do", () => {
-    const ends = new Map<string, number>();
+    const events = anyEvents("stop", "stop-on-chain", "lose-worker", "lose-all", "fail", "deposit");
     fc.assert(
-      fc.property(
-        anyFaults,
-        anyEvents("stop", "stop-on-chain", "lose-worker", "lose-all", "fail", "deposit"),
-        fc.integer({ min: 120, max: 600 }),
-        (faults, events, free) => {
-          const world = live(faults, events, free);
-          assert.ok(world.isDone, story(world));
-          assert.equal(world.chain.lease, "over");
-          assert.ok(world.cluster.atOnce <= 1);
-          assert.ok(world.cluster.isEmpty);
-          assert.ok(world.results.size <= 1, "two results of one lease");
-          assert.equal(world.chain.result, world.record.result);
-          const end = world.record.left?.reason ?? world.record.stopCause ?? "success";
-          ends.set(end, (ends.get(end) ?? 0) + 1);
-        },
-      ),
+      fc.property(anyFaults, events, fc.integer({ min: 120, max: 600 }), (faults, happen, free) => {
+        endOf(live(faults, happen, free));
+      }),
       { numRuns: 1_000 },
     );
-    for (const end of ["success", "consumer", "money"])
-      assert.ok((ends.get(end) ?? 0) > 5, `only ${ends.get(end)} lives ended with ${end}`);
+  });
+
+  it("ends so by success, by a stop and for lack of money, whatever the faults", () => {
+    const afterFaults = fc.integer({ min: FAULTY_SECONDS + 20, max: 250 });
+    fc.assert(
+      fc.property(anyFaults, afterFaults, (faults, second) => {
+        const lives = [live(faults), live(faults, { [second]: "stop" }), live(faults, {}, 200)];
+        assert.deepEqual(lives.map(endOf), ["success", "consumer", "money"]);
+      }),
+    );
   });
 });

@@ -5,10 +5,12 @@ import { mayGoOn } from "../../src/plan/sites.ts";
 
 it("exactly one half of a partition goes on if one provider is enough", () => {
   const halves = ["west", "east"] as const;
-  const runs = fc.array(fc.constantFrom(...halves, "finished", "gone"));
+  const runs = fc
+    .array(fc.constantFrom(...halves, "finished", "gone"))
+    .map((others) => [...halves, ...others])
+    .chain((sites) => fc.shuffledSubarray(sites, { minLength: sites.length }));
   fc.assert(
     fc.property(runs, (sites) => {
-      fc.pre(halves.every((half) => sites.includes(half)));
       const seenFrom = (half: string) =>
         sites.map((site) => {
           if (site === "finished" || site === "gone") return site;
