@@ -1,11 +1,7 @@
 import { readFile } from "node:fs/promises";
-import {
-  ownVariables,
-  taskPaths,
-  usualVariables,
-  type Variable,
-} from "../../oracle/src/cluster/agents/environment.ts";
+import { ownVariables, taskPaths, usualVariables } from "../../oracle/src/cluster/agents/environment.ts";
 import { proxyVariables } from "../../oracle/src/cluster/agents/proxy-variables.ts";
+import type { Variable } from "../../oracle/src/cluster/agents/variable.ts";
 import type { TaskSpec } from "../../packages/protocol/src/task/spec.ts";
 import { type GeneratedFile, pageHeader, pathOf, table } from "./generated-file.ts";
 

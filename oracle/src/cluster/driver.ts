@@ -11,7 +11,6 @@ import type {
   WorkerStats,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import type { GpuLoad } from "./gpu-loads.ts";
 
 /** The pods to create before the node is hired, when their command is still unknown. */
 export interface PodOrder extends LeaseRef {
@@ -298,4 +297,16 @@ export interface LeaderLock {
   /** Fires when another daemon has taken the lock. Then this one must exit. */
   readonly lost: AbortSignal;
   release(): Promise<void>;
+}
+
+/** What one GPU does for a task now. */
+export interface GpuLoad {
+  /** The lease's namespace, and the worker's pod in it. */
+  readonly namespace: string;
+  readonly pod: string;
+  /** The GPU's number on its machine. For a MIG instance, the instance's number follows, as in `0.3`. */
+  readonly gpu: string;
+  /** Share of the time in which it works, 0 to 1. */
+  readonly load?: number;
+  readonly memoryBytes?: number;
 }

@@ -1,18 +1,7 @@
 import { text } from "node:stream/consumers";
 import type { KubernetesApi, WirePod } from "./api/kubernetes-api.ts";
+import type { GpuLoad } from "./driver.ts";
 import { LEASE_PREFIX } from "./objects/names.ts";
-
-/** What one GPU does for a task now. */
-export interface GpuLoad {
-  /** The lease's namespace, and the worker's pod in it. */
-  readonly namespace: string;
-  readonly pod: string;
-  /** The GPU's number on its machine. For a MIG instance, the instance's number follows, as in `0.3`. */
-  readonly gpu: string;
-  /** Share of the time in which it works, 0 to 1. */
-  readonly load?: number;
-  readonly memoryBytes?: number;
-}
 
 /** How NVIDIA's GPU operator and the exporter's own chart label its pods. */
 const EXPORTERS = ["app=nvidia-dcgm-exporter", "app.kubernetes.io/name=dcgm-exporter"];

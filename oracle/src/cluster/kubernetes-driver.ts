@@ -12,7 +12,8 @@ import {
 } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { schedulesGangs, takesUserNamespaces } from "./abilities.ts";
-import { type AgentLink, AgentRefusal } from "./agents/agent-link.ts";
+import type { AgentLink } from "./agents/agent-link.ts";
+import { AgentRefusal } from "./agents/agent-request.ts";
 import { Agents } from "./agents/agents.ts";
 import { type ReadyWorker, startAttempt } from "./agents/attempt.ts";
 import { connectAgents } from "./agents/mesh.ts";
@@ -30,6 +31,7 @@ import type {
   ClusterDriver,
   ClusterImages,
   EarlyInputs,
+  GpuLoad,
   LeaderLock,
   LeaseObservation,
   LogBytes,
@@ -43,7 +45,7 @@ import type {
   SnapshotWish,
   Traffic,
 } from "./driver.ts";
-import { type GpuLoad, readGpuLoads } from "./gpu-loads.ts";
+import { readGpuLoads } from "./gpu-loads.ts";
 import { LeaseStore } from "./lease-objects.ts";
 import { addressesOf, leadTo, wayOf } from "./objects/gateway.ts";
 import { namespaceOf, ownSelector } from "./objects/names.ts";

@@ -1,6 +1,5 @@
 import {
   DekuperError,
-  type Deployment,
   type Digest,
   fewestOf,
   isDekuperError,
@@ -9,42 +8,17 @@ import {
   resultDigest,
 } from "@dekuper/protocol";
 import { zeroHash } from "viem";
-import type { PrivateKeyAccount } from "viem/accounts";
-import type { Clock } from "../chain/clock.ts";
 import type { HiredLease } from "../chain/leases.ts";
-import type { ChainReader } from "../chain/reader.ts";
-import type { TransactionQueue } from "../chain/transactions.ts";
-import type { ClusterDriver, LeaseObservation } from "../cluster/driver.ts";
-import type { Downloads } from "../downloads/downloads.ts";
-import type { LeaseJournal, LeaseRecord, LeaseSecrets, RestartCause, StopCause } from "../journal/leases.ts";
-import type { BlobStore } from "../peer/peer.ts";
+import type { LeaseObservation } from "../cluster/driver.ts";
+import type { LeaseRecord, LeaseSecrets, RestartCause, StopCause } from "../journal/leases.ts";
 import { REFUSED_SECONDS } from "../plan/lease.ts";
 import type { LeaseAction } from "../plan/plan.ts";
 import { lastSeconds } from "../plan/run.ts";
 import { printable } from "../service/log.ts";
-import type { LogCapture } from "./log-capture.ts";
-import type { Material } from "./material.ts";
+import type { LeaseActionDeps } from "./action-deps.ts";
 import { placesOf } from "./places.ts";
 import { sealResult } from "./seal.ts";
 import type { SilenceLimit } from "./silence.ts";
-import type { Snapshots } from "./snapshots.ts";
-
-export interface LeaseActionDeps {
-  readonly deployment: Deployment;
-  readonly account: PrivateKeyAccount;
-  readonly reader: Pick<ChainReader, "now">;
-  readonly clock: Clock;
-  readonly queue: Pick<TransactionQueue, "send">;
-  readonly driver: ClusterDriver;
-  readonly journal: LeaseJournal;
-  readonly blobs: BlobStore;
-  readonly logs: LogCapture;
-  readonly material: Material;
-  readonly downloads: Pick<Downloads, "of" | "placed">;
-  readonly snapshots: Snapshots;
-  /** Fires when the daemon stops. It ends the background work of actions. */
-  readonly signal: AbortSignal;
-}
 
 /** What an action works on. */
 export interface LeaseContext {

@@ -4,7 +4,7 @@ import type { LeaseObservation } from "../cluster/driver.ts";
 import type { EndedRun, LeaseRecord } from "../journal/leases.ts";
 import { sealDelivery } from "../result/delivery.ts";
 import { signResult } from "../result/statement.ts";
-import type { LeaseActionDeps } from "./actions.ts";
+import type { LeaseActionDeps } from "./action-deps.ts";
 import { keyOf } from "./material.ts";
 import { placesOf } from "./places.ts";
 import type { SilenceLimit } from "./silence.ts";

@@ -12,6 +12,7 @@ import { text } from "node:stream/consumers";
 import { finished } from "node:stream/promises";
 import { tryParseJson } from "@dekuper/protocol";
 import { systemClock } from "../../chain/clock.ts";
+import { AgentRefusal, type AgentRequest } from "./agent-request.ts";
 import { type AgentState, agentStateSchema } from "./agent-state.ts";
 import type { DirectWay } from "./direct-way.ts";
 
@@ -30,25 +31,6 @@ const STREAM_WINDOW = 4 * 2 ** 20;
 const SESSION_WINDOW = 64 * 2 ** 20;
 /** Maximum size of a frame from the agent, in bytes. Larger frames cost less processor time per byte. */
 const FRAME = 2 ** 20;
-
-/** The agent refused a request. `status` is the HTTP status. */
-export class AgentRefusal extends Error {
-  override readonly name = "AgentRefusal";
-  readonly status: number;
-
-  constructor(status: number, message: string) {
-    super(message);
-    this.status = status;
-  }
-}
-
-export interface AgentRequest {
-  readonly method: "GET" | "PUT" | "POST";
-  /** With its query. */
-  readonly path: string;
-  /** The body: bytes are sent unchanged, anything else as JSON. */
-  readonly body?: unknown;
-}
 
 /**
  * The connection to the agent in one pod: one HTTP/2 session, renewed whenever it breaks. It follows the

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { Agent, type IncomingMessage, request as send } from "node:http";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
-import { type AgentLink, AgentRefusal, type AgentRequest } from "./agent-link.ts";
+import { type AgentCaller, AgentRefusal, type AgentRequest } from "./agent-request.ts";
 
 /** TCP port of the agents. */
 export const AGENT_PORT = 29_399;
@@ -57,7 +57,7 @@ export class DirectWay {
   }
 
   /** Returns undefined if the request must use the link. Throws `AgentRefusal`. */
-  async request(link: Pick<AgentLink, "ask">, request: AgentRequest, signal: AbortSignal) {
+  async request(link: AgentCaller, request: AgentRequest, signal: AbortSignal) {
     if (!/^\/(parts\/|snapshot$)/.test(request.path)) return undefined;
     this.token ??= this.open(link).catch(() => undefined);
     const token = await this.token;
@@ -102,7 +102,7 @@ export class DirectWay {
     this.connections.destroy();
   }
 
-  private async open(link: Pick<AgentLink, "ask">): Promise<string | undefined> {
+  private async open(link: AgentCaller): Promise<string | undefined> {
     if (isSilent(this.network)) return undefined;
     try {
       const alive = await this.send({ method: "GET", path: "/alive" }, "", AbortSignal.timeout(REACH_MS));

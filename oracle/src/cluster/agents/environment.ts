@@ -1,6 +1,6 @@
 import type { TaskSpec } from "@dekuper/protocol";
-import type { Hex } from "viem";
 import { proxyVariables } from "./proxy-variables.ts";
+import type { Variable, WorkerPlace } from "./variable.ts";
 
 /** Paths of the task's folders. */
 export const taskPaths = { input: "/input", output: "/output", checkpoint: "/checkpoint" } as const;
@@ -15,26 +15,6 @@ const MPI_HOSTS = "/dekuper/link/hostfile";
 
 /** Stands for the address of a worker at another provider. */
 export const FAR = "far";
-
-/** One worker's role in an attempt. */
-export interface WorkerPlace {
-  readonly taskId: Hex;
-  readonly attempt: number;
-  /** In the whole run. */
-  readonly rank: number;
-  /** Default: 0. */
-  readonly site?: number;
-  /** IP addresses of all workers, by rank. Empty for a missing worker, `FAR` at another provider. */
-  readonly addresses: readonly string[];
-}
-
-/** A variable of a worker's command. */
-export interface Variable {
-  readonly name: string;
-  /** Description in a few words of Markdown. */
-  readonly text: string;
-  readonly value: (spec: TaskSpec, place: WorkerPlace) => string;
-}
 
 const variable = (name: string, value: string | Variable["value"], text: string): Variable => ({
   name,

@@ -1,4 +1,4 @@
-import type { Variable, WorkerPlace } from "./environment.ts";
+import type { Variable, WorkerPlace } from "./variable.ts";
 
 /** Address of the agent's proxy to the Internet, in each worker's pod. */
 const PROXY = "http://127.0.0.1:29398";

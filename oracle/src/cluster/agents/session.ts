@@ -3,7 +3,8 @@ import { DekuperError } from "@dekuper/protocol";
 import type { WirePod } from "../api/kubernetes-api.ts";
 import type { SessionTarget } from "../driver.ts";
 import type { StateOf } from "../workers/observe.ts";
-import { type AgentLink, AgentRefusal } from "./agent-link.ts";
+import type { AgentLink } from "./agent-link.ts";
+import { AgentRefusal } from "./agent-request.ts";
 
 const NOTHING_LISTENS = 404;
 

@@ -1,6 +1,6 @@
 import type { WirePod } from "../api/kubernetes-api.ts";
-import { crewOf, newestAttempt } from "./crew.ts";
-import { isLost, type LeaseObjects, type StateOf, type Worker, workersOf } from "./observe.ts";
+import { crewOf, newestAttempt, type Worker } from "./crew.ts";
+import { isLost, type LeaseObjects, type StateOf, workersOf } from "./observe.ts";
 import { hasAgent, isLive } from "./pods.ts";
 import { reasonDiskFull, reasonGone } from "./reasons.ts";
 

@@ -1,4 +1,12 @@
-import type { Worker } from "./observe.ts";
+import type { AgentState } from "../agents/agent-state.ts";
+import type { WirePod } from "../api/kubernetes-api.ts";
+
+/** One worker with its newest pod, and what the agent in it says. */
+export interface Worker {
+  readonly rank: number;
+  readonly pod: WirePod | undefined;
+  readonly state: AgentState | undefined;
+}
 
 /** Returns the number of the newest attempt on any worker; 0: none. */
 export function newestAttempt(workers: readonly Worker[]): number {

@@ -5,7 +5,7 @@ import type { WireJob, WireNamespace, WirePod } from "../api/kubernetes-api.ts";
 import type { LeaseEnd, LeaseObservation, LeaseStage, WorkerObservation } from "../driver.ts";
 import { gatewayOf, wayOf } from "../objects/gateway.ts";
 import { annotations, leaseOf, names } from "../objects/names.ts";
-import { crewOf, newestAttempt } from "./crew.ts";
+import { crewOf, newestAttempt, type Worker } from "./crew.ts";
 import { containerOf, hasAgent, isLive, podsByRank } from "./pods.ts";
 import { type Reason, reasonDiskFull, reasonGone, reasonPending } from "./reasons.ts";
 import { trafficOf } from "./traffic.ts";
@@ -19,13 +19,6 @@ export interface LeaseObjects {
 
 /** Returns the last state of the agent in a pod, by the pod's uid. */
 export type StateOf = (podUid: string) => AgentState | undefined;
-
-/** One worker with its newest pod, and what the agent in it says. */
-export interface Worker {
-  readonly rank: number;
-  readonly pod: WirePod | undefined;
-  readonly state: AgentState | undefined;
-}
 
 /** A lease's workers by rank. */
 export function workersOf({ job, pods }: LeaseObjects, stateOf: StateOf): Worker[] {

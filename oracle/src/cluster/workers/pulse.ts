@@ -1,7 +1,7 @@
 import type { Agents } from "../agents/agents.ts";
 import type { Reach } from "../agents/direct-way.ts";
 import type { WirePod } from "../api/kubernetes-api.ts";
-import type { Worker } from "./observe.ts";
+import type { Worker } from "./crew.ts";
 
 /** A worker is lost if neither the daemon nor another worker has reached it for this long, in milliseconds. */
 export const LOST_MS = 10_000;

@@ -1,0 +1,29 @@
+import type { Deployment } from "@dekuper/protocol";
+import type { PrivateKeyAccount } from "viem/accounts";
+import type { Clock } from "../chain/clock.ts";
+import type { ChainReader } from "../chain/reader.ts";
+import type { TransactionQueue } from "../chain/transactions.ts";
+import type { ClusterDriver } from "../cluster/driver.ts";
+import type { Downloads } from "../downloads/downloads.ts";
+import type { LeaseJournal } from "../journal/leases.ts";
+import type { BlobStore } from "../peer/peer.ts";
+import type { LogCapture } from "./log-capture.ts";
+import type { Material } from "./material.ts";
+import type { Snapshots } from "./snapshots.ts";
+
+export interface LeaseActionDeps {
+  readonly deployment: Deployment;
+  readonly account: PrivateKeyAccount;
+  readonly reader: Pick<ChainReader, "now">;
+  readonly clock: Clock;
+  readonly queue: Pick<TransactionQueue, "send">;
+  readonly driver: ClusterDriver;
+  readonly journal: LeaseJournal;
+  readonly blobs: BlobStore;
+  readonly logs: LogCapture;
+  readonly material: Material;
+  readonly downloads: Pick<Downloads, "of" | "placed">;
+  readonly snapshots: Snapshots;
+  /** Fires when the daemon stops. It ends the background work of actions. */
+  readonly signal: AbortSignal;
+}
