@@ -1,12 +1,14 @@
 /**
- * Runs every suite and ends with "N passed, N failed". `--only lint,contracts` runs some groups, `--list` names the suites.
- * A suite that passed on this machine is not run again while its files stay the same; with CI=true every suite runs.
+ * Runs every suite and ends with "N passed, N failed, N skipped". `--only lint,contracts` runs some groups, `--list` names the
+ * suites, and `--slow` takes those of `npm run test:slow`. A suite that passed on this machine is not run again while its files
+ * stay the same, unless CI=true.
  */
 import { parseArgs, styleText } from "node:util";
 import { Passes, passesFolder } from "./lib/passes.ts";
 import { CLUSTER_SUITES, root, runSuite, type Suite, type SuiteResult, type Write } from "./lib/run-suite.ts";
+import { summaryOf } from "./lib/summary.ts";
 import { TemporaryFolder } from "./lib/temporary-folder.ts";
-import { suites } from "./suites.ts";
+import { quickSuites, slowSuites } from "./suites.ts";
 
 const isCi = process.env.CI === "true";
 /** Suites that run at a time. */
@@ -15,8 +17,13 @@ const JOBS = 3;
 const CI_LIMIT_MS = 85 * 60_000;
 
 const { values } = parseArgs({
-  options: { only: { type: "string" }, list: { type: "boolean", default: false } },
+  options: {
+    only: { type: "string" },
+    list: { type: "boolean", default: false },
+    slow: { type: "boolean", default: false },
+  },
 });
+const suites = values.slow ? slowSuites : quickSuites;
 const groups = [...new Set(suites.map(({ group }) => group))];
 const wanted = values.only?.split(",") ?? groups;
 const unknown = wanted.filter((group) => !groups.includes(group));
@@ -56,7 +63,8 @@ function linesOf(name: string): { write: Write; end(): void } {
 /** Runs a suite; returns undefined if it passed before with the same files. */
 async function run(suite: Suite): Promise<SuiteResult | undefined> {
   const digest = await passes.digestOf(suite);
-  const before = digest === undefined || isCi ? undefined : await passes.find(digest);
+  const before =
+    digest === undefined || (isCi && !suite.runsOnlyOnChange) ? undefined : await passes.find(digest);
   if (before !== undefined) {
     console.log(`-- ${suite.name}: unchanged since it passed, not run (${before} tests)`);
     return undefined;
@@ -108,20 +116,11 @@ const ended = await runAll();
 clearTimeout(timer);
 const results = ended.filter((result) => result !== undefined);
 
-for (const { suite, report } of results) {
-  if (report !== "") console.log(`\n${styleText("red", `FAIL ${suite.name}`)}\n${report}`);
-}
-console.log("");
-for (const { suite, passed, failed, seconds } of results) {
-  const mark = failed === 0 ? styleText("green", "ok  ") : styleText("red", "FAIL");
-  console.log(
-    `${mark} ${suite.name.padEnd(44)} ${String(passed).padStart(5)} passed ${String(failed).padStart(3)} failed ${seconds.toFixed(0).padStart(5)} s`,
-  );
-}
 const unchanged = ended.length - results.length;
-if (unchanged > 0)
-  console.log(`\n${unchanged} suites are unchanged since they passed and were not run. CI=true runs all.`);
-if (interrupted.signal.aborted) console.log("\nThe run was ended early: some suites have not run.");
-const sum = (of: "passed" | "failed") => results.reduce((total, result) => total + result[of], 0);
-console.log(`\n${sum("passed")} passed, ${sum("failed")} failed`);
-process.exitCode = sum("failed") === 0 && !interrupted.signal.aborted ? 0 : 1;
+const notes = [
+  ...(unchanged > 0 ? [`Suites that are unchanged since they passed, and were not run: ${unchanged}.`] : []),
+  ...(interrupted.signal.aborted ? ["The run was ended early: some suites have not run."] : []),
+  `The run took ${(performance.now() / 60_000).toFixed(1)} minutes.`,
+];
+console.log(`\n${summaryOf(results, notes)}`);
+process.exitCode = results.every(({ failed }) => failed === 0) && !interrupted.signal.aborted ? 0 : 1;

@@ -1,4 +1,5 @@
-import type { Suite } from "./lib/run-suite.ts";
+import { globSync } from "node:fs";
+import { root, type Suite } from "./lib/run-suite.ts";
 
 const bin = (name: string) => `node_modules/.bin/${name}`;
 
@@ -138,7 +139,7 @@ const tests: readonly Suite[] = [
     "packages",
     "npm packages",
     ["test/packages/*.test.ts"],
-    [...network, "test/packages", "scripts"],
+    [...network, "frontend/test", "test/packages", "test/setup", "scripts", "package.json"],
   ),
   nodeTests("units", "client", ["packages/client/test/**/*.test.ts"], [...client, ...contracts]),
   {
@@ -155,12 +156,13 @@ const tests: readonly Suite[] = [
     [...network, ...frontend, "test/releases"],
   ),
   nodeTests("units", "protocol", ["packages/protocol/test/*.test.ts"], protocol),
-  check(
-    "units",
-    "programs in pods",
-    ["go", "-C", "agent", "test", "./..."],
-    [...agent, "packages/protocol/test/vectors"],
-  ),
+  {
+    group: "units",
+    name: "programs in pods",
+    command: ["go", "-C", "agent", "test", "-race", "-count=1", "-v", "./..."],
+    counts: "go-test",
+    inputs: [...agent, "packages/protocol/test/vectors", "examples/train-ddp"],
+  },
   nodeTests("units", "kubernetes", ["devnet/kubernetes/test/*.test.ts"], kubernetes),
   nodeTests(
     "units",
@@ -169,6 +171,8 @@ const tests: readonly Suite[] = [
     [
       "scripts/setup.mjs",
       "scripts/gpu-check",
+      "cli/bin",
+      "test/packages",
       "test/setup",
       "packages/protocol/test/scratch.ts",
       ...kubernetes,
@@ -200,6 +204,16 @@ const tests: readonly Suite[] = [
     [bin("solhint"), "--config", ".solhintrc.yaml", "--max-warnings", "0", "contracts/**/*.sol"],
     [...contracts, ".solhintrc.yaml"],
   ),
+  nodeTests("lint", "Go, Python and shell", ["test/lint/*.test.ts"], everything),
+  {
+    ...check(
+      "contracts",
+      "Slither",
+      ["node", "scripts/slither.ts"],
+      ["contracts", "scripts/slither*", "scripts/mutation"],
+    ),
+    runsOnlyOnChange: true,
+  },
   nodeTests("lint", "the repository's own rules", ["test/docs/*.test.ts"], everything),
   check("generated", "generated files are fresh", ["node", "scripts/generate.ts", "--check"], everything),
   types("protocol", "packages/protocol", protocol),
@@ -212,5 +226,22 @@ const tests: readonly Suite[] = [
   types("all else", ".", everything),
 ];
 
-/** Every suite of `npm test`. */
-export const suites: readonly Suite[] = [...preparations, ...tests];
+/** The suites with only their files that are named `*.slow.test.ts`, or only the others. Leaves out a suite that has none. */
+function testsThat(areSlow: boolean): Suite[] {
+  return tests.flatMap((suite) => {
+    if (suite.counts !== "node-test") return areSlow ? [] : [suite];
+    const [program, ...args] = suite.command;
+    const isPattern = (arg: string): boolean => arg.endsWith(".test.ts");
+    const files = globSync(args.filter(isPattern), { cwd: root })
+      .filter((file) => file.endsWith(".slow.test.ts") === areSlow)
+      .sort();
+    if (files.length === 0) return [];
+    return [{ ...suite, command: [program, ...args.filter((arg) => !isPattern(arg)), ...files] }];
+  });
+}
+
+/** The suites of `npm test`. */
+export const quickSuites: readonly Suite[] = [...preparations, ...testsThat(false)];
+
+/** The suites of `npm run test:slow`. */
+export const slowSuites: readonly Suite[] = [...preparations, ...testsThat(true)];

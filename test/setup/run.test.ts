@@ -4,10 +4,13 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { stripVTControlCharacters } from "node:util";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { leftOf } from "../lib/leftovers.ts";
+import { countsOf } from "../lib/outcomes.ts";
 import { Passes } from "../lib/passes.ts";
-import { runSuite, type Suite } from "../lib/run-suite.ts";
+import { runSuite, SILENCE_MS, type Suite } from "../lib/run-suite.ts";
+import { summaryOf } from "../lib/summary.ts";
 import { TemporaryFolder } from "../lib/temporary-folder.ts";
 
 const never = new AbortController().signal;
@@ -27,22 +30,6 @@ describe("a suite", { concurrency: true }, () => {
     assert.deepEqual([result.passed, result.failed, result.report], [0, 1, "the reason"]);
   });
 
-  it("is ended when it is silent for too long, however long it has worked before", async () => {
-    const started = performance.now();
-    const script = `let ticks = 0;
-      const timer = setInterval(() => { console.log("works"); if (++ticks === 5) clearInterval(timer); }, 300);
-      setTimeout(() => {}, 60_000);`;
-    let output = "";
-    const write = (text: string) => {
-      output += text;
-    };
-    const { failed } = await runSuite(suiteOf(script), write, never, 1_000);
-    assert.equal(failed, 1);
-    assert.equal(output.match(/works/g)?.length, 5);
-    assert.match(output, /silent for 1 s, ended/);
-    assert.ok(performance.now() - started < 30_000);
-  });
-
   it("has a temporary folder of its own, which is removed and whose leftovers are named", async () => {
     let folder = "";
     const write = (text: string) => {
@@ -53,6 +40,79 @@ describe("a suite", { concurrency: true }, () => {
     const { leftovers } = await runSuite(suiteOf(script), write, never);
     assert.deepEqual(leftovers, [`${folder}/forgotten`]);
     assert.ok(!existsSync(folder));
+  });
+});
+
+it("a suite is ended when it is silent for too long, however long it has worked before", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const script = `const say = () => console.log(process.pid);
+    process.on("SIGUSR2", say); say(); setInterval(() => {}, 60_000);`;
+  const lines: string[] = [];
+  const write = (text: string) => {
+    lines.push(text);
+    if (lines.length > 3) return;
+    t.mock.timers.tick(SILENCE_MS - 1);
+    if (lines.length < 3) return void process.kill(Number(text), "SIGUSR2");
+    t.mock.timers.tick(1);
+    t.mock.timers.reset();
+  };
+  const { failed } = await runSuite(suiteOf(script), write, never);
+  assert.equal(failed, 1);
+  assert.deepEqual(lines.slice(3), ["-- tiny: silent for 15 minutes, ended\n"]);
+});
+
+describe("the end of a test run", () => {
+  const run = (counts: Suite["counts"], command: Suite["command"]) =>
+    runSuite(
+      { group: "units", name: counts, command, counts, env: { NODE_TEST_CONTEXT: undefined } },
+      () => undefined,
+      never,
+    );
+
+  it("counts and names what Node's and Go's runners have passed, failed and skipped", async () => {
+    const folder = scratchFolder({
+      "a.test.mjs": `import { describe, it } from "node:test";
+        describe("all", () => { it("holds", () => {}); it("breaks", () => { throw new Error("the cause"); }); });
+        it("is left out", { skip: true }, () => {});
+        describe("are left out", { skip: "no disk" }, () => { it("one", () => {}); });`,
+      "go.mod": "module tiny\n",
+      "a_test.go": `package tiny
+        import "testing"
+        func TestHolds(t *testing.T) { t.Run("part", func(*testing.T) {}) }
+        func TestBreaks(t *testing.T) { t.Error("the reason") }
+        func TestLeftOut(t *testing.T) { t.Skip() }`,
+    });
+    const results = await Promise.all([
+      run("node-test", ["node", "--test", join(folder, "a.test.mjs")]),
+      run("go-test", ["go", "-C", folder, "test", "-v"]),
+    ]);
+    const summary = stripVTControlCharacters(summaryOf(results, []));
+    assert.equal(summary.split("\n").at(-1), "2 passed, 2 failed, 3 skipped");
+    assert.match(summary, /Skipped\n.*: is left out\n.*: are left out\n {2}TestLeftOut\n/);
+    assert.match(summary, /FAIL node-test\n.*the cause.*FAIL go-test\n.*the reason/s);
+  });
+
+  it("names the slowest tests, the slowest first", () => {
+    const tests = Array.from({ length: 30 }, (_, at) => ({
+      name: `test ${at}`,
+      state: "passed" as const,
+      seconds: at,
+    }));
+    const result = { suite: suiteOf(""), ...countsOf(tests), tests, seconds: 1, report: "", leftovers: [] };
+    const [slowest = ""] = summaryOf([result], []).split("\n\n");
+    assert.deepEqual(slowest.split("\n").slice(1, 3), ["   29 s  test 29", "   28 s  test 28"]);
+    assert.doesNotMatch(slowest, /test 0/);
+  });
+
+  it("counts a runner that fails without a failing test, or runs none, as one failure", async () => {
+    const results = await Promise.all([
+      run("go-test", ["sh", "-c", "echo '--- PASS: TestOne (0.00s)'; exit 2"]),
+      run("go-test", ["true"]),
+    ]);
+    assert.deepEqual(
+      results.map(({ failed }) => failed),
+      [1, 1],
+    );
   });
 });
 

@@ -1,0 +1,20 @@
+/** A reporter for Node's test runner: one `TestOutcome` a line, as JSON. */
+import { relative } from "node:path";
+import type { TestEvent } from "node:test/reporters";
+import type { TestOutcome } from "./outcomes.ts";
+
+export default async function* report(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
+  for await (const event of events) {
+    if (event.type !== "test:pass" && event.type !== "test:fail") continue;
+    const { name, file = "", skip, todo, details } = event.data;
+    const isSkipped = Boolean(skip || todo);
+    // Node reports nothing of the tests in a skipped `describe`, so that counts as one test.
+    if (details.type === "suite" && !isSkipped) continue;
+    const outcome: TestOutcome = {
+      name: `${relative("", file)}: ${name}`,
+      state: isSkipped ? "skipped" : event.type === "test:pass" ? "passed" : "failed",
+      seconds: details.duration_ms / 1000,
+    };
+    yield `${JSON.stringify(outcome)}\n`;
+  }
+}
