@@ -6,7 +6,7 @@ import {
   type Network,
   registryPublicKey,
 } from "@dekuper/protocol";
-import type { PeerNode } from "../oracle/src/peer/peer.ts";
+import type { PeerNode } from "../oracle/src/peer/peer-node.ts";
 import { createPeerNode } from "../oracle/src/peer/peer-node.ts";
 import type { RegisteredNode } from "./registered-nodes.ts";
 

@@ -5,9 +5,21 @@ import { givenKey, type KeySources, openSpendingKey } from "./keys.ts";
 import { type FoundNetwork, findNetwork } from "./network-file.ts";
 import { createProgress, type Progress } from "./output/progress.ts";
 import { confirm } from "./output/prompt.ts";
+import type { Streams } from "./output/terminal.ts";
 import { Terminal } from "./output/terminal.ts";
-import type { Runtime } from "./run.ts";
 import type { Session } from "./session.ts";
+
+/** What commands run in: the process, or a test. */
+export interface Runtime {
+  readonly streams: Streams;
+  /** Some flags of `formerCommands` add variables. */
+  env: NodeJS.ProcessEnv;
+  readonly signal: AbortSignal;
+  /** Set by the command that ran. */
+  exitCode: number;
+  /** The help of a group that was named without one of its commands. */
+  help: string;
+}
 
 /** Options that every command takes. */
 export interface GlobalOptions {

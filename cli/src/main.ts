@@ -1,10 +1,11 @@
 import { DekuperError } from "@dekuper/protocol";
 import { CommanderError } from "commander";
+import type { Runtime } from "./context.ts";
 import { invocationOf } from "./invocation.ts";
 import { exitCodeOf, exitCodes, printError, toDekuperError } from "./output/errors.ts";
 import { Terminal } from "./output/terminal.ts";
 import { addCommands, buildProgram } from "./program.ts";
-import { type Runtime, runtimeOf } from "./run.ts";
+import { runtimeOf } from "./run.ts";
 import { translateFormer } from "./translate-former.ts";
 
 const SAME_SIGNAL_MS = 1_000;

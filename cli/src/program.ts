@@ -1,6 +1,7 @@
 import { Command } from "commander";
 import { accountCommands, consumerCommands, networkCommands, nodeCommands } from "./commands.ts";
-import { type Entry, handle, REPEATED, type Runtime } from "./run.ts";
+import type { Runtime } from "./context.ts";
+import { type Entry, handle, REPEATED } from "./run.ts";
 
 /** The whole command line. Nothing runs until it is parsed, and each command's module is loaded only when it runs. */
 export function buildProgram(runtime: Runtime): Command {

@@ -1,6 +1,6 @@
 import { toJson } from "@dekuper/protocol";
 import type { Command } from "commander";
-import { CommandContext, type GlobalOptions } from "./context.ts";
+import { CommandContext, type GlobalOptions, type Runtime } from "./context.ts";
 import type { Streams, Terminal } from "./output/terminal.ts";
 
 /** A command's result: one JSON value, and the same for people. */
@@ -9,18 +9,6 @@ export interface Answer {
   print(out: Terminal): void;
   /** Default: 0. */
   readonly exitCode?: number;
-}
-
-/** What commands run in: the process, or a test. */
-export interface Runtime {
-  readonly streams: Streams;
-  /** Some flags of `formerCommands` add variables. */
-  env: NodeJS.ProcessEnv;
-  readonly signal: AbortSignal;
-  /** Set by the command that ran. */
-  exitCode: number;
-  /** The help of a group that was named without one of its commands. */
-  help: string;
 }
 
 /** Makes a runtime, by default with the streams and the environment of this process. */

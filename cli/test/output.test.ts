@@ -18,8 +18,9 @@ import {
   shortId,
 } from "../src/output/format.ts";
 import { createProgress } from "../src/output/progress.ts";
-import { printFields, printTable, widthOf } from "../src/output/table.ts";
+import { printFields, printTable } from "../src/output/table.ts";
 import { type Streams, Terminal } from "../src/output/terminal.ts";
+import { widthOf } from "../src/output/width.ts";
 import { runHere } from "./run-command.ts";
 
 /** A terminal whose output is kept. */

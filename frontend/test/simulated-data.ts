@@ -8,7 +8,7 @@ import {
   sealTree,
   type TaskKey,
 } from "@dekuper/protocol";
-import type { BlobStore } from "../../oracle/src/peer/peer.ts";
+import type { BlobStore } from "../../oracle/src/store/blob-store.ts";
 import { openTree } from "../../oracle/test/trees.ts";
 import type { SimulatedWorker, WorkerFiles } from "./simulated-run.ts";
 

@@ -7,6 +7,7 @@ import { readSettingsFile } from "@dekuper/client/node";
 import { DekuperError, parseGpu, parseTaskFile, type TaskFile } from "@dekuper/protocol";
 import { Document, parseDocument, visit } from "yaml";
 import { quoted } from "../invocation.ts";
+import type { NamedTask } from "../running/start.ts";
 
 /** Templates for scripts, by file extension. */
 const TEMPLATES: Readonly<Record<string, string>> = { ".py": "pytorch", ".sh": "batch" };
@@ -23,16 +24,6 @@ const PROJECT = [".git", "pyproject.toml", "requirements.txt", "setup.py", "envi
 export interface ScriptOptions {
   /** Such as `H100` or `8x H100`. */
   readonly gpu?: string | undefined;
-}
-
-/** A task from the command line. */
-export interface NamedTask {
-  /** Of its task file. */
-  readonly path: string;
-  /** New text for the task file, or undefined if it need not change. */
-  readonly text?: string;
-  /** The parsed `text`. */
-  readonly file?: TaskFile;
 }
 
 /**

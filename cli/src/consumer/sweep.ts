@@ -14,12 +14,11 @@ import { offersAfter, stopReplaced } from "../running/make-room.ts";
 import { claimName } from "../running/name-claim.ts";
 import { type PlannedTrial, planTrials, type Trial } from "../running/plan-trials.ts";
 import { learnEnd } from "../running/run-notes.ts";
-import type { StartOptions } from "../running/start.ts";
+import type { NamedTask, StartOptions } from "../running/start.ts";
 import { taskOfTrial, trialsOf, wordsOf } from "../running/trials.ts";
 import { readFigures } from "./figures.ts";
 import { costWith, hiredOf, type Offers } from "./offers.ts";
 import { resultExitCode, saveResult } from "./result.ts";
-import type { NamedTask } from "./script.ts";
 import { answerOf } from "./sweep-answer.ts";
 
 /**

@@ -1,7 +1,8 @@
 import { DekuperError, type ErrorDetails, isDekuperError, toJson } from "@dekuper/protocol";
 import { LOCAL_MARKET } from "../local-market.ts";
-import { brokenInto, LEAST_ROOM, padEnd } from "./table.ts";
+import { LEAST_ROOM } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
+import { brokenInto, padEnd } from "./width.ts";
 
 /** Exit codes: 1 for a failure, 2 for an invalid command line, 130 after Ctrl-C. */
 export const exitCodes = { failed: 1, usage: 2, interrupted: 130 } as const;

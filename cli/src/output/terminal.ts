@@ -1,6 +1,6 @@
 import { styleText } from "node:util";
 import type { Invocation } from "../invocation.ts";
-import { wrapped } from "./table.ts";
+import { wrapped } from "./width.ts";
 
 type Style = Parameters<typeof styleText>[0];
 

@@ -1,10 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NamedRun, PreparedTask, Run } from "@dekuper/client";
 import { folderSink } from "@dekuper/client/node";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, type TaskFile } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { readTask } from "../consumer/find-offers.ts";
-import type { NamedTask } from "../consumer/script.ts";
 import type { CommandContext } from "../context.ts";
 import { Briefing, briefingJson } from "./briefing.ts";
 import { type Choice, type ChoiceOptions, choose, givenChoice } from "./choice.ts";
@@ -19,6 +18,16 @@ import { lastRunOf } from "./project.ts";
 import { resumedTask } from "./resume.ts";
 import { unusedWorkWords } from "./resume-offer.ts";
 import { saltOf } from "./salt.ts";
+
+/** A task from the command line. */
+export interface NamedTask {
+  /** Of its task file. */
+  readonly path: string;
+  /** New text for the task file, or undefined if it need not change. */
+  readonly text?: string;
+  /** The parsed `text`. */
+  readonly file?: TaskFile;
+}
 
 /** The flags of `dekuper run` that decide whether and what it hires. */
 export interface StartOptions extends ChoiceOptions {

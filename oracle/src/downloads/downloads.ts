@@ -16,8 +16,8 @@ import {
 import { type Address, bytesToHex, type Hex } from "viem";
 import type { KeyedTree } from "../cluster/driver.ts";
 import { connectThreads } from "../part-server/thread-calls.ts";
-import type { BlobStore } from "../peer/peer.ts";
 import { errorFields, type OracleLog, printable } from "../service/log.ts";
+import type { BlobStore } from "../store/blob-store.ts";
 import { FileCache } from "./file-cache.ts";
 import type {
   DownloadProgress,

@@ -1,6 +1,7 @@
 import { DekuperError, type Digest } from "@dekuper/protocol";
-import { Database, type Row, type Tables } from "../journal/database.ts";
-import type { BlobStore } from "../peer/peer.ts";
+import { Database } from "../journal/database.ts";
+import type { Row, Tables } from "../journal/tables.ts";
+import type { BlobStore } from "../store/blob-store.ts";
 import type { Pieces, StoredFile } from "./intake.ts";
 
 /** How long a file is kept after its last use, in seconds. */

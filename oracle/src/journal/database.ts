@@ -3,22 +3,9 @@ import { join } from "node:path";
 import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { backUp } from "./backups.ts";
-import { type Migration, pendingMigrations } from "./migrations.ts";
+import { pendingMigrations } from "./migrations.ts";
 import { journal } from "./schema.ts";
-
-export type Row = Record<string, unknown>;
-
-/** A database file of the daemon. */
-export interface Tables {
-  readonly file: string;
-  /** Creates an empty database of `version`. */
-  readonly schema: string;
-  readonly version: number;
-  /** The steps from older versions, each under the version that it reaches: `{ 3: "ALTER TABLE ..." }`. */
-  readonly migrations?: Readonly<Record<number, Migration>>;
-  /** FULL: each change survives a power failure. NORMAL: those before the last `sync` do. */
-  readonly synchronous: "FULL" | "NORMAL";
-}
+import type { Migration, Row, Tables } from "./tables.ts";
 
 /** A SQLite file, in WAL mode. After a crash it has every change that was made. */
 export class Database {

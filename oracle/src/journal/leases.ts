@@ -1,6 +1,6 @@
 import type { Digest, EndReason, LeaseRef, Member, Refusal } from "@dekuper/protocol";
 import { type Address, getAddress, type Hex } from "viem";
-import type { Database, Row } from "./database.ts";
+import type { Database } from "./database.ts";
 import { fromJson, toJson } from "./json.ts";
 import type {
   EndedRun,
@@ -14,6 +14,7 @@ import type {
 } from "./lease-record.ts";
 import { PartJournal } from "./parts.ts";
 import { openText, sealText } from "./sealed.ts";
+import type { Row } from "./tables.ts";
 
 export type * from "./lease-record.ts";
 

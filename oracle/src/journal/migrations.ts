@@ -2,16 +2,10 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { DekuperError } from "@dekuper/protocol";
-import type { Database, Tables } from "./database.ts";
+import type { Migration, Tables } from "./tables.ts";
 
 /** `SQLITE_CORRUPT` and `SQLITE_NOTADB`. */
 const DAMAGED: ReadonlySet<number | undefined> = new Set([11, 26]);
-
-/**
- * One step of a schema: SQL, or a function that starts no transaction of its own. Foreign keys are off while it runs,
- * so that it can rebuild a table, and are checked afterwards.
- */
-export type Migration = string | ((db: Pick<Database, "run" | "get" | "all">) => void);
 
 /**
  * Returns the steps that bring the database in `folder` to the version of `tables`, and changes nothing.

@@ -1,4 +1,4 @@
-import type { Tables } from "./database.ts";
+import type { Tables } from "./tables.ts";
 
 const schema = `
   CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT NOT NULL) STRICT;

@@ -1,5 +1,6 @@
 import type { Address, Hex } from "viem";
-import type { Database, Row } from "./database.ts";
+import type { Database } from "./database.ts";
+import type { Row } from "./tables.ts";
 
 /**
  * `pending`: the transaction has a nonce and is signed, and may have been sent. `mined`, `reverted`: there is a receipt.

@@ -6,7 +6,7 @@ import type { TransactionQueue } from "../chain/transactions.ts";
 import type { ClusterDriver } from "../cluster/driver.ts";
 import type { Downloads } from "../downloads/downloads.ts";
 import type { LeaseJournal } from "../journal/leases.ts";
-import type { BlobStore } from "../peer/peer.ts";
+import type { BlobStore } from "../store/blob-store.ts";
 import type { LogCapture } from "./log-capture.ts";
 import type { Material } from "./material.ts";
 import type { Snapshots } from "./snapshots.ts";

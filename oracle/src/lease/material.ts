@@ -13,7 +13,7 @@ import {
 import { hexToBytes } from "viem";
 import type { LeaseRecord, LeaseSecrets } from "../journal/leases.ts";
 import type { PartJournal } from "../journal/parts.ts";
-import type { BlobStore } from "../peer/peer.ts";
+import type { BlobStore } from "../store/blob-store.ts";
 
 /** The tasks' sealed data on the node's disk. The daemon decrypts only specs and bundles. */
 export class Material {

@@ -2,8 +2,8 @@ import { DekuperError, type Digest, inParallel, type LeaseRef, sealBundle } from
 import type { Clock } from "../chain/clock.ts";
 import type { ClusterDriver } from "../cluster/driver.ts";
 import type { LeaseJournal, LeaseRecord, StoredBundle, StoredTree } from "../journal/leases.ts";
-import type { BlobStore } from "../peer/peer.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
+import type { BlobStore } from "../store/blob-store.ts";
 import { keyOf } from "./material.ts";
 import { SilenceLimit } from "./silence.ts";
 

@@ -11,7 +11,7 @@ import type { PrivateKeyAccount } from "viem/accounts";
 import type { Clock } from "../chain/clock.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { TransactionQueue } from "../chain/transactions.ts";
-import type { PeerNode } from "../peer/peer.ts";
+import type { PeerNode } from "../peer/peer-node.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 import type { Capacity } from "./capacity.ts";
 import { type OfferSettings, offerOf } from "./offer.ts";

@@ -14,7 +14,8 @@ import {
 import { type Address, bytesToHex } from "viem";
 import type { CountPeer, PeerLog } from "../peer/options.ts";
 import { PartDesk } from "../peer/part-desk.ts";
-import type { BlobStore, ReadPolicy } from "../peer/peer.ts";
+import type { ReadPolicy } from "../peer/peer.ts";
+import type { BlobStore } from "../store/blob-store.ts";
 import { identityOf, partKeyOf } from "./keys.ts";
 import { connectThreads } from "./thread-calls.ts";
 import type { PartRequests, WorkerOptions, WorkerWork } from "./worker.ts";

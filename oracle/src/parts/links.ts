@@ -7,7 +7,7 @@ import { Door } from "../links/door.ts";
 import { LinkBook } from "../links/link-book.ts";
 import { Links } from "../links/links.ts";
 import { Measures } from "../links/measures.ts";
-import type { PeerNode } from "../peer/peer.ts";
+import type { PeerNode } from "../peer/peer-node.ts";
 import type { Base, Chain, Cluster } from "./parts.ts";
 
 /** The links between this provider's workers and those of others. */

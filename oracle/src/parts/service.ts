@@ -2,7 +2,7 @@ import { refusalWords } from "@dekuper/protocol";
 import { formatEther } from "viem";
 import type { ClusterDriver } from "../cluster/driver.ts";
 import { phaseOf } from "../lease/runs.ts";
-import type { PeerNode } from "../peer/peer.ts";
+import type { PeerNode } from "../peer/peer-node.ts";
 import { startHttpServer } from "../service/http-server.ts";
 import type { Market } from "./market.ts";
 import type { Base, Chain, Cluster } from "./parts.ts";

@@ -11,11 +11,12 @@ import { Database } from "../journal/database.ts";
 import { LeaseJournal } from "../journal/leases.ts";
 import { TransactionJournal } from "../journal/transactions.ts";
 import { LinkKeys } from "../links/keys.ts";
-import type { BlobStore, LogStore } from "../peer/peer.ts";
 import type { Lifetime } from "../service/lifetime.ts";
 import { passwordOf } from "../service/start.ts";
 import { openStateFolder } from "../service/state-folder.ts";
+import type { BlobStore } from "../store/blob-store.ts";
 import { createBlobStore, quotasFor } from "../store/blob-store.ts";
+import type { LogStore } from "../store/log-store.ts";
 import { createLogStore } from "../store/log-store.ts";
 
 /** Everything that the daemon keeps on disk, and the operator's key. */

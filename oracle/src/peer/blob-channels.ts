@@ -1,10 +1,10 @@
 import { DekuperError, encodeAnswer, type RequestOf } from "@dekuper/protocol";
-import type { Call } from "./channel-server.ts";
+import type { BlobStore } from "../store/blob-store.ts";
+import type { Call } from "./call.ts";
 import type { Place } from "./limits/places.ts";
 import type { Shares } from "./limits/shares.ts";
 import type { CountPeer } from "./options.ts";
 import type { PartDesk } from "./part-desk.ts";
-import type { BlobStore } from "./peer.ts";
 
 interface Parts {
   readonly store: BlobStore;

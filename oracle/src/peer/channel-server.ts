@@ -15,6 +15,7 @@ import {
 } from "@dekuper/protocol";
 import type { Connection, PeerId, Stream } from "@libp2p/interface";
 import { serveGet, servePut } from "./blob-channels.ts";
+import type { Call } from "./call.ts";
 import type { Callers } from "./callers.ts";
 import type { Pools } from "./limits/pools.ts";
 import { Shares } from "./limits/shares.ts";
@@ -25,14 +26,6 @@ import type { AnsweredKind, Caller } from "./peer.ts";
 import { hostOf, registeredNode } from "./remote.ts";
 import { serveSession } from "./session-channels.ts";
 
-/** One request on a channel. */
-export interface Call {
-  readonly caller: Caller;
-  readonly peer: PeerId;
-  readonly stream: FramedStream;
-  /** Marks the stream as in use, because idle ones are closed first. */
-  readonly touch: () => void;
-}
 type Serve<Kind extends ChannelKind> = (request: RequestOf<Kind>, call: Call) => Promise<void>;
 
 /** Prices of expensive requests, in ordinary requests. A signature takes milliseconds. */

@@ -1,5 +1,5 @@
 import { DekuperError, encodeAnswer, MAX_LOG_FRAME_BYTES, type RequestOf } from "@dekuper/protocol";
-import type { Call } from "./channel-server.ts";
+import type { Call } from "./call.ts";
 import type { PeerContext } from "./options.ts";
 
 /** Serves `logs`: frames from a byte offset on. An empty frame marks the end, so that a client notices a connection that was cut. */

@@ -1,8 +1,10 @@
 import type { Address, Deployment, DirectoryNode, PeerDirectory } from "@dekuper/protocol";
 import type { PrivateKey } from "@libp2p/interface";
 import type { Hex } from "viem";
+import type { BlobStore } from "../store/blob-store.ts";
+import type { LogStore } from "../store/log-store.ts";
 import type { Allowance, Standing } from "./limits/pools.ts";
-import type { Answers, BlobStore, LogStore, ReadPolicy, Sessions } from "./peer.ts";
+import type { Answers, ReadPolicy, Sessions } from "./peer.ts";
 
 /** Events with fields. pino's loggers fit. */
 export interface PeerLog {

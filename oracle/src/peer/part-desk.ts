@@ -1,6 +1,7 @@
 import { DekuperError, type Digest, type LeaseRef } from "@dekuper/protocol";
 import type { Address } from "viem";
-import type { BlobStore, ReadPolicy } from "./peer.ts";
+import type { BlobStore } from "../store/blob-store.ts";
+import type { ReadPolicy } from "./peer.ts";
 
 /** Decides which parts a consumer may upload and download, over TLS and libp2p. */
 export class PartDesk {

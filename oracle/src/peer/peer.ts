@@ -11,9 +11,6 @@ import type {
 } from "@dekuper/protocol";
 import type { Address } from "viem";
 
-export type { BlobStore } from "../store/blob-store.ts";
-export type { LogStore } from "../store/log-store.ts";
-export type { PeerNode } from "./peer-node.ts";
 export type { DirectoryNode, PeerDirectory, Presence };
 
 /** The client at the other end of a request. */
@@ -59,15 +56,4 @@ export interface ReadPolicy {
    * before. The client gets its answer afterwards, or the error that this throws.
    */
   onPart(lease: LeaseRef, name: Digest, consumer: Address): void;
-}
-
-/** The log of one worker of a lease. */
-export interface LogId extends LeaseRef {
-  readonly rank: number;
-}
-
-/** The pod that writes a worker's log at present. Its own log begins at byte `base` of the worker's. */
-export interface LogSource {
-  readonly pod: string;
-  readonly base: number;
 }

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import type { Duplex } from "node:stream";
 import { type AnswerOf, encodeAnswer, type FramedStream, type RequestOf } from "@dekuper/protocol";
-import type { Call } from "./channel-server.ts";
+import type { Call } from "./call.ts";
 import type { CountPeer } from "./options.ts";
 import type { SessionKind, Sessions } from "./peer.ts";
 

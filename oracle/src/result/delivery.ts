@@ -1,6 +1,6 @@
 import { type Bundle, type Digest, MAX_PART_BYTES, sealBundle, type TaskKey } from "@dekuper/protocol";
 import type { StoredTree } from "../journal/leases.ts";
-import type { BlobStore } from "../peer/peer.ts";
+import type { BlobStore } from "../store/blob-store.ts";
 
 /** The results of one worker. */
 export interface WorkerResult {

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { downloadTables } from "../downloads/file-cache.ts";
-import type { Tables } from "../journal/database.ts";
 import { journal } from "../journal/schema.ts";
+import type { Tables } from "../journal/tables.ts";
 import { logTables } from "../store/log-store.ts";
 import { partTables } from "../store/part-index.ts";
 

@@ -1,7 +1,8 @@
 import type { Clock } from "../chain/clock.ts";
 import type { LeaseJournal } from "../journal/leases.ts";
 import type { PartJournal } from "../journal/parts.ts";
-import type { BlobStore, LogStore } from "../peer/peer.ts";
+import type { BlobStore } from "../store/blob-store.ts";
+import type { LogStore } from "../store/log-store.ts";
 import { errorFields, type OracleLog } from "./log.ts";
 
 export interface UpkeepDeps {

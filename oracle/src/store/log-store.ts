@@ -1,7 +1,19 @@
 import { EventEmitter, once } from "node:events";
-import { Database, type Tables } from "../journal/database.ts";
+import type { LeaseRef } from "@dekuper/protocol";
+import { Database } from "../journal/database.ts";
 import { open, seal } from "../journal/sealed.ts";
-import type { LogId, LogSource } from "../peer/peer.ts";
+import type { Tables } from "../journal/tables.ts";
+
+/** The log of one worker of a lease. */
+export interface LogId extends LeaseRef {
+  readonly rank: number;
+}
+
+/** The pod that writes a worker's log at present. Its own log begins at byte `base` of the worker's. */
+export interface LogSource {
+  readonly pod: string;
+  readonly base: number;
+}
 
 /** What is kept of a long log, in bytes. */
 export interface LogBounds {

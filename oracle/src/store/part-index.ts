@@ -1,5 +1,6 @@
 import type { Digest } from "@dekuper/protocol";
-import { Database, type Tables } from "../journal/database.ts";
+import { Database } from "../journal/database.ts";
+import type { Tables } from "../journal/tables.ts";
 
 /** The owner of the parts that this node creates. */
 export const SELF = "self";

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import type { DekuperError } from "@dekuper/protocol";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { Database, type Tables } from "../../src/journal/database.ts";
-import type { Migration } from "../../src/journal/migrations.ts";
+import { Database } from "../../src/journal/database.ts";
+import type { Migration, Tables } from "../../src/journal/tables.ts";
 import { filesOf } from "./files-of.ts";
 
 const first: Tables = {

@@ -6,7 +6,7 @@ import type { ClusterDriver, Snapshot } from "../../src/cluster/driver.ts";
 import { LeaseJournal } from "../../src/journal/leases.ts";
 import { SilenceLimit } from "../../src/lease/silence.ts";
 import { Snapshots } from "../../src/lease/snapshots.ts";
-import type { BlobStore } from "../../src/peer/peer.ts";
+import type { BlobStore } from "../../src/store/blob-store.ts";
 import { aLease, bytes32 } from "../journal/builders.ts";
 import { openDatabase } from "../journal/crash.ts";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { after, before, describe, it } from "node:test";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import type { BlobStore } from "../../src/peer/peer.ts";
+import type { BlobStore } from "../../src/store/blob-store.ts";
 import { createBlobStore } from "../../src/store/blob-store.ts";
 import { createLogStore } from "../../src/store/log-store.ts";
 import { aPart, type TestPart, taskIdOf } from "./network.ts";

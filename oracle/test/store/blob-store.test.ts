@@ -8,7 +8,7 @@ import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { type Digest, MAX_SEALED_BYTES } from "@dekuper/protocol";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import type { BlobStore } from "../../src/peer/peer.ts";
+import type { BlobStore } from "../../src/store/blob-store.ts";
 import { type BlobQuotas, createBlobStore } from "../../src/store/blob-store.ts";
 import { createLogStore } from "../../src/store/log-store.ts";
 import { aPart, type TestPart, taskIdOf } from "../peer/network.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import type { LogId, LogStore } from "../../src/peer/peer.ts";
+import type { LogId, LogStore } from "../../src/store/log-store.ts";
 import { createLogStore } from "../../src/store/log-store.ts";
 import { taskIdOf } from "../peer/network.ts";
 

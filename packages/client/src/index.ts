@@ -42,10 +42,12 @@ export {
   type ResultSink,
 } from "./data/sink.ts";
 export { blobFile, bytesFile } from "./data/sources.ts";
-export { type DeclinedOffer, type FoundOffer, type FoundOffers, findOffers } from "./order/find.ts";
+export { type FoundOffers, findOffers } from "./order/find.ts";
 export { rateOfAll } from "./order/limits.ts";
-export { findRun, type StartOptions, type StartProgress, startRun } from "./order/order.ts";
+export type { DeclinedOffer, FoundOffer } from "./order/offer.ts";
+export { findRun, startRun } from "./order/order.ts";
 export { type ReplaceOptions, replaceRun } from "./order/replace.ts";
+export type { StartOptions, StartProgress } from "./order/start-options.ts";
 export type { Way } from "./order/ways.ts";
 export {
   type AskedKind,
@@ -78,10 +80,12 @@ export { type MissingNetwork, missingNetworkOf, networkWords } from "./task/miss
 export { commandWords, warningsOf } from "./task/preview.ts";
 export { type EarlierRuns, type RunInputs, runInputsOf } from "./task/run-inputs.ts";
 export { isSameWork, type Work } from "./task/same-work.ts";
-export { imageOf, type PreparedTask, prepareTask, type TaskWarning } from "./task/task.ts";
+export { imageOf, type PreparedTask, prepareTask } from "./task/task.ts";
+export type { TaskWarning } from "./task/warning.ts";
 export { endWords, stopWords } from "./watch/end-words.ts";
 export { stopRun } from "./watch/stop.ts";
-export { type Notice, type RunEvent, type WatchOptions, watchRun } from "./watch/watch.ts";
+export { watchRun } from "./watch/watch.ts";
+export type { Notice, RunEvent, WatchOptions } from "./watch/watch-options.ts";
 
 // Internal: these serve Dekuper's own packages. Released names stay, but new programs should not use them.
 

@@ -11,7 +11,7 @@ import {
 import type { Libp2p, Stream } from "@libp2p/interface";
 import { type Address, bytesToHex, type Hex, hexToBytes } from "viem";
 import { z } from "zod";
-import type { Call } from "../channel-server.ts";
+import type { Call } from "../call.ts";
 import { peerIdOfNode } from "../dialer.ts";
 import type { PeerContext } from "../options.ts";
 import { connectedPeers, registeredNode } from "../remote.ts";

@@ -1,6 +1,6 @@
 import type { SourceFolder, TaskSpec } from "@dekuper/protocol";
 import { namedScripts } from "../task/missing-network.ts";
-import type { TaskWarning } from "../task/task.ts";
+import type { TaskWarning } from "../task/warning.ts";
 import { shebangOf } from "./interpreter.ts";
 import { argumentsOf, readShell, type SimpleCommand } from "./shell-syntax.ts";
 import type { TaskCommand } from "./task-command.ts";

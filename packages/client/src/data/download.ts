@@ -16,11 +16,9 @@ import {
 import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
 import { saltOf } from "./checkpoint.ts";
 import { layoutOf, type PlacedFile, type Skipped, type WorkerData } from "./layout.ts";
+import type { OpenPart } from "./open-part.ts";
 import { AT_ONCE, readAhead } from "./parallel.ts";
 import { OUTPUT, type ResultSink } from "./sink.ts";
-
-/** Decrypts a part. `memory` may hold the result: see `TaskKey.open`. */
-export type OpenPart = (key: TaskKey, sealed: Uint8Array, memory?: Uint8Array) => Promise<Uint8Array>;
 
 /** What one site of a run has written. */
 export interface SiteBundle {

@@ -1,5 +1,5 @@
 import { environmentOf, MAX_SECRETS, type TaskFile } from "@dekuper/protocol";
-import type { TaskWarning } from "../task/task.ts";
+import type { TaskWarning } from "../task/warning.ts";
 import { hasSecretName, isSecret } from "./is-secret.ts";
 
 type Shell = Readonly<Record<string, string | undefined>>;

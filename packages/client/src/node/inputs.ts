@@ -2,7 +2,7 @@ import { realpath } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { isRemote, type SourceFolder, type TaskFile } from "@dekuper/protocol";
 import type { InputFacts } from "../task/input-facts.ts";
-import type { TaskWarning } from "../task/task.ts";
+import type { TaskWarning } from "../task/warning.ts";
 import { checkOut, isRepository } from "./git-input.ts";
 import { ignoredFilesOf } from "./inputs/git-rules.ts";
 import { below, layOut } from "./inputs/layout.ts";

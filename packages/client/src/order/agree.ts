@@ -12,10 +12,10 @@ import { isCut } from "../peer/retries.ts";
 import type { Run } from "../runs/run.ts";
 import { shapesOf } from "../task/spread.ts";
 import { fitted, type PreparedTask } from "../task/task.ts";
-import type { FoundOffer } from "./find.ts";
 import { rateOfAll, tooDear } from "./limits.ts";
-import type { StartOptions } from "./order.ts";
+import type { FoundOffer } from "./offer.ts";
 import { keepReady, prepareNode, unready } from "./prepare.ts";
+import type { StartOptions } from "./start-options.ts";
 import { connect } from "./ways.ts";
 
 /** A provider that has the task ready, and its signed price. */

@@ -4,7 +4,7 @@ import { taskKeyOf } from "../account/keys.ts";
 import { pause } from "../peer/retries.ts";
 import { type LeaseAt, membersFor, type Run } from "../runs/run.ts";
 import { isUnreadable } from "../watch/answers.ts";
-import type { StartOptions } from "./order.ts";
+import type { StartOptions } from "./start-options.ts";
 
 /** Time for a hired node to accept the key, in milliseconds. */
 const HAND_OVER_MS = 180_000;

@@ -7,11 +7,9 @@ import {
   taskIdOf,
 } from "@dekuper/protocol";
 import { type Address, formatEther, type Hex } from "viem";
-import { readCommitments, type Shortfall, shortfallOf } from "../account/balance.ts";
-import type { SpendingKey } from "../account/keys.ts";
+import { readCommitments, shortfallOf } from "../account/balance.ts";
 import type { Market } from "../chain/market.ts";
-import { type LeaseData, leaseDataOf, type Restoring } from "../data/restore.ts";
-import type { Links } from "../peer/links.ts";
+import { type LeaseData, leaseDataOf } from "../data/restore.ts";
 import { pause } from "../peer/retries.ts";
 import { inputDigestsOf } from "../resume/changed-inputs.ts";
 import type { HiredLease, Run, RunStore } from "../runs/run.ts";
@@ -19,52 +17,9 @@ import { isSameSpec, isSameWork, type Work } from "../task/same-work.ts";
 import { shapesOf } from "../task/spread.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { type Agreed, type AgreeOptions, agree } from "./agree.ts";
-import type { FoundOffer } from "./find.ts";
 import { handOver } from "./hand-over.ts";
 import { payable, rateOfAll } from "./limits.ts";
-
-interface AtNode {
-  readonly node: Address;
-  readonly provider: string;
-}
-
-/** Progress events between the decision to run and the start of the command. */
-export type StartProgress =
-  /** `doing` is what the node reports, such as `pulling the image`. */
-  | (AtNode & { readonly step: "preparing"; readonly doing: string })
-  /** Uploaded bytes of the sealed spec and inputs. */
-  | (AtNode & { readonly step: "sending"; readonly sent: number; readonly total: number })
-  /** The node failed before the order, so nothing was paid. The next node is tried. */
-  | (AtNode & { readonly step: "failed"; readonly words: string })
-  /** All providers are ready. `ratePerHour`: of all together. `shortfall`: set if the balance ends before the run does. */
-  | {
-      readonly step: "ordering";
-      readonly leases: readonly HiredLease[];
-      readonly ratePerHour: bigint;
-      readonly shortfall?: Shortfall | undefined;
-    }
-  | { readonly step: "ordered"; readonly taskId: Hex; readonly transaction: Hex }
-  /** The node has the key. `watchRun` tells the rest. */
-  | { readonly step: "started"; readonly taskId: Hex; readonly node: Address };
-
-export interface StartOptions {
-  /** Its wallet must belong to the spending key. */
-  readonly market: Market;
-  readonly links: Links;
-  readonly key: SpendingKey;
-  readonly store: RunStore;
-  /** From `prepareTask`, or from `resumeTask` to go on from an earlier run. */
-  readonly task: PreparedTask & Restoring;
-  /** Offers from `findOffers`, the preferred ones first. */
-  readonly offers: readonly FoundOffer[];
-  readonly onProgress?: ((progress: StartProgress) => void) | undefined;
-  /**
-   * Called if a node asks for more than it offered, or than the failed node whose place it takes. Returns whether to
-   * accept. Default: accept each node's own offer, and no more. The task's `rate` and `budget` always hold.
-   */
-  readonly confirmRate?: ((offer: FoundOffer, ratePerHour: bigint) => Promise<boolean>) | undefined;
-  readonly signal?: AbortSignal | undefined;
-}
+import type { StartOptions } from "./start-options.ts";
 
 /** Errors that arise before a transaction is sent. */
 const UNSENT: ReadonlySet<ErrorCode> = new Set(["NOT_ALLOWED", "INSUFFICIENT_GAS", "NETWORK_MISMATCH"]);

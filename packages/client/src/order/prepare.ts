@@ -13,8 +13,8 @@ import { sendTask } from "../data/send.ts";
 import type { Links } from "../peer/links.ts";
 import { isCut, pause } from "../peer/retries.ts";
 import type { PreparedTask } from "../task/task.ts";
-import type { FoundOffer } from "./find.ts";
-import type { StartProgress } from "./order.ts";
+import type { FoundOffer } from "./offer.ts";
+import type { StartProgress } from "./start-options.ts";
 
 /** Intervals between questions to a node that gets ready, in milliseconds. They grow slowly, because most pods are ready within seconds. */
 const FIRST_POLL_MS = 100;

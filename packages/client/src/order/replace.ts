@@ -12,7 +12,8 @@ import { isClockStopped } from "../watch/stop.ts";
 import { findOffers, split } from "./find.ts";
 import { handOver } from "./hand-over.ts";
 import { rateOfAll } from "./limits.ts";
-import { orderLeases, type StartOptions } from "./order.ts";
+import { orderLeases } from "./order.ts";
+import type { StartOptions } from "./start-options.ts";
 
 /** Minimum time limit of the new lease, in seconds. */
 const LEAST_SECONDS = 60;

@@ -2,8 +2,8 @@ import { isDekuperError, type Measured, refusalWords } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
 import type { Links } from "../peer/links.ts";
-import type { FoundOffer } from "./find.ts";
 import { type Limits, payable, rateOfAll, tooDear } from "./limits.ts";
+import type { FoundOffer } from "./offer.ts";
 
 /** The measured connection between two providers of a run. */
 export interface Way extends Measured {

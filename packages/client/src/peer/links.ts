@@ -28,7 +28,7 @@ import type { Connection } from "@libp2p/interface";
 import { type Address, bytesToHex } from "viem";
 import type { SpendingKey } from "../account/keys.ts";
 import type { NodeDirectory } from "../chain/nodes.ts";
-import type { OpenPart } from "../data/download.ts";
+import type { OpenPart } from "../data/open-part.ts";
 import { openChannel } from "./channel-stream.ts";
 import type { Dialer } from "./dialer.ts";
 import { LastingStream } from "./lasting-stream.ts";

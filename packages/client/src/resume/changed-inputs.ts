@@ -1,4 +1,5 @@
 import type { Digest, FolderTree, TaskSpec } from "@dekuper/protocol";
+import type { InputDigests } from "../runs/run.ts";
 import { taskOfRun } from "../task/same-work.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { KnownRun } from "./find-saved.ts";
@@ -8,13 +9,6 @@ const MOST_FILES = 2_000;
 const MOST_BYTES = 64 * 2 ** 20;
 /** Length of a digest in the record. It detects edits, and protects nothing. */
 const DIGEST_LENGTH = 18;
-
-/** The contents of a run's input files, so that a later run can tell which have changed. */
-export interface InputDigests {
-  readonly digests: readonly (readonly [path: string, digest: string])[];
-  /** False if the run has more files than these. */
-  readonly isComplete: boolean;
-}
 
 const shortened = (digest: Digest) => digest.slice(0, DIGEST_LENGTH);
 

@@ -8,7 +8,13 @@ import {
   workersOfSite,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import type { InputDigests } from "../resume/changed-inputs.ts";
+
+/** The contents of a run's input files, so that a later run can tell which have changed. */
+export interface InputDigests {
+  readonly digests: readonly (readonly [path: string, digest: string])[];
+  /** False if the run has more files than these. */
+  readonly isComplete: boolean;
+}
 
 /** A lease on the chain, and the node that holds it. */
 export interface LeaseAt extends LeaseRef {

@@ -1,6 +1,7 @@
 import { missingFeatures } from "@dekuper/protocol";
-import type { FoundOffer } from "../order/find.ts";
-import type { PreparedTask, TaskWarning } from "./task.ts";
+import type { FoundOffer } from "../order/offer.ts";
+import type { PreparedTask } from "./task.ts";
+import type { TaskWarning } from "./warning.ts";
 
 /** Shorter values are too common to be hidden. */
 const LEAST_SECRET = 6;

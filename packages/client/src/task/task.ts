@@ -46,14 +46,7 @@ import { type MissingNetwork, missingNetworkOf } from "./missing-network.ts";
 import { type ReleasedWork, releasedWorkOf } from "./released-work.ts";
 import type { RunInputs } from "./run-inputs.ts";
 import { spreadOf, spreadOver } from "./spread.ts";
-
-/** Something in a task that probably does not do what its author means. */
-export interface TaskWarning {
-  /** A stable name for programs, such as `no-set-e`. */
-  readonly kind: string;
-  /** What will happen, and how to change it. */
-  readonly message: string;
-}
+import type { TaskWarning } from "./warning.ts";
 
 /** A task that is ready to be ordered. Nodes receive only encrypted parts of it. */
 export interface PreparedTask {

@@ -15,7 +15,7 @@ import { type LogEvent, Logs } from "./logs.ts";
 import { restartWords } from "./restart-words.ts";
 import { hasBegun, standstillOf } from "./standstill.ts";
 import { endClock, isClockStopped, stopRun } from "./stop.ts";
-import type { Notice, WatchOptions } from "./watch.ts";
+import type { Notice, WatchOptions } from "./watch-options.ts";
 
 /** Time without an answer after which to tell the user, in milliseconds. */
 const AWAY_MS = 15_000;

@@ -1,7 +1,7 @@
 import { posix } from "node:path";
 import type { SourceFile, SourceFolder } from "@dekuper/protocol";
 import { parentsOf } from "../../data/layout.ts";
-import type { TaskWarning } from "../../task/task.ts";
+import type { TaskWarning } from "../../task/warning.ts";
 
 /** A part of an input. `path` is relative to the input. Two entries with the same `source` are the same on this machine. */
 export type Entry = { readonly path: string; readonly source: string } & (

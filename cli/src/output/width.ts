@@ -1,0 +1,31 @@
+import { stripVTControlCharacters } from "node:util";
+
+/** A cell's width on a terminal: control sequences take no place. */
+export function widthOf(text: string): number {
+  return [...stripVTControlCharacters(text)].length;
+}
+
+export function padEnd(text: string, width: number): string {
+  return text + " ".repeat(Math.max(0, width - widthOf(text)));
+}
+
+export function padStart(text: string, width: number): string {
+  return " ".repeat(Math.max(0, width - widthOf(text))) + text;
+}
+
+/** A text in lines of at most this width, broken between words. */
+export function brokenInto(text: string, room: number): string[] {
+  const lines: string[] = [];
+  for (const word of text.split(" ")) {
+    const line = lines.at(-1);
+    if (line !== undefined && widthOf(line) + 1 + widthOf(word) <= room)
+      lines[lines.length - 1] = `${line} ${word}`;
+    else lines.push(word);
+  }
+  return lines;
+}
+
+/** The lines of a text, each broken to a width. Without a width, only the text's own line ends count. */
+export function wrapped(text: string, room: number | undefined): string[] {
+  return text.split("\n").flatMap((line) => brokenInto(line, room || Number.POSITIVE_INFINITY));
+}

@@ -1,0 +1,12 @@
+import type { FramedStream } from "@dekuper/protocol";
+import type { PeerId } from "@libp2p/interface";
+import type { Caller } from "./peer.ts";
+
+/** One request on a channel. */
+export interface Call {
+  readonly caller: Caller;
+  readonly peer: PeerId;
+  readonly stream: FramedStream;
+  /** Marks the stream as in use, because idle ones are closed first. */
+  readonly touch: () => void;
+}

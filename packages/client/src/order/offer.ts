@@ -1,0 +1,30 @@
+import type { Address } from "viem";
+
+/** An offer of a node that can run the task now. */
+export interface FoundOffer {
+  readonly node: Address;
+  /** The provider's name, as it calls itself. */
+  readonly provider: string;
+  readonly region?: string | undefined;
+  /** Number of workers that the node offers: as many as the task can use and the node has room for. */
+  readonly workers: number;
+  /** Price of all these workers, in token base units per hour. */
+  readonly ratePerHour: bigint;
+  /** The image is on the node's machines already. */
+  readonly hasImage: boolean;
+  /** What the node has earned so far, in token base units. */
+  readonly paid: bigint;
+  /** What the node can do: see `featureWords`. Missing if it runs release 0.1.0. */
+  readonly features?: readonly string[] | undefined;
+}
+
+export interface DeclinedOffer {
+  readonly node: Address;
+  readonly provider: string;
+  /** The reason, such as `needs 8 GPUs, its largest machine has 4`. */
+  readonly words: string;
+  /** True if the node may accept the task later. */
+  readonly isForNow: boolean;
+  /** Set if the node or this client is too old. `words` say which. */
+  readonly mustUpgrade?: true | undefined;
+}

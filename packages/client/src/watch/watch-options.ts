@@ -1,0 +1,53 @@
+import type { RunStatus } from "@dekuper/protocol";
+import type { Market } from "../chain/market.ts";
+import type { Links } from "../peer/links.ts";
+import type { Run, RunRef } from "../runs/run.ts";
+import type { CopyOptions } from "./copies.ts";
+import type { LogEvent } from "./logs.ts";
+
+export type RunEvent =
+  /** Sent whenever something has changed. `status` has the workers of all providers; `sites` is what each of them says. */
+  | {
+      readonly kind: "status";
+      readonly status: RunStatus;
+      readonly sites: readonly (RunStatus | undefined)[];
+    }
+  | LogEvent
+  /** The output sink or the checkpoint store now contains the newest state. */
+  | { readonly kind: "output" | "checkpoint" }
+  /** Another provider has taken the place of a lost one. */
+  | { readonly kind: "replaced"; readonly run: Run; readonly site: number }
+  /** A message for the user. */
+  | { readonly kind: "notice"; readonly notice: Notice; readonly words: string }
+  /** The last event: the run is over and no longer costs anything. */
+  | {
+      readonly kind: "over";
+      /** Missing if no node ever answered. */
+      readonly status?: RunStatus | undefined;
+      readonly words: string;
+      /** True if a provider failed and not the command. `replaceRun` then continues at another one. */
+      readonly isLost: boolean;
+    };
+
+/** With the last three reasons, the client stops the provider's part of the run. */
+export type Notice =
+  | "money-short"
+  | "not-copied"
+  | "restarted"
+  | "unreachable"
+  | "reachable"
+  | "unreadable"
+  | "never-started"
+  | "stands-still"
+  | "lost";
+
+export interface WatchOptions extends CopyOptions {
+  readonly market: Market;
+  readonly links: Links;
+  readonly run: RunRef & Partial<Omit<Run, keyof RunRef>>;
+  /** Time after which a silent provider counts as lost if others are heard, in seconds. Default: 120. */
+  readonly lostAfter?: number | undefined;
+  /** Hires another provider for a lost one: see `replaceRun`. The other providers go on meanwhile. Default: the run ends. */
+  readonly replace?: ((run: Run, site: number) => Promise<Run>) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
