@@ -29,6 +29,13 @@ module.exports = {
     only("cli", [protocol, client, "oracle"]),
     only("devnet/market", [protocol, client, "oracle", "cli", kubernetes]),
     {
+      name: "only-the-table-imports-a-command",
+      severity: "error",
+      comment: "cli/src/consumer holds the commands; what they share is in running/ and output/",
+      from: { path: "^cli/src/", pathNot: "^cli/src/(consumer/|commands\\.ts$)" },
+      to: { path: "^cli/src/consumer/" },
+    },
+    {
       name: "a-plan-is-pure",
       severity: "error",
       comment: "docs/architecture.md: what decides has no effects",
@@ -44,6 +51,13 @@ module.exports = {
       comment: "docs/architecture.md: these talk to the outside, and other folders put them together",
       from: { path: "^oracle/src/(chain|cluster|result|peer|store|journal|config)/" },
       to: { path: "^oracle/src/(plan|market|lease|service|parts|doctor)/" },
+    },
+    {
+      name: "a-store-knows-no-peer",
+      severity: "error",
+      comment: "oracle/src/store keeps data on the disk, whoever asks for it",
+      from: { path: "^oracle/src/store/" },
+      to: { path: "^oracle/src/peer/" },
     },
     {
       name: "components-know-no-market",

@@ -6,11 +6,11 @@ import type { CommandContext } from "../context.ts";
 import { plural } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Answer, Handler } from "../run.ts";
+import { findRun, nameOf } from "../running/find-run.ts";
 import { checkpointsOf } from "../running/follow.ts";
 import { keep, keepingOf } from "../running/keeping.ts";
 import { claimFolder } from "../running/result-folder.ts";
 import { outputHere } from "../running/resume.ts";
-import { findRun, nameOf } from "./find-run.ts";
 import { defaultFolder, leftOutProblem, printFiles, printResult, resultJson, saveResult } from "./result.ts";
 
 /** `dekuper fetch [RUN]` */

@@ -3,8 +3,8 @@ import { type LeaseAt, placeOf } from "@dekuper/client";
 import { type ForwardState, forwardPort } from "@dekuper/client/node";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Handler } from "../run.ts";
+import { findRun, nameOf } from "../running/find-run.ts";
 import type { Session } from "../session.ts";
-import { findRun, nameOf } from "./find-run.ts";
 import { countWorkers, readRank } from "./worker.ts";
 
 interface Options {

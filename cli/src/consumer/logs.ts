@@ -3,7 +3,7 @@ import { formatBytes } from "../output/format.ts";
 import { logFilter } from "../output/log-filter.ts";
 import { printMerged } from "../output/merged-log.ts";
 import type { Handler } from "../run.ts";
-import { findRun, nameOf } from "./find-run.ts";
+import { findRun, nameOf } from "../running/find-run.ts";
 import { readLogs } from "./read-logs.ts";
 import { countWorkers, readRank } from "./worker.ts";
 

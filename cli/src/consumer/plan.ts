@@ -1,11 +1,11 @@
 import type { Handler } from "../run.ts";
 import { Briefing, briefingJson } from "../running/briefing.ts";
+import { askProviders, problemOf, readTask } from "../running/find-offers.ts";
 import { runLine, runningUnder } from "../running/namesakes.ts";
+import { offersJson } from "../running/offers.ts";
 import { lastRunOf } from "../running/project.ts";
 import { resumedTask } from "../running/resume.ts";
 import { unusedWorkWords, withResume } from "../running/resume-offer.ts";
-import { askProviders, problemOf, readTask } from "./find-offers.ts";
-import { offersJson } from "./offers.ts";
 import { findTask, runCommand, type ScriptOptions } from "./script.ts";
 
 /** `dekuper plan FILE`, and `dekuper run FILE --dry-run`. It writes no file and hires no provider. */

@@ -3,7 +3,7 @@ import { placeOf } from "@dekuper/client";
 import type { TerminalSize, WorkerSession } from "@dekuper/protocol";
 import type { Streams } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
-import { findRun } from "./find-run.ts";
+import { findRun } from "../running/find-run.ts";
 import { countWorkers, readRank } from "./worker.ts";
 
 interface Options {

@@ -21,17 +21,17 @@ import {
   type WorkerState,
 } from "@dekuper/protocol";
 import { providerNames } from "../account/provider-names.ts";
+import { printFigures, readFigures } from "../output/figures.ts";
 import { formatBytes, formatCost, formatSeconds, formatTime, shortAddress } from "../output/format.ts";
 import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
+import { findRun, handleOf } from "../running/find-run.ts";
 import { followerOf, type Keeping, keepingOf } from "../running/keeping.ts";
 import { isRunning } from "../running/namesakes.ts";
 import { resumeCommandOf } from "../running/resume-offer.ts";
 import { learnEnd, notesOf } from "../running/run-notes.ts";
 import type { Session } from "../session.ts";
-import { printFigures, readFigures } from "./figures.ts";
-import { findRun, handleOf } from "./find-run.ts";
 import { stateOf } from "./list.ts";
 
 /** Maximum time to wait for the node's answer, in milliseconds. */

@@ -5,8 +5,8 @@ import { formatBytes } from "../output/format.ts";
 import { type Column, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
+import { findRun } from "../running/find-run.ts";
 import type { Session } from "../session.ts";
-import { findRun } from "./find-run.ts";
 import { countWorkers, readRank } from "./worker.ts";
 
 interface Options {

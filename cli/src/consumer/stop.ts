@@ -2,10 +2,10 @@ import { listRuns, type NamedRun, readableRuns } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
 import type { Handler } from "../run.ts";
 import { endRun } from "../running/end-run.ts";
+import { findRun, handleOf, nameOf } from "../running/find-run.ts";
 import { followerOf, keepingOf } from "../running/keeping.ts";
 import { isRunning, runLine, runningUnder } from "../running/namesakes.ts";
 import type { Session } from "../session.ts";
-import { findRun, handleOf, nameOf } from "./find-run.ts";
 
 /** `dekuper stop [RUN]`: without a name, the only one that runs. */
 export const stop: Handler<{ now?: boolean }> = async (context, [text = ""], { now = false }) => {

@@ -3,6 +3,7 @@ import { endWords, type NamedRun, type PreparedTask, providersOf } from "@dekupe
 import { readTaskFile } from "@dekuper/client/node";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
+import { readFigures } from "../output/figures.ts";
 import { formatCost } from "../output/format.ts";
 import type { Answer } from "../run.ts";
 import { Briefing, briefingJson } from "../running/briefing.ts";
@@ -12,12 +13,11 @@ import { hire, present } from "../running/hire.ts";
 import { keepHere } from "../running/keeping.ts";
 import { offersAfter, stopReplaced } from "../running/make-room.ts";
 import { claimName } from "../running/name-claim.ts";
+import { costWith, hiredOf, type Offers } from "../running/offers.ts";
 import { type PlannedTrial, planTrials, type Trial } from "../running/plan-trials.ts";
 import { learnEnd } from "../running/run-notes.ts";
 import type { NamedTask, StartOptions } from "../running/start.ts";
 import { taskOfTrial, trialsOf, wordsOf } from "../running/trials.ts";
-import { readFigures } from "./figures.ts";
-import { costWith, hiredOf, type Offers } from "./offers.ts";
 import { resultExitCode, saveResult } from "./result.ts";
 import { answerOf } from "./sweep-answer.ts";
 

@@ -1,9 +1,9 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { METRICS_FILE, readMetrics } from "@dekuper/protocol";
-import { drawChart, formatFigure, sideBySide } from "../output/chart.ts";
-import { printFields } from "../output/table.ts";
-import type { Terminal } from "../output/terminal.ts";
+import { drawChart, formatFigure, sideBySide } from "./chart.ts";
+import { printFields } from "./table.ts";
+import type { Terminal } from "./terminal.ts";
 
 export type Figures = ReturnType<typeof readMetrics>;
 

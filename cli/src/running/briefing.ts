@@ -1,7 +1,7 @@
 import { commandWords, networkWords, type PreparedTask, warningsOf } from "@dekuper/client";
-import { hiredOf, type Offers, shortfallWith } from "../consumer/offers.ts";
-import { balanceWarning, leftOutWords, printPlan, waysWords } from "../consumer/print-plan.ts";
 import type { CommandContext } from "../context.ts";
+import { hiredOf, type Offers, shortfallWith } from "./offers.ts";
+import { balanceWarning, leftOutWords, printPlan, waysWords } from "./print-plan.ts";
 import { type ResumeFacts, resumeFields } from "./resume.ts";
 
 /** What the user must know before a hire, as JSON. The keys are documented in docs/guides/costs.md. */

@@ -2,11 +2,11 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { providersOf, type Run } from "@dekuper/client";
 import type { Hex } from "viem";
-import { handleOf } from "../consumer/find-run.ts";
 import type { CommandContext } from "../context.ts";
 import { startDetached } from "../processes.ts";
 import type { Answer } from "../run.ts";
 import type { Session } from "../session.ts";
+import { handleOf } from "./find-run.ts";
 import { keep, keepingFolder } from "./keeping.ts";
 
 const entry = fileURLToPath(new URL("../../bin/dekuper.mjs", import.meta.url));

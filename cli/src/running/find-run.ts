@@ -1,9 +1,9 @@
 import { listRuns, type NamedRun, type Run, readableRuns, runName } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { isRunning, runLine } from "../running/namesakes.ts";
-import { hasName, nearest } from "../running/project.ts";
 import type { Session } from "../session.ts";
+import { isRunning, runLine } from "./namesakes.ts";
+import { hasName, nearest } from "./project.ts";
 
 /**
  * Finds the run for an argument: a name, or the beginning of an id. Without an argument, returns the newest run.

@@ -1,8 +1,8 @@
 import { type PreparedTask, providersOf, type Run } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
-import { findRun, named, nameOf } from "../consumer/find-run.ts";
 import type { CommandContext } from "../context.ts";
 import { shortId } from "../output/format.ts";
+import { findRun, named, nameOf } from "./find-run.ts";
 import { followerOf, requireKeeping } from "./keeping.ts";
 import { isWorkOf } from "./namesakes.ts";
 import { goOnElsewhere } from "./replace.ts";

@@ -9,13 +9,13 @@ import {
   startRun,
 } from "@dekuper/client";
 import { isDekuperError } from "@dekuper/protocol";
-import { askProviders, problemOf, waitForProvider } from "../consumer/find-offers.ts";
-import { costWith, hiredOf, type Offers } from "../consumer/offers.ts";
 import type { CommandContext } from "../context.ts";
 import { formatBytes, formatCost } from "../output/format.ts";
 import type { Session } from "../session.ts";
 import type { Briefing } from "./briefing.ts";
+import { askProviders, problemOf, waitForProvider } from "./find-offers.ts";
 import { runExists, runningUnder } from "./namesakes.ts";
+import { costWith, hiredOf, type Offers } from "./offers.ts";
 import { originFor } from "./project.ts";
 import type { ResumeFacts } from "./resume.ts";
 import { noteRun } from "./run-notes.ts";

@@ -1,9 +1,9 @@
 import type { FoundOffer, NamedRun, PreparedTask } from "@dekuper/client";
 import { FEATURES, rateOf } from "@dekuper/protocol";
-import { askProviders, waitForProvider } from "../consumer/find-offers.ts";
-import type { Offers } from "../consumer/offers.ts";
 import type { CommandContext } from "../context.ts";
 import { endRun } from "./end-run.ts";
+import { askProviders, waitForProvider } from "./find-offers.ts";
+import type { Offers } from "./offers.ts";
 
 /** Maximum time to wait for a node's answer, in milliseconds. */
 const ASK_MS = 8_000;

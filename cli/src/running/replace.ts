@@ -11,8 +11,8 @@ import {
 } from "@dekuper/client";
 import { folderSink } from "@dekuper/client/node";
 import { DekuperError, isDekuperError, ranksOfSite } from "@dekuper/protocol";
-import { readTask } from "../consumer/find-offers.ts";
 import type { CommandContext } from "../context.ts";
+import { readTask } from "./find-offers.ts";
 import { checkpointsOf } from "./follow.ts";
 import { report } from "./hire.ts";
 import { keepingOf } from "./keeping.ts";

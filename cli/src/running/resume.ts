@@ -12,10 +12,10 @@ import {
 } from "@dekuper/client";
 import { readOutputCopy } from "@dekuper/client/node";
 import type { RunStatus, TaskFile } from "@dekuper/protocol";
-import { readTask } from "../consumer/find-offers.ts";
 import type { CommandContext } from "../context.ts";
 import { formatBytes, plural } from "../output/format.ts";
 import type { Session } from "../session.ts";
+import { readTask } from "./find-offers.ts";
 import { checkpointsOf } from "./follow.ts";
 import { keepingOf } from "./keeping.ts";
 

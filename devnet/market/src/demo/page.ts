@@ -1,5 +1,5 @@
 import { formatAmount } from "@dekuper/protocol";
-import { type Figures, printFigures } from "../../../../cli/src/consumer/figures.ts";
+import { type Figures, printFigures } from "../../../../cli/src/output/figures.ts";
 import { formatCount, shortAddress } from "../../../../cli/src/output/format.ts";
 import { printFields, printTable } from "../../../../cli/src/output/table.ts";
 import type { Terminal } from "../../../../cli/src/output/terminal.ts";

@@ -15,9 +15,9 @@ import {
 import { folderSink, loadTask } from "@dekuper/client/node";
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { problemOf } from "../../../../cli/src/consumer/find-offers.ts";
 import { plural, shortId } from "../../../../cli/src/output/format.ts";
 import { MergedLog } from "../../../../cli/src/output/merged-log.ts";
+import { problemOf } from "../../../../cli/src/running/find-offers.ts";
 import { openSession, type Session } from "../../../../cli/src/session.ts";
 import { repositoryRoot } from "../deploy.ts";
 import type { Progress } from "../progress.ts";
