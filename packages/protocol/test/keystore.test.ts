@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
-import { stat } from "node:fs/promises";
+import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { decryptKeystoreJsonSync } from "ethers/wallet";
+import * as Ox from "ox/Keystore";
+import type { Hex } from "viem";
 import {
   decryptKeystore,
   encryptKeystore,
@@ -14,6 +17,14 @@ import { scratchFolder } from "./scratch.ts";
 
 const key = new Secret(`0x${"7a".repeat(32)}`);
 const password = new Secret("correct horse");
+const CHEAP = { n: 64, r: 8, p: 1 };
+const WRONG_PASSWORD = { code: "KEYSTORE_INVALID", message: "The password does not open the keystore." };
+
+/** Files of other writers, all with the same key. */
+const written: {
+  readonly key: Hex;
+  readonly keystores: readonly { readonly what: string; readonly password: string; readonly file: unknown }[];
+} = JSON.parse(await readFile(new URL("vectors/keystores.json", import.meta.url), "utf8"));
 
 describe("keystore", () => {
   it("opens what it wrote, and only its owner may read the file", async () => {
@@ -21,38 +32,49 @@ describe("keystore", () => {
     await writeKeystore(path, await encryptKeystore(key, password, LIGHT_SCRYPT));
     assert.equal((await readKeystore(path, password)).reveal(), key.reveal());
     assert.equal((await stat(path)).mode & 0o777, 0o600);
-    await assert.rejects(writeKeystore(path, await encryptKeystore(key, password, LIGHT_SCRYPT)), /EEXIST/);
+    await assert.rejects(writeKeystore(path, await encryptKeystore(key, password, CHEAP)), /EEXIST/);
   });
 
-  it("opens the test vector of the Web3 Secret Storage definition", async () => {
-    const opened = await decryptKeystore(
-      {
-        crypto: {
-          cipher: "aes-128-ctr",
-          cipherparams: { iv: "83dbcc02d8ccb40e466191a123791e0e" },
-          ciphertext: "d172bf743a674da9cdad04534d56926ef8358534d458fffccd4e6ad2fbde479c",
-          kdf: "scrypt",
-          kdfparams: {
-            dklen: 32,
-            n: 262144,
-            p: 8,
-            r: 1,
-            salt: "ab0c7876052600dd703518d6fc3fe8984592145b591fc8fb5c6d43190334ba19",
-          },
-          mac: "2103ac29920d71da29f15d75b4a16dbe95cfd7ff8faea1056c33131d846e3097",
-        },
-        id: "3198bc9c-6672-5ab3-d995-4942343ae5b6",
-        version: 3,
-      },
-      new Secret("testpassword"),
+  for (const { what, password, file } of written.keystores)
+    it(`opens a file that ${what}`, async () => {
+      assert.equal((await decryptKeystore(file, new Secret(password))).reveal(), written.key);
+    });
+
+  it("opens a file with pbkdf2, and hex digits in capitals", async () => {
+    const file = Ox.encrypt(
+      key.reveal() as Hex,
+      ...Ox.pbkdf2({ password: password.reveal(), iterations: 10 }),
     );
-    assert.equal(opened.reveal(), "0x7a28b5ba57c53603b0b07b56bba752f7784bf506fa95edc395f5cf6c7514fe9d");
+    const { ciphertext, mac } = file.crypto;
+    const crypto = { ...file.crypto, ciphertext: ciphertext.toUpperCase(), mac: mac.toUpperCase() };
+    assert.equal((await decryptKeystore({ ...file, crypto }, password)).reveal(), key.reveal());
+    await assert.rejects(decryptKeystore(file, new Secret("wrong")), WRONG_PASSWORD);
+  });
+
+  it("writes what ethers opens, with the key's address", async () => {
+    const keystore = await encryptKeystore(key, password, CHEAP);
+    const opened = decryptKeystoreJsonSync(JSON.stringify(keystore), password.reveal());
+    assert.equal(opened.privateKey, key.reveal());
+    assert.equal(`0x${keystore.address}`, opened.address.toLowerCase());
   });
 
   it("refuses a wrong password and another format by name", async () => {
-    const keystore = await encryptKeystore(key, password, LIGHT_SCRYPT);
-    await assert.rejects(decryptKeystore(keystore, new Secret("wrong")), { code: "KEYSTORE_INVALID" });
+    const keystore = await encryptKeystore(key, password, CHEAP);
+    for (const wrong of ["wrong", "wro\u0308ng"])
+      await assert.rejects(decryptKeystore(keystore, new Secret(wrong)), WRONG_PASSWORD);
     await assert.rejects(decryptKeystore({ version: 1 }, password), { code: "KEYSTORE_INVALID" });
     await assert.rejects(readKeystore("/nowhere/key.json", password), { code: "KEYSTORE_INVALID" });
+  });
+
+  it("refuses a cost that uses up the memory or does not work, and a key of another size", async () => {
+    const keystore = await encryptKeystore(key, password, CHEAP);
+    const withN = (n: number) => ({
+      ...keystore,
+      crypto: { ...keystore.crypto, kdfparams: { ...keystore.crypto.kdfparams, n } },
+    });
+    await assert.rejects(decryptKeystore(withN(2 ** 21), password), /crypto\.kdfparams\.n/);
+    await assert.rejects(decryptKeystore(withN(3), password), /scrypt parameters do not work/);
+    const short = Ox.encrypt("0x7a7a", ...Ox.scrypt({ password: password.reveal(), ...CHEAP }));
+    await assert.rejects(decryptKeystore(short, password), /holds 2 bytes, not a 32-byte key/);
   });
 });

@@ -1,49 +1,60 @@
-import {
-  createCipheriv,
-  createDecipheriv,
-  randomBytes,
-  randomUUID,
-  type ScryptOptions,
-  scrypt,
-  timingSafeEqual,
-} from "node:crypto";
+import { pbkdf2, randomBytes, type ScryptOptions, scrypt } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { promisify } from "node:util";
-import { scryptAsync as portableScrypt } from "@noble/hashes/scrypt.js";
-import { bytesToHex, hexToBytes, keccak256 } from "viem";
-import { privateKeyToAccount } from "viem/accounts";
+import * as Ox from "ox/Keystore";
+import { bytesToHex, type Hex, hexToBytes } from "viem";
+import { privateKeyToAddress } from "viem/accounts";
 import { z } from "zod";
 import { DekuperError } from "../base/errors.ts";
 import { Secret } from "./secret.ts";
 
 const nativeScrypt = promisify<string, Buffer, number, ScryptOptions, Buffer>(scrypt);
+const nativePbkdf2 = promisify(pbkdf2);
 
-/** Web3 Secret Storage, version 3, as Geth writes it: scrypt, aes-128-ctr, keccak-256 over half of the key and the ciphertext. */
 const hex = z.string().regex(/^(?:[0-9a-fA-F]{2})+$/);
+const encrypted = z.object({
+  cipher: z.literal("aes-128-ctr"),
+  ciphertext: hex,
+  cipherparams: z.object({ iv: hex.length(32) }),
+  mac: hex.length(64),
+});
+const withScrypt = encrypted.extend({
+  kdf: z.literal("scrypt"),
+  // These limits keep a malicious file from using up the memory: it takes n x r x 128 bytes, at most 1 GiB.
+  kdfparams: z.object({
+    n: z
+      .int()
+      .min(2)
+      .max(2 ** 20),
+    r: z.int().min(1).max(8),
+    p: z.int().min(1).max(8),
+    dklen: z.literal(32),
+    salt: hex,
+  }),
+});
+const withPbkdf2 = encrypted.extend({
+  kdf: z.literal("pbkdf2"),
+  kdfparams: z.object({
+    c: z.int().min(1).max(10_000_000),
+    prf: z.literal("hmac-sha256"),
+    dklen: z.literal(32),
+    salt: hex,
+  }),
+});
+/** Web3 Secret Storage, version 3. ox encrypts and decrypts, but checks no field. */
 const keystoreSchema = z.object({
   version: z.literal(3),
   id: z.string().optional(),
   address: z.string().optional(),
-  crypto: z.object({
-    cipher: z.literal("aes-128-ctr"),
-    ciphertext: hex,
-    cipherparams: z.object({ iv: hex.length(32) }),
-    kdf: z.literal("scrypt"),
-    // These limits keep a malicious file from using up the memory: it takes n x r x 128 bytes, at most 1 GiB.
-    kdfparams: z.object({
-      n: z
-        .int()
-        .min(2)
-        .max(2 ** 20),
-      r: z.int().min(1).max(8),
-      p: z.int().min(1).max(8),
-      dklen: z.literal(32),
-      salt: hex,
-    }),
-    mac: hex.length(64),
-  }),
+  crypto: z.discriminatedUnion("kdf", [withScrypt, withPbkdf2]),
 });
-export type Keystore = z.infer<typeof keystoreSchema>;
+/** A keystore as Geth and `encryptKeystore` write it. */
+export type Keystore = Omit<z.infer<typeof keystoreSchema>, "crypto"> & {
+  crypto: z.infer<typeof withScrypt>;
+};
+type Derivation =
+  | Pick<z.infer<typeof withScrypt>, "kdf" | "kdfparams">
+  | Pick<z.infer<typeof withPbkdf2>, "kdf" | "kdfparams">;
 
 /** Geth's own cost ("standard"); tests and burner keys of a local network may use less. */
 export const STANDARD_SCRYPT = { n: 262_144, r: 8, p: 1 } as const;
@@ -55,25 +66,14 @@ export async function encryptKeystore(
   password: Secret,
   cost: { n: number; r: number; p: number } = STANDARD_SCRYPT,
 ): Promise<Keystore> {
-  const key = hexToBytes(privateKey.reveal() as `0x${string}`, { size: 32 });
-  const salt = randomBytes(32);
-  const iv = randomBytes(16);
-  const derived = await derive(password, salt, cost);
-  const cipher = createCipheriv("aes-128-ctr", derived.subarray(0, 16), iv);
-  const ciphertext = Buffer.concat([cipher.update(key), cipher.final()]);
-  return {
-    version: 3,
-    id: randomUUID(),
-    address: privateKeyToAccount(bytesToHex(key)).address.slice(2).toLowerCase(),
-    crypto: {
-      cipher: "aes-128-ctr",
-      ciphertext: ciphertext.toString("hex"),
-      cipherparams: { iv: iv.toString("hex") },
-      kdf: "scrypt",
-      kdfparams: { ...cost, dklen: 32, salt: salt.toString("hex") },
-      mac: mac(derived, ciphertext).toString("hex"),
-    },
-  };
+  const key = hexToBytes(privateKey.reveal() as Hex, { size: 32 });
+  const salt = randomBytes(32).toString("hex");
+  const derivation = { kdf: "scrypt", kdfparams: { ...cost, dklen: 32, salt } } as const;
+  const derived = await derive(password.reveal(), derivation);
+  const { id, crypto } = Ox.encrypt(key, derived, { ...derivation, iv: randomBytes(16) });
+  // Tools that list keys, and `dekuper node status`, read the address without the password.
+  const address = privateKeyToAddress(bytesToHex(key)).slice(2).toLowerCase();
+  return { version: 3, id, address, crypto: { ...crypto, ...derivation } };
 }
 
 /** Opens a keystore. Throws `KEYSTORE_INVALID` for another format or a wrong password. */
@@ -83,20 +83,18 @@ export async function decryptKeystore(content: unknown, password: Secret): Promi
     const issue = parsed.error.issues[0];
     throw new DekuperError("KEYSTORE_INVALID", `The keystore's ${issue?.path.join(".")}: ${issue?.message}.`);
   }
-  const { crypto } = parsed.data;
-  const ciphertext = Buffer.from(crypto.ciphertext, "hex");
-  const derived = await derive(password, Buffer.from(crypto.kdfparams.salt, "hex"), crypto.kdfparams);
-  if (!timingSafeEqual(mac(derived, ciphertext), Buffer.from(crypto.mac, "hex")))
-    throw new DekuperError("KEYSTORE_INVALID", "The password does not open the keystore.");
-  const decipher = createDecipheriv(
-    "aes-128-ctr",
-    derived.subarray(0, 16),
-    Buffer.from(crypto.cipherparams.iv, "hex"),
-  );
-  const key = Buffer.concat([decipher.update(ciphertext), decipher.final()]);
-  if (key.length !== 32)
-    throw new DekuperError("KEYSTORE_INVALID", `The keystore holds ${key.length} bytes, not a 32-byte key.`);
-  return new Secret(bytesToHex(key));
+  const { crypto, id = "" } = parsed.data;
+  // Geth takes a password's bytes as they are, and ethers normalises them first.
+  for (const spelling of new Set([password.reveal(), password.reveal().normalize("NFKC")])) {
+    const key = tryDecrypt({ version: 3, id, crypto }, await derive(spelling, crypto));
+    if (key?.length === 32) return new Secret(bytesToHex(key));
+    if (key !== undefined)
+      throw new DekuperError(
+        "KEYSTORE_INVALID",
+        `The keystore holds ${key.length} bytes, not a 32-byte key.`,
+      );
+  }
+  throw new DekuperError("KEYSTORE_INVALID", "The password does not open the keystore.");
 }
 
 /** Writes a keystore that only its owner may read. Never overwrites a file. */
@@ -124,24 +122,26 @@ function lowerCrypto(content: unknown): unknown {
   return { crypto: Crypto, ...rest };
 }
 
-async function derive(
-  password: Secret,
-  salt: Buffer,
-  cost: { n: number; r: number; p: number },
-): Promise<Buffer> {
-  const maxmem = 128 * cost.n * cost.r + 128 * cost.r * cost.p + 32 * 1024 * 1024;
+/** Returns undefined if the MAC does not fit: the schema leaves ox no other reason to throw. */
+function tryDecrypt(keystore: Ox.Keystore, derived: Ox.Key): Uint8Array | undefined {
   try {
-    // OpenSSL takes N only below 2^(16 r), which the format's own test vector (r = 1) is not.
-    if (cost.n >= 2 ** Math.min(16 * cost.r, 52)) {
-      const options = { N: cost.n, r: cost.r, p: cost.p, dkLen: 32, maxmem };
-      return Buffer.from(await portableScrypt(password.reveal(), salt, options));
-    }
-    return await nativeScrypt(password.reveal(), salt, 32, { N: cost.n, r: cost.r, p: cost.p, maxmem });
-  } catch (cause) {
-    throw new DekuperError("KEYSTORE_INVALID", "The keystore's scrypt parameters do not work.", { cause });
+    return Ox.decrypt(keystore, derived, { as: "Bytes" });
+  } catch {
+    return undefined;
   }
 }
 
-function mac(derived: Buffer, ciphertext: Buffer): Buffer {
-  return Buffer.from(hexToBytes(keccak256(Buffer.concat([derived.subarray(16, 32), ciphertext]))));
+/** Derives the key with OpenSSL, off the main thread. ox's `toKey` blocks it, and `toKeyAsync` ignores the file's `r` and `p`. */
+async function derive(password: string, { kdf, kdfparams }: Derivation): Promise<Ox.Key> {
+  const salt = Buffer.from(kdfparams.salt, "hex");
+  if (kdf === "pbkdf2") return bytesToHex(await nativePbkdf2(password, salt, kdfparams.c, 32, "sha256"));
+  const { n, r, p } = kdfparams;
+  try {
+    // OpenSSL takes N only below 2^(16 r), which the format's own test vector (r = 1) is not.
+    if (n >= 2 ** (16 * r)) return Ox.scrypt({ password, salt, n, r, p })[0];
+    const maxmem = 128 * r * (n + p) + 32 * 2 ** 20;
+    return bytesToHex(await nativeScrypt(password, salt, 32, { N: n, r, p, maxmem }));
+  } catch (cause) {
+    throw new DekuperError("KEYSTORE_INVALID", "The keystore's scrypt parameters do not work.", { cause });
+  }
 }
