@@ -1,5 +1,5 @@
 import { text } from "node:stream/consumers";
-import { type InputLinks, pathProblem } from "@dekuper/protocol";
+import { type InputLinks, linkTo, pathProblem } from "@dekuper/protocol";
 import { z } from "zod";
 import { type Get, HUB, nameOf, Unfit } from "./get.ts";
 
@@ -57,7 +57,7 @@ async function bucketFiles(url: string, links: AskLinks): Promise<RemoteFile[]> 
 export function linkedFiles(base: string, { query, files }: InputLinks): RemoteFile[] {
   return files.map(({ path, size, etag, signature }) => ({
     path: checked(decodeURIComponent(path).replace(/^\//, "")),
-    url: `${base}${path}?${query}&X-Amz-Signature=${signature}`,
+    url: linkTo(base, query, { path, signature }),
     size,
     etag,
     // Buckets use a file's MD5 as its ETag, unless it was uploaded in parts or is encrypted with a key of its owner.

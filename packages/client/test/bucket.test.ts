@@ -1,17 +1,23 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { inputLinksSchema, MAX_LINK_BYTES, parseTaskFile, remoteInputsSchema } from "@dekuper/protocol";
+import {
+  inputLinksSchema,
+  linkTo,
+  MAX_LINK_BYTES,
+  parseTaskFile,
+  remoteInputsSchema,
+} from "@dekuper/protocol";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { Bucket, encodeKey, placeOf } from "../src/node/bucket/bucket.ts";
-import { bucketInputsOf } from "../src/node/bucket/inputs.ts";
 import { checkTarget, copyResult } from "../src/node/results.ts";
+import { fetchedInputsOf } from "../src/node/sources/fetched-inputs.ts";
 import { type S3Server, startS3 } from "./s3-server.ts";
 
 const s3 = await startS3();
 after(() => s3.close());
 
 const read = (inputs: string, env: S3Server["env"]) =>
-  bucketInputsOf(parseTaskFile(`name: a\nresources: { duration: 1h }\ninputs: ${inputs}\n`), env);
+  fetchedInputsOf({ file: parseTaskFile(`name: a\nresources: { duration: 1h }\ninputs: ${inputs}\n`), env });
 
 describe("inputs from a bucket", () => {
   before(async () => {
@@ -27,19 +33,19 @@ describe("inputs from a bucket", () => {
 
   it("become links that need no login, and expire within an hour", async () => {
     const found = await read("[data, s3://my-data/train/, { from: s3://my-data/training, to: one }]", s3.env);
-    assert.deepEqual(remoteInputsSchema.parse(found?.inputs), found?.inputs);
+    assert.deepEqual(remoteInputsSchema.parse(found.remoteInputs), found.remoteInputs);
     assert.deepEqual(
-      found?.inputs.map(({ to }) => to),
+      found.remoteInputs.map(({ to }) => to),
       ["train", "one"],
     );
     const fetched = new Map<string, string>();
-    for (const { from } of found?.inputs ?? []) {
-      const { query, files } = inputLinksSchema.parse(await found?.sign({ from, first: 0 }));
+    for (const { from } of found.remoteInputs) {
+      const { query, files } = inputLinksSchema.parse(await found.signInputs?.({ from, first: 0 }));
       const common = new URLSearchParams(query);
       assert.equal(common.get("X-Amz-Expires"), "3600");
       assert.ok(!query.includes("secret"));
       for (const { path, size, etag, signature } of files) {
-        const link = `${from.split("#")[0]}${path}?${query}&X-Amz-Signature=${signature}`;
+        const link = linkTo(from.split("#")[0] ?? "", query, { path, signature });
         const answer = await fetch(link, { headers: { "If-Match": `"${etag}"` } });
         const text = await answer.text();
         assert.equal(Buffer.byteLength(text), size);
@@ -57,7 +63,7 @@ describe("inputs from a bucket", () => {
   });
 
   it("are another version once a file there has changed", async () => {
-    const versions = async () => (await read("[s3://my-data/training]", s3.env))?.inputs[0]?.from;
+    const versions = async () => (await read("[s3://my-data/training]", s3.env)).remoteInputs[0]?.from;
     const before = await versions();
     assert.equal(await versions(), before);
     await s3.request("/my-data/training", { method: "PUT", body: "new" });
@@ -80,10 +86,10 @@ describe("inputs from a bucket", () => {
     const name = (at: number) => `${at}`.padStart(2, "0") + encodeURIComponent("ü".repeat(500));
     for (let at = 0; at < 35; at++) await s3.request(`/many/${name(at)}`, { method: "PUT", body: "x" });
     const found = await read("[s3://many]", s3.env);
-    const from = found?.inputs[0]?.from ?? "";
+    const from = found.remoteInputs[0]?.from ?? "";
     const paths: string[] = [];
     for (let total = 1; paths.length < total; ) {
-      const page = inputLinksSchema.parse(await found?.sign({ from, first: paths.length }));
+      const page = inputLinksSchema.parse(await found.signInputs?.({ from, first: paths.length }));
       assert.ok(JSON.stringify(page).length < MAX_LINK_BYTES);
       assert.equal(page.first, paths.length);
       total = page.total;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { closedTo, destinationsOf, parseTaskFile, remoteInputsSchema } from "@dekuper/protocol";
-import { remoteInputsOf } from "../src/task/remote-inputs.ts";
+import { fetchedInputsOf } from "../src/node/sources/fetched-inputs.ts";
 
 const commit = "0123456789abcdef0123456789abcdef01234567";
 const digest = "ab".repeat(32);
@@ -15,13 +15,10 @@ const hub = (async (url: string) => {
     siblings: [{ size: 3 }, { size: 4 }],
   });
 }) as typeof fetch;
-const read = (inputs: string) =>
-  remoteInputsOf(
-    parseTaskFile(`name: a\nduration: 1h\ninputs: ${inputs}\n`),
-    { HF_TOKEN: "t" },
-    undefined,
-    hub,
-  );
+async function read(inputs: string) {
+  const file = parseTaskFile(`name: a\nduration: 1h\ninputs: ${inputs}\n`);
+  return (await fetchedInputsOf({ file, env: { HF_TOKEN: "t" }, request: hub })).remoteInputs;
+}
 
 describe("inputs on the Internet", () => {
   it("become one fixed version, at a place of their own", async () => {
@@ -55,7 +52,16 @@ describe("inputs on the Internet", () => {
 
   it("are refused without a digest, or if they are private", async () => {
     await assert.rejects(read("[https://a.org/x]"), { message: /digest at the end, #sha256=.*sha256sum/ });
-    await assert.rejects(read("[gs://bucket/x]"), { code: "TASK_FILE_INVALID", message: /expected hf:/ });
+    const known =
+      "hf://ORG/NAME, hf://datasets/ORG/NAME, s3://BUCKET/FOLDER, run://RUN/FOLDER, git+https://HOST/REPOSITORY, or https://... with #sha256=<64 hex>";
+    for (const from of ["gs://bucket/x", "hf://org/name/too/deep"])
+      await assert.rejects(read(`[${from}]`), {
+        code: "TASK_FILE_INVALID",
+        message: `inputs: got ${from}, expected ${known}.`,
+      });
+    await assert.rejects(read('["ftp://me:secret@a.org/x"]'), {
+      message: /^inputs: got a password for a.org,/,
+    });
     const withPassword = `https://me:secret@a.org/x#sha256=${digest}`;
     await assert.rejects(read(`["${withPassword}"]`), { message: /^inputs: got a password for a.org,/ });
     assert.ok(!remoteInputsSchema.safeParse([{ from: withPassword, to: "x" }]).success);

@@ -174,6 +174,7 @@ export {
   type InputLinks,
   inputLinksSchema,
   isRemote,
+  linkTo,
   MAX_LINK_BYTES,
   needsLinks,
   needsToken,

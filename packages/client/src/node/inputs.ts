@@ -3,14 +3,15 @@ import { basename, dirname, join, resolve } from "node:path";
 import { isRemote, type SourceFolder, type TaskFile } from "@dekuper/protocol";
 import type { InputFacts } from "../task/input-facts.ts";
 import type { TaskWarning } from "../task/warning.ts";
-import { checkOut, isRepository } from "./git-input.ts";
 import { ignoredFilesOf } from "./inputs/git-rules.ts";
 import { below, layOut } from "./inputs/layout.ts";
 import { leftOutOf } from "./inputs/left-out.ts";
 import { lfsPointersError } from "./inputs/lfs.ts";
-import { namedBy, remotePlaceOf } from "./inputs/named.ts";
+import { namedBy } from "./inputs/named.ts";
 import { usesIn } from "./inputs/uses.ts";
 import { type WalkContext, type Walked, walk } from "./inputs/walk.ts";
+import { fetchedPlaceOf } from "./sources/fetched-inputs.ts";
+import { sourceOf } from "./sources/table.ts";
 
 /** The inputs of a task, and the files that are not sent. */
 export interface FoundInputs extends SourceFolder, Pick<InputFacts, "leftOut" | "commits"> {
@@ -61,12 +62,17 @@ export async function readInputs(
   if (pointers.size > 0) throw lfsPointersError([...pointers], PULL);
   await warnOfIgnored(inputs, context);
   const commits: string[] = [];
-  for (const { from, to } of written.filter(({ from }) => isRepository(from))) {
-    const { folder, name, address, commit } = await checkOut(from, signal);
-    inputs.push(await walk({ root: folder, place: to || name, kind: "repository" }, context));
+  const remote: string[] = [];
+  for (const input of written.filter(({ from }) => isRemote(from))) {
+    const source = sourceOf(input.from);
+    if (source === undefined || "pin" in source) {
+      remote.push(fetchedPlaceOf(input));
+      continue;
+    }
+    const { folder, name, address, commit } = await source.checkOut(input.from, signal);
+    inputs.push(await walk({ root: folder, place: input.to || name, kind: "repository" }, context));
     commits.push(`${address}@${commit}`);
   }
-  const remote = written.filter(({ from }) => isRemote(from) && !isRepository(from)).map(remotePlaceOf);
   const variables = Object.values(file.env ?? {});
   const lines = [file.setup ?? [], file.command ?? [], variables].flat().join("\n");
   const layout = layOut(inputs, remote, usesIn([lines, await scriptsOf(inputs, context.command)]));

@@ -14,15 +14,14 @@ import type { Hex } from "viem";
 import type { SpendingKey } from "../account/keys.ts";
 import type { TokenInfo } from "../chain/account.ts";
 import { variablesOf } from "../env/task-variables.ts";
-import { remoteInputsOf } from "../task/remote-inputs.ts";
-import { type EarlierRuns, runInputsOf } from "../task/run-inputs.ts";
+import type { EarlierRuns } from "../task/run-inputs.ts";
 import { imageNameOf, imageOf, type PreparedTask, prepareTask } from "../task/task.ts";
-import { bucketInputsOf } from "./bucket/inputs.ts";
 import { dockerLogin } from "./docker-login.ts";
 import { readEnvFiles } from "./env-files.ts";
 import { factsOf, readInputs } from "./inputs.ts";
 import { checkTarget } from "./results.ts";
 import { readSettingsFile, whyUnreadable } from "./settings-file.ts";
+import { fetchedInputsOf } from "./sources/fetched-inputs.ts";
 
 /** File names that say nothing about a task. The folder's name is used instead. */
 const GENERIC = /^(task|dekuper|job|config)$/i;
@@ -70,12 +69,10 @@ export async function loadTask(from: {
     const envFiles = await readEnvFiles(read, folder, from.env);
     const file = { ...read, env: variablesOf(read, from.env, envFiles) };
     const copyTo = file.output?.to?.replace(/(?<!\/)\/+$/, "");
-    const [{ image, login }, inputs, remoteInputs, buckets, runInputs] = await Promise.all([
+    const [{ image, login }, inputs, { remoteInputs, runInputs, signInputs }] = await Promise.all([
       resolveTaskImage(file, network, from.env),
       readInputs(file, folder, path, signal),
-      remoteInputsOf(file, from.env, signal),
-      bucketInputsOf(file, from.env, signal),
-      runInputsOf(file, from.runs && { ...from.runs, key }, signal),
+      fetchedInputsOf({ file, env: from.env, runs: from.runs && { ...from.runs, key }, signal }),
       copyTo && checkTarget(copyTo, from.env, signal),
     ]);
     const task = await prepareTask({
@@ -85,7 +82,7 @@ export async function loadTask(from: {
       image,
       login,
       inputs,
-      remoteInputs: [...remoteInputs, ...(buckets?.inputs ?? [])],
+      remoteInputs,
       runInputs,
       sealer: threadSealer,
     });
@@ -93,7 +90,7 @@ export async function loadTask(from: {
       ...task,
       warnings: [...(task.warnings ?? []), ...(inputs.warnings ?? [])],
       inputFacts: factsOf(inputs),
-      signInputs: buckets?.sign,
+      signInputs,
       copyTo,
       publicLog: file.output?.publicLog,
     };

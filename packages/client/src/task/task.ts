@@ -100,7 +100,7 @@ export async function prepareTask(from: {
   readonly key: SpendingKey;
   /** Files below /input: see `bytesFile` and `blobFile`. Default: none. */
   readonly inputs?: SourceFolder | undefined;
-  /** Inputs that the provider downloads from the Internet: see `remoteInputsOf`. Default: none. */
+  /** Inputs that the provider downloads from the Internet: see `fetchedInputsOf`. Default: none. */
   readonly remoteInputs?: readonly RemoteInput[] | undefined;
   /** Outputs of earlier runs: see `runInputsOf`. Default: none. */
   readonly runInputs?: RunInputs | undefined;

@@ -59,6 +59,19 @@ export const inputLinksSchema = z.object({
 });
 export type InputLinks = z.output<typeof inputLinksSchema>;
 
+/**
+ * Returns the link to a file. `base`: the input's address up to the `#`. The signature's parameter has the prefix that the query's
+ * algorithm has, such as `X-Goog` in `X-Goog-Algorithm`. Without one, and in release 0.1.0, the prefix is that of S3.
+ */
+export function linkTo(
+  base: string,
+  query: InputLinks["query"],
+  { path, signature }: Pick<InputLinks["files"][number], "path" | "signature">,
+): string {
+  const [, prefix = "X-Amz"] = /(?:^|&)(X-[A-Za-z]+)-Algorithm=/.exec(query) ?? [];
+  return `${base}${path}?${query}&${prefix}-Signature=${signature}`;
+}
+
 /** The links that a provider needs next: to the files of an input from number `first` on. */
 export const wantedLinksSchema = inputLinksSchema.pick({ from: true, first: true });
 export type WantedLinks = z.output<typeof wantedLinksSchema>;

@@ -55,18 +55,6 @@ export async function namedBy(
   );
 }
 
-/** Returns the path below /input of an input that the provider fetches, such as `hf://org/model@v1`. */
-export function remotePlaceOf({
-  from,
-  to,
-}: {
-  readonly from: string;
-  readonly to?: string | undefined;
-}): string {
-  const cut = from.startsWith("hf:") ? /@.*/ : /^https?:/.test(from) ? /[?#].*/ : /$/;
-  return to || (from.replace(cut, "").split("/").findLast(Boolean) ?? "");
-}
-
 async function missing(from: string, named: string): Promise<DekuperError> {
   const names = await readdir(dirname(named)).catch(() => []);
   const volume = /^(.+):\/+(.+)$/.exec(from); // as Docker writes it

@@ -3,9 +3,10 @@ import { lstat, lutimes, mkdir, mkdtemp, readdir, rename, rm, stat, utimes } fro
 import { homedir } from "node:os";
 import { basename, join, relative } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
-import { invalid } from "../task/task.ts";
-import { isLfsPointer, lfsPointersError } from "./inputs/lfs.ts";
-import { GitError, runGit } from "./run-git.ts";
+import { invalid } from "../../task/task.ts";
+import { isLfsPointer, lfsPointersError } from "../inputs/lfs.ts";
+import { GitError, runGit } from "../run-git.ts";
+import type { Checkout, SentSource } from "./source.ts";
 
 /** Matches scheme and host first, so that the `@` in `git@host` is not read as a version. */
 const ADDRESS =
@@ -24,26 +25,19 @@ const LFS_FAILED =
 const NOT_TRACKED =
   "git-lfs did not replace them: see .gitattributes and `lfs.fetchexclude`. Or clone the repository and name its folder.";
 
-/** A commit's files on this machine. */
-export interface Checkout {
-  /** Folder with the files, without `.git`. */
-  readonly folder: string;
-  /** Name of the repository. */
-  readonly name: string;
-  /** The input without its version, and without a password or token. */
-  readonly address: string;
-  readonly commit: string;
-}
-
-/** Tells whether an input is a git repository, such as `git+https://host/org/name@v1`. */
-export const isRepository = (from: string): boolean => /^git(\+\w+)?:/.test(from);
+/** A git repository at a commit, such as `git+https://host/org/name@v1`. */
+export const gitSource: SentSource = {
+  pattern: /^git(\+\w+)?:\/\//,
+  usage: "git+https://HOST/REPOSITORY",
+  checkOut,
+};
 
 /**
  * Gets the files of one commit into the user's cache, with git and the user's own login. `@` names a commit, tag or
  * branch; without it, the newest commit of the default branch counts. Throws `INPUT_MISSING` with git's error message,
  * and if it gets pointers of Git LFS in place of files.
  */
-export async function checkOut(from: string, signal?: AbortSignal): Promise<Checkout> {
+async function checkOut(from: string, signal?: AbortSignal): Promise<Checkout> {
   const [, url, version = "HEAD"] = ADDRESS.exec(from) ?? [];
   const shown = withoutLogin(from);
   if (url === undefined) throw invalid("inputs", shown, "git+https://HOST/REPOSITORY@VERSION");

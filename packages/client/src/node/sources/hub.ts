@@ -1,36 +1,28 @@
-import { DekuperError, environmentOf, isRemote, type RemoteInput, type TaskFile } from "@dekuper/protocol";
+import { DekuperError, environmentOf } from "@dekuper/protocol";
+import { type FetchedSource, lastNameOf } from "./source.ts";
 
 const HUB = /^hf:\/\/((?:datasets\/)?[\w.-]+(?:\/[\w.-]+)?)(?:@([\w./-]+))?$/;
 const COMMIT = /^[0-9a-f]{40}$/;
 const ASK_MS = 20_000;
 
 /**
- * Resolves the inputs on the Internet to fixed versions: a branch becomes its newest commit. Throws
- * `INPUT_MISSING` if a repository on Hugging Face does not exist, or needs a `HF_TOKEN` that the task lacks. For buckets see `bucketInputsOf`,
- * and for git repositories `readInputs`.
+ * A repository of Hugging Face. A branch becomes its newest commit. Throws `INPUT_MISSING` if the repository does not exist, or
+ * needs a `HF_TOKEN` that the task lacks.
  */
-export function remoteInputsOf(
-  file: TaskFile,
-  env?: Readonly<Record<string, string | undefined>>,
-  signal?: AbortSignal,
-  request: typeof fetch = fetch,
-): Promise<RemoteInput[]> {
-  const named = (file.inputs ?? []).filter(
-    ({ from }) => isRemote(from) && !/^(s3|run|git(\+\w+)?):/.test(from),
-  );
-  return Promise.all(
-    named.map(async ({ from, to }) => {
-      const [, repository = "", revision = "main"] = HUB.exec(from) ?? [];
-      if (repository === "") return { from: withDigest(from), to: to || lastOf(new URL(from).pathname) };
-      const token = environmentOf(file, env).HF_TOKEN;
-      const isFixed = COMMIT.test(revision) && !token;
-      const { commit, ...size } = isFixed
-        ? { commit: revision }
-        : await versionOf(repository, revision, token, signal, request);
-      return { from: `hf://${repository}@${commit}`, to: to || lastOf(repository), ...size };
-    }),
-  );
-}
+export const hubSource: FetchedSource = {
+  pattern: HUB,
+  usage: "hf://ORG/NAME, hf://datasets/ORG/NAME",
+  suffix: /@.*/,
+  pin: async ({ from, to }, { file, env, signal, request = fetch }) => {
+    const [, repository = "", revision = "main"] = HUB.exec(from) ?? [];
+    const token = environmentOf(file, env).HF_TOKEN;
+    const isFixed = COMMIT.test(revision) && !token;
+    const { commit, ...size } = isFixed
+      ? { commit: revision }
+      : await versionOf(repository, revision, token, signal, request);
+    return { remote: { from: `hf://${repository}@${commit}`, to: to || lastNameOf(repository), ...size } };
+  },
+};
 
 /** A repository at a revision, as Hugging Face describes it. */
 interface HubInfo {
@@ -68,25 +60,3 @@ async function versionOf(
   if (!token) throw refuse("it is gated");
   return { commit, privateBytes: siblings.reduce((sum, { size = 0 }) => sum + size, 0) };
 }
-
-function withDigest(from: string): string {
-  const url = URL.canParse(from) ? new URL(from) : undefined;
-  if (url?.username || url?.password)
-    throw new DekuperError(
-      "TASK_FILE_INVALID",
-      `inputs: got a password for ${url.host}, expected a public file: all providers that are asked read its address.`,
-      {
-        details: { field: "inputs" },
-        hint: "The task itself can load what only you may see: see `network`.",
-      },
-    );
-  if (/^https?:\/\/[^\s#]+#sha256=[0-9a-f]{64}$/.test(from)) return from;
-  const expected = /^https?:/.test(from)
-    ? `the file's digest at the end, #sha256=<64 hex>; \`curl -sL ${from.split("#")[0]} | sha256sum\` prints it`
-    : "hf://ORG/NAME, hf://datasets/ORG/NAME, s3://BUCKET/FOLDER, run://RUN/FOLDER, git+https://HOST/REPOSITORY, or https://... with #sha256=<64 hex>";
-  throw new DekuperError("TASK_FILE_INVALID", `inputs: got ${from}, expected ${expected}.`, {
-    details: { field: "inputs", got: from, expected },
-  });
-}
-
-const lastOf = (path: string): string => path.replace(/\/+$/, "").split("/").at(-1) || "download";

@@ -1,0 +1,13 @@
+import { Bucket, parseBucketAddress } from "../bucket/bucket.ts";
+import { pinBucketInput } from "../bucket/inputs.ts";
+import type { FetchedSource } from "./source.ts";
+
+/** A folder or a file in S3 or a compatible store. The login stays here: providers get links. */
+export const s3Source: FetchedSource = {
+  pattern: /^s3:\/\//,
+  usage: "s3://BUCKET/FOLDER",
+  pin: async (input, { env, signal }) => {
+    const { name, path } = parseBucketAddress(input.from.replace(/\/+$/, ""), "inputs");
+    return pinBucketInput(input, await Bucket.open(name, env, signal), { name, path, lister: "aws s3 ls" });
+  },
+};

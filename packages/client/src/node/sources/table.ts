@@ -1,0 +1,19 @@
+import { earlierRunSource } from "./earlier-run.ts";
+import { gitSource } from "./git.ts";
+import { hubSource } from "./hub.ts";
+import { s3Source } from "./s3.ts";
+import type { InputSource } from "./source.ts";
+import { webSource } from "./web.ts";
+
+/** Every kind of input that has an address. A new kind is a file in this folder, and a row here. */
+export const inputSources: readonly InputSource[] = [
+  hubSource,
+  s3Source,
+  earlierRunSource,
+  gitSource,
+  webSource,
+];
+
+/** Returns the first source whose pattern matches. Undefined for a path on this machine, and for an unknown address. */
+export const sourceOf = (from: string): InputSource | undefined =>
+  inputSources.find(({ pattern }) => pattern.test(from));
