@@ -33,7 +33,9 @@ export function toDekuperError(thrown: unknown): DekuperError {
 function missingPart({ code, message }: NodeJS.ErrnoException): DekuperError | undefined {
   if (code !== "ERR_MODULE_NOT_FOUND") return undefined;
   if (message.includes("'@dekuper/node'"))
-    return new DekuperError("PART_MISSING", "To run a node, install the package @dekuper/node too.");
+    return new DekuperError("PART_MISSING", "To run a node, install the package @dekuper/node too.", {
+      hint: "Clone Dekuper's repository, run `npm run pack` there, and install all of dist/*.tgz.",
+    });
   if (!message.includes(`'${LOCAL_MARKET}'`)) return undefined;
   return new DekuperError("PART_MISSING", "Only Dekuper's repository can start a local market.", {
     hint: "Clone it and run `npm start` there. This command then finds the market by itself.",

@@ -40,5 +40,7 @@ export class DekuperError extends Error {
 
 /** Tells whether a thrown value is a `DekuperError` with this code. */
 export function isDekuperError(error: unknown, code?: ErrorCode): error is DekuperError {
-  return error instanceof DekuperError && (code === undefined || error.code === code);
+  // By name, because a bundled command and the daemon beside it each have a copy of the class.
+  const isOurs = error instanceof Error && error.name === "DekuperError";
+  return isOurs && (code === undefined || (error as DekuperError).code === code);
 }
