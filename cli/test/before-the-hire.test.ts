@@ -1,13 +1,12 @@
-/** What the command says before it hires, and after a run that did not finish. The node has room for one run. */
+/** What the command says before it hires, and after a run that did not finish. */
 import assert from "node:assert/strict";
 import { mkdir, readFile } from "node:fs/promises";
 import { describe, it } from "node:test";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { startMarket } from "./market-fixture.ts";
-import { runOnTerminal, startHere } from "./run-command.ts";
+import { MarketFixture } from "./market-fixture.ts";
+import { askHere, startHere } from "./run-command.ts";
 
-const market = await startMarket({ deposit: 1, slots: 1 });
-process.chdir(market.stateDir);
+const market = new MarketFixture();
 
 /** 20 hours cost 1 dUSD. */
 const lasting = (duration: string) => ({ resources: { cpu: 1, memory: "64Mi", storage: "64Mi", duration } });
@@ -20,6 +19,8 @@ interface Told {
 }
 
 describe("before the hire", () => {
+  market.attach({ deposit: 1, slots: 1 });
+
   it("shows the command with the arguments that an earlier run has saved", async () => {
     await market.write("job.sh", "true");
     await market.write(
@@ -52,7 +53,7 @@ describe("before the hire", () => {
       assert.equal(stderr.match(new RegExp(SHORT, "g"))?.length, 1, stderr);
     }
     const answers = [[/\[y\/N\] $/, "n\r"]] as const;
-    const { seen } = await runOnTerminal(["run", file], { stateDir: market.stateDir, answers });
+    const { seen } = await askHere(["run", file], { stateDir: market.stateDir, answers });
     assert.match(seen.replace(/\s+/g, " "), SHORT);
     for (const line of seen.split("\n")) assert.ok((line.split("\r").at(-1) ?? "").length <= 80, line);
   });
@@ -119,6 +120,8 @@ describe("before the hire", () => {
 });
 
 describe("after a run that did not finish", () => {
+  market.attach();
+
   it("offers --resume in `run` and `show`, and goes on only in the same project", async () => {
     const script = "[ -e /output/step ] && exec echo continued; echo 1 > /output/step; exit 3";
     const file = await market.task("steps", script);

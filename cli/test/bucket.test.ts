@@ -1,13 +1,16 @@
 import assert from "node:assert/strict";
-import { after, describe, it } from "node:test";
+import { describe, it } from "node:test";
 import { startS3 } from "../../packages/client/test/s3-server.ts";
-import { startMarket } from "./market-fixture.ts";
+import { MarketFixture } from "./market-fixture.ts";
 
-const [market, s3] = await Promise.all([startMarket(), startS3()]);
-after(() => s3.close());
+const market = new MarketFixture();
 
 describe("dekuper run with output.to", () => {
-  it("copies the result into the bucket, and pays nothing if the bucket does not exist", async () => {
+  market.attach();
+
+  it("copies the result into the bucket, and pays nothing if the bucket does not exist", async (t) => {
+    const s3 = await startS3();
+    t.after(() => s3.close());
     const output = { to: "s3://my-results/runs" };
     const file = await market.task("x", "echo 42 > /output/answer", { output });
     const run = () => market.run(["run", file, "--to", `${market.stateDir}/result`, "--json"], s3.env);

@@ -3,11 +3,13 @@ import assert from "node:assert/strict";
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { startMarket } from "./market-fixture.ts";
+import { MarketFixture } from "./market-fixture.ts";
 
-const market = await startMarket({ slots: 1 });
+const market = new MarketFixture();
 
 describe("a busy market", () => {
+  market.attach({ slots: 1 });
+
   const order = async (name: string, command: string, ...more: string[]) => {
     const file = await market.write(`${name}.yaml`, `command: ${command}\ntemplate: batch\nduration: 1m\n`);
     return market.run(["run", file, "--to", join(market.stateDir, name), ...more]);

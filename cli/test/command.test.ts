@@ -6,12 +6,14 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { startMarket } from "./market-fixture.ts";
-import { runOnTerminal, startCommand } from "./run-command.ts";
+import { MarketFixture } from "./market-fixture.ts";
+import { askHere, runOnTerminal, startCommand } from "./run-command.ts";
 
-const market = await startMarket({ deposit: 0 });
+const market = new MarketFixture();
 
 describe("dekuper", () => {
+  market.attach({ deposit: 0 });
+
   const json = async <Value = Record<string, unknown>>(...args: string[]) =>
     (await market.run([...args, "--json"])).json<Value>();
   const errorOf = async (...args: string[]) =>
@@ -104,7 +106,7 @@ describe("dekuper", () => {
 
   describe("run", () => {
     it("brings the result into a folder; list, show, logs and fetch know the run", async () => {
-      const file = await market.task("ok", "echo working; sleep 1; echo 42 > /output/answer");
+      const file = await market.task("ok", "echo working; echo 42 > /output/answer");
       const to = join(market.stateDir, "ok");
       const { code, stdout } = await market.run(["run", file, "--to", to]);
       assert.equal(code, 0, stdout);
@@ -192,14 +194,15 @@ describe("dekuper", () => {
     });
 
     it("asks once on a terminal of 80 columns, goes on without it after Ctrl-C, and finds the run again", async () => {
-      const file = await market.task("long", "echo begun; sleep 5; echo x > /output/x");
+      const go = join(market.stateDir, "long.go");
+      const file = await market.task("long", `echo begun; until [ -e ${go} ]; do sleep 0.1; done`);
       const folder = join(market.stateDir, "terminal");
       await mkdir(folder);
       const orders = async () => (await json<object[]>("list")).length;
       const before = await orders();
       const question = /Hire Test GPUs for 0\.05 dUSD an hour, 0\.0092 dUSD at most\? \[y\/N\] $/;
       const options = { stateDir: market.stateDir, columns: 80 };
-      const refused = await runOnTerminal(["run", file], { ...options, answers: [[question, "n\r"]] });
+      const refused = await askHere(["run", file], { ...options, answers: [[question, "n\r"]] });
       assert.equal(refused.code, 1);
       assert.equal(await orders(), before);
 
@@ -213,16 +216,17 @@ describe("dekuper", () => {
       for (const line of left.seen.split("\n"))
         assert.ok((line.split("\r").at(-1) ?? "").length <= 80, JSON.stringify(line));
 
-      const again = await market.run(["run", file, "--to", join(folder, "long")]);
-      assert.equal(again.code, 0, again.stderr);
-      assert.match(again.stderr, /^Going on with run 0x/m);
+      await using again = market.start(["run", file, "--to", join(folder, "long")]);
+      await again.until(/^Going on with run 0x/m);
+      await market.write("long.go", "");
+      assert.equal(await again.code, 0);
       assert.equal(await orders(), before + 1);
     });
 
     it("stops on request and keeps what was written", async () => {
       const file = await market.task("endless", "echo x > /output/x; echo begun; sleep 600");
       const answers = [[/^begun$/m, "\u0003"]] as const;
-      await runOnTerminal(["run", file, "--yes"], { stateDir: market.stateDir, answers });
+      await askHere(["run", file, "--yes"], { stateDir: market.stateDir, answers });
       assert.equal((await json<{ state: string }>("stop")).state, "completed");
       const to = join(market.stateDir, "endless");
       const { outcome } = await json<{ outcome: string }>("fetch", "endless", "--to", to);

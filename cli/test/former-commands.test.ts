@@ -11,9 +11,9 @@ import { identify } from "../src/processes.ts";
 import { buildProgram } from "../src/program.ts";
 import { runtimeOf } from "../src/run.ts";
 import { translateFormer } from "../src/translate-former.ts";
-import { startMarket } from "./market-fixture.ts";
+import { MarketFixture } from "./market-fixture.ts";
 
-const market = await startMarket();
+const market = new MarketFixture();
 const program = buildProgram(runtimeOf(AbortSignal.abort()));
 const translate = (line: string, env: NodeJS.ProcessEnv = {}) =>
   translateFormer(line.split(" "), env, program);
@@ -64,15 +64,16 @@ describe("a former command line", () => {
 });
 
 describe("the former commands", () => {
+  market.attach();
+
   it("submit, list, follow, cancel and fetch a task", async (t) => {
     const json = async (...args: string[]) => {
       const ended = await market.run([...args, "--json"]);
       assert.equal(ended.code, 0, ended.stdout);
       return ended.json();
     };
-    const file = await market.task("former", 'echo kept > "$DEKUPER_OUTPUT_DIR/note"; echo ready; sleep 50');
+    const file = await market.task("former", 'echo kept > "$DEKUPER_OUTPUT_DIR/note"; echo ready; sleep 600');
     assert.equal((await json("task", "plan", file)).provider, "Test GPUs");
-    process.chdir(market.stateDir); // the background process downloads into the working folder
     const submitted = await json("task", "submit", file, "--yes");
     const id = String(submitted.taskId).slice(0, 10);
     const follower = identify(Number(submitted.pid));

@@ -3,18 +3,19 @@ import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { createServer, get, type IncomingMessage } from "node:http";
 import { join } from "node:path";
-import { after, before, describe, it } from "node:test";
+import { before, describe, it } from "node:test";
 import { freePort } from "../../devnet/market/src/processes.ts";
-import { startMarket } from "./market-fixture.ts";
+import { MarketFixture } from "./market-fixture.ts";
 
-const market = await startMarket();
-const file = await market.task("long", "echo begun; sleep 300", { resources: { duration: "10m" } });
+const market = new MarketFixture();
 
 /** Commands that look into a running task, with a node whose workers are child processes. */
 describe("a look into a running task", () => {
-  const run = market.start(["run", file, "--yes", "--to", join(market.stateDir, "long")]);
-  before(() => run.until(/^begun$/m));
-  after(() => run[Symbol.asyncDispose]());
+  market.attach();
+  before(async () => {
+    const file = await market.task("long", "echo begun; sleep 3600", { resources: { duration: "1h" } });
+    await market.start(["run", file, "--yes", "--to", join(market.stateDir, "long")]).until(/^begun$/m);
+  });
 
   it("runs a command there, and passes on its words, its bytes and its exit code", async () => {
     const script = "echo out; echo oops >&2; exit 7";

@@ -2,15 +2,17 @@ import assert from "node:assert/strict";
 import { globSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { describe, it } from "node:test";
+import { before, describe, it } from "node:test";
 import { until } from "../../oracle/test/until.ts";
-import { startMarket } from "./market-fixture.ts";
-import { runOnTerminal } from "./run-command.ts";
+import { MarketFixture } from "./market-fixture.ts";
+import { askHere } from "./run-command.ts";
 
-const market = await startMarket();
-await market.addNode("Cheap GPUs", 10_000n, { isBroken: true });
+const market = new MarketFixture();
 
 describe("dekuper run, when a provider is lost", () => {
+  market.attach();
+  before(() => market.addNode("Cheap GPUs", 10_000n, { isBroken: true }));
+
   it("goes on at another one, and brings the result into the same folder", async () => {
     const file = await market.task("x", "echo 42 > /output/answer", { budget: 1 });
     const to = join(market.stateDir, "result");
@@ -60,12 +62,12 @@ describe("dekuper run, when a provider is lost", () => {
     assert.match((await market.run(args)).stderr, /continues from the last checkpoint/);
     assert.deepEqual(await readdir(join(to, "output")), ["a", "b"]);
   });
-});
 
-it("prices a sweep at the dearest provider that its trials may need", async () => {
-  const { seen } = await runOnTerminal(["run", await market.task("three", "true"), "--sweep", "lr=1,2,3"], {
-    stateDir: market.stateDir,
-    answers: [[/Run 3 trials like this one\? \[y\/N\] $/, "n\r"]],
+  it("prices a sweep at the dearest provider that its trials may need", async () => {
+    const { seen } = await askHere(["run", await market.task("three", "true"), "--sweep", "lr=1,2,3"], {
+      stateDir: market.stateDir,
+      answers: [[/Run 3 trials like this one\? \[y\/N\] $/, "n\r"]],
+    });
+    assert.match(seen, /^All 3 trials cost 0\.03 dUSD at most\.$/m);
   });
-  assert.match(seen, /^All 3 trials cost 0\.03 dUSD at most\.$/m);
 });

@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { after } from "node:test";
-import { startLocalMarket } from "../../frontend/test/local-market.ts";
+import { after, before } from "node:test";
+import { type LocalMarket, startLocalMarket } from "../../frontend/test/local-market.ts";
 import {
   type SimulatedNode,
   type SimulatedOptions,
@@ -10,44 +10,89 @@ import {
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { runHere, startHere } from "./run-command.ts";
 
+const RESOURCES = { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "1m" };
+
 /**
- * Starts a chain with the market, a consumer with 1,000 dollars, and one node that runs tasks as child processes. Stops
- * them after the file's tests. `slots`: runs that the node takes at once. `deposit`: dollars to move into escrow.
+ * A chain with the market, a consumer with 1,000 dollars, and nodes that run tasks as child processes. It lives only as long
+ * as a `describe`, so that all test files can share one process.
  */
-export async function startMarket({ slots = 64, deposit = 20 } = {}) {
-  const market = await startLocalMarket();
-  const nodes: SimulatedNode[] = [];
-  after(async () => {
-    for (const node of nodes) await node.stop();
-    await market.stop();
-  });
+export class MarketFixture {
+  /** The consumer's state folder, which is also the working folder. */
+  stateDir = "";
+  private chain: LocalMarket | undefined;
+  private readonly nodes: SimulatedNode[] = [];
+  private readonly commands: AsyncDisposable[] = [];
+  private slots = 0;
+
+  /**
+   * Gives the enclosing `describe` a new market with one node. `slots`: runs that a node takes at once. `deposit`: dollars to
+   * move into escrow.
+   */
+  attach({ slots = 64, deposit = 20 } = {}): void {
+    const home = process.cwd();
+    before(async () => {
+      this.slots = slots;
+      this.chain = await startLocalMarket();
+      const burnerKey = await this.newAccount(1_000_000_000n);
+      this.stateDir = scratchFolder({ "network.json": JSON.stringify({ ...this.chain.network, burnerKey }) });
+      process.chdir(this.stateDir);
+      if (deposit > 0) await this.run(["account", "deposit", `${deposit}`, "--yes"]);
+      await this.addNode("Test GPUs", 50_000n);
+    });
+    after(async () => {
+      for (const command of this.commands.splice(0)) await command[Symbol.asyncDispose]();
+      await Promise.all(this.nodes.splice(0).map((node) => node.stop()));
+      await this.chain?.stop();
+      this.chain = undefined;
+      process.chdir(home);
+    });
+  }
+
+  /** The first node, "Test GPUs". */
+  get node(): SimulatedNode {
+    return attached(this.nodes[0]);
+  }
+
   /** Adds a node with this price, in base units. */
-  const addNode = async (name: string, vCpuHour: bigint, options: SimulatedOptions = {}) => {
-    const rates = { gpuHour: 0n, vCpuHour };
-    const node = await startSimulatedNode(market, { name, rates }, { slots, ...options });
-    nodes.push(node);
+  async addNode(name: string, vCpuHour: bigint, options: SimulatedOptions = {}): Promise<SimulatedNode> {
+    const offer = { name, rates: { gpuHour: 0n, vCpuHour } };
+    const node = await startSimulatedNode(attached(this.chain), offer, { slots: this.slots, ...options });
+    this.nodes.push(node);
     return node;
-  };
-  const burnerKey = await market.newAccount(1_000_000_000n);
-  const stateDir = scratchFolder({ "network.json": JSON.stringify({ ...market.network, burnerKey }) });
-  if (deposit > 0) await runHere(["account", "deposit", `${deposit}`, "--yes"], { stateDir });
+  }
+
+  newAccount(tokens?: bigint) {
+    return attached(this.chain).newAccount(tokens);
+  }
+
+  run(args: readonly string[], env?: Readonly<Record<string, string>>) {
+    return runHere(args, { env, stateDir: this.stateDir });
+  }
+
+  /** Starts a command that ends with the market at the latest. */
+  start(args: readonly string[]) {
+    const command = startHere(args, { stateDir: this.stateDir });
+    this.commands.push(command);
+    return command;
+  }
+
   /** Writes a file into the state folder and returns its path. */
-  const write = async (name: string, text: string) => {
-    await writeFile(join(stateDir, name), text);
-    return join(stateDir, name);
-  };
-  const resources = { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "1m" };
-  return {
-    stateDir,
-    node: await addNode("Test GPUs", 50_000n),
-    addNode,
-    newAccount: market.newAccount,
-    run: (args: readonly string[], env?: Readonly<Record<string, string>>) =>
-      runHere(args, { env, stateDir }),
-    start: (args: readonly string[]) => startHere(args, { stateDir }),
-    write,
-    /** Writes the file of a small task and returns its path. */
-    task: (name: string, command: string, more = {}, file = `${name}.yaml`) =>
-      write(file, JSON.stringify({ name, template: "batch", command, resources, ...more })),
-  };
+  async write(name: string, text: string): Promise<string> {
+    const path = join(this.stateDir, name);
+    await writeFile(path, text);
+    return path;
+  }
+
+  /** Writes the file of a small task and returns its path. */
+  task(name: string, command: string, more = {}, file = `${name}.yaml`): Promise<string> {
+    return this.write(
+      file,
+      JSON.stringify({ name, template: "batch", command, resources: RESOURCES, ...more }),
+    );
+  }
+}
+
+function attached<Part>(part: Part | undefined): Part {
+  if (part === undefined) throw new Error("No market runs. Call attach() in the test's describe.");
+  return part;
 }

@@ -1,23 +1,30 @@
 /** The command at a provider of release 0.1.0, which stores no reason for a stop and masks no secrets. */
 import assert from "node:assert/strict";
-import { it } from "node:test";
-import { startMarket } from "./market-fixture.ts";
+import { before, describe, it } from "node:test";
+import type { SimulatedNode } from "../../frontend/test/simulated-node.ts";
+import { MarketFixture } from "./market-fixture.ts";
 
-const market = await startMarket();
-const node = await market.addNode("Old GPUs", 10_000n, { isReleased: true });
-process.chdir(market.stateDir);
+const market = new MarketFixture();
 
-it("remembers that the follower stopped an idle run, also after the node has forgotten it", async () => {
-  const file = await market.task("quiet", "sleep 600", { idle: "10s" });
-  const why = /was stopped by the client that followed it: its log was silent/;
-  assert.match((await market.run(["run", file])).stdout, why);
-  await node.forget();
-  assert.match((await market.run(["show", "quiet"])).stdout, why);
-});
+describe("a provider of release 0.1.0", () => {
+  let node: SimulatedNode;
+  market.attach();
+  before(async () => {
+    node = await market.addNode("Old GPUs", 10_000n, { isReleased: true });
+  });
 
-it("warns before the hire that the provider does not mask secrets, and shows none itself", async () => {
-  const file = await market.task("secret", "login hf_abcdefgh", { env: ["HF_TOKEN"] });
-  const { stdout } = await market.run(["plan", file], { HF_TOKEN: "hf_abcdefgh" });
-  assert.match(stdout, /^The release at Old GPUs does not mask secrets: .*HF_TOKEN/m);
-  assert.doesNotMatch(stdout, /hf_abcdefgh/);
+  it("remembers that the follower stopped an idle run, also after the node has forgotten it", async () => {
+    const file = await market.task("quiet", "sleep 600", { idle: "10s" });
+    const why = /was stopped by the client that followed it: its log was silent/;
+    assert.match((await market.run(["run", file])).stdout, why);
+    await node.forget();
+    assert.match((await market.run(["show", "quiet"])).stdout, why);
+  });
+
+  it("warns before the hire that the provider does not mask secrets, and shows none itself", async () => {
+    const file = await market.task("secret", "login hf_abcdefgh", { env: ["HF_TOKEN"] });
+    const { stdout } = await market.run(["plan", file], { HF_TOKEN: "hf_abcdefgh" });
+    assert.match(stdout, /^The release at Old GPUs does not mask secrets: .*HF_TOKEN/m);
+    assert.doesNotMatch(stdout, /hf_abcdefgh/);
+  });
 });

@@ -2,13 +2,12 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { describe, it } from "node:test";
+import { before, describe, it } from "node:test";
+import type { SimulatedNode } from "../../frontend/test/simulated-node.ts";
 import { until } from "../../oracle/test/until.ts";
-import { startMarket } from "./market-fixture.ts";
+import { MarketFixture } from "./market-fixture.ts";
 
-const market = await startMarket();
-const broken = await market.addNode("Cheap GPUs", 10_000n, { isBroken: true });
-await market.addNode("Old GPUs", 15_000n, { isReleased: true });
+const market = new MarketFixture();
 const place = (name: string) => join(market.stateDir, name);
 const read = (path: string) => readFile(place(path), "utf8");
 
@@ -23,6 +22,13 @@ async function runAndLose(name: string, limits: object) {
 }
 
 describe("the files of a lost provider", () => {
+  market.attach();
+  let broken: SimulatedNode;
+  before(async () => {
+    broken = await market.addNode("Cheap GPUs", 10_000n, { isBroken: true });
+    await market.addNode("Old GPUs", 15_000n, { isReleased: true });
+  });
+
   it("return at a provider that restores them, although an older one is cheaper", async () => {
     const { code, stderr } = await runAndLose("restored", { budget: 1 });
     assert.equal(code, 0, stderr);

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { startMarket } from "./market-fixture.ts";
+import { MarketFixture } from "./market-fixture.ts";
 
-const market = await startMarket();
+const market = new MarketFixture();
 const place = (name: string) => join(market.stateDir, name);
 const read = (path: string) => readFile(place(path), "utf8");
 
@@ -14,6 +14,8 @@ const COUNT = `for file in step /output/count $CHECKPOINT_DIR/step; do
 done; cat rate; echo changed > rate; exit 3`;
 
 describe("dekuper run --resume", () => {
+  market.attach();
+
   const task = (duration: string) =>
     market.task("count", COUNT, {
       inputs: ["rate"],
@@ -64,6 +66,8 @@ describe("dekuper run --resume", () => {
 });
 
 describe("a result with files that did not fit", () => {
+  market.attach();
+
   it("fails `run` and `fetch`, names the setting, and saves the rest", async () => {
     const script = "echo 1 > small; head -c 2000000 /dev/zero > model";
     const file = await market.task("large", script, { output: { maxSize: "1Mi" } });

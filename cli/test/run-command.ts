@@ -1,8 +1,9 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { dirname, join } from "node:path";
-import { PassThrough } from "node:stream";
+import { PassThrough, type Readable } from "node:stream";
 import { text } from "node:stream/consumers";
+import { finished } from "node:stream/promises";
 import { fileURLToPath } from "node:url";
 import { stripVTControlCharacters } from "node:util";
 import { quoted } from "../src/invocation.ts";
@@ -65,6 +66,47 @@ function begin(args: readonly string[], options: RunOptions, signal: AbortSignal
   return { stdout, stderr, code };
 }
 
+/** Questions, each with the keys to type once it is there. */
+type Answers = readonly (readonly [RegExp, string])[];
+
+interface TerminalOptions extends RunOptions {
+  readonly columns?: number;
+  readonly answers?: Answers;
+}
+
+const CTRL_C = "\u0003";
+
+/** Types each answer once `screen` shows its question. Returns a function that gives all that was seen, without colours. */
+function answerOn(screen: Readable, answers: Answers, type: (keys: string) => void): () => string {
+  const waiting = [...answers];
+  let seen = "";
+  screen.setEncoding("utf8").on("data", (part: string) => {
+    seen += part;
+    const [next] = waiting;
+    if (next === undefined || !next[0].test(stripVTControlCharacters(seen))) return;
+    waiting.shift();
+    type(next[1]);
+  });
+  return () => stripVTControlCharacters(seen).replaceAll("\r\n", "\n");
+}
+
+/** Like `runOnTerminal`, but in this process, on streams that say that they are a terminal. */
+export async function askHere(args: readonly string[], options: TerminalOptions) {
+  const { columns = 80, answers = [] } = options;
+  const screen = Object.assign(new PassThrough(), { isTTY: true, columns });
+  const keyboard = Object.assign(new PassThrough(), { isTTY: true });
+  const interrupt = new AbortController();
+  const seen = answerOn(screen, answers, (keys) =>
+    setImmediate(() => (keys === CTRL_C ? interrupt.abort() : keyboard.write(keys))),
+  );
+  const streams = { stdout: screen, stderr: screen, stdin: keyboard } as unknown as Streams;
+  const signal = AbortSignal.any([interrupt.signal, AbortSignal.timeout(DEADLINE_MS)]);
+  const runtime = runtimeOf(signal, streams, environment(options));
+  const code = await runCommandLine(["node", "dekuper", ...args], runtime);
+  await finished(screen.end());
+  return { code, seen: seen() };
+}
+
 /** Starts one command line as a process of its own, whose end the caller sees to. */
 export function startCommand(args: readonly string[], options: RunOptions): ChildProcess {
   return spawn(process.execPath, [entry, ...args], { stdio: "ignore", env: environment(options) });
@@ -76,10 +118,7 @@ export function startCommand(args: readonly string[], options: RunOptions): Chil
  */
 export async function runOnTerminal(
   args: readonly string[],
-  options: RunOptions & {
-    readonly columns?: number;
-    readonly answers?: readonly (readonly [RegExp, string])[];
-  },
+  options: TerminalOptions,
 ): Promise<{ readonly code: number | null; readonly seen: string }> {
   const { columns = 80, answers = [] } = options;
   const command = [process.execPath, entry, ...args].map(quoted).join(" ");
@@ -93,17 +132,9 @@ export async function runOnTerminal(
       timeout: DEADLINE_MS,
     },
   );
-  const waiting = [...answers];
-  let seen = "";
-  child.stdout.setEncoding("utf8").on("data", (part: string) => {
-    seen += part;
-    const [next] = waiting;
-    if (next === undefined || !next[0].test(stripVTControlCharacters(seen))) return;
-    waiting.shift();
-    child.stdin.write(next[1]);
-  });
+  const seen = answerOn(child.stdout, answers, (keys) => child.stdin.write(keys));
   const [code] = await once(child, "close");
-  return { code, seen: stripVTControlCharacters(seen).replaceAll("\r\n", "\n") };
+  return { code, seen: seen() };
 }
 
 /** Nothing of the user's own, and nothing of how the tests were started. */

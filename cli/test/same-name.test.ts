@@ -6,14 +6,10 @@ import { join } from "node:path";
 import { afterEach, describe, it } from "node:test";
 import { until } from "../../oracle/test/until.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { startMarket } from "./market-fixture.ts";
-import { runHere, runOnTerminal, startHere } from "./run-command.ts";
+import { MarketFixture } from "./market-fixture.ts";
+import { askHere, runHere, startHere } from "./run-command.ts";
 
-const market = await startMarket();
-const { stateDir } = market;
-process.chdir(stateDir);
-/** A second machine with the same key. */
-const laptop = { stateDir: scratchFolder({ "network.json": await readFile("network.json", "utf8") }) };
+const market = new MarketFixture();
 
 const LONG = "echo kept > /output/kept; echo begun; sleep 600";
 const QUESTION = /Follow, replace, or pay for both\? \[[fF]\/r\/b\] $/;
@@ -30,7 +26,7 @@ const errorOf = async (...args: string[]) =>
     .error;
 
 /** Starts a run, leaves it as Ctrl-C does, and returns its id. */
-async function leave(args: readonly string[], options = { stateDir }): Promise<string> {
+async function leave(args: readonly string[], options = { stateDir: market.stateDir }): Promise<string> {
   {
     await using command = startHere(["run", ...args], options);
     await command.until(/^begun$/m);
@@ -38,12 +34,18 @@ async function leave(args: readonly string[], options = { stateDir }): Promise<s
   return (await running())[0] ?? assert.fail("Nothing runs.");
 }
 
-afterEach(async () => {
-  process.chdir(stateDir);
-  for (const taskId of await running()) await market.run(["stop", taskId]);
-});
+/** Gives the enclosing `describe` a market on which each test begins without running runs. */
+function attachMarket(): void {
+  market.attach();
+  afterEach(async () => {
+    process.chdir(market.stateDir);
+    await Promise.all((await running()).map((taskId) => market.run(["stop", taskId, "--now"])));
+  });
+}
 
 describe("dekuper run without a terminal, while a run of its name is running", () => {
+  attachMarket();
+
   it("refuses a changed script, command or time limit, also with --yes, --detach and --wait", async () => {
     await market.write("edit.sh", LONG);
     const write = (more = {}) => market.task("edit", `${LONG} # 1`, { inputs: ["edit.sh"], ...more });
@@ -70,7 +72,7 @@ describe("dekuper run without a terminal, while a run of its name is running", (
     const unreadable = await market.task("swap", "true", { inputs: ["nowhere"] });
     assert.equal((await errorOf("run", unreadable, "--replace")).code, "INPUT_MISSING");
     const file = await market.task("swap", "echo second");
-    assert.equal((await errorOf("run", file, "--replace", "--to", stateDir)).code, "PATH_INVALID");
+    assert.equal((await errorOf("run", file, "--replace", "--to", market.stateDir)).code, "PATH_INVALID");
     assert.equal((await errorOf("run", file, "--replace", "--new")).code, "USAGE");
     assert.deepEqual(await running(), [first]);
 
@@ -84,6 +86,8 @@ describe("dekuper run without a terminal, while a run of its name is running", (
 
   it("refuses another machine's run, whose name is longer than the chain's label, and says how to follow it", async () => {
     const file = await market.task("a-name-of-more-than-thirty-two-letters", LONG);
+    const network = await readFile("network.json", "utf8");
+    const laptop = { stateDir: scratchFolder({ "network.json": network }) };
     const first = await leave([file], laptop);
     const { code, message, hint } = await errorOf("run", file);
     assert.equal(code, "RUN_EXISTS");
@@ -156,8 +160,10 @@ describe("dekuper run without a terminal, while a run of its name is running", (
 });
 
 describe("dekuper run on a terminal, while a run of its name is running", () => {
+  attachMarket();
+
   const type = (file: string, ...answers: (readonly [RegExp, string])[]) =>
-    runOnTerminal(["run", file, "--yes"], { stateDir, answers });
+    askHere(["run", file, "--yes"], { stateDir: market.stateDir, answers });
 
   it("asks in spite of --yes, and does what the user chooses", async () => {
     const first = await leave([await market.task("asked", LONG)]);
@@ -184,12 +190,14 @@ describe("dekuper run on a terminal, while a run of its name is running", () => 
       [QUESTION, "replace\r"],
       [/Stop it and hire Test GPUs .*\? \[y\/N\] $/, "n\r"],
     ] as const;
-    assert.equal((await runOnTerminal(["run", file], { stateDir, answers })).code, 1);
+    assert.equal((await askHere(["run", file], { stateDir: market.stateDir, answers })).code, 1);
     assert.deepEqual(await running(), [first]);
   });
 });
 
 describe("a run's name", () => {
+  attachMarket();
+
   it("means no run if several are running, and a running one before a newer one that has ended", async () => {
     const file = await market.task("twin", LONG);
     const [first, second] = [await leave([file]), await leave([file, "--new"])];

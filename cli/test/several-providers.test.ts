@@ -2,15 +2,20 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { describe, it } from "node:test";
-import { startMarket } from "./market-fixture.ts";
+import { before, describe, it } from "node:test";
+import { MarketFixture } from "./market-fixture.ts";
 
-const market = await startMarket();
-await market.addNode("Halle 4", 60_000n);
+const market = new MarketFixture();
 const command = 'echo "I am $NODE_RANK of $NNODES"; echo $NODE_RANK > /output/rank';
-const file = await market.task("pair", command, { workers: 4, providers: 2 });
 
 describe("a run at two providers", () => {
+  market.attach();
+  let file = "";
+  before(async () => {
+    await market.addNode("Halle 4", 60_000n);
+    file = await market.task("pair", command, { workers: 4, providers: 2 });
+  });
+
   it("is planned with one price, and with what the way between them means", async () => {
     const { code, stdout } = await market.run(["plan", file]);
     assert.equal(code, 0, stdout);

@@ -12,7 +12,7 @@ import { findNetwork } from "../src/network-file.ts";
 import { keep, keepingOf } from "../src/running/keeping.ts";
 import { saltOf } from "../src/running/salt.ts";
 import type { Session } from "../src/session.ts";
-import { startMarket } from "./market-fixture.ts";
+import { MarketFixture } from "./market-fixture.ts";
 
 const jsonOf = (path: string) => JSON.parse(readFileSync(path, "utf8"));
 
@@ -79,9 +79,11 @@ it("asks for an upgrade if a network file has a newer form", async () => {
   await assert.rejects(findNetwork(undefined, { DEKUPER_STATE: dir }), { code: "VERSION_UNSUPPORTED" });
 });
 
-const market = await startMarket();
+const market = new MarketFixture();
 
 describe("a running run whose records this release cannot read", () => {
+  market.attach();
+
   const listed = async () => (await market.run(["list", "--json"])).json<{ name: string; state: string }[]>();
 
   /** Starts a run that nobody follows, and changes its records. */

@@ -36,8 +36,8 @@ import { startWorker } from "./simulated-run.ts";
 import { simulatedSessions } from "./simulated-sessions.ts";
 
 const POLL_MS = 300;
-/** How often the output of a running command is sealed, milliseconds. */
-const OUTPUT_MS = 1_000;
+/** How often to look whether the files of a running command have changed, milliseconds. */
+const OUTPUT_MS = 250;
 
 export type SimulatedNode = Awaited<ReturnType<typeof startSimulatedNode>>;
 
@@ -219,7 +219,11 @@ export async function startSimulatedNode(
       for (const name of [sealed.digest, ...sealed.logs]) store.onPart(name);
       return sealed;
     };
+    let sealedFiles = "";
     const snapshot = async () => {
+      const files = (await Promise.all(workers.map((worker) => worker.fingerprint()))).join();
+      if (files === sealedFiles) return;
+      sealedFiles = files;
       for (const what of ["checkpoint", "output"] as const) {
         const sealed = await seal(what).catch(() => undefined); // a file changed under it
         const last = lease.status[what];

@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdir, mkdtemp, rm, utimes, writeFile } from "node:fs/promises";
+import { lstat, mkdir, mkdtemp, readdir, rm, utimes, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { TaskSpec } from "@dekuper/protocol";
@@ -18,6 +18,8 @@ export interface SimulatedWorker {
   readonly output: string;
   readonly checkpoint: string;
   readonly exitCode: Promise<number>;
+  /** A text that changes whenever one of its files does. */
+  fingerprint(): Promise<string>;
   remove(): Promise<void>;
 }
 
@@ -68,5 +70,14 @@ export async function startWorker(
     await written;
     return typeof code === "number" ? code : 137;
   });
-  return { input, output, checkpoint, exitCode, remove: () => rm(folder, { recursive: true, force: true }) };
+  const fingerprint = async () => {
+    const paths = await readdir(folder, { recursive: true });
+    const changes = paths.map(async (path) => {
+      const found = await lstat(join(folder, path)).catch(() => undefined);
+      return `${path} ${found?.size} ${found?.ctimeMs}`;
+    });
+    return (await Promise.all(changes)).join("\n");
+  };
+  const remove = () => rm(folder, { recursive: true, force: true });
+  return { input, output, checkpoint, exitCode, fingerprint, remove };
 }
