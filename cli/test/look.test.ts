@@ -5,6 +5,7 @@ import { createServer, get, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { freePort } from "../../devnet/market/src/processes.ts";
+import { until } from "../../oracle/test/until.ts";
 import { MarketFixture } from "./market-fixture.ts";
 
 const market = new MarketFixture();
@@ -64,6 +65,20 @@ describe("a look into a running task", () => {
     const ran = await market.run(["forward", "long", String(port)]);
     assert.equal(ran.code, 1);
     assert.match(ran.stderr, new RegExp(`forward long ${port + 1}:${port}`));
+  });
+
+  it("waits until the command has started", async (t) => {
+    const { promise: mayStart, resolve: letStart } = Promise.withResolvers<void>();
+    t.after(() => letStart());
+    await market.addNode("Slow GPUs", 10_000n, { mayStart });
+    await using _run = market.start(["run", await market.task("slow", "sleep 3600")]);
+    await until(async () => (await market.run(["show", "slow"])).code === 0);
+    await using shell = market.start(["shell", "slow", "--", "echo", "inside"]);
+    await using stats = market.start(["stats", "slow"]);
+    for (const command of [shell, stats]) await command.until(/waiting for the command to start/);
+    letStart();
+    await shell.until(/^inside$/m);
+    assert.deepEqual([await shell.code, await stats.code], [0, 0]);
   });
 });
 

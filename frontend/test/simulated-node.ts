@@ -48,6 +48,8 @@ export interface SimulatedOptions {
   readonly isReleased?: boolean;
   /** Runs that it takes at once. */
   readonly slots?: number;
+  /** Its commands do not start before this resolves. */
+  readonly mayStart?: Promise<void>;
 }
 
 interface Lease {
@@ -73,7 +75,7 @@ const standardOffer = anOffer({
 export async function startSimulatedNode(
   chain: LocalMarket,
   offer: Partial<NodeOffer> = {},
-  { isBroken = false, isReleased = false, slots = 64 }: SimulatedOptions = {},
+  { isBroken = false, isReleased = false, slots = 64, mayStart }: SimulatedOptions = {},
 ) {
   const { deployment } = chain.network;
   const dir = await mkdtemp(join(tmpdir(), "dekuper-node-"));
@@ -176,6 +178,7 @@ export async function startSimulatedNode(
   ): Promise<void> {
     const { index } = lease;
     while ((await market.lease(taskId, index)) === undefined) await pause(POLL_MS);
+    await mayStart;
     const spec = decodeSpec(await key.open(await blobStore.read(specName)), lease.order.specDigest);
     const startedAt = await now(market);
     const stop = AbortSignal.any([lease.stopped.signal, stopped.signal]);

@@ -4,7 +4,7 @@ import type { TerminalSize, WorkerSession } from "@dekuper/protocol";
 import type { Streams } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 import { findRun } from "../running/find-run.ts";
-import { countWorkers, readRank } from "./worker.ts";
+import { countWorkers, readRank, untilStarted } from "./worker.ts";
 
 interface Options {
   readonly worker?: string;
@@ -19,6 +19,7 @@ export const shell: Handler<Options> = async (context, [text = "", ...command], 
   const workers = await countWorkers(session, run, signal);
   const rank = readRank(worker, workers);
   const { node, ...place } = placeOf(run, rank, workers);
+  await untilStarted(context, { node, ...place });
   const { stdin, stdout, stderr } = out.streams;
   const hasTerminal = !out.json && stdin.isTTY === true && stdout.isTTY === true;
   const terminal = hasTerminal ? { ...sizeOf(stdout), type: context.env.TERM ?? "xterm" } : undefined;

@@ -7,7 +7,7 @@ import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 import { findRun } from "../running/find-run.ts";
 import type { Session } from "../session.ts";
-import { countWorkers, readRank } from "./worker.ts";
+import { countWorkers, readRank, untilStarted } from "./worker.ts";
 
 interface Options {
   readonly worker?: string;
@@ -35,6 +35,7 @@ export const stats: Handler<Options> = async (context, [text = ""], { worker }) 
   const waitMs = Math.max(LOOK_MS, (ranks.length / REQUESTS_PER_SECOND) * 1000);
   const resources = (await session.runs.load(run.taskId))?.spec.resources;
   const places = ranks.map((rank) => ({ ...placeOf(run, rank, workers), worker: rank }));
+  await Promise.all(run.leases.map((lease) => untilStarted(context, lease)));
   let rows = await look(session, places, [], signal);
   await sleep(LOOK_MS / 2, undefined, { signal });
   rows = await look(session, places, rows, signal);

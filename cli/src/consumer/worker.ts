@@ -1,6 +1,11 @@
-import { type NamedRun, workersOf } from "@dekuper/client";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type LeaseAt, type NamedRun, workersOf } from "@dekuper/client";
 import { DekuperError, MAX_WORKERS } from "@dekuper/protocol";
+import type { CommandContext } from "../context.ts";
 import type { Session } from "../session.ts";
+
+/** Interval between questions to a node whose workers are starting, in milliseconds. */
+const LOOK_MS = 500;
 
 /** Reads `--worker`: a worker's number, from 0. */
 export function readRank(text: string, workers: number = MAX_WORKERS): number {
@@ -22,4 +27,16 @@ export async function countWorkers(
   const lease = { taskId: first.taskId, index: first.index };
   const { workers } = await links.ask(first.node, "status", lease, signal);
   return Math.max(1, workers.length) * leases.length;
+}
+
+/** Waits while the commands of a lease are about to start. If the node does not say so, the caller's own request finds out why. */
+export async function untilStarted(context: CommandContext, { node, taskId, index }: LeaseAt): Promise<void> {
+  const { progress, signal } = context;
+  const { links } = await context.session();
+  for (;;) {
+    const status = await links.ask(node, "status", { taskId, index }, signal).catch(() => undefined);
+    if (status?.phase !== "waiting" && status?.phase !== "starting") return;
+    progress.step("waiting for the command to start");
+    await sleep(LOOK_MS, undefined, { signal });
+  }
 }
