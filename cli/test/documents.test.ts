@@ -43,7 +43,16 @@ describe("the documents", () => {
   }
 
   it("name only commands and options that exist", async () => {
-    const pages = ["README.md", "docs/running-a-node.md", "docs/training.md", "deploy/README.md"];
+    const pages = [
+      "README.md",
+      "docs/running-a-node.md",
+      "docs/training.md",
+      "deploy/README.md",
+      "docs/inputs.md",
+      "docs/network.md",
+      "docs/design/data.md",
+      "docs/design/development.md",
+    ];
     for (const example of await readdir(join(root, "examples"))) pages.push(`examples/${example}/README.md`);
     for (const guide of await readdir(join(root, "docs/guides"))) pages.push(`docs/guides/${guide}`);
     let count = 0;
@@ -89,7 +98,10 @@ describe("the documents", () => {
     assert.ok(examples.length > 0);
     for (const example of examples) {
       const text = await read(`examples/${example}/task.yaml`);
-      assert.match(text, /^# yaml-language-server: \$schema=\.\.\/\.\.\/protocol\/task\.schema\.json$/m);
+      assert.match(
+        text,
+        /^# yaml-language-server: \$schema=\.\.\/\.\.\/packages\/protocol\/task\.schema\.json$/m,
+      );
       assert.equal(parseTaskFile(text).name, example);
       assert.match(
         await read(`examples/${example}/README.md`),

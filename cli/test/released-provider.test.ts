@@ -14,7 +14,7 @@ describe("a provider of release 0.1.0", () => {
   });
 
   it("remembers that the follower stopped an idle run, also after the node has forgotten it", async () => {
-    const file = await market.task("quiet", "sleep 600", { idle: "10s" });
+    const file = await market.task("quiet", "sleep 600", { idle: "2s" });
     const why = /was stopped by the client that followed it: its log was silent/;
     assert.match((await market.run(["run", file])).stdout, why);
     await node.forget();
