@@ -8,60 +8,49 @@
  * Kubernetes, and with `--with-tests` or `--with-bench` those that the tests or the benchmarks need. Then runs FILE under Node 24
  * in this terminal.
  *
- * Each step is skipped if it was done before, and can be interrupted or run twice at once: it holds a lock that the kernel
- * frees, and its result counts only when it is complete. Progress goes to stderr; stdout belongs to the command.
+ * Each step is skipped if it was done before, and can be interrupted or run twice at once: it holds a lock, and its
+ * result counts only when it is complete. Progress goes to stderr; stdout belongs to the command.
  */
-import { spawn, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
-import { constants, homedir } from "node:os";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { withLock } from "../cli/bin/launcher/lock.mjs";
+import { isNodeAtLeast, isOnPath } from "../cli/bin/launcher/machine.mjs";
+import { exitWith, SetupError, say, toSetupError } from "../cli/bin/launcher/messages.mjs";
+import { installNode } from "../cli/bin/launcher/newer-node.mjs";
+import { handOn, run, withNode } from "../cli/bin/launcher/programs.mjs";
 
-const NODE_VERSION = "24.21.0";
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
-const cacheDir = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "dekuper");
 const separator = process.argv.indexOf("--");
 const options = process.argv.slice(2, separator < 0 ? undefined : separator);
-const command = separator < 0 ? [] : process.argv.slice(separator + 1);
+const [file, ...args] = separator < 0 ? [] : process.argv.slice(separator + 1);
 
-class SetupError extends Error {
-  constructor(message, hint) {
-    super(message);
-    this.hint = hint;
-  }
-}
-
+// Any failure ends with the code SETUP_FAILED.
 try {
   const withCluster = options.includes("--with-cluster");
+  if (withCluster) requireDebian();
   await installDebianPackages([
     ...(withCluster ? ["devnet/kubernetes/debian-packages.txt"] : []),
     ...(options.includes("--with-tests") ? ["test/debian-packages.txt"] : []),
     ...(options.includes("--with-bench") ? ["bench/debian-packages.txt"] : []),
   ]);
   if (withCluster) requireGo();
-  const node = await installNode();
+  const node = isNodeAtLeast(24, 9) ? process.execPath : await installNode();
   await installPackages(node);
-  if (command.length > 0) handOn(node, command);
+  if (file !== undefined) handOn(node, join(root, file), args);
 } catch (thrown) {
-  const error = thrown.syscall
-    ? new SetupError(
-        `${thrown.message}.`,
-        "Free disk space, or make the folder writable. XDG_CACHE_HOME moves the cache.",
-      )
-    : thrown;
-  if (!(error instanceof SetupError)) throw error;
-  process.stderr.write(`\nset-up: ${error.message}\nhint: ${error.hint}\n(SETUP_FAILED)\n`);
-  process.exit(1);
+  exitWith(toSetupError(thrown));
+}
+
+/** Stops before anything is installed on a machine that cannot run the local market, such as a Mac. */
+function requireDebian() {
+  if (process.platform === "linux" && ["dpkg", "dpkg-query", "flock"].every(isOnPath)) return;
+  throw new SetupError(
+    "the local market needs Debian Linux with dpkg and flock, so start it in a Debian virtual machine, " +
+      "or use a market that runs elsewhere: `npm run dekuper -- --network FILE run train.py`.",
+  );
 }
 
 /** Installs the missing packages of these lists. Fails and names them if this user is not root. */
@@ -98,7 +87,6 @@ async function installDebianPackages(lists) {
 function isInstalled(name) {
   // biome-ignore lint/suspicious/noTemplateCurlyInString: dpkg-query's own format, not a template
   const query = spawnSync("dpkg-query", ["-W", "-f=${db:Status-Status}", name], { encoding: "utf8" });
-  if (query.error) throw new SetupError("this machine has no dpkg.", "Dekuper's local network needs Debian.");
   return query.stdout === "installed";
 }
 
@@ -115,40 +103,10 @@ function requireGo() {
   );
 }
 
-/** Returns the running Node if it is new enough. Otherwise installs Node 24 from the npm package that holds its binary. */
-async function installNode() {
-  const [major, minor] = process.versions.node.split(".").map(Number);
-  if (major > 24 || (major === 24 && minor >= 9)) return process.execPath;
-  const home = join(cacheDir, `node-${NODE_VERSION}`);
-  const binary = join(home, "bin", "node");
-  if (existsSync(binary)) return binary;
-  await withLock("node", async (lock) => {
-    if (existsSync(binary)) return;
-    say(`installing Node ${NODE_VERSION} (this is ${process.versions.node})`);
-    const staging = join(cacheDir, "node-staging");
-    rmSync(staging, { recursive: true, force: true });
-    mkdirSync(staging, { recursive: true });
-    const quiet = ["--no-save", "--no-audit", "--no-fund", "--loglevel=error"];
-    await run("npm", ["install", "--prefix", staging, ...quiet, `node@${NODE_VERSION}`], { lock });
-    const packed = join(staging, "node_modules", "node");
-    const installed = spawnSync(join(packed, "bin", "node"), ["--version"], { encoding: "utf8" });
-    if (installed.stdout?.trim() !== `v${NODE_VERSION}`) {
-      throw new SetupError(
-        `the npm package node@${NODE_VERSION} holds no working binary.`,
-        "Install Node 24 yourself.",
-      );
-    }
-    rmSync(home, { recursive: true, force: true });
-    renameSync(packed, home);
-    rmSync(staging, { recursive: true, force: true });
-  });
-  return binary;
-}
-
 /** Runs `npm ci` under the chosen Node, once for each version of the lock file. */
 async function installPackages(node) {
   const lockFile = readFileSync(join(root, "package-lock.json"));
-  const stamp = createHash("sha256").update(lockFile).update(NODE_VERSION).digest("hex");
+  const stamp = createHash("sha256").update(lockFile).digest("hex");
   const stampFile = join(root, "node_modules", ".dekuper-setup");
   const isFresh = () => existsSync(stampFile) && readFileSync(stampFile, "utf8") === stamp;
   if (isFresh()) return;
@@ -162,106 +120,4 @@ async function installPackages(node) {
     mkdirSync(dirname(stampFile), { recursive: true });
     writeFileSync(stampFile, stamp);
   });
-}
-
-/** Runs the file under Node 24 in this terminal, and exits with its exit code or signal. */
-function handOn(node, [file, ...args]) {
-  const [child, release] = spawnForwarding(
-    node,
-    ["--disable-warning=ExperimentalWarning", join(root, file), ...args],
-    {
-      stdio: "inherit",
-      env: withNode(node),
-    },
-  );
-  child.on("exit", (code, signal) => {
-    release();
-    if (signal) endBy(signal);
-    process.exit(code);
-  });
-}
-
-/**
- * Starts a program and forwards signals to it. Ctrl-C in a terminal reaches the program without help. The handlers are
- * installed before the program starts, so no signal is lost in between.
- */
-function spawnForwarding(file, args, options, note) {
-  let child;
-  const handlers = ["SIGINT", "SIGTERM", "SIGHUP"].map((signal) => {
-    const handler = () => {
-      note?.(signal);
-      if (signal !== "SIGINT" || !process.stdin.isTTY) child.kill(signal);
-    };
-    process.on(signal, handler);
-    return () => process.off(signal, handler);
-  });
-  child = spawn(file, args, options);
-  const release = () => {
-    for (const off of handlers) off();
-  };
-  return [child, release];
-}
-
-/** Ends by this signal. Process 1 ignores it, and exits with the code that a shell would report. */
-function endBy(signal) {
-  process.kill(process.pid, signal);
-  process.exit(128 + constants.signals[signal]);
-}
-
-function withNode(node) {
-  return { ...process.env, PATH: [dirname(node), process.env.PATH].join(delimiter) };
-}
-
-/**
- * Runs `step` while no other set-up does. The lock (flock) belongs to the open file, which a step's programs inherit: it is
- * held until the last of them has ended, even if this process was killed.
- */
-async function withLock(name, step) {
-  const file = join(cacheDir, "locks", `${name}.lock`);
-  mkdirSync(dirname(file), { recursive: true });
-  const lock = openSync(file, "a");
-  try {
-    if (!flock(lock, "--nonblock")) {
-      say(`waiting for another set-up (${file})`);
-      flock(lock);
-    }
-    return await step(lock);
-  } finally {
-    closeSync(lock);
-  }
-}
-
-/** Takes the lock and returns true. With `--nonblock` it returns false if another process holds it. */
-function flock(lock, ...options) {
-  const done = spawnSync("flock", ["--exclusive", ...options, "3"], { stdio: ["ignore", 2, 2, lock] });
-  if (done.status === 0) return true;
-  if (done.status === 1 && options.length > 0) return false;
-  throw new SetupError(
-    `cannot take a lock (flock: ${done.error?.code ?? done.signal ?? done.status}).`,
-    "Dekuper's local network needs Debian, with util-linux.",
-  );
-}
-
-/** Runs a step's program to its end. The program holds the lock, and ends with this process. */
-async function run(file, args, { lock, ...options }) {
-  const stdio = ["ignore", 2, 2, ...(lock === undefined ? [] : [lock])];
-  let interruptedBy;
-  const [child, release] = spawnForwarding(file, args, { stdio, ...options }, (signal) => {
-    interruptedBy = signal;
-  });
-  const [code, signal] = await new Promise((resolve) => {
-    child.once("error", (error) => resolve([error.code])).once("exit", (...end) => resolve(end));
-  });
-  release();
-  if (interruptedBy) endBy(interruptedBy);
-  if (code === 0) return;
-  if (code === "ENOENT") throw new SetupError(`cannot find ${file} on the PATH.`, `Install ${file}.`);
-  throw new SetupError(
-    `\`${file} ${args.slice(0, 3).join(" ")} …\` failed (${signal ?? code}).`,
-    "Read the lines above, then run the command again. Finished steps are kept.",
-  );
-}
-
-function say(line) {
-  process.stderr.write(`set-up: ${line}\n`);
 }

@@ -1,10 +1,31 @@
 #!/usr/bin/env node
-import { enableCompileCache } from "node:module";
-import { homedir } from "node:os";
+// Old versions of Node load this file too, so it imports by name only what they all have.
+import { existsSync } from "node:fs";
+import module from "node:module";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { cacheDir, isNodeAtLeast } from "./launcher/machine.mjs";
 
-// With compiled code in its cache, Node starts the command in half the time.
-enableCompileCache(join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "dekuper", "compiled"));
-const { main } = await import("../src/main.ts");
+/** The command in a clone, in the package `dekuper`, and as npm installs it from the git URL. */
+const entry = ["../src/main.ts", "../src/main.js", "../dist/bundle/main.js"]
+  .map((path) => new URL(path, import.meta.url))
+  .find((url) => existsSync(url));
 
-process.exitCode = await main(process.argv);
+const isNodeNewEnough =
+  isNodeAtLeast(24, 0) ||
+  (entry?.pathname.endsWith(".ts") ? process.features.typescript : isNodeAtLeast(22, 13));
+
+if (entry === undefined) {
+  process.stderr.write(
+    "dekuper was installed without its build: install it with npm, and allow its scripts.\n",
+  );
+  process.exitCode = 1;
+} else if (isNodeNewEnough) {
+  // With compiled code in its cache, Node starts the command in half the time.
+  module.enableCompileCache(join(cacheDir, "compiled"));
+  const { main } = await import(entry.href);
+  process.exitCode = await main(process.argv);
+} else {
+  const { runUnderNewerNode } = await import("./launcher/newer-node.mjs");
+  await runUnderNewerNode(fileURLToPath(import.meta.url), process.argv.slice(2));
+}

@@ -1,11 +1,15 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import assert from "node:assert/strict";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import {
   chmodSync,
   copyFileSync,
+  cpSync,
   existsSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { rm } from "node:fs/promises";
@@ -15,6 +19,7 @@ import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import { root } from "../lib/run-suite.ts";
+import { findProgram } from "../packages/user.ts";
 
 /** How set-up ended. One of the two is null. */
 export interface End {
@@ -47,12 +52,21 @@ const STAND_INS = {
 
 export type StandIn = keyof typeof STAND_INS;
 
+interface Wish {
+  /** Debian packages that the embedded cluster needs. */
+  readonly packages?: readonly string[];
+  readonly standIns?: readonly StandIn[];
+  /** False: the PATH has nothing of this machine but what the stand-ins call. So it has no flock, as on a Mac. */
+  readonly hasFlock?: boolean;
+}
+
 /** A folder with a copy of set-up, package lists, a cache, a command, and stand-ins for the programs that set-up calls. */
 export class Project {
   readonly dir = mkdtempSync(join(tmpdir(), "dekuper-set-up-"));
   readonly #started: SetUp[] = [];
+  readonly #path: string;
 
-  constructor(t: TestContext, wish: { packages?: readonly string[]; standIns?: readonly StandIn[] } = {}) {
+  constructor(t: TestContext, wish: Wish = {}) {
     t.after(async () => {
       this.openGate();
       for (const { child } of this.#started) this.#killGroup(child);
@@ -63,6 +77,11 @@ export class Project {
     for (const folder of ["scripts", "devnet/kubernetes", "bin", "installed", "asked"])
       mkdirSync(this.path(folder), { recursive: true });
     copyFileSync(join(root, "scripts", "setup.mjs"), this.path("scripts", "setup.mjs"));
+    cpSync(join(root, "cli", "bin"), this.path("cli", "bin"), { recursive: true });
+    this.#path = [this.path("bin"), ...(wish.hasFlock === false ? [] : [process.env.PATH])].join(delimiter);
+    if (wish.hasFlock === false)
+      for (const name of ["cp", "mkdir", "rmdir", "sleep"])
+        symlinkSync(findProgram(name), this.path("bin", name));
     writeFileSync(this.path("devnet/kubernetes", "debian-packages.txt"), (wish.packages ?? []).join("\n"));
     writeFileSync(
       this.path("package.json"),
@@ -118,17 +137,22 @@ export class Project {
     return existsSync(file) ? readFileSync(file, "utf8").split("\n").filter(Boolean) : [];
   }
 
-  /** Starts set-up. `preload` is a line of JavaScript that runs before it. */
-  start(args: readonly string[] = [], wish: { node?: string; preload?: string } = {}): SetUp {
+  /** The files of the processes that hold a lock without flock. */
+  lockHolders(): string[] {
+    return globSync("cache/dekuper/locks/*.holders/*", { cwd: this.dir });
+  }
+
+  /** Starts set-up, or another `file` of the project. `preload` is a line of JavaScript that runs before it. */
+  start(args: readonly string[] = [], wish: { node?: string; preload?: string; file?: string } = {}): SetUp {
     const preload = wish.preload === undefined ? [] : ["--import", `data:text/javascript,${wish.preload}`];
     const child = spawn(
       wish.node ?? process.execPath,
-      [...preload, this.path("scripts", "setup.mjs"), ...args],
+      [...preload, this.path(wish.file ?? "scripts/setup.mjs"), ...args],
       {
         cwd: tmpdir(),
         detached: true,
         env: {
-          PATH: [this.path("bin"), process.env.PATH].join(delimiter),
+          PATH: this.#path,
           HOME: this.dir,
           XDG_CACHE_HOME: this.path("cache"),
         },
@@ -189,4 +213,36 @@ export async function until(what: string, holds: () => boolean): Promise<void> {
     if (Date.now() > deadline) throw new Error(`gave up waiting until ${what}`);
     await sleep(20);
   }
+}
+
+export const done = { code: 0, signal: null };
+
+/** Checks how set-up ended. Shows its output if it ended otherwise. */
+export async function endsWith(setUp: SetUp, end: End): Promise<void> {
+  assert.deepEqual(await setUp.closed, end, setUp.stderr());
+}
+
+/** Starts a second set-up while the first one waits for a program. Checks that it waits, and that both succeed. */
+export async function runTwoAtOnce(
+  project: Project,
+  ...[program, ...how]: Parameters<Project["startUntil"]>
+) {
+  const first = await project.startUntil(program, ...how);
+  const second = project.start(...how);
+  await until("the second waits", () => /waiting for another set-up \(.+\)/.test(second.stderr()));
+  await project.openGate();
+  await Promise.all([endsWith(first, done), endsWith(second, done)]);
+}
+
+/** An older Node of this machine. Without one, the running Node pretends to be version 20. */
+export function oldNode(): { node?: string; preload?: string } {
+  for (const folder of (process.env.PATH ?? "").split(delimiter)) {
+    const node = join(folder, "node");
+    if (!existsSync(node)) continue;
+    const [major] = execFileSync(node, ["-p", "process.versions.node"], { encoding: "utf8" }).split(".");
+    if (Number(major) >= 18 && Number(major) < 24) return { node };
+  }
+  return {
+    preload: 'Object.defineProperty(process,"versions",{value:{...process.versions,node:"20.0.0"}})',
+  };
 }

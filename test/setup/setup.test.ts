@@ -1,25 +1,8 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
-import { delimiter, join } from "node:path";
+import { delimiter } from "node:path";
 import { describe, it } from "node:test";
-import { type End, Project, type SetUp, until } from "./project.ts";
-
-const done = { code: 0, signal: null };
-
-/** Checks how set-up ended. Shows its output if it ended otherwise. */
-async function endsWith(setUp: SetUp, end: End): Promise<void> {
-  assert.deepEqual(await setUp.closed, end, setUp.stderr());
-}
-
-/** Starts a second set-up while the first one waits for a program. Checks that it waits, and that both succeed. */
-async function runTwoAtOnce(project: Project, ...[program, ...how]: Parameters<Project["startUntil"]>) {
-  const first = await project.startUntil(program, ...how);
-  const second = project.start(...how);
-  await until("the second waits", () => /waiting for another set-up \(.+\.lock\)/.test(second.stderr()));
-  await project.openGate();
-  await Promise.all([endsWith(first, done), endsWith(second, done)]);
-}
+import { done, endsWith, oldNode, Project, runTwoAtOnce, until } from "./project.ts";
 
 describe("the npm packages", { concurrency: true, timeout: 300_000 }, () => {
   it("are installed by npm ci, once for each version of the lock file", async (t) => {
@@ -54,32 +37,6 @@ describe("the npm packages", { concurrency: true, timeout: 300_000 }, () => {
     const again = project.start();
     await endsWith(again, done);
     assert.equal(again.stderr(), "");
-  });
-
-  it("are installed once if two set-ups run at the same time; the second says that it waits", async (t) => {
-    const project = new Project(t);
-    await runTwoAtOnce(project, "npm");
-    assert.equal(project.asked("npm").length, 1);
-  });
-
-  it("are installed again after a power cut: a killed set-up holds no lock", async (t) => {
-    const project = new Project(t);
-    await project.killAll(await project.startUntil("npm"));
-    await endsWith(project.start(), done);
-    assert.equal(project.asked("npm").length, 2);
-  });
-
-  it("are never installed by two npm at once, even if set-up was killed and its npm still runs", async (t) => {
-    const project = new Project(t);
-    const first = await project.startUntil("npm");
-    first.child.kill("SIGKILL");
-    await first.ended;
-    const second = project.start();
-    await until("the second waits", () => second.stderr().includes("waiting for another set-up"));
-    await project.openGate();
-    await endsWith(second, done);
-    const ci = "ci --no-audit --no-fund --loglevel=error";
-    assert.deepEqual(project.asked("npm"), [ci, ci]);
   });
 
   it("count as missing while npm replaces them: an interrupted change is repaired", async (t) => {
@@ -123,6 +80,39 @@ describe("the npm packages", { concurrency: true, timeout: 300_000 }, () => {
     assert.match(setUp.stderr(), /set-up: ENOTDIR.+\nhint: .+XDG_CACHE_HOME.+\n\(SETUP_FAILED\)\n$/);
   });
 });
+
+for (const hasFlock of [true, false])
+  describe(`the npm packages, ${hasFlock ? "with" : "without"} flock`, {
+    concurrency: true,
+    timeout: 300_000,
+  }, () => {
+    it("are installed once if two set-ups run at the same time; the second says that it waits", async (t) => {
+      const project = new Project(t, { hasFlock });
+      await runTwoAtOnce(project, "npm");
+      assert.equal(project.asked("npm").length, 1);
+    });
+
+    it("are installed again after a power cut: a killed set-up holds no lock", async (t) => {
+      const project = new Project(t, { hasFlock });
+      await project.killAll(await project.startUntil("npm"));
+      await endsWith(project.start(), done);
+      assert.equal(project.asked("npm").length, 2);
+    });
+
+    it("are never installed by two npm at once, even if set-up was killed and its npm still runs", async (t) => {
+      const project = new Project(t, { hasFlock });
+      const first = await project.startUntil("npm");
+      if (!hasFlock) await until("npm holds the lock too", () => project.lockHolders().length === 2);
+      first.child.kill("SIGKILL");
+      await first.ended;
+      const second = project.start();
+      await until("the second waits", () => second.stderr().includes("waiting for another set-up"));
+      await project.openGate();
+      await endsWith(second, done);
+      const ci = "ci --no-audit --no-fund --loglevel=error";
+      assert.deepEqual(project.asked("npm"), [ci, ci]);
+    });
+  });
 
 describe("Debian packages", { concurrency: true, timeout: 300_000 }, () => {
   const asRoot = { preload: "process.getuid=()=>0" };
@@ -199,7 +189,10 @@ describe("Node", { concurrency: true, timeout: 300_000 }, () => {
     await endsWith(setUp, done);
     assert.match(setUp.stderr(), /^set-up: installing Node 24\.\d+\.\d+ \(this is \d+\.\d+\.\d+\)$/m);
     const [node, packages] = project.asked("npm");
-    assert.match(node ?? "", /^install --prefix .+ node@24\.\d+\.\d+$/);
+    assert.match(
+      node ?? "",
+      /^install --prefix .+ --ignore-scripts .+ node@npm:node-linux-\w+@24\.\d+\.\d+$/,
+    );
     assert.match(packages ?? "", /^ci /);
     const [first] = setUp.stdout().split(delimiter);
     assert.equal(first, project.path("cache", "dekuper", "node-24.21.0", "bin"));
@@ -278,16 +271,3 @@ describe("the command that set-up runs", { concurrency: true, timeout: 300_000 }
     await endsWith(project.start(["--", "command.mjs"]), { code: null, signal: "SIGKILL" });
   });
 });
-
-/** An older Node of this machine. Without one, the running Node pretends to be version 20. */
-function oldNode(): { node?: string; preload?: string } {
-  for (const folder of (process.env.PATH ?? "").split(delimiter)) {
-    const node = join(folder, "node");
-    if (!existsSync(node)) continue;
-    const [major] = execFileSync(node, ["-p", "process.versions.node"], { encoding: "utf8" }).split(".");
-    if (Number(major) >= 18 && Number(major) < 24) return { node };
-  }
-  return {
-    preload: 'Object.defineProperty(process,"versions",{value:{...process.versions,node:"20.0.0"}})',
-  };
-}
