@@ -1,6 +1,7 @@
 /**
  * Makes the npm packages: `npm run pack [-- --to FOLDER]` writes a .tgz for each, and prints its path. The sources run from the
- * repository without a build; only here they become JavaScript with types, in a temporary folder.
+ * repository without a build; here they become JavaScript with types, in a temporary folder. `--arch amd64` builds the programs
+ * of pods for that architecture only.
  */
 import { execFile } from "node:child_process";
 import { copyFile, cp, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -23,7 +24,7 @@ const packages = {
 } as const;
 /** Oldest Node that the packages run on. */
 const NODE = ">=22.13";
-const ARCHITECTURES = ["amd64", "arm64"] as const;
+const ARCHITECTURES = ["amd64", "arm64"];
 
 /** Compiles all packages at once into `stage`, each into the folder that it has here. */
 async function compile(stage: string): Promise<void> {
@@ -55,12 +56,12 @@ async function writeManifest(name: string, to: string): Promise<void> {
   );
 }
 
-/** Builds the programs that run in pods for every architecture, beside the Dockerfile that makes their image. */
-async function buildAgent(to: string): Promise<void> {
+/** Builds the programs that run in pods for each architecture, beside the Dockerfile that makes their image. */
+async function buildAgent(to: string, architectures: readonly string[]): Promise<void> {
   await mkdir(to);
   await copyFile(join(root, "deploy", "agent.Dockerfile"), join(to, "Dockerfile"));
   const path = `${process.env.PATH}:/usr/local/go/bin`;
-  for (const architecture of ARCHITECTURES) {
+  for (const architecture of architectures) {
     const env = { ...process.env, PATH: path, CGO_ENABLED: "0", GOOS: "linux", GOARCH: architecture };
     const output = join(to, architecture);
     await mkdir(output);
@@ -69,7 +70,7 @@ async function buildAgent(to: string): Promise<void> {
 }
 
 /** Returns the paths of the packages. */
-async function pack(to: string): Promise<string[]> {
+async function pack(to: string, architectures: readonly string[]): Promise<string[]> {
   const stage = await mkdtemp(join(tmpdir(), "dekuper-pack-"));
   try {
     await compile(stage);
@@ -79,9 +80,7 @@ async function pack(to: string): Promise<string[]> {
       await copyFile(join(root, "LICENSE"), join(folder, "LICENSE"));
       for (const extra of extras) await cp(join(root, name, extra), join(folder, extra), { recursive: true });
     }
-    const command = join(stage, "cli", "bin", "dekuper.mjs");
-    await writeFile(command, (await readFile(command, "utf8")).replace('.ts"', '.js"'));
-    await buildAgent(join(stage, "oracle", "agent"));
+    await buildAgent(join(stage, "oracle", "agent"), architectures);
     await mkdir(to, { recursive: true });
     const folders = Object.keys(packages).map((name) => join(stage, name));
     const { stdout } = await run("npm", ["pack", "--json", "--pack-destination", to, ...folders]);
@@ -92,5 +91,10 @@ async function pack(to: string): Promise<string[]> {
   }
 }
 
-const { values } = parseArgs({ options: { to: { type: "string", default: join(root, "dist") } } });
-for (const path of await pack(resolve(values.to))) console.log(path);
+const { values } = parseArgs({
+  options: {
+    to: { type: "string", default: join(root, "dist") },
+    arch: { type: "string", multiple: true, default: ARCHITECTURES },
+  },
+});
+for (const path of await pack(resolve(values.to), values.arch)) console.log(path);

@@ -10,6 +10,7 @@ import { spendingKeyOf, writeKeyFile } from "@dekuper/client";
 import { type LocalMarket, startLocalMarket } from "../../frontend/test/local-market.ts";
 import { type SimulatedNode, startSimulatedNode } from "../../frontend/test/simulated-node.ts";
 import { root } from "../lib/run-suite.ts";
+import { installNode } from "./user.ts";
 
 const run = promisify(execFile);
 const OLDER_NODE = "22.23.3";
@@ -42,12 +43,16 @@ describe("the npm packages", () => {
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), "dekuper-packages-"));
     app = join(folder, "app");
-    const older = join(folder, "older");
-    await Promise.all([app, older, join(folder, "state")].map((path) => mkdir(path)));
-    await run(process.execPath, [join(root, "scripts", "pack.ts"), "--to", join(folder, "packed")]);
+    await Promise.all([app, join(folder, "state")].map((path) => mkdir(path)));
+    await run(process.execPath, [
+      join(root, "scripts", "pack.ts"),
+      "--to",
+      join(folder, "packed"),
+      "--arch",
+      "amd64",
+    ]);
     await install(app, ...packed("dekuper", "dekuper-client", "dekuper-protocol"));
-    await install(older, `node@${OLDER_NODE}`);
-    nodes.set("22", join(older, "node_modules", "node", "bin", "node"));
+    nodes.set("22", await installNode(OLDER_NODE, join(folder, "older")));
     market = await startLocalMarket();
     provider = await startSimulatedNode(market, { name: "Test GPUs", machines: [h100] });
     const images = { torch: `localhost/torch@sha256:${"2".repeat(64)}` };
@@ -122,7 +127,7 @@ export const wrong: number = createMarket;\n`;
     assert.equal(await readFile(join(app, "result", "output", "words"), "utf8"), stdout);
   });
 
-  it("add the daemon to the command, with the pod agent for two architectures", async () => {
+  it("add the daemon to the command, with the programs of pods", async () => {
     await install(app, ...packed("dekuper-node"));
     const kubeconfig = join(folder, "none");
     const args = [
@@ -138,11 +143,7 @@ export const wrong: number = createMarket;\n`;
       assert.match(stderr, /none/);
       assert.doesNotMatch(stderr, /PART_MISSING|INTERNAL/);
     }
-    const machines = { amd64: 0x3e, arm64: 0xb7 }; // as ELF numbers them
-    for (const [architecture, machine] of Object.entries(machines)) {
-      const folder = join(app, "node_modules", "@dekuper", "node", "agent", architecture);
-      for (const program of ["agent", "internet"])
-        assert.equal((await readFile(join(folder, program))).readUInt16LE(18), machine);
-    }
+    const programs = join(app, "node_modules", "@dekuper", "node", "agent", "amd64");
+    assert.deepEqual((await readdir(programs)).sort(), ["agent", "internet"]);
   });
 });

@@ -1,0 +1,54 @@
+/** A fresh clone of a user who has neither dpkg nor flock, as on a Mac, and whose caches are empty. */
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { type Dekuper, followInTheBackground, planRunAndFetch, startMarketOf } from "./consumer.ts";
+import { endOf, succeeded, User } from "./user.ts";
+
+describe("a clone on a machine without dpkg and flock", () => {
+  let user: User;
+  let cwd = "";
+  let stopMarket: (() => Promise<void>) | undefined;
+  /** npm chooses the packages of a Mac. So the clone has no anvil, and no binary that runs here. */
+  const env = { npm_config_os: "darwin", npm_config_cpu: "arm64", npm_config_ignore_scripts: "true" };
+  const dekuper: Dekuper = (...args) => user.start("npm", ["run", "-s", "dekuper", "--", ...args], { cwd });
+
+  before(async () => {
+    user = await User.create();
+    cwd = join(user.home, "dekuper");
+    await user.run("git", ["clone", "--quiet", `file://${user.publishWorkingTree()}`, cwd]);
+    stopMarket = await startMarketOf(user);
+  });
+  after(() => stopMarket?.());
+
+  it("says what `npm start` needs, and installs nothing for it", async () => {
+    const { code, stderr } = await endOf(user.start("npm", ["start", "--silent"], { cwd }));
+    assert.equal(code, 1);
+    assert.match(stderr, /needs Debian.+`npm run dekuper -- --network FILE/);
+    assert.ok(!existsSync(join(cwd, "node_modules")));
+  });
+
+  it("installs the packages of a Mac for the first command", async () => {
+    const { stdout } = await user.run("npm", ["run", "-s", "dekuper", "--", "--help"], { cwd, env });
+    assert.match(stdout, /^Usage: dekuper/);
+    assert.ok(existsSync(join(cwd, "node_modules", "@esbuild", "darwin-arm64")));
+    assert.ok(!existsSync(join(cwd, "node_modules", "@foundry-rs", "anvil-linux-amd64")));
+  });
+
+  it("plans, runs and fetches", () => planRunAndFetch(user, dekuper));
+
+  it("follows a run in the background, and looks into it", (t) => followInTheBackground(t, user, dekuper));
+
+  it("manages the account", async () => {
+    const account = async (...args: string[]) => succeeded(await endOf(dekuper("account", ...args))).stdout;
+    assert.match(await account(), /dUSD/);
+    assert.match(await account("statement"), /Test GPUs/);
+    assert.match(await account("withdraw", "1", "--yes"), /dUSD/);
+  });
+
+  it("builds nothing when npm prepares it", async () => {
+    await user.run("npm", ["run", "prepare"], { cwd });
+    assert.equal((await user.run("git", ["status", "--short", "--ignored", "cli"], { cwd })).stdout, "");
+  });
+});

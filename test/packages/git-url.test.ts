@@ -1,0 +1,59 @@
+/** `npm install git+file://…` into an empty project, and the command that it gives to a user who has only Node 20. */
+import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { type Dekuper, followInTheBackground, planRunAndFetch, startMarketOf } from "./consumer.ts";
+import { endOf, User } from "./user.ts";
+
+/** Makes Node 24 pass for a Mac's. The Node that launches it stays what it is, and so installs a binary that runs here. */
+const AS_ON_A_MAC = `if(parseInt(process.versions.node)>20)Object.defineProperty(process,'platform',{value:'darwin'})`;
+
+describe("the command, installed from the git URL into a project", () => {
+  let user: User;
+  let app = "";
+  let stopMarket: (() => Promise<void>) | undefined;
+  const startWith =
+    (env = {}): Dekuper =>
+    (...args) =>
+      user.start(join(app, "node_modules", ".bin", "dekuper"), args, { cwd: app, env });
+  const dekuper = startWith();
+
+  before(async () => {
+    user = await User.create();
+    app = join(user.home, "app");
+    user.write({ "app/package.json": "{}" });
+    const install = ["install", "--prefer-offline", `git+file://${user.publishWorkingTree()}`];
+    await user.run("npm", install, { cwd: app, hasOurCache: true });
+    stopMarket = await startMarketOf(user);
+  });
+  after(() => stopMarket?.());
+
+  it("is the only package and the only program in the project", () => {
+    const names = (folder: string) => readdirSync(join(app, "node_modules", folder)).sort();
+    assert.deepEqual(names("."), [".bin", ".package-lock.json", "@dekuper"]);
+    assert.deepEqual(names(".bin"), ["dekuper"]);
+  });
+
+  it("starts with npx, and installs Node 24 on its first start", async () => {
+    const { stdout, stderr } = await user.run("npx", ["dekuper", "--help"], { cwd: app });
+    assert.match(stdout, /^Usage: dekuper/);
+    assert.match(stderr, /^set-up: installing Node 24\.\d+\.\d+ \(this is 20\./m);
+  });
+
+  it("plans, runs and fetches", () => planRunAndFetch(user, dekuper));
+
+  it("follows a run in the background, and looks into it, as on a Mac", (t) =>
+    followInTheBackground(
+      t,
+      user,
+      startWith({ NODE_OPTIONS: `--import=data:text/javascript,${AS_ON_A_MAC}` }),
+    ));
+
+  it("says what to do for a local market and for a node", async () => {
+    const [up, node] = [await endOf(dekuper("up")), await endOf(dekuper("node", "start"))];
+    assert.deepEqual([up.code, node.code], [1, 1]);
+    assert.match(up.stderr, /Only Dekuper's repository can start a local market.+`npm start`/s);
+    assert.match(node.stderr, /install the package @dekuper\/node too.+`npm run pack`/s);
+  });
+});
