@@ -73,11 +73,11 @@ export const BINARY_RECIPES: readonly BinaryRecipe[] = [
   {
     name: "cni-plugins",
     moduleDir: join(BINARIES, "runtime", "cni-plugins"),
-    packages: [`${CNI}/main/ptp`, `${CNI}/main/loopback`, `${CNI}/ipam/host-local`, "./big-tcp"],
+    packages: [`${CNI}/main/ptp`, `${CNI}/main/loopback`, `${CNI}/ipam/host-local`],
     tags: "",
     variables: [],
     cgo: false,
-    programs: ["ptp", "loopback", "host-local", "big-tcp"],
+    programs: ["ptp", "loopback", "host-local"],
     links: [],
   },
 ];

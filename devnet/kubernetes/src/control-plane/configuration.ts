@@ -70,7 +70,7 @@ export function cniConfig(layout: ClusterLayout, { id, addresses }: ClusterSetti
     routes: [{ dst: "0.0.0.0/0" }],
     dataDir: layout.cniDataDir,
   };
-  const plugins = [{ type: "ptp", ipMasq: false, mtu: 1500, ipam }, { type: "big-tcp" }];
+  const plugins = [{ type: "ptp", ipMasq: false, mtu: 1500, ipam }];
   return JSON.stringify({ cniVersion: "1.0.0", name: `dekuper-${id}`, plugins }, undefined, 2);
 }
 

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { release } from "node:os";
 import { before, describe, it } from "node:test";
 import { eventually } from "../processes.ts";
 import {
@@ -11,14 +10,8 @@ import {
   waitForPods,
 } from "./cluster-fixture.ts";
 import type { ClusterPair } from "./cluster-pair.ts";
-import { PodNetwork } from "./pod-network.ts";
 
 const NAMESPACE = "pods";
-
-const HAS_BIG_TCP = release().localeCompare("6.3", "en", { numeric: true }) >= 0;
-const STREAM_TO_ITSELF = `const { connect, createServer } = require("node:net");
-const server = createServer((socket) => socket.resume().on("end", () => server.close()));
-server.listen(0, "127.0.0.1", () => connect(server.address().port, "127.0.0.1").end(Buffer.alloc(2 ** 28)));`;
 
 /** What a task may count on. */
 export function describePods(pair: ClusterPair): void {
@@ -60,19 +53,6 @@ export function describePods(pair: ClusterPair): void {
       const answer = await inPod("one", "nslookup example.org 2>&1; echo exit $?");
       assert.match(answer, /can't find example\.org/);
       assert.match(answer, /exit 1/);
-    });
-
-    it("sends TCP packets beyond 64 KiB over its loopback", { skip: !HAS_BIG_TCP }, async () => {
-      const network = await PodNetwork.of(pair.first, NAMESPACE, "one");
-      const sent = async () =>
-        JSON.parse(await network.run("ip", "-json", "-stats", "link", "show", "lo"))[0].stats64.tx;
-      // Acknowledgements count as packets too, and their number depends on the scheduler.
-      await eventually("a stream whose packets average more than 64 KiB", async () => {
-        const before = await sent();
-        await network.runScript(STREAM_TO_ITSELF);
-        const { bytes, packets } = await sent();
-        return (bytes - before.bytes) / (packets - before.packets) > 2 ** 16;
-      });
     });
 
     it("sees no credential and no socket of the cluster", async () => {
