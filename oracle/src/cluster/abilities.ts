@@ -1,39 +1,65 @@
+import { randomBytes } from "node:crypto";
 import type { V1APIResourceList } from "@kubernetes/client-node";
-import { ApiError, isConflict, unlessGone } from "./api/api-errors.ts";
+import { zeroAddress } from "viem";
+import { asDekuperError, unlessGone } from "./api/api-errors.ts";
 import type { KubernetesApi } from "./api/kubernetes-api.ts";
 import { POD_GROUP_API } from "./objects/job.ts";
-import { locked } from "./objects/pod.ts";
+import { LEASE_PREFIX, labels, MANAGED_BY, names } from "./objects/names.ts";
+import { locked, unprivileged } from "./objects/pod.ts";
 
-/** The first minor version in which pod security `restricted` lets a pod with a user namespace keep its image's user. */
-const FIRST_MINOR = 35;
+/** Operator address in the labels of probes' objects. No oracle has this address, so none treats them as its own. */
+export const PROBE_NODE = zeroAddress;
 
-/** Asks the cluster whether pods can have a user namespace in which images keep their own user. Creates no pod. */
+const REMOVE_MS = 10_000;
+
+/**
+ * Tries whether a lease's pods can have a user namespace in which images keep their own user, root included. Pod security
+ * `restricted` allows that from Kubernetes 1.35 on, and before with the feature gate `UserNamespacesPodSecurityStandards`.
+ * Only a namespace that enforces the standard can tell, so one exists for a moment. Creates no pod.
+ */
 export async function takesUserNamespaces(
   api: KubernetesApi,
   agentImage: string,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const { major, minor } = await api.get<{ major: string; minor: string }>("/version", signal);
-  if (major === "1" && Number.parseInt(minor, 10) < FIRST_MINOR) return false;
+  const namespace = `${LEASE_PREFIX}trial-${randomBytes(4).toString("hex")}`;
+  const account = {
+    apiVersion: "v1",
+    kind: "ServiceAccount",
+    metadata: { name: names.serviceAccount, namespace },
+  };
   const pod = {
     apiVersion: "v1",
     kind: "Pod",
-    metadata: { name: "dekuper-probe", namespace: "default" },
+    metadata: { name: "dekuper-probe", namespace },
     spec: {
-      hostUsers: false,
-      securityContext: { runAsNonRoot: true },
-      automountServiceAccountToken: false,
+      ...unprivileged({ userNamespaces: true }, {}),
       containers: [{ name: "probe", image: agentImage, securityContext: locked }],
     },
   };
   try {
-    const answer = await api.create(pod, signal, true);
-    return answer.spec.hostUsers === false;
+    await api.create(restrictedNamespace(namespace), signal);
+    await api.create(account, signal);
+    // An API server without user namespaces may drop the field instead of refusing it.
+    return (await api.create(pod, signal, true)).spec.hostUsers === false;
   } catch (error) {
-    if (isConflict(error)) return true;
-    if (error instanceof ApiError && error.status < 500) return false;
+    if (asDekuperError(error, "try a pod").code === "CLUSTER_REFUSED") return false;
     throw error;
+  } finally {
+    // Not the caller's signal, so that this survives Ctrl-C. If it fails, the next doctor deletes the empty namespace.
+    const until = AbortSignal.timeout(REMOVE_MS);
+    await api.delete(`/api/v1/namespaces/${namespace}`, undefined, until).catch(() => undefined);
   }
+}
+
+function restrictedNamespace(name: string) {
+  const own = {
+    [labels.managedBy]: MANAGED_BY,
+    [labels.node]: PROBE_NODE,
+    "pod-security.kubernetes.io/enforce": "restricted",
+    "pod-security.kubernetes.io/enforce-version": "latest",
+  };
+  return { apiVersion: "v1", kind: "Namespace", metadata: { name, labels: own } };
 }
 
 /**

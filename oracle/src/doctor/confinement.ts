@@ -11,7 +11,8 @@ export function checkUserNamespace(facts: Facts): DoctorCheck {
   return failed(
     "user namespace",
     map.length === 0 ? "Not proved: the pod did not report it" : "Users in the pod are users of the machine",
-    "Use Kubernetes 1.35 or newer, containerd 2 or CRI-O 1.25, and Linux 6.3.",
+    "Use containerd 2 or CRI-O 1.25, Linux 6.3, and Kubernetes 1.35 or newer. " +
+      "With 1.33 or 1.34, turn on the API server's feature gate UserNamespacesPodSecurityStandards.",
   );
 }
 

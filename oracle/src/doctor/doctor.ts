@@ -1,5 +1,5 @@
 import { type Isolation, isDekuperError } from "@dekuper/protocol";
-import { zeroAddress } from "viem";
+import { PROBE_NODE } from "../cluster/abilities.ts";
 import { asDekuperError } from "../cluster/api/api-errors.ts";
 import { loadKubeconfig } from "../cluster/api/kubeconfig.ts";
 import { KubernetesApi, type WireNode } from "../cluster/api/kubernetes-api.ts";
@@ -12,8 +12,8 @@ import { checkRights } from "./rights.ts";
 
 export type { DoctorCheck, DoctorReport } from "./report.ts";
 
-/** Operator address in the labels of the doctor's objects. No oracle has this address, so none treats them as its own. */
-export const PROBE_NODE = zeroAddress;
+export { PROBE_NODE };
+
 const TIMEOUT_MS = 240_000;
 
 export interface DoctorOptions {

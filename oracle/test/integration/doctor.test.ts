@@ -59,7 +59,7 @@ describe("the doctor", { concurrency: true }, () => {
     const made = proxy.seen.flatMap(
       ({ path }) => /^\/api\/v1\/namespaces\/(dkp-[^/]+)/.exec(path)?.[1] ?? [],
     );
-    assert.equal(new Set(made).size, 2);
+    assert.equal(new Set(made).size, 3, "the trial of user namespaces, the neighbour and the lease");
     const left = await probeNamespaces();
     assert.deepEqual(
       made.filter((name) => left.includes(name)),
