@@ -4,6 +4,8 @@ export type KubernetesErrorCode =
   | "TOOL_MISSING"
   | "COMMAND_FAILED"
   | "BUILD_FAILED"
+  | "CONDA_FAILED"
+  | "SETTING_INVALID"
   | "IMAGE_FAILED"
   | "LOCK_HELD"
   | "NO_FREE_SUBNET"

@@ -4,8 +4,8 @@ import {
   clusterStatus,
   defaultCacheDir,
   ensureBinaries,
-  ensureImage,
   KubernetesError,
+  prepareCluster,
   printProgress,
   startCluster,
   stopCluster,
@@ -13,8 +13,8 @@ import {
 
 const USAGE = `node devnet/kubernetes/src/main.ts COMMAND [options]
 
-  build                      build every program into the cache
-  images                     make every image in the cache
+  build                      install or build every program into the cache
+  images                     make every program and image in the cache
   up      --state DIR        start a cluster and print its kubeconfig
   status  --state DIR        print what runs
   down    --state DIR        stop the cluster and leave nothing behind
@@ -24,7 +24,9 @@ const USAGE = `node devnet/kubernetes/src/main.ts COMMAND [options]
   --gang          have the PodGroup API: pods start together or not at all
   --torch         have the torch image too
   --remove        with down: delete the state folder
-  --cache DIR     [\${XDG_CACHE_HOME:-~/.cache}/dekuper]`;
+  --cache DIR     [\${XDG_CACHE_HOME:-~/.cache}/dekuper]
+
+DEKUPER_KUBERNETES=source builds the newest Kubernetes even if conda is on the PATH. So does --gang.`;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -65,14 +67,13 @@ async function up(): Promise<void> {
 const commands: Record<string, () => Promise<void>> = {
   up,
   build: async () => {
-    const folder = await ensureBinaries({ cacheDir: values.cache, onProgress });
+    const folder = await ensureBinaries({ cacheDir: values.cache, gang: values.gang, onProgress });
     console.log(folder);
   },
   images: async () => {
-    for (const name of ["pause", "agent", "busybox", "torch"] as const) {
-      const { reference } = await ensureImage(name, { cacheDir: values.cache, onProgress });
-      console.log(reference);
-    }
+    const wanted = { cacheDir: values.cache, gang: values.gang, onProgress };
+    const { images } = await prepareCluster({ ...wanted, images: ["busybox", "torch"] });
+    for (const { reference } of images) console.log(reference);
   },
   status: async () => console.log(JSON.stringify(await clusterStatus(stateDir()), undefined, 2)),
   down: async () => {

@@ -21,6 +21,16 @@ export async function tellEachSecond<T>(
   }
 }
 
+/** Lets steps that run side by side share one line, which has the last message of each that has not ended. */
+export function shareProgress(onProgress: Progress): <T>(work: (tell: Progress) => Promise<T>) => Promise<T> {
+  const lines = new Map<symbol, string>();
+  return (work) => {
+    const step = Symbol();
+    const tell: Progress = (line) => onProgress([...lines.set(step, line).values()].join("; "));
+    return work(tell).finally(() => lines.delete(step));
+  };
+}
+
 const PRINT_EVERY_MS = 15_000;
 
 /** Prints the progress of long steps on stderr, at most every 15 seconds. */

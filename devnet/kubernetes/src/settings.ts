@@ -1,4 +1,5 @@
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import type { Distribution } from "./build/distribution.ts";
 import { systemErrorCode } from "./errors.ts";
 import type { ClusterAddresses } from "./network/addresses.ts";
 
@@ -31,6 +32,7 @@ export interface ClusterSettings {
   /** Whether pods that may leave the cluster reach the Internet, as this machine does. */
   internet: boolean;
   images: ClusterImage[];
+  distribution: Distribution;
   binDir: string;
   /** A containerd root that has the images already; see image-store.ts. */
   imageStore: string;

@@ -1,12 +1,9 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { ensureBinaries } from "./build/binaries.ts";
-import type { CacheOptions } from "./build/make-once.ts";
+import { chooseDistribution, type DistributionFacts } from "./build/distribution.ts";
 import { KubernetesError } from "./errors.ts";
-import { ensureImage } from "./images/ensure-image.ts";
-import { ensureImageStore } from "./images/image-store.ts";
 import { type ClusterLayout, clusterLayout, supervisorArguments } from "./layout.ts";
 import { createCgroups } from "./machine/cgroups.ts";
 import { acquireLock, lockHolder } from "./machine/file-lock.ts";
@@ -14,6 +11,7 @@ import { registerCluster } from "./machine/machine-registry.ts";
 import { checkMachine } from "./machine/requirements.ts";
 import { chooseSubnet, clusterAddresses } from "./network/addresses.ts";
 import { createNetwork, hasDefaultRoute, hostRoutes } from "./network/network.ts";
+import { type Prepared, type PrepareOptions, prepareCluster } from "./prepare.ts";
 import {
   type ClusterImage,
   type ClusterSettings,
@@ -25,19 +23,15 @@ import {
 import { stopLocked, TURN_MS } from "./stop.ts";
 import { sweepCluster } from "./sweep.ts";
 
-export interface StartOptions extends CacheOptions {
+export interface StartOptions extends PrepareOptions {
   /** The cluster's and its one node's name: a DNS label. */
   name: string;
   /** Folder for all data of this cluster. Each cluster needs its own. */
   stateDir: string;
   /** GPUs to advertise. Default: none. */
   gpus?: SimulatedGpus;
-  /** Whether to have the PodGroup API, by which pods start together or not at all. Default: false, as in Kubernetes. */
-  gang?: boolean;
   /** Whether pods that may leave the cluster reach the Internet, if this machine does. Default: false. */
   internet?: boolean;
-  /** What pods may run; `pause` and `agent` are always there. */
-  images: readonly ("busybox" | "torch")[];
 }
 
 /** A running cluster. It keeps running after this process has ended, until it is stopped. */
@@ -61,12 +55,8 @@ export async function startCluster(options: StartOptions): Promise<RunningCluste
   const { onProgress, signal } = options;
   const layout = clusterLayout(options.stateDir);
   await checkMachine(options.name);
-  const binDir = await ensureBinaries(options);
-  const names = ["pause", "agent", ...options.images] as const;
-  const images = await Promise.all(names.map((name) => ensureImage(name, options)));
-  // The agent is imported into each cluster when it starts: a change of its source leaves the store as it is.
-  const stored = images.filter(({ name }) => name !== "agent");
-  const imageStore = await ensureImageStore({ ...options, binDir, images: stored });
+  const distribution = chooseDistribution(options, { existing: existingCluster(layout) });
+  const prepared = await prepareCluster({ ...options, distribution });
   const lock = await acquireLock(layout.lifecycleLock, {
     waitMs: TURN_MS,
     onWait: ({ pid }) => onProgress?.(`waiting for pid ${pid}, which starts or stops the same cluster`),
@@ -74,10 +64,23 @@ export async function startCluster(options: StartOptions): Promise<RunningCluste
   });
   try {
     refuseRunning(layout);
-    return await startLocked(layout, options, { images, binDir, imageStore });
+    return await startLocked(layout, options, prepared);
   } finally {
     lock.release();
   }
+}
+
+/** The cluster whose data are in the state folder. Release 0.1.0 records no distribution, and builds from source. */
+export function existingCluster({
+  stateDir,
+  etcdDir,
+  clusterFile,
+}: ClusterLayout): DistributionFacts["existing"] {
+  if (!existsSync(join(etcdDir, "member"))) return undefined;
+  return {
+    stateDir,
+    distribution: readJson<Partial<ClusterSettings>>(clusterFile)?.distribution ?? "source",
+  };
 }
 
 function refuseRunning(layout: ClusterLayout): void {
@@ -97,7 +100,7 @@ function refuseRunning(layout: ClusterLayout): void {
 async function startLocked(
   layout: ClusterLayout,
   options: StartOptions,
-  built: Pick<ClusterSettings, "images" | "binDir" | "imageStore">,
+  built: Prepared,
 ): Promise<RunningCluster> {
   try {
     await sweepCluster(layout);
@@ -115,7 +118,7 @@ async function startLocked(
 async function makeKernelObjects(
   layout: ClusterLayout,
   { name, gpus, gang = false, internet = false }: StartOptions,
-  built: Pick<ClusterSettings, "images" | "binDir" | "imageStore">,
+  built: Prepared,
 ): Promise<ClusterSettings> {
   const earlier = readJson<ClusterSettings>(layout.clusterFile);
   const preferred = earlier?.addresses.index;

@@ -77,13 +77,13 @@ describe("building the programs", () => {
   it("continues a killed build, and keeps what that one had finished", async () => {
     const recipes = [recipeOf("one"), recipeOf("two")];
     const child = buildElsewhere(cacheDir, recipes);
-    for await (const [said] of on(child.stdout, "data")) if (said.includes("(two)")) break;
+    for await (const [said] of on(child.stdout, "data")) if (said.includes("building two")) break;
     child.kill("SIGKILL");
     await once(child, "exit");
     await eventually("the compiler's end", () => processesNaming(cacheDir).length === 0, 20);
     const lines: string[] = [];
     const binDir = await ensureBinaries({ cacheDir, recipes, onProgress: (line) => lines.push(line) });
-    assert.doesNotMatch(lines.join("\n"), /\(one\)/);
+    assert.doesNotMatch(lines.join("\n"), /building one/);
     await runCommand(join(binDir, "two"), []);
     assert.deepEqual(
       built().filter((name) => name.includes("draft") || name.includes("lock")),

@@ -15,18 +15,18 @@ describe("the progress of a build", () => {
   it("counts cached packages as done, and others as the compiler names them", () => {
     const progress = new BuildProgress(new Map([["one", somePackages(100, 40)]]));
     progress.begin("one");
-    assert.equal(progress.text(0), "building Kubernetes (one): 40 of 100 packages");
+    assert.equal(progress.text(0), "building one: 40 of 100 packages");
     assert.equal(progress.compiles("p40"), true);
     assert.equal(progress.compiles("# p40: syntax error"), false);
-    assert.equal(progress.text(1), "building Kubernetes (one): 41 of 100 packages");
+    assert.equal(progress.text(1), "building one: 41 of 100 packages");
   });
 
   it("estimates the time left from the packages that it compiled itself", () => {
     const progress = new BuildProgress(new Map([["one", somePackages(150, 50)]]));
     progress.begin("one");
     for (let index = 50; index < 75; index += 1) progress.compiles(`p${index}`);
-    assert.equal(progress.text(100), "building Kubernetes (one): 75 of 150 packages, about 5 min left");
-    assert.equal(progress.text(10), "building Kubernetes (one): 75 of 150 packages, less than a minute left");
+    assert.equal(progress.text(100), "building one: 75 of 150 packages, about 5 min left");
+    assert.equal(progress.text(10), "building one: 75 of 150 packages, less than a minute left");
   });
 
   it("counts a package once that two programs share, and twice in two versions", () => {
@@ -39,6 +39,6 @@ describe("the progress of a build", () => {
     progress.compiles("p0");
     progress.end();
     progress.begin("two");
-    assert.equal(progress.text(1), "building Kubernetes (two): 2 of 4 packages");
+    assert.equal(progress.text(1), "building two: 2 of 4 packages");
   });
 });

@@ -17,6 +17,7 @@ function settingsOf(stateDir: string, index: number): ClusterSettings {
     gang: false,
     internet: true,
     images: [],
+    distribution: "source",
     binDir: "/cache/bin",
     imageStore: "/cache/store",
   };
@@ -40,6 +41,12 @@ describe("the plan of processes", () => {
     assert.deepEqual(order.toSorted(), components.map(({ name }) => name).sort());
     assert.ok(order.indexOf("kube-apiserver") < order.indexOf("etcd"));
     assert.ok(order.indexOf("kubelet") < order.indexOf("containerd"));
+  });
+
+  it("names the feature gate for root in pods only to the Kubernetes that has it", () => {
+    const stock = planComponents(layout, { ...settings, distribution: "conda" });
+    assert.match(JSON.stringify(stock), /UserNamespacesPodSecurityStandards=true/);
+    assert.doesNotMatch(JSON.stringify(components), /UserNamespacesPodSecurityStandards/);
   });
 
   it("has the PodGroup API only if it is asked for", () => {

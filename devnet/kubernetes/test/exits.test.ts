@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type NetworkPolicy, NO_EXITS, renderExits } from "../src/network/exits.ts";
-import type { PodFacts } from "../src/network/ruleset.ts";
+import type { PodFacts } from "../src/network/pod-facts.ts";
 
 const pod = (namespace: string, ip: string | undefined, labels: Record<string, string> = {}): PodFacts => ({
   namespace,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { tellEachSecond } from "../src/progress.ts";
+import { shareProgress, tellEachSecond } from "../src/progress.ts";
 
 describe("progress", () => {
   it("comes at once and each second while the work goes on", async (t) => {
@@ -19,5 +19,16 @@ describe("progress", () => {
     assert.equal(await told, "done");
     t.mock.timers.tick(5000);
     assert.deepEqual(lines, ["step 0", "step 1"]);
+  });
+
+  it("of steps side by side is one line, without those that have ended", async () => {
+    const lines: string[] = [];
+    const withProgress = shareProgress((line) => lines.push(line));
+    await withProgress(async (tell) => {
+      tell("long 1");
+      await withProgress(async (tellToo) => tellToo("short"));
+      tell("long 2");
+    });
+    assert.deepEqual(lines, ["long 1", "long 1; short", "long 2"]);
   });
 });

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { clusterAddresses } from "../src/network/addresses.ts";
-import { groupPods, type PodFacts, renderRuleset, resolvingPods } from "../src/network/ruleset.ts";
+import type { PodFacts } from "../src/network/pod-facts.ts";
+import { groupPods, renderRuleset, resolvingPods } from "../src/network/ruleset.ts";
 
 const addresses = clusterAddresses(3);
 

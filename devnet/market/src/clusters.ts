@@ -3,14 +3,33 @@ import { join } from "node:path";
 import {
   buildAgent,
   clusterLayout,
+  type Distribution,
   defaultCacheDir,
-  ensureBinaries,
-  ensureImage,
+  prepareCluster,
   startCluster,
 } from "@dekuper/kubernetes";
 import { DekuperError } from "@dekuper/protocol";
+import type { Progress } from "./progress.ts";
 import type { NetworkState } from "./state.ts";
-import type { UpOptions } from "./up.ts";
+
+/** Which clusters a local network has. */
+export interface ClusterOptions {
+  readonly state: NetworkState;
+  readonly progress: Progress;
+  /** How many providers with an embedded cluster each. Default: 2. */
+  readonly providers?: number;
+  /** Images to have on the embedded clusters. Default: busybox. */
+  readonly images?: readonly ("busybox" | "torch")[];
+  /** Where the embedded clusters get Kubernetes. Default: `DEKUPER_KUBERNETES`, else conda-forge if conda is on the PATH. */
+  readonly distribution?: Distribution | undefined;
+  /** Existing clusters instead of embedded ones, one provider each. */
+  readonly kubeconfigs?: readonly string[] | undefined;
+  /** With `kubeconfigs`: the pod agent by digest, which those clusters can pull. */
+  readonly agentImage?: string | undefined;
+  /** With `kubeconfigs`: image names that tasks may use, with their references by digest. */
+  readonly imageNames?: Readonly<Record<string, string>>;
+  readonly signal?: AbortSignal | undefined;
+}
 
 /** A cluster for one provider, embedded or existing. */
 export interface ClusterSource {
@@ -37,7 +56,7 @@ const SIMULATED = [
 ] as const;
 
 /** Connects to the existing clusters of the kubeconfigs, or starts embedded ones. */
-export async function openClusters(options: UpOptions): Promise<ClusterSource[]> {
+export async function openClusters(options: ClusterOptions): Promise<ClusterSource[]> {
   const { kubeconfigs, agentImage, state } = options;
   if (kubeconfigs === undefined || kubeconfigs.length === 0) {
     const names = Array.from({ length: options.providers ?? 2 }, (_, index) => `provider${index + 1}`);
@@ -62,16 +81,15 @@ export async function openClusters(options: UpOptions): Promise<ClusterSource[]>
 async function startEmbedded(
   state: NetworkState,
   names: readonly string[],
-  options: UpOptions,
+  options: ClusterOptions,
 ): Promise<ClusterSource[]> {
-  const { progress, signal, images = ["busybox"] } = options;
+  const { progress, signal, distribution, images = ["busybox"] } = options;
   const dirs = names.map((name) => state.path("providers", name, "cluster"));
   for (const dir of dirs) clusterLayout(dir); // throws if the path is too long, before the long build
-  const shared = { cacheDir: defaultCacheDir(), signal };
+  const shared = { cacheDir: defaultCacheDir(), distribution, images, signal };
   // Build once for all clusters. The first build takes long, and should show one line of progress.
-  await ensureBinaries({ ...shared, onProgress: progress.activity });
+  await prepareCluster({ ...shared, onProgress: progress.activity });
   const linksProgram = join(await buildAgent(shared.cacheDir, progress.activity), "internet");
-  for (const name of images) await ensureImage(name, { ...shared, onProgress: progress.activity });
   state.update((record) => ({ ...record, clusterDirs: [...record.clusterDirs, ...dirs] }));
   const settled = await Promise.allSettled(
     names.map(async (name, index): Promise<ClusterSource> => {
@@ -82,7 +100,6 @@ async function startEmbedded(
         stateDir,
         gpus,
         internet: true,
-        images,
         onProgress: (line) => progress.activity(`${name}: ${line}`),
         ...shared,
       });

@@ -17,8 +17,15 @@ const LOCK_MS = 30 * 60_000;
 /** Longest time until the server answers, milliseconds. */
 const START_MS = 180_000;
 const NEXT_ENV = { NEXT_TELEMETRY_DISABLED: "1", NODE_ENV: "production" } as const;
-/** What the build is made from. */
-const SOURCES = ["frontend", "packages", "package-lock.json"];
+/** What the build is made from, as git's pathspecs. */
+const SOURCES = [
+  "frontend",
+  "packages",
+  "package-lock.json",
+  ":!frontend/test",
+  ":!packages/*/test/*",
+  ":!*.md",
+];
 
 /** Builds the dApp if its sources have changed, and serves it on a free port of loopback. */
 export async function startDapp(

@@ -5,40 +5,26 @@ import { createPublicClient, type Hex, http } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import { isAlive } from "../../../cli/src/processes.ts";
 import { DEV_DEPLOYER, mineEverySecond, startChain } from "./chain.ts";
-import { type ClusterSource, openClusters } from "./clusters.ts";
+import { type ClusterOptions, type ClusterSource, openClusters } from "./clusters.ts";
 import { deployMarket } from "./deploy.ts";
 import { stopNetwork } from "./down.ts";
 import { fundAccounts } from "./funding.ts";
-import type { Progress } from "./progress.ts";
 import { startProvider } from "./provider.ts";
 import { freshAccount, type NetworkState, type StartedNetwork } from "./state.ts";
 
 /** What the consumer of a local network has in escrow at the start: 500 dollars, in token base units. */
 const DEPOSIT = 500_000_000n;
 
-export interface UpOptions {
-  readonly state: NetworkState;
-  readonly progress: Progress;
-  /** How many providers with an embedded cluster each. Default: 2. */
-  readonly providers?: number;
-  /** Images to have on the embedded clusters. Default: busybox. */
-  readonly images?: readonly ("busybox" | "torch")[];
+export interface UpOptions extends ClusterOptions {
   /** An existing dev chain instead of a new one, with the key that deploys and funds there. */
   readonly rpcUrl?: string | undefined;
   readonly deployerKey?: Hex | undefined;
-  /** Existing clusters instead of embedded ones, one provider each. */
-  readonly kubeconfigs?: readonly string[] | undefined;
-  /** With `kubeconfigs`: the pod agent by digest, which those clusters can pull. */
-  readonly agentImage?: string | undefined;
-  /** With `kubeconfigs`: image names that tasks may use, with their references by digest. */
-  readonly imageNames?: Readonly<Record<string, string>>;
   /** Changes what a provider runs before its daemon first starts, such as to another release. */
   readonly adaptCluster?: (cluster: ClusterSource) => Promise<ClusterSource>;
   /** Whether to keep finished pods until `down`, for inspection. */
   readonly keepFinishedPods?: boolean;
   /** Whether daemons read the chain and copy results as seldom as on a public network. */
   readonly isUnhurried?: boolean;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /**

@@ -2,27 +2,41 @@ import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { tellEachSecond } from "../progress.ts";
-import { BINARY_RECIPES, type BinaryRecipe, buildArguments } from "./binary-recipes.ts";
+import { BINARY_RECIPES, type BinaryRecipe, buildArguments, CONTAINERD_RECIPE } from "./binary-recipes.ts";
 import { BuildProgress } from "./build-progress.ts";
+import { type CondaOptions, ensureCondaPrograms } from "./conda.ts";
+import { chooseDistribution, type DistributionWish } from "./distribution.ts";
 import { buildPrograms, type GoOptions, listPackages, readGoVersion } from "./go-build.ts";
 import { type CacheOptions, makeOnce } from "./make-once.ts";
 
-export interface EnsureBinariesOptions extends CacheOptions {
+export interface EnsureBinariesOptions extends CondaOptions, DistributionWish {
   /** Default: every program of the cluster. */
   recipes?: readonly BinaryRecipe[];
 }
 
-/**
- * Builds all programs of the cluster, or finds them in the cache by a digest of their recipe. Finished
- * programs and Go's own cache are kept, so an interrupted build continues where it stopped. Returns the
- * folder with all programs.
- */
+/** Returns a folder with all programs of the cluster. Installs and builds those that the cache lacks. */
 export async function ensureBinaries(options: EnsureBinariesOptions): Promise<string> {
-  const { cacheDir, signal, recipes = BINARY_RECIPES } = options;
+  if (options.recipes) return buildBinaries(options.recipes, options);
+  if (chooseDistribution(options, { env: options.env }) === "source")
+    return buildBinaries(BINARY_RECIPES, options);
+  // conda-forge has no containerd.
+  return buildBinaries([CONTAINERD_RECIPE], options, [await ensureCondaPrograms(options)]);
+}
+
+/**
+ * Builds programs, or finds them in the cache by a digest of their recipe. Finished programs and Go's own cache are kept,
+ * so an interrupted build continues where it stopped. Returns a folder with them and those of the folders `installed`.
+ */
+async function buildBinaries(
+  recipes: readonly BinaryRecipe[],
+  options: CacheOptions,
+  installed: readonly string[] = [],
+): Promise<string> {
+  const { cacheDir, signal } = options;
   const goVersion = await readGoVersion();
   const keys = recipes.map((recipe) => recipeKey(recipe, goVersion));
   const root = join(cacheDir, "kubernetes", "binaries");
-  const binDir = join(root, `bin-${digest(keys.join("\n"))}`);
+  const binDir = join(root, `bin-${digest([...keys, ...installed].join("\n"))}`);
   const lockFile = join(root, "build.lock");
   return makeOnce(binDir, { ...options, lockFile }, async (draft, onProgress, scratch) => {
     const outputs = recipes.map((recipe, index) => join(root, `${recipe.name}-${keys[index]}`));
@@ -32,6 +46,8 @@ export async function ensureBinaries(options: EnsureBinariesOptions): Promise<st
       for (const program of programs) symlinkSync(join(built, program), join(draft, program));
       for (const link of links) symlinkSync(join(built, programs[0] ?? ""), join(draft, link));
     }
+    for (const folder of installed)
+      for (const program of readdirSync(folder)) symlinkSync(join(folder, program), join(draft, program));
   });
 }
 

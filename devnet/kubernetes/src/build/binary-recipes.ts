@@ -22,7 +22,23 @@ const CLIENT_VERSION = "k8s.io/client-go/pkg/version";
 const CONTAINERD = "github.com/containerd/containerd/v2";
 const CNI = "github.com/containernetworking/plugins/plugins";
 
-/** All recipes, the slowest first. Each go.mod pins the versions; the two constants only report them. */
+/** Every distribution builds containerd. */
+export const CONTAINERD_RECIPE: BinaryRecipe = {
+  name: "containerd",
+  moduleDir: join(BINARIES, "runtime", "containerd"),
+  packages: [
+    `${CONTAINERD}/cmd/containerd`,
+    `${CONTAINERD}/cmd/containerd-shim-runc-v2`,
+    `${CONTAINERD}/cmd/ctr`,
+  ],
+  tags: "no_btrfs no_zfs no_devmapper",
+  variables: [`${CONTAINERD}/version.Version=v2.4.2`],
+  cgo: false,
+  programs: ["containerd", "containerd-shim-runc-v2", "ctr"],
+  links: [],
+};
+
+/** The recipes of the distribution `source`, the slowest first. Each go.mod pins the versions; the two constants only report them. */
 export const BINARY_RECIPES: readonly BinaryRecipe[] = [
   {
     name: "control-plane",
@@ -46,20 +62,7 @@ export const BINARY_RECIPES: readonly BinaryRecipe[] = [
       "kubectl",
     ],
   },
-  {
-    name: "containerd",
-    moduleDir: join(BINARIES, "runtime", "containerd"),
-    packages: [
-      `${CONTAINERD}/cmd/containerd`,
-      `${CONTAINERD}/cmd/containerd-shim-runc-v2`,
-      `${CONTAINERD}/cmd/ctr`,
-    ],
-    tags: "no_btrfs no_zfs no_devmapper",
-    variables: [`${CONTAINERD}/version.Version=v2.4.2`],
-    cgo: false,
-    programs: ["containerd", "containerd-shim-runc-v2", "ctr"],
-    links: [],
-  },
+  CONTAINERD_RECIPE,
   {
     name: "runc",
     moduleDir: join(BINARIES, "runtime", "runc"),

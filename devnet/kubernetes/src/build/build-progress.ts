@@ -49,7 +49,7 @@ export class BuildProgress {
     const compiled = this.done.size - this.cached;
     const left = this.all.size - this.done.size;
     const estimate = compiled < SAMPLE || left === 0 ? "" : `, ${timeLeft((seconds / compiled) * left)}`;
-    return `building Kubernetes (${this.program}): ${this.done.size} of ${this.all.size} packages${estimate}`;
+    return `building ${this.program}: ${this.done.size} of ${this.all.size} packages${estimate}`;
   }
 }
 

@@ -45,6 +45,9 @@ export const CONTROLLERS = [
 /** Turns on PodGroups: the scheduler then starts all pods of a group or none. Kubernetes 1.37 has them off by default. */
 const GANG = ["--feature-gates=GenericWorkload=true"];
 
+/** Lets root of a user namespace pass pod security `restricted`. Kubernetes 1.35 always does, and has no such gate. */
+const ROOT_IN_USER_NAMESPACES = ["--feature-gates=UserNamespacesPodSecurityStandards=true"];
+
 export function apiServerUrl(settings: ClusterSettings): string {
   return `https://${settings.addresses.node}:${API_PORT}`;
 }
@@ -119,6 +122,7 @@ export function planComponents(layout: ClusterLayout, settings: ClusterSettings)
         "--profiling=false",
         "--shutdown-delay-duration=0s",
         "--event-ttl=1h",
+        ...(settings.distribution === "conda" ? ROOT_IN_USER_NAMESPACES : []),
         ...gang,
         ...(settings.gang ? ["--runtime-config=scheduling.k8s.io/v1beta1=true"] : []),
       ],

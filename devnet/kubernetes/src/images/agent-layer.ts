@@ -22,8 +22,8 @@ export const PROGRAMS: BinaryRecipe = {
 };
 
 /** Builds the programs, or finds them in the cache. Returns their folder, whose name depends on the sources and the compiler. */
-export function buildAgent(cacheDir: string, onProgress: Progress): Promise<string> {
-  return ensureBinaries({ cacheDir, onProgress, recipes: [PROGRAMS] });
+export function buildAgent(cacheDir: string, onProgress: Progress, signal?: AbortSignal): Promise<string> {
+  return ensureBinaries({ cacheDir, onProgress, signal, recipes: [PROGRAMS] });
 }
 
 /** Writes a layer that holds the programs of a folder. */

@@ -12,11 +12,19 @@ import { torchContents, writeTorchLayer } from "./torch-layer.ts";
 
 export type ImageName = "pause" | "agent" | "busybox" | "torch";
 
+interface Making {
+  contents: string;
+  onLine: Progress;
+  /** Folder for temporary files. */
+  scratch: string;
+  signal: AbortSignal | undefined;
+}
+
 interface ImageRecipe {
   config: ImageConfig;
   /** Describes everything that goes into the layer. The same text means the same image. */
-  contents: (cacheDir: string, onProgress: Progress) => string | Promise<string>;
-  writeLayer: (output: string, onLine: Progress, contents: string) => Promise<void>;
+  contents: (cacheDir: string, onProgress: Progress, signal?: AbortSignal) => string | Promise<string>;
+  writeLayer: (output: string, making: Making) => Promise<void>;
 }
 
 const RECIPE_VERSION = 1;
@@ -30,7 +38,7 @@ const RECIPES: Record<ImageName, ImageRecipe> = {
   agent: {
     config: { Entrypoint: ["/agent"], User: "1000:1000" },
     contents: buildAgent,
-    writeLayer: (output, _, folder) => writeAgentLayer(folder, output),
+    writeLayer: (output, { contents }) => writeAgentLayer(contents, output),
   },
   busybox: {
     config: { Env: ["PATH=/bin"], Cmd: ["sh"] },
@@ -46,21 +54,26 @@ const RECIPES: Record<ImageName, ImageRecipe> = {
 
 /** Builds an image, or finds it in the cache by its recipe and content. */
 export async function ensureImage(name: ImageName, options: CacheOptions): Promise<ClusterImage> {
-  const { cacheDir, onProgress = silent } = options;
+  const { cacheDir, onProgress = silent, signal } = options;
   const recipe = RECIPES[name];
-  const contents = await recipe.contents(cacheDir, onProgress);
+  const contents = await recipe.contents(cacheDir, onProgress, signal);
   const key = createHash("sha256")
     .update(JSON.stringify([RECIPE_VERSION, name, contents, recipe.config]))
     .digest("hex");
   const root = join(cacheDir, "kubernetes", "images");
   const folder = join(root, `${name}-${key.slice(0, 12)}`);
-  const make = async (draft: string, tell: Progress): Promise<void> => {
+  const make = async (draft: string, tell: Progress, scratch: string): Promise<void> => {
     let doing = "";
     const [layerFile, output] = [join(draft, "layer.tar"), join(draft, `${name}.tar`)];
     const tag = `localhost/${name}:1`;
     const line = (seconds: number) => `making the image ${name}, ${Math.round(seconds)} s${doing}`;
     const digest = await tellEachSecond(tell, line, async () => {
-      await recipe.writeLayer(layerFile, (said) => (doing = `: ${said}`), contents);
+      await recipe.writeLayer(layerFile, {
+        contents,
+        scratch,
+        signal,
+        onLine: (said) => (doing = `: ${said}`),
+      });
       return writeOciArchive({ layerFile, config: recipe.config, tag, output });
     });
     rmSync(layerFile);
@@ -68,7 +81,7 @@ export async function ensureImage(name: ImageName, options: CacheOptions): Promi
     writeJson(join(draft, "image.json"), image satisfies ClusterImage);
   };
   await makeOnce(folder, { ...options, lockFile: join(root, `${name}.lock`) }, make).catch((cause) => {
-    options.signal?.throwIfAborted();
+    signal?.throwIfAborted();
     if (cause instanceof KubernetesError && cause.code !== "COMMAND_FAILED") throw cause;
     const said = cause instanceof Error ? cause.message : String(cause);
     throw new KubernetesError("IMAGE_FAILED", `the image ${name} could not be made: ${said}`, {

@@ -113,13 +113,17 @@ export function torchArguments(mirror: string, output: string): string[] {
   ];
 }
 
-export async function writeTorchLayer(output: string, onLine: Progress): Promise<void> {
+export async function writeTorchLayer(
+  output: string,
+  { onLine, scratch, signal }: { onLine: Progress; scratch: string; signal: AbortSignal | undefined },
+): Promise<void> {
   await runCommand("mmdebstrap", torchArguments(await debianMirror(), output), {
     onLine: (line) =>
       onLine(line.replace(/^I: /, "").replace(/^running --customize-hook.*/, "adding Python packages")),
     endsWholeWithUs: true, // apt, dpkg and tar may outlive mmdebstrap
     // mmdebstrap then stamps every file with it: the same packages make the same layer.
-    env: { ...process.env, SOURCE_DATE_EPOCH: "0" },
+    env: { ...process.env, SOURCE_DATE_EPOCH: "0", TMPDIR: scratch },
+    signal,
   });
 }
 

@@ -26,7 +26,9 @@ export function runCommand(
 ): Promise<string> {
   return new Promise((resolve, reject) => {
     const [program = "", ...rest] = words([command, ...args], options);
-    const child = spawn(program, rest, { cwd: options.cwd, env: options.env, signal: options.signal });
+    const { cwd, env, signal } = options;
+    const killSignal = options.endsWholeWithUs ? "SIGKILL" : "SIGTERM"; // unshare ignores SIGTERM
+    const child = spawn(program, rest, { cwd, env, signal, killSignal });
     const out = collect(child.stdout, options.onLine);
     const err = collect(child.stderr, options.onLine);
     child.on("error", (cause) => {

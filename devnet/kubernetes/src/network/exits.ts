@@ -1,4 +1,4 @@
-import type { PodFacts } from "./ruleset.ts";
+import type { PodFacts } from "./pod-facts.ts";
 
 /** The fields of a Kubernetes NetworkPolicy that are used here. */
 export interface NetworkPolicy {

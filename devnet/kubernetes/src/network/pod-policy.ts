@@ -1,7 +1,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { ApiClient } from "../control-plane/api-client.ts";
 import { type Exits, type NetworkPolicy, renderExits } from "./exits.ts";
-import { groupPods, type PodFacts, type PodsByNamespace, resolvingPods } from "./ruleset.ts";
+import type { PodFacts } from "./pod-facts.ts";
+import { groupPods, type PodsByNamespace, resolvingPods } from "./ruleset.ts";
 
 export interface PodPolicyOptions {
   api: ApiClient;

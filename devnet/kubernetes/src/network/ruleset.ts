@@ -1,5 +1,6 @@
 import type { ClusterAddresses } from "./addresses.ts";
 import { type Exits, NO_EXITS } from "./exits.ts";
+import type { PodFacts } from "./pod-facts.ts";
 
 /** Names of the link inside the cluster's network namespace. */
 export const CLUSTER_LINK = "uplink";
@@ -113,17 +114,6 @@ function overRate(set: string, { perSecond, burst }: Rate): string {
 
 function renderGroup(ips: readonly string[], group: number): string {
   return `  chain namespace_${group} {\n    ip daddr { ${ips.join(", ")} } accept\n  }\n`;
-}
-
-/** The facts of a pod that decide whether, and with whom, it may talk. */
-export interface PodFacts {
-  namespace: string;
-  ip: string | undefined;
-  phase: string | undefined;
-  hostNetwork: boolean;
-  /** `None` blocks the cluster's DNS, which would reveal names in other namespaces. */
-  dnsPolicy?: string | undefined;
-  labels?: Readonly<Record<string, string>> | undefined;
 }
 
 /**

@@ -1,0 +1,53 @@
+import { KubernetesError } from "../errors.ts";
+import { findConda } from "./conda.ts";
+
+/** Where Kubernetes comes from: stock packages of conda-forge, or the newest version built from source. */
+export type Distribution = "conda" | "source";
+
+export interface DistributionWish {
+  /** Default: `DEKUPER_KUBERNETES`, else `conda` on x86-64 if micromamba, mamba or conda is on the PATH, else `source`. */
+  distribution?: Distribution | undefined;
+  /** Whether to have the PodGroup API, by which pods start together or not at all. Implies `source`. Default: false. */
+  gang?: boolean;
+}
+
+export interface DistributionFacts {
+  env?: NodeJS.ProcessEnv | undefined;
+  /** As `process.arch`. */
+  arch?: string;
+  /** The cluster that is to continue with its data, and the distribution that wrote them. */
+  existing?: { stateDir: string; distribution: Distribution } | undefined;
+}
+
+/**
+ * Chooses the distribution. An existing cluster keeps its own, because neither Kubernetes nor etcd can go back or skip
+ * versions. Throws `SETTING_INVALID`.
+ */
+export function chooseDistribution(
+  { distribution, gang = false }: DistributionWish,
+  { env = process.env, arch = process.arch, existing }: DistributionFacts = {},
+): Distribution {
+  if (gang && distribution === "conda")
+    throw invalid("the Kubernetes of conda-forge has no PodGroup API", "choose the distribution `source`");
+  const asked = gang ? "source" : readDistribution(distribution ?? env.DEKUPER_KUBERNETES);
+  if (existing?.distribution === "conda" && asked === "source") {
+    throw invalid(
+      `the cluster in ${existing.stateDir} has the data of conda-forge's Kubernetes, which is too old for an upgrade`,
+      "remove that cluster, or choose another state folder",
+    );
+  }
+  if (existing) return existing.distribution;
+  if (asked === "conda" && arch !== "x64")
+    throw invalid(`the pinned conda packages are for x64, not ${arch}`, "set DEKUPER_KUBERNETES=source");
+  return asked ?? (arch === "x64" && findConda(env) !== undefined ? "conda" : "source");
+}
+
+function readDistribution(text: string | undefined): Distribution | undefined {
+  if (text === "conda" || text === "source") return text;
+  if (!text) return undefined;
+  throw invalid(`there is no Kubernetes "${text}"`, "set DEKUPER_KUBERNETES to conda or source, or unset it");
+}
+
+function invalid(problem: string, hint: string): KubernetesError {
+  return new KubernetesError("SETTING_INVALID", problem, { hint });
+}

@@ -1,0 +1,44 @@
+import { ensureBinaries } from "./build/binaries.ts";
+import { chooseDistribution, type DistributionWish } from "./build/distribution.ts";
+import type { CacheOptions } from "./build/make-once.ts";
+import { ensureImage, type ImageName } from "./images/ensure-image.ts";
+import { ensureImageStore } from "./images/image-store.ts";
+import { shareProgress, silent } from "./progress.ts";
+import type { ClusterSettings } from "./settings.ts";
+
+export interface PrepareOptions extends CacheOptions, DistributionWish {
+  /** What pods may run; `pause` and `agent` are always there. */
+  images: readonly ("busybox" | "torch")[];
+}
+
+/** What a cluster takes from the cache. */
+export type Prepared = Pick<ClusterSettings, "distribution" | "binDir" | "images" | "imageStore">;
+
+/** Makes the programs and images of a cluster side by side, or finds them in the cache. The first failure ends all steps. */
+export async function prepareCluster(options: PrepareOptions): Promise<Prepared> {
+  const { cacheDir, onProgress = silent } = options;
+  const distribution = chooseDistribution(options);
+  const failed = new AbortController();
+  const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])]);
+  const withProgress = shareProgress(onProgress);
+  const steps: Promise<unknown>[] = [];
+  const step = <T>(make: (cache: CacheOptions) => Promise<T>): Promise<T> => {
+    const made = withProgress((tell) => make({ cacheDir, signal, onProgress: tell }));
+    steps.push(made.catch((error) => failed.abort(error)));
+    return made;
+  };
+  const image = (name: ImageName) => step((cache) => ensureImage(name, cache));
+  const [pause, others] = [image("pause"), options.images.map(image)];
+  const binDir = step((cache) => ensureBinaries({ ...cache, distribution }));
+  // Go builds take turns. The agent's comes last, because the image store waits only for containerd.
+  const agent = step((cache) => binDir.then(() => ensureImage("agent", cache)));
+  // The agent is imported into each cluster when it starts: a change of its source leaves the store as it is.
+  const imageStore = step(async (cache) => {
+    const [programs, ...images] = await Promise.all([binDir, pause, ...others]);
+    return ensureImageStore({ ...cache, binDir: programs, images });
+  });
+  await Promise.all(steps);
+  signal.throwIfAborted();
+  const images = await Promise.all([pause, agent, ...others]);
+  return { distribution, images, binDir: await binDir, imageStore: await imageStore };
+}
