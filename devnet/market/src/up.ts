@@ -34,6 +34,11 @@ export interface UpOptions extends ClusterOptions {
  */
 export async function startNetwork(options: UpOptions): Promise<StartedNetwork> {
   const { state, progress } = options;
+  if (process.platform !== "linux") {
+    throw new DekuperError("COMPONENT_FAILED", "The local market needs Debian Linux.", {
+      hint: "Start it in a Debian virtual machine, or give --network FILE of a market that runs elsewhere.",
+    });
+  }
   const running = state.load();
   if (running?.processes.some(({ identity }) => isAlive(identity))) {
     throw new DekuperError("STATE_LOCKED", `A local network runs from ${state.dir} already.`, {
