@@ -42,6 +42,27 @@ export async function startDapp(
   return url;
 }
 
+/**
+ * Builds the dApp while `start` runs, which leaves the processor idle at times. If the build fails, `startDapp` repeats it
+ * and tells why.
+ */
+export async function besideDappBuild(
+  { progress, signal }: { readonly progress: Progress; readonly signal?: AbortSignal | undefined },
+  start: () => Promise<unknown>,
+): Promise<void> {
+  const failed = new AbortController();
+  const until = AbortSignal.any([failed.signal, ...(signal ? [signal] : [])]);
+  const built = buildDapp(progress, until).catch(() => undefined);
+  try {
+    await start();
+  } catch (error) {
+    failed.abort();
+    throw error;
+  } finally {
+    await built;
+  }
+}
+
 /** Starts the server of the built dApp. `isReady` resolves when it answers. */
 export async function launchDapp(networkFile: string, logFile: string) {
   const port = await freePort();
