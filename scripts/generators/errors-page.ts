@@ -6,7 +6,7 @@ import { type GeneratedFile, pageHeader, pathOf } from "./generated-file.ts";
 const SOURCES = [
   "{packages/*,cli,devnet/market,oracle}/src/**/*.ts",
   "frontend/{app,features,ui}/**/*.{ts,tsx}",
-  "scripts/*.mjs",
+  "{scripts,cli/bin/launcher}/*.mjs",
 ];
 
 /** `docs/errors.md`: one heading for each code, so that a code is also an anchor. */
