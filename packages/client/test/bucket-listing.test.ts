@@ -79,3 +79,17 @@ describe("the listing of a bucket", async () => {
   for (const [title, [answers, message]] of Object.entries(faults))
     it(`fails if ${title}`, () => rejects(list(answers), { code: "BUCKET_REFUSED", message }));
 });
+
+it("links are signed as AWS's own library signs them", async (context) => {
+  context.mock.timers.enable({ apis: ["Date"], now: Date.UTC(2026, 0, 1) });
+  const bucket = await Bucket.open("b", {
+    AWS_ENDPOINT_URL: "https://s3.eu-west-1.amazonaws.com",
+    AWS_REGION: "eu-west-1",
+    AWS_ACCESS_KEY_ID: "AK",
+    AWS_SECRET_ACCESS_KEY: "SK",
+    AWS_SESSION_TOKEN: "to+k/en==",
+  });
+  const { signatures } = await bucket.linksTo(["train/a b+c(1)ü.bin"]);
+  // botocore 1.45.6, generate_presigned_url
+  deepEqual(signatures, ["c2b7fb7645c969552463ad960c5e3543a86e69d475652fae44e419c09b7754f5"]);
+});

@@ -1,4 +1,4 @@
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -40,14 +40,16 @@ export async function startTestChain() {
   const rpcUrl = `http://127.0.0.1:${port}`;
   const { file, args } = anvil(port);
   const child = spawn(file, args, { stdio: "ignore" });
-  process.once("exit", () => child.kill("SIGKILL")); // no hook runs if a test file fails while it loads
+  const kill = () => child.kill("SIGKILL");
+  process.once("exit", kill); // no hook runs if a test file fails while it loads
   const ended = new Promise<void>((resolve) => child.once("exit", () => resolve()));
   const stop = async () => {
-    child.kill("SIGKILL");
+    process.off("exit", kill);
+    kill();
     await ended;
   };
   try {
-    await answers(rpcUrl);
+    await answers(rpcUrl, child);
     const network = await deployMarket(rpcUrl);
     const control: TestClient = createTestClient({ mode: "anvil", transport: http(rpcUrl) });
     const deployer = accountOf(network, spendingKeyOf(DEPLOYER));
@@ -135,10 +137,10 @@ async function deployMarket(rpcUrl: string): Promise<Network> {
   return { ...network, deployment };
 }
 
-async function answers(rpcUrl: string): Promise<void> {
-  for (let tries = 0; tries < 200; tries++) {
-    if (await rpc(rpcUrl, "eth_chainId", []).catch(() => undefined)) return;
-    await sleep(100);
+async function answers(rpcUrl: string, child: ChildProcess): Promise<void> {
+  while (!(await rpc(rpcUrl, "eth_chainId", []).catch(() => undefined))) {
+    if (child.exitCode !== null || child.signalCode !== null)
+      throw new Error("anvil ended before it answered");
+    await sleep(25);
   }
-  throw new Error("anvil does not answer");
 }

@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { bytesFile, memorySink, newSpendingKey, taskKeyOf } from "@dekuper/client";
 import { type Digest, MAX_PART_BYTES, type SourceFolder, sealBundle, type TaskSpec } from "@dekuper/protocol";
 import type { Hex } from "viem";
+import { patterned } from "../../protocol/test/builders.ts";
 import { download } from "../src/data/download.ts";
 import { layoutOf } from "../src/data/layout.ts";
 import { aBundle, folderOf, type Written } from "./bundle-builder.ts";
@@ -56,7 +57,7 @@ describe("a bundle that is downloaded", () => {
 
   it("reads each part once, and a file that is there already not at all", async () => {
     const { fetch, sink, asked } = downloader();
-    const bytes = Uint8Array.from({ length: MAX_PART_BYTES + 9 }, (_, index) => (index * index) % 251);
+    const bytes = patterned(MAX_PART_BYTES + 9);
     const folder: SourceFolder = { files: [bytesFile("big", bytes), ...folderOf({ a: "1", b: "2" }).files] };
     await fetch([{ files: folder }]);
     ok(Buffer.from(sink.files.get("big") ?? []).equals(bytes));

@@ -1,3 +1,4 @@
+import type { Links } from "@dekuper/client";
 import {
   type BundleInfo,
   digestOf,
@@ -113,4 +114,10 @@ export async function startProvider(
     status: async () => provider.status,
   } satisfies FakeNode["answers"]);
   return provider;
+}
+
+/** Connects to the providers. A search gives the slower ones only a short time after the first offer, which a handshake could use up. */
+export async function connectTo(links: Links, providers: readonly FakeProvider[]): Promise<void> {
+  for (const { operator } of providers)
+    await links.ask(operator.address, "status", { taskId: zeroHash, index: 0 });
 }

@@ -2,7 +2,7 @@ import { deepEqual, equal, rejects } from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { newHome, Project, pathsOf, withEnv } from "./project-folder.ts";
 
@@ -23,6 +23,8 @@ function spoilCache(home: string, name: string): void {
 }
 
 describe("a pointer of Git LFS", () => {
+  after(() => newHome()); // other files' tests run in this process too
+
   it("is refused in a local folder and by name, unless it stays at home", async () => {
     newHome();
     const project = new Project({ "m/a.bin": POINTER, "m/b.bin": POINTER.replaceAll("\n", "\r\n") });

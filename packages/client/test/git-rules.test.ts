@@ -1,7 +1,7 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { newHome, Project, pathsOf, withEnv } from "./project-folder.ts";
 
@@ -92,6 +92,8 @@ for (const [title, { rules, files, at = ".", home, ignoresCase }] of Object.entr
   });
 
 describe("in a repository", () => {
+  after(() => newHome()); // other files' tests run in this process too
+
   it("committed files travel although they match a rule, and folders stay although they are empty", async () => {
     newHome();
     const files = ["config.json", "other.json", "data/kept", "data/other", "logs/a.json"];

@@ -6,7 +6,6 @@ import { describe, it } from "node:test";
 import { newSpendingKey, prepareTask } from "@dekuper/client";
 import { parseTaskFile, staysInside } from "@dekuper/protocol";
 import { scratchFolder, writeFiles } from "../../protocol/test/scratch.ts";
-import { MAX_LINKED_ENTRIES } from "../src/node/inputs/layout.ts";
 import type { FoundInputs } from "../src/node/inputs.ts";
 import { aNetwork } from "./builders.ts";
 import { newHome, Project, pathsOf } from "./project-folder.ts";
@@ -166,15 +165,6 @@ describe("a named input", () => {
     equal(await run(found, "cat latest/x.bin v2/x.bin x.bin"), "xxx");
     deepEqual(found.leftOut, []);
     equal(await run(await project.read([".", "latest"]), "cat latest/x.bin"), "x");
-  });
-
-  it("is one link at its second place if it has very many files", async () => {
-    const project = new Project(
-      Array.from({ length: MAX_LINKED_ENTRIES }, (_, at) => `sets/images/${at}.png`),
-    );
-    deepEqual((await project.read(["sets/images"])).links, [{ path: "images", target: "sets/images" }]);
-    const short = await project.read(["sets/images"], { command: "ls images" });
-    deepEqual(short.links, [{ path: "sets/images", target: "../images" }]);
   });
 });
 

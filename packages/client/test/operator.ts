@@ -42,7 +42,9 @@ export async function registerNode(chain: TestChain, owner: Address, offer: Node
     ...account,
     announce: (newOffer: NodeOffer) => call(nodes, "announce", [encodeNodeOffer(newOffer)]),
     quote: async (taskId: Hex, ratePerHour: bigint, change: { expiry?: number; index?: number } = {}) => {
-      const expiry = change.expiry ?? Number((await account.market.head()).timestamp) + 60;
+      // The head of a chain that mines on demand may be minutes old.
+      const next = await account.market.publicClient.getBlock({ blockTag: "pending" });
+      const expiry = change.expiry ?? Number(next.timestamp) + 60;
       const terms = { taskId, index: change.index ?? 0, ratePerHour, expiry, nonce: slot++ << 64n };
       return signedQuote(terms, await signer.signTypedData(quoteTypedData(deployment, terms)));
     },

@@ -84,23 +84,37 @@ async function assertAnswered<Input>(
   deepEqual(answers, new Set(["taken", "refused"]));
 }
 
-describe("whatever it holds", () => {
-  it("a task file is prepared or refused in words", () => assertAnswered(taskText, prepared, 3_000));
+/** Any character but NUL. `fc.string({ unit: "binary" })` has the same ones, and takes a second to list them. */
+const character = fc
+  .oneof(fc.integer({ min: 1, max: 0xd7ff }), fc.integer({ min: 0xe000, max: 0x10ffff }))
+  .map((code) => String.fromCodePoint(code));
 
-  it("a .env file is prepared or refused in words", () =>
-    assertAnswered(fc.oneof(envText, envText, fc.uint8Array({ maxLength: 20 })), withEnvFile, 600));
+/** Tries so many inputs of each kind. Fewer are the first ones of more. */
+export function describeReaders(runs: Readonly<Record<"taskFiles" | "envFiles" | "values", number>>): void {
+  describe("whatever it holds", () => {
+    it("a task file is prepared or refused in words", () =>
+      assertAnswered(taskText, prepared, runs.taskFiles));
 
-  it("a value in a .env file arrives as it is, if it has quotes and escapes", async () => {
-    const value = fc
-      .string({ unit: "binary" })
-      .filter((text) => !text.includes("\0") && !text.includes("${"));
-    const holds = async (text: string) => {
-      const escaped = text.replace(/["\\]/g, "\\$&").replaceAll("\r", "\\r");
-      deepEqual((await withEnvFile(`A="${escaped}"`)).spec.env, { A: text });
-    };
-    await fc.assert(fc.asyncProperty(fc.oneof(value, textOf([..."\"'\\n#$ \n\r="], 12)), holds), {
-      seed,
-      numRuns: 200,
+    it("a .env file is prepared or refused in words", () =>
+      assertAnswered(
+        fc.oneof(envText, envText, fc.uint8Array({ maxLength: 20 })),
+        withEnvFile,
+        runs.envFiles,
+      ));
+
+    it("a value in a .env file arrives as it is, if it has quotes and escapes", async () => {
+      const value = fc
+        .array(character)
+        .map((characters) => characters.join(""))
+        .filter((text) => !text.includes("${"));
+      const holds = async (text: string) => {
+        const escaped = text.replace(/["\\]/g, "\\$&").replaceAll("\r", "\\r");
+        deepEqual((await withEnvFile(`A="${escaped}"`)).spec.env, { A: text });
+      };
+      await fc.assert(fc.asyncProperty(fc.oneof(value, textOf([..."\"'\\n#$ \n\r="], 12)), holds), {
+        seed,
+        numRuns: runs.values,
+      });
     });
   });
-});
+}

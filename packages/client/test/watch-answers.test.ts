@@ -5,6 +5,7 @@ import { DekuperError, type ErrorCode, type RunStatus } from "@dekuper/protocol"
 import { handOver } from "../src/order/hand-over.ts";
 import { wholeStatus } from "../src/watch/whole-status.ts";
 import { aRun, aSpec } from "./builders.ts";
+import { quickly } from "./fast-clock.ts";
 import { key, linksOf, marketOf, over, run, running, taskId } from "./watch-builders.ts";
 
 const invalid = new DekuperError("MESSAGE_INVALID", "The peer's answer to status is not valid.");
@@ -13,29 +14,18 @@ const fromNode = (code: ErrorCode) =>
 const noticesOf = (events: readonly RunEvent[]) =>
   events.flatMap((one) => (one.kind === "notice" ? one.notice : []));
 
-/** Runs `work` while the clock moves as fast as it can. */
-async function quickly<Result>(context: TestContext, work: () => Promise<Result>): Promise<Result> {
-  context.mock.timers.enable({ apis: ["Date", "setTimeout"], now: Date.now() });
-  let isDone = false;
-  const working = work().finally(() => {
-    isDone = true;
-  });
-  working.catch(() => undefined);
-  while (!isDone) {
-    await new Promise(setImmediate);
-    context.mock.timers.tick(1_000);
-  }
-  return working;
-}
-
 /** Watches a lease that ends on the chain after an hour, and whose spec allows a minute of silence. */
 async function watchAnHour(context: TestContext, answers: readonly (RunStatus | Error)[]) {
   const [market, links, events] = [marketOf(), linksOf(answers), [] as RunEvent[]];
-  await quickly(context, async () => {
-    setTimeout(market.complete, 3_600_000);
-    for await (const event of watchRun({ market, links, key, run: { ...run, spec: aSpec({ idle: 60 }) } }))
-      events.push(event);
-  });
+  await quickly(
+    context,
+    async () => {
+      setTimeout(market.complete, 3_600_000);
+      for await (const event of watchRun({ market, links, key, run: { ...run, spec: aSpec({ idle: 60 }) } }))
+        events.push(event);
+    },
+    10_000,
+  );
   const last = events.at(-1);
   ok(last?.kind === "over");
   return { stops: [...market.stopped, ...links.asked.filter((kind) => kind === "stop")], events, last };

@@ -1,12 +1,12 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { memorySink, stopRun, taskKeyOf, watchRun } from "@dekuper/client";
 import { DekuperError, type Digest } from "@dekuper/protocol";
 import { isHeldUp } from "../src/watch/held-up.ts";
 import { standstillOf } from "../src/watch/standstill.ts";
 import { address, aSpec } from "./builders.ts";
 import { aBundle } from "./bundle-builder.ts";
+import { quickly } from "./fast-clock.ts";
 import { memoryCheckpoints } from "./memory-stores.ts";
 import {
   away,
@@ -129,48 +129,42 @@ describe("watchRun", () => {
     );
   });
 
-  it("stops the clock of a provider that is lost, unless others still hear it", async (context) => {
-    context.mock.timers.enable({ apis: ["Date"], now: Date.now() });
-    /** Each question takes 30 seconds. */
-    const slow = (links: ReturnType<typeof linksOf>) => ({
-      ...links,
-      ask: (async (...request: Parameters<typeof links.ask>) => {
-        context.mock.timers.tick(30_000);
-        return links.ask(...request);
-      }) as typeof links.ask,
-    });
+  it("stops the clock of a provider that is lost", async (context) => {
     const market = marketOf();
-    const events = await watch({ market, links: slow(linksOf([running, away])), run });
+    const events = await quickly(context, () => watch({ market, links: linksOf([running, away]), run }));
     const last = events.at(-1);
     deepEqual([market.stopped, last?.kind === "over" && last.isLost], [[taskId], true]);
-
-    const heard = marketOf();
-    const links = slow(linksOf([running, away], { presence: () => new Map([[address(1), {}]]) }));
-    await rejects(watch({ market: heard, links, run, signal: AbortSignal.timeout(4_000) }));
-    deepEqual(heard.stopped, []);
   });
 
-  it("stops a node that was hired and never answered", async (context) => {
-    context.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+  it("does not stop a provider that is silent for ten minutes if others still hear it", async (context) => {
     const market = marketOf();
-    const watching = watchRun({ market, links: linksOf([away]), run, key });
-    context.mock.timers.tick(1);
-    for await (const event of watching) {
-      if (event.kind === "log") context.mock.timers.tick(181_000);
-      if (event.kind === "notice" && event.notice === "never-started") break;
-    }
-    await sleep(10);
+    const links = linksOf([running, away], { presence: () => new Map([[address(1), {}]]) });
+    const leave = new AbortController();
+    const watching = quickly(context, () => {
+      setTimeout(() => leave.abort(), 600_000);
+      return watch({ market, links, run, signal: leave.signal });
+    });
+    await rejects(watching, { name: "AbortError" });
+    deepEqual(market.stopped, []);
+  });
+
+  it("stops a node that was hired and never answered, though others hear it", async (context) => {
+    const market = marketOf();
+    const links = linksOf([away], { presence: () => new Map([[address(1), {}]]) });
+    await quickly(context, async () => {
+      for await (const event of watchRun({ market, links, run, key }))
+        if (event.kind === "notice" && event.notice === "never-started") market.complete();
+    });
     deepEqual(market.stopped, [taskId]);
   });
 
   it("stops the clock of a node that reported the end but is still paid", async (context) => {
-    context.mock.timers.enable({ apis: ["Date"], now: Date.now() });
     const market = marketOf();
     const notices: string[] = [];
-    for await (const event of watchRun({ market, links: linksOf([over]), run, key })) {
-      if (event.kind === "log") setTimeout(() => context.mock.timers.tick(121_000), 500);
-      if (event.kind === "notice") notices.push(event.notice);
-    }
+    await quickly(context, async () => {
+      for await (const event of watchRun({ market, links: linksOf([over]), run, key }))
+        if (event.kind === "notice") notices.push(event.notice);
+    });
     deepEqual([market.stopped, notices], [[taskId], ["stands-still"]]);
   });
 
@@ -249,22 +243,21 @@ describe("isHeldUp", () => {
 });
 
 describe("stopRun", () => {
-  it("asks the node, waits until it is done, and sends no transaction", async () => {
+  it("asks the node, waits until it is done, and sends no transaction", async (context) => {
     const market = marketOf({ lease: async () => undefined });
     const links = linksOf([{ ...running, phase: "ending" }, over]);
-    await stopRun({ market, links, run });
+    await quickly(context, () => stopRun({ market, links, run }));
     deepEqual([links.asked, market.stopped], [["stop", "status"], []]);
   });
 
   it("sends the transaction after ten minutes, though the node says that the log still grows", async (context) => {
-    context.mock.timers.enable({ apis: ["Date"], now: Date.now() });
     const market = marketOf();
     let lastLogAt = 0;
     const ask = async () => {
       context.mock.timers.tick(300_000);
       return { ...running, phase: "ending", lastLogAt: ++lastLogAt };
     };
-    await stopRun({ market, links: linksOf([running], { ask }), run });
+    await quickly(context, () => stopRun({ market, links: linksOf([running], { ask }), run }));
     deepEqual([market.stopped, lastLogAt], [[taskId], 2]);
   });
 

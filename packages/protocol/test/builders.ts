@@ -33,3 +33,13 @@ export const spec: TaskSpec = {
   inputBytes: 500,
   output: { maxBytes: 1000 },
 };
+
+/** Returns bytes that repeat after 251, which divides no size of a part or a frame. */
+export function patterned(size: number): Uint8Array {
+  return new Uint8Array(
+    Buffer.alloc(
+      size,
+      Uint8Array.from({ length: 251 }, (_, index) => index),
+    ),
+  );
+}

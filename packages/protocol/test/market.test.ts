@@ -54,6 +54,7 @@ describe("the price of a lease", () => {
         assert.equal(worth(rate, from, middle) + worth(rate, middle, until), whole);
         assert.ok(whole <= costOf(rate, until - from));
       }),
+      { seed: 22 },
     );
   });
 });
@@ -107,7 +108,10 @@ describe("a node's offer on chain", () => {
     );
     for (const bytes of ["0x", "0xff", stringToHex("{}"), control] as const)
       assert.equal(decodeNodeOffer(bytes), undefined);
-    fc.assert(fc.property(fc.uint8Array(), (bytes) => decodeNodeOffer(bytesToHex(bytes)) === undefined));
+    fc.assert(
+      fc.property(fc.uint8Array(), (bytes) => decodeNodeOffer(bytesToHex(bytes)) === undefined),
+      { seed: 22 },
+    );
   });
 
   it("is refused if it is longer than the registry takes", () => {

@@ -47,6 +47,7 @@ describe("an order", () => {
         assert.equal(showName(label, key, order.specDigest), text);
         assert.notEqual(showName(label, stranger, order.specDigest), text);
       }),
+      { seed: 22 },
     );
     assert.equal(showName(hideName("é".repeat(20), key, hash("1")), key, hash("1")), "é".repeat(16));
   });

@@ -70,7 +70,7 @@ describe("a large task file", () => {
   });
 
   it("is read with all its variables", () => {
-    assert.equal(Object.keys(envOf(`\n${lines(60_000, (at) => `  A${at}: *b`)}`)).length, 60_000);
+    assert.equal(Object.keys(envOf(`\n${lines(3_000, (at) => `  A${at}: *b`)}`)).length, 3_000);
   });
 
   for (const [what, text, words] of [

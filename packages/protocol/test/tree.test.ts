@@ -18,6 +18,7 @@ import {
   TaskKey,
   type TreeIndex,
 } from "../src/index.ts";
+import { patterned } from "./builders.ts";
 
 const key = new TaskKey(new Uint8Array(32).fill(1), `0x${"5a".repeat(32)}`);
 
@@ -31,7 +32,6 @@ function fileOf(path: string, bytes: Uint8Array, mtime = 5): SourceFile {
   };
 }
 const text = (path: string, content: string) => fileOf(path, stringToBytes(content));
-const large = (size: number) => Uint8Array.from({ length: size }, (_, index) => (index * index) % 251);
 
 async function opened(tree: SealedTree) {
   const parts = new Map<Digest, Uint8Array>();
@@ -51,7 +51,7 @@ async function opened(tree: SealedTree) {
 
 describe("a folder sealed as a tree", () => {
   it("holds every file, the small ones together in one part and a large one cut each 8 MiB", async () => {
-    const data = large(MAX_PART_BYTES + 1_000);
+    const data = patterned(MAX_PART_BYTES + 1_000);
     const tree = await sealTree(key, {
       files: [text("b", "bb"), fileOf("big", data), text("a/x", "a"), text("empty", "")],
     });
@@ -119,7 +119,7 @@ describe("a folder sealed as a tree", () => {
   });
 
   it("fails if a large file is rewritten while it is sent", async () => {
-    const file = { ...fileOf("a", large(MAX_PART_BYTES + 1)), isRewritten: async () => true };
+    const file = { ...fileOf("a", patterned(MAX_PART_BYTES + 1)), isRewritten: async () => true };
     await assert.rejects(sealTree(key, { files: [file] }), { code: "INPUT_CHANGED" });
   });
 

@@ -83,7 +83,7 @@ describe("a node's key", () => {
         assert.equal(addressOfPublicKey(registryPublicKey(account.publicKey)), account.address);
         assert.equal(addressOfPublicKey(compressedPublicKey(account.publicKey)), account.address);
       }),
-      { numRuns: 20 },
+      { seed: 22, numRuns: 20 },
     );
   });
 });

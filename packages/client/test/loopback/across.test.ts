@@ -21,9 +21,9 @@ import {
 import { createNodeLinks } from "@dekuper/client/node";
 import { DekuperError, type LeaseRef, parseTaskFile, type RunStatus } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
-import { startTestChain } from "./chain.ts";
-import { startProvider } from "./fake-provider.ts";
-import { memoryCheckpoints, memoryRuns } from "./memory-stores.ts";
+import { startTestChain } from "../chain.ts";
+import { connectTo, startProvider } from "../fake-provider.ts";
+import { memoryCheckpoints, memoryRuns } from "../memory-stores.ts";
 
 const running: RunStatus = { phase: "running", attempt: 1, workers: ["running", "running"] };
 
@@ -39,6 +39,7 @@ const providers = [
 const [ada, bea, cleo] = providers;
 const links = createNodeLinks({ network: chain.network, key, directory: market.directory });
 after(() => Promise.all([links.stop(), ...providers.map((provider) => provider.stop())]));
+await connectTo(links, providers);
 
 describe("a run at several providers", () => {
   const prepare = (more: string, salt?: Hex) =>

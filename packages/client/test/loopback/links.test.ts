@@ -21,17 +21,17 @@ import {
 } from "@dekuper/protocol";
 import { tcp } from "@libp2p/tcp";
 import type { Address, Hex } from "viem";
-import { sendParts } from "../src/data/send.ts";
-import type { TransportFactory } from "../src/peer/libp2p.ts";
-import { aNetwork, aSpec } from "./builders.ts";
-import { startFakeNode } from "./fake-node.ts";
-import { startFakePartServer } from "./fake-part-server.ts";
+import { patterned } from "../../../protocol/test/builders.ts";
+import { sendParts } from "../../src/data/send.ts";
+import type { TransportFactory } from "../../src/peer/libp2p.ts";
+import { aNetwork, aSpec } from "../builders.ts";
+import { startFakeNode } from "../fake-node.ts";
+import { startFakePartServer } from "../fake-part-server.ts";
 
 const network = aNetwork();
 const operator = newSpendingKey();
 const consumer = newSpendingKey();
 const taskId: Hex = `0x${"12".repeat(32)}`;
-const bytes = (size: number) => Uint8Array.from({ length: size }, (_, index) => index % 251);
 
 /** A registry that knows one node. */
 function directoryOf(multiaddrs: readonly string[], { account } = operator): NodeDirectory {
@@ -56,7 +56,7 @@ async function read(pieces: AsyncIterable<LogPiece>): Promise<LogPiece[]> {
 
 /** A part that counts how often it is read. */
 function aPart(size: number, seed = 0) {
-  const part = bytes(size).map((byte) => byte ^ seed);
+  const part = patterned(size).map((byte) => byte ^ seed);
   const counted = { sealed: 0 };
   const seal = async () => {
     counted.sealed++;
@@ -116,7 +116,7 @@ describe("links to a node over libp2p", () => {
     node.parts.set(name, part);
     node.cuts.push(100_000);
     deepEqual(await links.get(address, name), part);
-    node.parts.set(name, bytes(9));
+    node.parts.set(name, patterned(9));
     await rejects(links.get(address, name), { code: "BLOB_CORRUPT" });
   });
 
@@ -136,17 +136,26 @@ describe("links to a node over libp2p", () => {
   });
 
   it("follows a log across cuts and over a gap, until it has ended", async () => {
-    node.log.bytes = bytes(3_000);
+    node.log.bytes = patterned(3_000);
     node.log.gap = [2_000, 2_500];
     node.cuts.push(1_000);
-    setTimeout(() => {
-      node.log.bytes = bytes(5_000);
-      node.log.isEnded = true;
-    }, 200);
-    const log = await read(links.logs(address, { taskId, index: 0, rank: 0, offset: 10, follow: true }));
+    async function* growing(): AsyncGenerator<LogPiece> {
+      for await (const piece of links.logs(address, {
+        taskId,
+        index: 0,
+        rank: 0,
+        offset: 10,
+        follow: true,
+      })) {
+        if (piece.offset + piece.bytes.length === 3_000)
+          Object.assign(node.log, { bytes: patterned(5_000), isEnded: true });
+        yield piece;
+      }
+    }
+    const log = await read(growing());
     deepEqual(log, [
-      { offset: 10, bytes: bytes(5_000).subarray(10, 2_000) },
-      { offset: 2_500, bytes: bytes(5_000).subarray(2_500) },
+      { offset: 10, bytes: patterned(5_000).subarray(10, 2_000) },
+      { offset: 2_500, bytes: patterned(5_000).subarray(2_500) },
     ]);
   });
 
@@ -176,9 +185,9 @@ describe("links to a node over libp2p", () => {
   it("hears which nodes are alive, and how many GPUs they have free", async () => {
     equal(links.presence().size, 0);
     for (let seq = 0; links.presence().size === 0; seq++) {
-      ok(seq < 100, "no heartbeat arrived");
+      ok(seq < 1_000, "no heartbeat arrived");
       await node.sendHeartbeat(seq);
-      await sleep(300);
+      await sleep(100);
     }
     equal(links.presence().get(address)?.heartbeat.freeGpus, 3);
   });

@@ -3,8 +3,8 @@ import { after, describe, it } from "node:test";
 import { createMarket, publicClientOf } from "@dekuper/client";
 import { taskIdOf, worth } from "@dekuper/protocol";
 import { type Address, bytesToHex, createWalletClient, custom, type Hex, http } from "viem";
-import { startTestChain } from "./chain.ts";
-import { anOffer, registerNode } from "./operator.ts";
+import { startTestChain } from "../chain.ts";
+import { anOffer, registerNode } from "../operator.ts";
 
 const DOLLAR = 1_000_000n;
 

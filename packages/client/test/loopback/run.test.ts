@@ -27,10 +27,10 @@ import {
   TaskKey,
 } from "@dekuper/protocol";
 import { hexToBytes, stringToBytes } from "viem";
-import { aRun } from "./builders.ts";
-import { startTestChain } from "./chain.ts";
-import { startProvider } from "./fake-provider.ts";
-import { memoryRuns } from "./memory-stores.ts";
+import { aRun } from "../builders.ts";
+import { startTestChain } from "../chain.ts";
+import { connectTo, startProvider } from "../fake-provider.ts";
+import { memoryRuns } from "../memory-stores.ts";
 
 const chain = await startTestChain();
 after(() => chain.stop());
@@ -39,6 +39,7 @@ const cheap = await startProvider(chain, "Cheap", 1_000_000n);
 const dear = await startProvider(chain, "Dear", 3_000_000n);
 const links = createNodeLinks({ network: chain.network, key, directory: market.directory });
 after(() => Promise.all([links.stop(), cheap.stop(), dear.stop()]));
+await connectTo(links, [cheap, dear]);
 
 describe("a run, from the search for a node to its result", () => {
   const waiting: RunStatus = { phase: "waiting", attempt: 0, workers: ["pending"] };
@@ -178,15 +179,17 @@ describe("a run, from the search for a node to its result", () => {
     const { offers } = await findOffers({ market, links, task });
     await chain.control.setAutomine(false);
     const createTask: typeof market.createTask = async (...order) => {
-      const sending = market.createTask(...order);
-      setTimeout(
-        () => void chain.control.setAutomine(true).then(() => chain.control.mine({ blocks: 1 })),
-        1_500,
-      );
-      sending.catch(() => undefined);
+      market.createTask(...order).catch(() => undefined);
       throw new DekuperError("TRANSACTION_REVERTED", "The chain refuses to order the task: already known.");
     };
-    const run = await start(task, { market: { ...market, createTask }, offers });
+    /** Mines the order only after the client has looked for it in vain. */
+    const readTask: typeof market.task = async (taskId) => {
+      const found = await market.task(taskId);
+      await chain.control.setAutomine(true);
+      await chain.control.mine({ blocks: 1 });
+      return found;
+    };
+    const run = await start(task, { market: { ...market, createTask, task: readTask }, offers });
     equal(providersOf(run), "Cheap");
     equal((await market.lease(run.taskId))?.node, cheap.operator.address);
   });

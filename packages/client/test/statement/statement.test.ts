@@ -49,7 +49,7 @@ describe("an account's statement", () => {
             if ("taskId" in line) equal(line.amount, worth(line.ratePerHour, line.from, line.until));
         }
       }),
-      { numRuns: 300 },
+      { seed: 22, numRuns: 300 },
     );
   });
 
@@ -65,7 +65,7 @@ describe("an account's statement", () => {
         equal(after.closing, whole.closing);
         deepEqual([...before.lines, ...after.lines], whole.lines);
       }),
-      { numRuns: 100 },
+      { seed: 22, numRuns: 100 },
     );
   });
 
