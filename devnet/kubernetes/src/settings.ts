@@ -1,7 +1,9 @@
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
-import type { Distribution } from "./build/distribution.ts";
 import { systemErrorCode } from "./errors.ts";
 import type { ClusterAddresses } from "./network/addresses.ts";
+
+/** Where Kubernetes comes from: stock packages of conda-forge, or the newest version built from source. */
+export type Distribution = "conda" | "source";
 
 /** GPUs that the node advertises without having them. */
 export interface SimulatedGpus {

@@ -1,8 +1,6 @@
 import { KubernetesError } from "../errors.ts";
+import type { Distribution } from "../settings.ts";
 import { findConda } from "./conda.ts";
-
-/** Where Kubernetes comes from: stock packages of conda-forge, or the newest version built from source. */
-export type Distribution = "conda" | "source";
 
 export interface DistributionWish {
   /** Default: `DEKUPER_KUBERNETES`, else `conda` on x86-64 if micromamba, mamba or conda is on the PATH, else `source`. */
