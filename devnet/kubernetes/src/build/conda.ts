@@ -28,6 +28,9 @@ export const CONDA_PACKAGES: Readonly<Record<string, readonly string[]>> = {
 /** The fastest comes first. */
 const INSTALLERS = ["micromamba", "mamba", "conda"];
 
+/** Lines of a failed installer's output that its error shows. */
+const LINES_OF_ERROR = 12;
+
 const WITHOUT_CONDA = "set DEKUPER_KUBERNETES=source to build Kubernetes with Go, which takes much longer";
 
 export interface CondaOptions extends CacheOptions {
@@ -77,7 +80,8 @@ async function install(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   const channel = ["--override-channels", "--channel", "conda-forge"];
-  const args = ["create", "--yes", "--quiet", "--no-deps", ...channel, "--prefix", prefix];
+  // With `--quiet`, micromamba does not tell why it fails.
+  const args = ["create", "--yes", "--no-deps", ...channel, "--prefix", prefix];
   await runCommand(conda, [...args, ...Object.keys(CONDA_PACKAGES)], { env, signal, endsWithUs: true });
   for (const program of programsIn(prefix)) accessSync(program, constants.X_OK);
   // Only runc needs a library of the environment.
@@ -90,7 +94,8 @@ function programsIn(prefix: string): string[] {
 
 function installFailed(conda: string, cause: unknown): KubernetesError {
   const said = cause instanceof KubernetesError ? cause.details.said : undefined;
-  const why = said || (cause instanceof Error ? cause.message : String(cause));
+  const text = String(said || (cause instanceof Error ? cause.message : cause));
+  const why = text.split("\n").slice(-LINES_OF_ERROR).join("\n");
   const name = basename(conda);
   return new KubernetesError("CONDA_FAILED", `${name} did not install Kubernetes from conda-forge: ${why}`, {
     cause,
