@@ -11,6 +11,8 @@ export interface BinaryRecipe {
   /** Assignments by the linker, as `path.Name=value`. */
   variables: string[];
   cgo: boolean;
+  /** Whether to compile without inlining and debug data, for a program that computes little. Default: false. */
+  compilesFast?: boolean;
   /** Names of the built program. All names after the first are links to it. */
   programs: string[];
   links: string[];
@@ -22,7 +24,7 @@ const CLIENT_VERSION = "k8s.io/client-go/pkg/version";
 const CONTAINERD = "github.com/containerd/containerd/v2";
 const CNI = "github.com/containernetworking/plugins/plugins";
 
-/** Every distribution builds containerd. */
+/** Every distribution builds containerd, and the first start waits for it. */
 export const CONTAINERD_RECIPE: BinaryRecipe = {
   name: "containerd",
   moduleDir: join(BINARIES, "runtime", "containerd"),
@@ -31,7 +33,8 @@ export const CONTAINERD_RECIPE: BinaryRecipe = {
     `${CONTAINERD}/cmd/containerd-shim-runc-v2`,
     `${CONTAINERD}/cmd/ctr`,
   ],
-  tags: "no_btrfs no_zfs no_devmapper",
+  tags: "no_btrfs no_zfs no_devmapper no_tracing nri_no_wasm",
+  compilesFast: true,
   variables: [`${CONTAINERD}/version.Version=v2.4.2`],
   cgo: false,
   programs: ["containerd", "containerd-shim-runc-v2", "ctr"],
@@ -85,11 +88,18 @@ export const BINARY_RECIPES: readonly BinaryRecipe[] = [
   },
 ];
 
+/** The standard library keeps the usual flags, so that all recipes share it in Go's cache. */
+const FAST = ["-gcflags=all=-l -dwarf=false", "-gcflags=std="];
+
+function compilerArguments({ tags, compilesFast }: BinaryRecipe): string[] {
+  return [...(tags ? ["-tags", tags] : []), ...(compilesFast ? FAST : [])];
+}
+
 /** Arguments of `go list` that print each package of a recipe with its module's version and whether it must be compiled. */
-export function listArguments({ tags, packages }: BinaryRecipe): string[] {
+export function listArguments(recipe: BinaryRecipe): string[] {
   const format = "{{.ImportPath}} {{with .Module}}{{.Version}}{{end}} {{.Stale}}";
-  const tagArguments = tags ? ["-tags", tags] : [];
-  return ["list", "-mod=readonly", "-trimpath", ...tagArguments, "-deps", "-f", format, ...packages];
+  const flags = ["-mod=readonly", "-trimpath", ...compilerArguments(recipe)];
+  return ["list", ...flags, "-deps", "-f", format, ...recipe.packages];
 }
 
 /** Arguments of `go build` that build a recipe into `output`. They change neither go.mod nor go.sum. */
@@ -100,7 +110,7 @@ export function buildArguments(recipe: BinaryRecipe, output: string): string[] {
     "-mod=readonly",
     "-trimpath",
     "-buildvcs=false",
-    ...(recipe.tags ? ["-tags", recipe.tags] : []),
+    ...compilerArguments(recipe),
     "-ldflags",
     ["-s", "-w", ...recipe.variables.map((variable) => `-X ${variable}`)].join(" "),
     "-o",

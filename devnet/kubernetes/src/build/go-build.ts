@@ -96,6 +96,7 @@ async function runGo(
         ...process.env,
         CGO_ENABLED: recipe.cgo ? "1" : "0",
         GOFLAGS: "",
+        ...(recipe.compilesFast && { GOGC: "400" }), // the compiler collects its own garbage less often
         GOWORK: "off",
         GOTMPDIR: scratch,
       },
