@@ -69,11 +69,15 @@ export async function waitForPods(cluster: RunningCluster, namespace: string): P
   await kubectl(cluster, args);
 }
 
-export const namespaceObject = (name: string): unknown => ({
-  apiVersion: "v1",
-  kind: "Namespace",
-  metadata: { name, labels: { "pod-security.kubernetes.io/enforce": "restricted" } },
-});
+/** A namespace with the account of its pods. Kubernetes adds the account `default` only after a while. */
+export const namespaceObjects = (name: string): unknown[] => [
+  {
+    apiVersion: "v1",
+    kind: "Namespace",
+    metadata: { name, labels: { "pod-security.kubernetes.io/enforce": "restricted" } },
+  },
+  { apiVersion: "v1", kind: "ServiceAccount", metadata: { name: "run", namespace: name } },
+];
 
 export interface PodOptions {
   namespace: string;
@@ -95,6 +99,7 @@ export function podObject({ namespace, name, script, gpus }: PodOptions): unknow
       hostname: name,
       subdomain: "members",
       hostUsers: false,
+      serviceAccountName: "run",
       automountServiceAccountToken: false,
       restartPolicy: "Never",
       terminationGracePeriodSeconds: 1,

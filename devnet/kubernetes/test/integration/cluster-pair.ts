@@ -10,7 +10,10 @@ import { makeTestFolder } from "./test-folder.ts";
 
 export type ClusterPair = Awaited<ReturnType<typeof startPair>>;
 
-/** Starts two clusters side by side, like those of two providers on one machine. Removes them after the file's tests. */
+/**
+ * Starts two clusters side by side, like those of two providers on one machine. The second has a link to the Internet.
+ * Removes them after the file's tests.
+ */
 export async function startPair() {
   const folder = makeTestFolder();
   const stateDirs = [join(folder, "node-1"), join(folder, "node-2")];
@@ -19,9 +22,9 @@ export async function startPair() {
     rmSync(folder, { recursive: true, force: true });
   };
   after(stop);
-  const start = (name: string) =>
-    startCluster({ name, cacheDir, images: ["busybox"], stateDir: join(folder, name) });
-  const [first, second] = await Promise.all([start("node-1"), start("node-2")]);
+  const start = (name: string, internet: boolean) =>
+    startCluster({ name, internet, cacheDir, images: ["busybox"], stateDir: join(folder, name) });
+  const [first, second] = await Promise.all([start("node-1", false), start("node-2", true)]);
   return { first, second, stateDirs, stop };
 }
 

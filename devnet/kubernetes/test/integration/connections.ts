@@ -1,14 +1,15 @@
 import assert from "node:assert/strict";
-import { before, describe, it } from "node:test";
+import { describe, it } from "node:test";
 import type { RunningCluster } from "../../src/index.ts";
 import { clusterLayout } from "../../src/layout.ts";
 import { inNamespace } from "../../src/network/network.ts";
 import { POD_CONNECTION_RATE } from "../../src/network/ruleset.ts";
+import { eventually } from "../processes.ts";
 import { execute, kubectl } from "./cluster-fixture.ts";
 import type { ClusterPair } from "./cluster-pair.ts";
 import { PodNetwork } from "./pod-network.ts";
 import { probe } from "./probe.ts";
-import { startTenants, tenantAt } from "./tenants.ts";
+import { tenantAt } from "./tenants.ts";
 
 const PORT = 7100;
 const ATTEMPTS = 5000;
@@ -47,22 +48,25 @@ async function inClusterNetwork(cluster: RunningCluster, script: string): Promis
 /** Even with every capability in its own network, a pod cannot forge addresses or flood others. */
 export function describeConnections(pair: ClusterPair): void {
   describe("a pod with root rights in its network", () => {
-    before(() => startTenants(pair));
-
     it("opens connections at a capped rate, and its neighbours do not notice", async () => {
       const [from, to] = await Promise.all(
         ["a-1", "a-2"].map((pod) => PodNetwork.of(pair.first, "tenant-a", pod)),
       );
       assert.ok(from && to);
+      const neighbour = await tenantAt(pair.first, "tenant-b", "b-2");
+      const findsName = async (): Promise<boolean> => {
+        const name = "nslookup b-2.members.tenant-b.svc.cluster.local";
+        return (await execute(pair.first, "tenant-b", "b-1", name)).includes(neighbour.host);
+      };
+      await eventually("the neighbour's name", findsName);
       const server = await to.serve(ACCEPT_ALL);
       try {
-        const storm = from.runScript(openWithoutEnd(to.address));
-        const neighbour = await tenantAt(pair.first, "tenant-b", "b-2");
-        for (let round = 0; round < 5; round++) {
+        let isOver = false;
+        const storm = from.runScript(openWithoutEnd(to.address)).finally(() => (isOver = true));
+        while (!isOver) {
           const answers = await probe(pair.first, "tenant-b", "b-1", [neighbour]);
           assert.deepEqual(Object.values(answers), ["open"]);
-          const name = "nslookup b-2.members.tenant-b.svc.cluster.local";
-          assert.ok((await execute(pair.first, "tenant-b", "b-1", name)).includes(neighbour.host));
+          assert.ok(await findsName());
           await kubectl(pair.first, ["get", "node", pair.first.name]);
         }
         const { open, seconds } = JSON.parse(await storm) as { open: number; seconds: number };

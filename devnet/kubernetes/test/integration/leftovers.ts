@@ -57,9 +57,12 @@ export type MachineState = Readonly<Record<string, string>>;
 
 /** How the machine is; undefined while a cluster runs that has it changed for its own sake. */
 export function machineState(): MachineState | undefined {
-  if (Object.keys(readMachine().clusters).length > 0) return undefined;
+  const hasClusters = (): boolean => Object.keys(readMachine().clusters).length > 0;
+  if (hasClusters()) return undefined;
   const netns = readFileSync("/proc/self/mountinfo", "utf8").includes(` ${NETNS_DIR} `);
-  return { ...readSysctls(), [NETNS_DIR]: netns ? "mounted" : "not mounted" };
+  const state = { ...readSysctls(), [NETNS_DIR]: netns ? "mounted" : "not mounted" };
+  // Another suite may have begun to start a cluster meanwhile.
+  return hasClusters() ? undefined : state;
 }
 
 /** What differs from before. Nothing can be said while other clusters run, or when they did before. */

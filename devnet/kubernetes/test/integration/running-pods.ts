@@ -1,37 +1,18 @@
 import assert from "node:assert/strict";
-import { before, describe, it } from "node:test";
+import { describe, it } from "node:test";
 import { eventually } from "../processes.ts";
-import {
-  apply,
-  execute,
-  headlessService,
-  namespaceObject,
-  podObject,
-  waitForPods,
-} from "./cluster-fixture.ts";
+import { execute } from "./cluster-fixture.ts";
 import type { ClusterPair } from "./cluster-pair.ts";
-
-const NAMESPACE = "pods";
 
 /** What a task may count on. */
 export function describePods(pair: ClusterPair): void {
-  describe("a pod", () => {
-    before(async () => {
-      await apply(
-        pair.first,
-        namespaceObject(NAMESPACE),
-        headlessService(NAMESPACE),
-        ...["one", "two"].map((name) => podObject({ namespace: NAMESPACE, name, script: "exec sleep 3600" })),
-      );
-      await waitForPods(pair.first, NAMESPACE);
-    });
-
+  describe("a pod", { concurrency: true }, () => {
     const inPod = (name: string, script: string): Promise<string> =>
-      execute(pair.first, NAMESPACE, name, script);
+      execute(pair.first, "tenant-a", name, script);
 
     it("has users of its own, which no other pod and no process of the host has", async () => {
       const ranges = await Promise.all(
-        ["one", "two"].map(async (name) => (await inPod(name, "cat /proc/self/uid_map")).trim().split(/\s+/)),
+        ["a-1", "a-2"].map(async (name) => (await inPod(name, "cat /proc/self/uid_map")).trim().split(/\s+/)),
       );
       for (const [inside, outside, length] of ranges) {
         assert.equal(inside, "0");
@@ -42,23 +23,23 @@ export function describePods(pair: ClusterPair): void {
     });
 
     it("finds the pods of its namespace by name", async () => {
-      const address = (await inPod("two", "hostname -i")).trim();
-      await eventually("two's name", async () => {
-        const answer = await inPod("one", `nslookup two.members.${NAMESPACE}.svc.cluster.local`);
+      const address = (await inPod("a-2", "hostname -i")).trim();
+      await eventually("its name", async () => {
+        const answer = await inPod("a-1", "nslookup a-2.members.tenant-a.svc.cluster.local");
         return answer.includes(`Address: ${address}`);
       });
     });
 
     it("finds no name beyond the cluster", async () => {
-      const answer = await inPod("one", "nslookup example.org 2>&1; echo exit $?");
+      const answer = await inPod("a-1", "nslookup example.org 2>&1; echo exit $?");
       assert.match(answer, /can't find example\.org/);
       assert.match(answer, /exit 1/);
     });
 
     it("sees no credential and no socket of the cluster", async () => {
-      const sockets = await inPod("one", "find / -xdev -type s 2>/dev/null; tail -n +2 /proc/net/unix; true");
+      const sockets = await inPod("a-1", "find / -xdev -type s 2>/dev/null; tail -n +2 /proc/net/unix; true");
       assert.equal(sockets, "");
-      assert.equal(await inPod("one", "ls /var/run/secrets 2>/dev/null; true"), "");
+      assert.equal(await inPod("a-1", "ls /var/run/secrets 2>/dev/null; true"), "");
     });
   });
 }

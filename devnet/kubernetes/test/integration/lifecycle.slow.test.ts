@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { clusterStatus, type RunningCluster, startCluster, stopCluster } from "../../src/index.ts";
 import { clusterLayout } from "../../src/layout.ts";
-import { runCommand } from "../../src/machine/command.ts";
 import { lockHolder } from "../../src/machine/file-lock.ts";
 import { signalProcess } from "../../src/machine/processes.ts";
 import { clusterProcesses } from "../../src/sweep.ts";
@@ -20,12 +19,11 @@ import {
   getNode,
   getPod,
   kubectl,
-  namespaceObject,
+  namespaceObjects,
   podObject,
   waitForPods,
 } from "./cluster-fixture.ts";
 import { leftoversOf, machineChanges, machineState } from "./leftovers.ts";
-import { HostListener, probe } from "./probe.ts";
 import { makeTestFolder } from "./test-folder.ts";
 
 const folder = makeTestFolder();
@@ -57,17 +55,6 @@ async function occupyPorts(): Promise<Server[]> {
   return servers;
 }
 
-const outsidePolicy = (namespace: string, port: number): unknown => ({
-  apiVersion: "networking.k8s.io/v1",
-  kind: "NetworkPolicy",
-  metadata: { name: "outside", namespace },
-  spec: {
-    podSelector: {},
-    policyTypes: ["Egress"],
-    egress: [{ to: [{ ipBlock: { cidr: "0.0.0.0/0", except: ["10.0.0.0/8"] } }], ports: [{ port }] }],
-  },
-});
-
 // In the order of a cluster's life: each test goes on where the one before it ended.
 describe("the life of one cluster", () => {
   let cluster: RunningCluster;
@@ -84,7 +71,7 @@ describe("the life of one cluster", () => {
   const runCounter = async (): Promise<void> => {
     await apply(
       cluster,
-      namespaceObject(NAMESPACE),
+      ...namespaceObjects(NAMESPACE),
       podObject({ namespace: NAMESPACE, name: "counter", script: COUNT, gpus: 1 }),
     );
     await waitForPods(cluster, NAMESPACE);
@@ -115,28 +102,6 @@ describe("the life of one cluster", () => {
     });
     assert.equal(lockHolder(layout.supervisorLock)?.pid, holder);
     await runCounter();
-  });
-
-  it("lets a pod reach the Internet where a policy says so, and no other pod", async () => {
-    const site = "93.184.215.14"; // the machine has this address for a moment: nothing leaves it
-    const host = new HostListener();
-    await host.start();
-    await runCommand("ip", ["address", "add", `${site}/32`, "dev", "lo"]);
-    try {
-      const namespace = "travel";
-      const guest = podObject({ namespace, name: "guest", script: "exec sleep 3600" });
-      await apply(cluster, namespaceObject(namespace), outsidePolicy(namespace, host.port), guest);
-      await waitForPods(cluster, namespace);
-      const targets = [{ what: "site", host: site, port: host.port }];
-      await eventually("the way out", async () => {
-        return Object.values(await probe(cluster, namespace, "guest", targets))[0] === "open";
-      });
-      assert.notEqual(Object.values(await probe(cluster, NAMESPACE, "counter", targets))[0], "open");
-      await kubectl(cluster, ["delete", "namespace", namespace]);
-    } finally {
-      await runCommand("ip", ["address", "delete", `${site}/32`, "dev", "lo"]);
-      await host.stop();
-    }
   });
 
   for (const killed of [
