@@ -7,7 +7,14 @@ import type { Address, Hex } from "viem";
 import { readJson } from "../../../../cli/src/node/status.ts";
 import type { LocalProvider, StartedNetwork } from "../state.ts";
 import type { ClusterPod } from "./pod.ts";
-import type { TimelineMs } from "./run.ts";
+
+/** Milliseconds since the order was mined. */
+export interface TimelineMs {
+  created: number;
+  running: number;
+  completed: number;
+  fetched: number;
+}
 
 /** One transaction of the task's life. Gas as a decimal string. */
 export interface DemoTransaction {

@@ -23,19 +23,11 @@ import { repositoryRoot } from "../deploy.ts";
 import type { Progress } from "../progress.ts";
 import type { NetworkState } from "../state.ts";
 import { podOf } from "./pod.ts";
-import { type DemoResult, demoResult, providerOf } from "./result.ts";
+import { type DemoResult, demoResult, providerOf, type TimelineMs } from "./result.ts";
 
 /** The sample tasks in `examples/`. */
 export const samples = { train: "train-ddp", hello: "hello" } as const;
 export type Sample = keyof typeof samples;
-
-/** Milliseconds since the order was mined. */
-export interface TimelineMs {
-  created: number;
-  running: number;
-  completed: number;
-  fetched: number;
-}
 
 /** Runs one task on a running local network as a consumer does, and brings its result into a new temporary folder. */
 export async function runDemo(
