@@ -8,25 +8,19 @@
  * DEKUPER_FEE_BPS (default: 100) is the fee in hundredths of a percent.
  */
 import { randomUUID } from "node:crypto";
-import { globSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { type Deployment, deploymentSchema, TOKEN_DECIMALS } from "@dekuper/protocol";
 import { listTransactions } from "@nomicfoundation/ignition-core";
 import hre from "hardhat";
+import { areContractsCompiled } from "../devnet/market/src/artifacts.ts";
 import { marketModule } from "../ignition/modules/Market.ts";
 
 const { DEKUPER_TOKEN: token, DEKUPER_FEE_RECIPIENT: feeRecipient, DEKUPER_FEE_BPS: feeBps } = process.env;
 
 /** Compiles if a source is newer than its artifact. Several deployments at a time must not all write the compiler's cache. */
 async function build(): Promise<void> {
-  const changedAt = (path: string) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
-  const { root, artifacts } = hre.config.paths;
-  const isBuilt = globSync("contracts/{*,test/DemoDollar}.sol", { cwd: root }).every((source) => {
-    const name = source.replace(/^.*\/|\.sol$/g, "");
-    return changedAt(join(artifacts, source, `${name}.json`)) > changedAt(join(root, source));
-  });
-  if (isBuilt) return;
+  if (areContractsCompiled(hre.config.paths.root)) return;
   const log = console.log;
   // The compiler's messages go to stderr: stdout is for the result.
   console.log = console.error;

@@ -1,10 +1,13 @@
 import { type ExecFileOptions, execFile } from "node:child_process";
+import { readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { DekuperError, type Deployment, deploymentSchema } from "@dekuper/protocol";
-import type { Hex } from "viem";
+import { DekuperError, type Deployment, deploymentSchema, taskRegistryAbi } from "@dekuper/protocol";
+import { BaseError, createWalletClient, getAddress, type Hex, http, publicActions } from "viem";
+import { privateKeyToAccount } from "viem/accounts";
+import { areContractsCompiled, artifactOf } from "./artifacts.ts";
 
 /** The repository's root: the local network runs from a checkout. */
 export const repositoryRoot = join(dirname(fileURLToPath(import.meta.url)), "..", "..", "..");
@@ -12,23 +15,58 @@ export const repositoryRoot = join(dirname(fileURLToPath(import.meta.url)), ".."
 /** Maximum output of a child process. */
 const MOST_OUTPUT = 2 ** 26;
 
-/** Deploys the market with a demo token, through the same Ignition module as in production. */
+/** The fee of a local market, in hundredths of a percent. */
+const FEE_BPS = 100;
+
+/**
+ * Deploys the market with a demo token, as `ignition/modules/Market.ts` does. It sends the two transactions itself, because
+ * Hardhat takes seconds to start.
+ */
 export async function deployMarket(options: {
   rpcUrl: string;
   deployerKey: Hex;
   signal?: AbortSignal | undefined;
 }): Promise<Deployment> {
   const { rpcUrl, deployerKey, signal } = options;
-  const manifest = createRequire(import.meta.url).resolve("hardhat/package.json");
-  const hardhat = join(dirname(manifest), "dist", "src", "cli.js");
-  const args = [hardhat, "run", "--no-compile", "scripts/deploy.ts", "--network", "external"];
-  const env = {
-    DEKUPER_RPC_URL: rpcUrl,
-    DEKUPER_DEPLOYER_KEY: deployerKey,
-    HARDHAT_DISABLE_TELEMETRY_PROMPT: "true",
+  if (!areContractsCompiled(repositoryRoot)) await compileContracts(signal);
+  const account = privateKeyToAccount(deployerKey);
+  const transport = http(rpcUrl, { timeout: 60_000 });
+  const client = createWalletClient({ account, transport, pollingInterval: 50 }).extend(publicActions);
+  const deploy = async (source: string, args: readonly unknown[]) => {
+    signal?.throwIfAborted();
+    const { abi, bytecode } = JSON.parse(await readFile(artifactOf(repositoryRoot, source), "utf8"));
+    const hash = await client.deployContract({ abi, bytecode, args, chain: null });
+    const { contractAddress, status, blockNumber, blockHash } = await client.waitForTransactionReceipt({
+      hash,
+    });
+    if (!contractAddress || status !== "success") throw new Error(`${source} reverted in ${hash}.`);
+    return { address: getAddress(contractAddress), blockNumber, blockHash };
   };
-  const output = await runNode("The contracts could not be deployed", args, { env, signal });
-  return deploymentSchema.parse(JSON.parse(output.trimEnd().split("\n").at(-1) ?? ""));
+  try {
+    const token = await deploy("contracts/test/DemoDollar.sol", []);
+    const tasks = await deploy("contracts/TaskRegistry.sol", [token.address, account.address, FEE_BPS]);
+    const registry = { address: tasks.address, abi: taskRegistryAbi } as const;
+    return deploymentSchema.parse({
+      chainId: await client.getChainId(),
+      nodeRegistry: await client.readContract({ ...registry, functionName: "nodes" }),
+      taskRegistry: tasks.address,
+      paymentEscrow: await client.readContract({ ...registry, functionName: "escrow" }),
+      token: token.address,
+      deploymentBlock: Number(tasks.blockNumber),
+      deploymentBlockHash: tasks.blockHash,
+    });
+  } catch (cause) {
+    signal?.throwIfAborted();
+    const why = cause instanceof BaseError ? cause.details || cause.shortMessage : String(cause);
+    throw new DekuperError("COMPONENT_FAILED", `The contracts could not be deployed: ${why}`, { cause });
+  }
+}
+
+async function compileContracts(signal: AbortSignal | undefined): Promise<void> {
+  const manifest = createRequire(import.meta.url).resolve("hardhat/package.json");
+  const args = [join(dirname(manifest), "dist", "src", "cli.js"), "build", "--no-tests"];
+  const env = { HARDHAT_DISABLE_TELEMETRY_PROMPT: "true" };
+  await runNode("The contracts could not be compiled", args, { env, signal });
 }
 
 /** Runs a script of Node to its end, and returns its stdout. Throws `COMPONENT_FAILED` with its last lines. */

@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { utimesSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { createMarket, publicClientOf } from "@dekuper/client";
+import { taskRegistryAbi } from "@dekuper/protocol";
+import type { LocalProcess } from "../../../cli/src/processes.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { areContractsCompiled } from "../src/artifacts.ts";
+import { DEV_DEPLOYER, startChain } from "../src/chain.ts";
+import { deployMarket } from "../src/deploy.ts";
+import { stopProcess } from "../src/processes.ts";
+import { freshAccount } from "../src/state.ts";
+
+describe("the deployment of a local market", () => {
+  const logFile = join(scratchFolder(), "chain.log");
+  const started: LocalProcess[] = [];
+  let rpcUrl: string;
+  before(async () => {
+    ({ rpcUrl } = await startChain({ logFile, onStarted: (chain) => started.push(chain) }));
+  });
+  after(() => Promise.all(started.map((chain) => stopProcess(chain))));
+
+  it("passes a client's check, and pays a fee of 1 % to the deployer", async () => {
+    const deployment = await deployMarket({ rpcUrl, deployerKey: DEV_DEPLOYER.privateKey });
+    const network = { name: "local", local: true, rpcUrls: [rpcUrl], deployment, images: {} };
+    await createMarket({ network }).check();
+    const read = (functionName: "feeBps" | "feeRecipient") =>
+      publicClientOf(network).readContract({
+        address: deployment.taskRegistry,
+        abi: taskRegistryAbi,
+        functionName,
+      });
+    assert.deepEqual([Number(await read("feeBps")), await read("feeRecipient")], [100, DEV_DEPLOYER.address]);
+  });
+
+  it("gives the chain's reason if the deployer has no coin", async () => {
+    await assert.rejects(deployMarket({ rpcUrl, deployerKey: freshAccount().privateKey }), {
+      code: "COMPONENT_FAILED",
+      message: /could not be deployed: .*(funds|gas)/i,
+    });
+  });
+});
+
+describe("the contracts", () => {
+  it("count as compiled only while each artifact is newer than its source", () => {
+    const [source, artifact] = ["contracts/A.sol", "artifacts/contracts/A.sol/A.json"];
+    assert.equal(areContractsCompiled(scratchFolder({ [source]: "" })), false);
+    const root = scratchFolder({ [source]: "", [artifact]: "" });
+    utimesSync(join(root, source), 1, 1);
+    assert.equal(areContractsCompiled(root), true);
+    utimesSync(join(root, artifact), 0.5, 0.5);
+    assert.equal(areContractsCompiled(root), false);
+  });
+});
