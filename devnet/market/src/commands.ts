@@ -11,7 +11,7 @@ import { readFigures } from "../../../cli/src/output/figures.ts";
 import { printFields, printTable } from "../../../cli/src/output/table.ts";
 import { isAlive } from "../../../cli/src/processes.ts";
 import type { Answer, Handler } from "../../../cli/src/run.ts";
-import { startDapp } from "./dapp.ts";
+import { besideDappBuild, startDapp } from "./dapp.ts";
 import { printDemo } from "./demo/page.ts";
 import { runDemo, type Sample, samples } from "./demo/run.ts";
 import { stopNetwork } from "./down.ts";
@@ -109,7 +109,7 @@ export const startUntilInterrupted: Handler<PartOptions> = async (context, _, op
   const plan = planOf(context, options, true);
   const { state, progress } = plan;
   const { signal, out } = context;
-  await startNetwork(plan); // if it finds another network there, that one must keep running
+  await besideDappBuild(plan, () => startNetwork(plan)); // if it finds another network there, that one must keep running
   try {
     const [url, result] = await Promise.all([
       startDapp(state, progress, signal),
