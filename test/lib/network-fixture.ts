@@ -1,35 +1,49 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   type Checkpoints,
+  createMarket,
   type FetchedRun,
   fetchRun,
   findOffers,
   memorySink,
+  type PreparedTask,
   placeOf,
+  type ReplaceOptions,
   type Run,
   type RunEvent,
   replaceRun,
   spendingKeyOf,
   startRun,
+  walletClientOf,
   watchRun,
   workersOf,
 } from "@dekuper/client";
 import { loadTask, readTaskFile } from "@dekuper/client/node";
 import { signalProcess } from "@dekuper/kubernetes/processes";
-import type { TaskFile } from "@dekuper/protocol";
+import { isDekuperError, type TaskFile } from "@dekuper/protocol";
 import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
+import { privateKeyToAccount } from "viem/accounts";
 import { isAlive, type LocalProcess } from "../../cli/src/processes.ts";
 import { openSession, type Session } from "../../cli/src/session.ts";
 import { rpc } from "../../devnet/market/src/chain.ts";
 import { podOf } from "../../devnet/market/src/demo/pod.ts";
 import { stopNetwork } from "../../devnet/market/src/down.ts";
+import { fundAccounts } from "../../devnet/market/src/funding.ts";
 import { noProgress } from "../../devnet/market/src/progress.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
-import { type LocalProvider, NetworkState, type StartedNetwork } from "../../devnet/market/src/state.ts";
+import {
+  freshAccount,
+  type LocalAccount,
+  type LocalProvider,
+  NetworkState,
+  type StartedNetwork,
+} from "../../devnet/market/src/state.ts";
 import { startNetwork, type UpOptions } from "../../devnet/market/src/up.ts";
 import { root } from "./run-suite.ts";
+import { until } from "./until.ts";
 
 /** The settings of a test's task. All others are small and fast. */
 export interface TaskWish {
@@ -39,7 +53,13 @@ export interface TaskWish {
   /** More fields of the task file. */
   readonly more?: Readonly<Record<string, unknown>>;
   readonly resources?: Readonly<Record<string, unknown>>;
+  /** The providers that may be hired. Default: all. */
+  readonly at?: readonly LocalProvider[] | undefined;
 }
+
+/** How long an order waits for providers that decline only for now, as on a busy machine, in milliseconds. */
+const ORDER_MS = 120_000;
+const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 
 /** A run's result in memory. */
 export interface TestResult extends FetchedRun {
@@ -48,34 +68,84 @@ export interface TestResult extends FetchedRun {
   readonly log: string;
 }
 
-/** A running local network with one consumer. */
+/** A running local network, as one consumer uses it. */
 export class NetworkFixture implements AsyncDisposable {
   readonly state: NetworkState;
   readonly record: StartedNetwork;
   readonly session: Session;
+  /** A command with this `DEKUPER_STATE` is the same consumer. */
+  readonly stateDir: string;
+  /** Shared by all consumers, because the deployer's transactions are numbered. */
+  private funding = { last: Promise.resolve() };
+  private readonly cleanUp = new AsyncDisposableStack();
+  private disposal: Promise<void> | undefined;
 
-  constructor(state: NetworkState, record: StartedNetwork, session: Session) {
+  constructor(state: NetworkState, record: StartedNetwork, session: Session, stateDir = state.dir) {
     this.state = state;
     this.record = record;
     this.session = session;
+    this.stateDir = stateDir;
   }
 
   static async open(options: Partial<UpOptions> = {}): Promise<NetworkFixture> {
     const state = new NetworkState(await mkdtemp(join(tmpdir(), "dekuper-test-")));
     const record = await startNetwork({ progress: noProgress, ...options, state });
     const key = spendingKeyOf(record.accounts.consumer.privateKey);
-    return new NetworkFixture(state, record, await openSession(record.network, key, state.dir));
+    const network = new NetworkFixture(state, record, await openSession(record.network, key, state.dir));
+    // Clusters and daemons outlive this process unless it stops them.
+    const onSignal = () => void network[Symbol.asyncDispose]().finally(() => process.exit(1));
+    for (const signal of SIGNALS) process.on(signal, onSignal);
+    network.cleanUp.defer(async () => {
+      await network.session.stop();
+      await stopNetwork(state, noProgress);
+      await rm(state.dir, { recursive: true, force: true });
+      for (const signal of SIGNALS) process.off(signal, onSignal);
+    });
+    return network;
   }
 
-  /** Runs a task of `examples/`, with some fields changed. */
-  async startExample(name: string, change: Partial<TaskFile> = {}): Promise<Run> {
-    const path = join(root, "examples", name, "task.yaml");
-    return this.order(path, { ...(await readTaskFile(path)), ...change }, this.session);
+  /** Makes an account with `deposit` in escrow, in token base units. Its wallet had 200 dollars. */
+  async account(deposit = 100_000_000n): Promise<LocalAccount> {
+    const { network, accounts } = this.record;
+    const account = freshAccount();
+    const fund = () =>
+      fundAccounts(network, accounts.deployer, [{ to: account.address, ether: "1", dollars: 200 }]);
+    this.funding.last = this.funding.last.then(fund, fund);
+    await this.funding.last;
+    const wallet = walletClientOf(network, privateKeyToAccount(account.privateKey));
+    await createMarket({ network, wallet }).deposit(deposit);
+    return account;
+  }
+
+  /**
+   * Returns the same network for a new consumer. Tests that run side by side need one each, because a node prepares one order
+   * of an account at a time. Disposing it ends only its session.
+   */
+  async consumer(deposit?: bigint): Promise<NetworkFixture> {
+    const { network } = this.record;
+    const { privateKey: burnerKey } = await this.account(deposit);
+    const stateDir = await mkdtemp(this.state.path("consumer-"));
+    await writeFile(join(stateDir, "network.json"), JSON.stringify({ ...network, burnerKey }));
+    const session = await openSession(network, spendingKeyOf(burnerKey), stateDir);
+    const consumer = new NetworkFixture(this.state, this.record, session, stateDir);
+    consumer.funding = this.funding;
+    consumer.cleanUp.defer(() => session.stop());
+    return this.cleanUp.use(consumer);
+  }
+
+  /** Runs a task of `examples/`, or of the folder with this absolute path, with some fields changed. */
+  async startExample(name: string, change: Partial<TaskFile> = {}, at?: TaskWish["at"]): Promise<Run> {
+    const path = resolve(root, "examples", name, "task.yaml");
+    return this.order(path, { ...(await readTaskFile(path)), ...change }, { at });
   }
 
   /** Starts a task file. Bare names of its `env` have their values in `env`. */
-  async startFile(path: string, env: Readonly<Record<string, string>> = {}): Promise<Run> {
-    return this.order(path, await readTaskFile(path), this.session, env);
+  async startFile(
+    path: string,
+    env: Readonly<Record<string, string>> = {},
+    at?: TaskWish["at"],
+  ): Promise<Run> {
+    return this.order(path, await readTaskFile(path), { env, at });
   }
 
   /** Hires another provider for a run of an example whose own is lost, and goes on from the newest of these checkpoints. */
@@ -86,12 +156,24 @@ export class NetworkFixture implements AsyncDisposable {
     checkpoints: Checkpoints,
     site: number,
   ): Promise<Run> {
-    const { market, links, key, runs: store, token } = this.session;
-    const path = join(root, "examples", name, "task.yaml");
+    const { market, key, token } = this.session;
+    const path = resolve(root, "examples", name, "task.yaml");
     const file = { ...(await readTaskFile(path)), ...change };
     const { salt } = run.spec;
     const task = await loadTask({ path, file, network: market.network, token, key, salt });
-    return replaceRun({ market, links, key, store, run, task, checkpoints, site });
+    return this.replace({ run, task, checkpoints, site });
+  }
+
+  /** Hires another provider for a lost one. Tries again while none answers, as `dekuper run` does. */
+  async replace(options: Omit<ReplaceOptions, "market" | "links" | "key" | "store">): Promise<Run> {
+    const { market, links, key, runs: store } = this.session;
+    for (const deadline = Date.now() + ORDER_MS; ; await sleep(1_000)) {
+      try {
+        return await replaceRun({ market, links, key, store, ...options });
+      } catch (error) {
+        if (!isDekuperError(error, "NO_NODE_FITS") || Date.now() > deadline) throw error;
+      }
+    }
   }
 
   /** Hires the cheapest provider for a small task. */
@@ -102,24 +184,35 @@ export class NetworkFixture implements AsyncDisposable {
       await writeFile(path, taskFile(wish));
       for (const [name, content] of Object.entries(wish.inputs ?? {}))
         await writeFile(join(folder, name), content);
-      return await this.order(path, await readTaskFile(path), session);
+      return await this.order(path, await readTaskFile(path), { session, at: wish.at });
     } finally {
       await rm(folder, { recursive: true, force: true });
+    }
+  }
+
+  /** Hires the cheapest of these providers for a prepared task. */
+  async hire(task: PreparedTask, at: TaskWish["at"], session = this.session): Promise<Run> {
+    const { market, links, key, runs: store } = session;
+    const others = this.record.providers.filter(({ name }) => at?.every((one) => one.name !== name));
+    const without = others.map(({ operator }) => operator.address);
+    for (const deadline = Date.now() + ORDER_MS; ; await sleep(1_000)) {
+      const { offers, declined } = await findOffers({ market, links, task, without });
+      if (offers.length > 0) return startRun({ market, links, key, store, task, offers });
+      if (!declined.some(({ isForNow }) => isForNow) || Date.now() > deadline)
+        throw new Error(`no provider takes it: ${JSON.stringify(declined)}`);
     }
   }
 
   private async order(
     path: string,
     file: TaskFile,
-    session: Session,
-    env: Readonly<Record<string, string>> = {},
+    options: Pick<TaskWish, "at"> & { session?: Session; env?: Readonly<Record<string, string>> },
   ): Promise<Run> {
-    const { market, links, key, runs: store, token } = session;
+    const { session = this.session, env = {}, at } = options;
+    const { market, links, key, token } = session;
     const runs = { market, links };
     const task = await loadTask({ path, file, network: market.network, token, key, runs, env });
-    const { offers, declined } = await findOffers({ market, links, task });
-    if (offers.length === 0) throw new Error(`no provider takes it: ${JSON.stringify(declined)}`);
-    return startRun({ market, links, key, store, task, offers });
+    return this.hire(task, at, session);
   }
 
   /** Waits for the first event that `holds`. Fails if the run ends before. */
@@ -204,13 +297,12 @@ export class NetworkFixture implements AsyncDisposable {
   async killDaemon({ name }: LocalProvider): Promise<void> {
     const { identity } = this.process(`${name} daemon`);
     signalProcess(identity.pid, "SIGKILL");
-    while (isAlive(identity)) await new Promise((resolve) => setTimeout(resolve, 10));
+    await until(`the end of the daemon of ${name}`, () => !isAlive(identity));
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.session.stop();
-    await stopNetwork(this.state, noProgress);
-    await rm(this.state.dir, { recursive: true, force: true });
+  [Symbol.asyncDispose](): Promise<void> {
+    this.disposal ??= this.cleanUp.disposeAsync();
+    return this.disposal;
   }
 }
 
@@ -220,7 +312,7 @@ function taskFile({ script, inputs = {}, more, resources }: TaskWish): string {
     name: "test",
     template: "batch",
     command: script,
-    resources: { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "5m", ...resources },
+    resources: { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "30m", ...resources },
     output: { maxSize: "8Mi" },
     inputs: Object.keys(inputs).map((from) => ({ from })),
     ...more,
