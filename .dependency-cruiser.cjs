@@ -16,9 +16,10 @@ module.exports = {
   forbidden: [
     {
       name: "no-circular",
+      comment: "also through types: put what two files share into a third one",
       severity: "error",
       from: {},
-      to: { circular: true, viaOnly: { dependencyTypesNot: ["type-only"] } },
+      to: { circular: true },
     },
     { name: "no-unresolvable", severity: "error", from: {}, to: { couldNotResolve: true } },
     only(protocol, []),
