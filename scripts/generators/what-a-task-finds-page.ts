@@ -2,6 +2,7 @@ import { readFile } from "node:fs/promises";
 import { ownVariables, taskPaths, usualVariables } from "../../oracle/src/cluster/agents/environment.ts";
 import { proxyVariables } from "../../oracle/src/cluster/agents/proxy-variables.ts";
 import type { Variable } from "../../oracle/src/cluster/agents/variable.ts";
+import { graceMiBOf, STORAGE_HEADROOM_MIB } from "../../oracle/src/cluster/objects/resources.ts";
 import type { TaskSpec } from "../../packages/protocol/src/task/spec.ts";
 import { type GeneratedFile, pageHeader, pathOf, table } from "./generated-file.ts";
 
@@ -27,7 +28,7 @@ back, so save to \`/output\` there. The log warns if the command writes into it.
 - Folders that tools fill do not come back from the working folder: ${await toolFolders()}.
 - At most \`output.maxSize\` for each worker (by default, all that fits into \`storage\`). \`${taskPaths.output}\` comes first, and small files before large ones. The result lists files that did not fit.
 - Worker 0's files are in \`output/\`, those of worker 1 in \`output/worker-1/\`, and so on.
-- The node takes a last copy of these files and of \`${taskPaths.checkpoint}\` at every end: success, failure, time limit, stop, empty balance, full disk or lack of memory. If Kubernetes evicts the pod for a full disk first, only earlier copies come back, and there may be none.
+- The node takes a last copy of these files and of \`${taskPaths.checkpoint}\` at every end: success, failure, time limit, stop, empty balance, full disk or lack of memory.
 
 ## What a new pod finds
 
@@ -51,6 +52,8 @@ A program that catches an error in the middle of a save, and closes the file, le
 ## A full disk
 
 \`df\` shows the machine's disk, and no write fails at the limit. When the task's files exceed \`storage\`, the command gets SIGTERM, and the run fails with its files and a line in the log.
+To save its work, the command may then write as much again as \`storage\`: at least ${graceMiBOf({ storageMiB: 0 })} MiB, at most ${graceMiBOf({ storageMiB: Number.MAX_SAFE_INTEGER }) / 1024} GiB. Beyond that it is killed.
+Kubernetes deletes a pod whose files get more than ${STORAGE_HEADROOM_MIB / 1024} GiB beyond \`storage\` before they are counted, as by one huge \`fallocate\`. Then only earlier copies come back, if there are any.
 Downloads, caches and installed packages count too.
 
 ## Secrets in the log

@@ -246,7 +246,7 @@ func TestAFullDiskEndsTheCommandAndKeepsItsFiles(t *testing.T) {
 			p := startPod(t)
 			p.openKey()
 			p.start(1, "trap 'echo saved >output/last; exit 0' TERM; mkdir "+folder+"; head -c 3000000 /dev/urandom >"+folder+"/cache; sleep 60 & wait",
-				fields{"storageBytes": 2 << 20})
+				fields{"storageBytes": 2 << 20, "graceBytes": 1 << 20})
 			equal(t, "reason", p.end().Reason, "disk-full")
 			equal(t, "the log names the setting", strings.Contains(p.log(), "storage of 2 MiB, so the command is stopped. Raise `resources.storage`"), true)
 			equal(t, "files", p.delivered(), "last")
@@ -254,4 +254,16 @@ func TestAFullDiskEndsTheCommandAndKeepsItsFiles(t *testing.T) {
 			equal(t, "/tmp is cleared", os.IsNotExist(err), true)
 		})
 	}
+}
+
+func TestACommandThatGoesOnFillingItsDiskIsKilledAndKeepsItsFiles(t *testing.T) {
+	p := startPod(t)
+	p.openKey()
+	p.start(1, "trap '' TERM; echo kept >output/first; mkdir opt; while :; do head -c 500000 /dev/zero >>opt/fill; sleep 0.05; done",
+		fields{"storageBytes": 2 << 20, "graceBytes": 1 << 20, "graceSeconds": 600})
+	end := p.end()
+	equal(t, "reason", end.Reason, "disk-full")
+	equal(t, "exit code", *end.ExitCode, 137)
+	equal(t, "the log says why", strings.Contains(p.log(), "has written more than 1 MiB since SIGTERM, so it is killed"), true)
+	equal(t, "files", p.delivered(), "first")
 }

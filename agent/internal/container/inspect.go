@@ -13,6 +13,7 @@ const (
 	askWriters = "writers"
 	askDisk    = "disk"
 	askToClear = "clear"
+	askToKill  = "kill"
 )
 
 // Maximum time for an answer. Counting a disk with millions of files takes longer than the others.
@@ -35,6 +36,9 @@ func (c *Container) Disk() (use stats.DiskUse, err error) {
 
 // ClearCaches deletes what is in /tmp and in the user's cache. Neither is delivered.
 func (c *Container) ClearCaches() error { return c.ask(askToClear, diskWithin, &struct{}{}) }
+
+// Kill ends all processes of the container at once, without a grace period.
+func (c *Container) Kill() error { return c.ask(askToKill, 2*killPatience, &struct{}{}) }
 
 func (c *Container) ask(question string, within time.Duration, answer any) error {
 	select {
@@ -60,6 +64,8 @@ func (f *first) answer(c command) {
 		answer = stats.OpenFiles(f.root.Input(), f.root.Output(), f.root.Checkpoint())
 	case askDisk:
 		answer = f.disk.Measure()
+	case askToKill:
+		killEverything()
 	case askToClear:
 		for _, folder := range []string{f.root.Temporary(), f.root.Cache(os.Getenv("HOME"))} {
 			os.RemoveAll(folder) // It empties a volume, too, and fails only for the volume itself.

@@ -37,7 +37,9 @@ type Order struct {
 	Secrets    []string // Names of the variables whose values are masked in the log.
 	// StorageBytes is how much the container may write before the command is ended. 0: no limit.
 	StorageBytes int64
-	Hosts        string `json:"-"` // More lines for /etc/hosts.
+	// GraceBytes is how much more it may write after that, to save its work, before it is killed. 0: no limit.
+	GraceBytes int64
+	Hosts      string `json:"-"` // More lines for /etc/hosts.
 }
 
 // Attempts starts and ends the task's command, one attempt after the other.
@@ -142,7 +144,7 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 	})
 	go writing.follow(over)
 	if order.StorageBytes > 0 {
-		go a.watchStorage(order.StorageBytes, over)
+		go a.watchStorage(order, over)
 	}
 	go func() {
 		defer close(over)
@@ -156,7 +158,7 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		a.lock.Unlock()
 		cut := writing.cut(ending{exitCode, told != "", kills > 0, time.Now()})
 		if told == DiskFull {
-			a.container.ClearCaches() // The kubelet must not delete the pod while its files are copied.
+			a.container.ClearCaches() // The machine gets its space back before the files are copied.
 		}
 		a.change(func(state *State) {
 			a.cut = cut
@@ -211,8 +213,11 @@ func (a *Attempts) Stop(reason string) {
 	a.end(reason)
 }
 
-// end ends the command if it runs. The first reason counts: it returns false for later ones.
-func (a *Attempts) end(reason string) bool {
+// end ends the command if it runs. The first reason counts.
+func (a *Attempts) end(reason string) { a.endSaying(reason, "") }
+
+// endSaying is end with a line for the log, which is there before the command has ended.
+func (a *Attempts) endSaying(reason, line string) {
 	a.lock.Lock()
 	command, writing, isFirst := a.command, a.writers, a.state.Phase == Running && a.told == ""
 	if isFirst {
@@ -220,8 +225,10 @@ func (a *Attempts) end(reason string) bool {
 	}
 	a.lock.Unlock()
 	if isFirst {
+		if line != "" {
+			a.log.Write([]byte(line))
+		}
 		writing.beforeTerm()
 		command.End()
 	}
-	return isFirst
 }

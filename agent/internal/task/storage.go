@@ -1,6 +1,7 @@
 package task
 
 import (
+	"cmp"
 	"fmt"
 	"syscall"
 	"time"
@@ -9,46 +10,71 @@ import (
 )
 
 const (
-	storageCheck = 500 * time.Millisecond
+	storageCheck = 100 * time.Millisecond
+	// The first count waits this long, so that short commands need none.
+	storageFirstRest = 500 * time.Millisecond
+	// Counts take a fifth of the time at most, unless the machine's disk has filled by this much more than there was room.
+	storageUrgent = 4 << 30
 	// The files are counted at least this often, even if the machine's disk has not filled.
 	storageCount = time.Minute
 	// A pod has 32 MiB for the agent beside the task's storage, and the agent needs about half of them.
 	storageSpare = 16 << 20
 )
 
-// room returns how many bytes a container may still write. The kubelet limits each volume, and their sum.
+// room returns how many bytes a container may still write. Its storage limits each volume, and their sum.
 func room(use stats.DiskUse, storageBytes int64) int64 {
 	return min(storageBytes-use.Largest, storageBytes+storageSpare-use.Total)
 }
 
-// watchStorage ends the command when its files exceed its storage. Otherwise the kubelet would delete the pod with all of them.
+// watchStorage ends the command when its files exceed its storage, and kills it if it goes on writing. The kubelet's own limit
+// is much higher, because the kubelet deletes the pod with all files.
+func (a *Attempts) watchStorage(order Order, ended <-chan struct{}) {
+	use, isFull := a.awaitFull(ended, func(use stats.DiskUse) int64 { return room(use, order.StorageBytes) })
+	if !isFull {
+		return
+	}
+	a.endSaying(DiskFull, fmt.Sprintf("dekuper: The task's files take %d MiB, more than its storage of %d MiB, so the command is stopped. "+
+		"Raise `resources.storage`. Downloads, caches and installed packages count too.\n", use.Total>>20, order.StorageBytes>>20))
+	if order.GraceBytes == 0 {
+		return
+	}
+	var limit int64 // From the first count after SIGTERM, because a fast writer has gone on since the count before.
+	if _, isFull = a.awaitFull(ended, func(use stats.DiskUse) int64 {
+		limit = cmp.Or(limit, use.Total+order.GraceBytes)
+		return limit - use.Total
+	}); isFull {
+		fmt.Fprintf(a.log, "dekuper: The command has written more than %d MiB since SIGTERM, so it is killed.\n", order.GraceBytes>>20)
+		a.container.Kill()
+	}
+}
+
+// awaitFull waits until roomOf is negative for the container's files. It returns false if the command ends before.
 // Counting is costly, so it waits until the machine's disk has filled by as much as there was room.
-func (a *Attempts) watchStorage(storageBytes int64, ended <-chan struct{}) {
-	var left, usedThen int64
-	var countedAt, restsUntil time.Time
+func (a *Attempts) awaitFull(ended <-chan struct{}, roomOf func(stats.DiskUse) int64) (stats.DiskUse, bool) {
+	var left int64
+	var countedAt time.Time
+	usedThen, restsUntil := usedBytes(a.root.Output()), time.Now().Add(storageFirstRest)
 	for wasFull := false; ; {
 		select {
 		case <-ended:
-			return
+			return stats.DiskUse{}, false
 		case <-time.After(storageCheck):
 		}
 		used, began := usedBytes(a.root.Output()), time.Now()
 		usedThen = min(usedThen, used) // Other pods free space too.
-		if !wasFull && (began.Before(restsUntil) || used-usedThen < left && began.Sub(countedAt) < storageCount) {
+		excess := used - usedThen - left
+		isDue := began.After(restsUntil) && (excess >= 0 || began.Sub(countedAt) >= storageCount)
+		if !wasFull && !isDue && excess < storageUrgent {
 			continue
 		}
 		use, err := a.container.Disk()
 		if err != nil {
 			continue
 		}
-		left, usedThen, countedAt = room(use, storageBytes), used, time.Now()
+		left, usedThen, countedAt = roomOf(use), used, time.Now()
 		restsUntil = countedAt.Add(4 * countedAt.Sub(began))
 		if left < 0 && wasFull { // One count may meet a file twice while it is moved.
-			if a.end(DiskFull) {
-				fmt.Fprintf(a.log, "dekuper: The task's files take %d MiB, more than its storage of %d MiB, so the command is stopped. "+
-					"Raise `resources.storage`. Downloads, caches and installed packages count too.\n", use.Total>>20, storageBytes>>20)
-			}
-			return
+			return use, true
 		}
 		wasFull = left < 0
 	}

@@ -69,6 +69,8 @@ export interface KubernetesDriverOptions extends Omit<PodOptions, "userNamespace
   readonly isDirect?: boolean;
   /** Seconds after which the watch for hints is renewed, in case it was cut silently [240]. */
   readonly watchSeconds?: number;
+  /** Seconds after which a request to the API is given up [15]. */
+  readonly callSeconds?: number;
   /** Called for each request to the API. */
   readonly onRequest?: (verb: string) => void;
 }
@@ -78,7 +80,8 @@ const WRONG_PART = 422;
 
 /** Creates the oracle's driver for a Kubernetes cluster. It does nothing before `start`. */
 export function createKubernetesDriver(options: KubernetesDriverOptions): ClusterDriver {
-  const api = new KubernetesApi(loadKubeconfig(options.kubeconfig), 15_000, options.onRequest);
+  const { kubeconfig, callSeconds = 15, onRequest } = options;
+  const api = new KubernetesApi(loadKubeconfig(kubeconfig), callSeconds * 1000, onRequest);
   return new KubernetesDriver(api, options);
 }
 

@@ -8,6 +8,7 @@ import { renderPodGroup } from "../../src/cluster/objects/job.ts";
 import { renderLogin } from "../../src/cluster/objects/login.ts";
 import { namespaceOf } from "../../src/cluster/objects/names.ts";
 import { quantity } from "../../src/cluster/objects/quantity.ts";
+import { graceMiBOf } from "../../src/cluster/objects/resources.ts";
 import { aTaskSpec } from "../task-spec.ts";
 import { anOrder, jobOf, node } from "./builders.ts";
 
@@ -169,6 +170,23 @@ describe("a worker's pod", () => {
       const limit = quantity(main.resources?.limits?.memory ?? "x");
       assert.equal(limit, memoryMiB * 2 ** 20);
       assert.ok(quantity(shm?.sizeLimit ?? "x") <= limit);
+    }
+  });
+
+  it("requests the ordered storage, and lets the kubelet step in only far beyond what the agent allows", () => {
+    for (const storageMiB of [1, 64, 10_000, 1_000_000]) {
+      const { spec, main } = jobOf(anOrder({ storageMiB }));
+      const { requests, limits } = main.resources ?? {};
+      assert.equal(requests?.["ephemeral-storage"], `${storageMiB}Mi`);
+      const folders = spec.volumes?.filter(({ name }) => /^(input|output|checkpoint|tmp)$/.test(name)) ?? [];
+      const allowed = (storageMiB + graceMiBOf({ storageMiB })) * 2 ** 20;
+      for (const limit of [
+        limits?.["ephemeral-storage"],
+        ...folders.map(({ emptyDir }) => emptyDir?.sizeLimit),
+      ]) {
+        const margin = (quantity(limit ?? "x") - allowed) / 2 ** 30;
+        assert.ok(margin >= 24 && margin <= 32, `${limit} for ${storageMiB} MiB`);
+      }
     }
   });
 

@@ -1,2 +1,1 @@
-env: { LR: "1e-3" }
-files: { metrics.json: '"lr": 1e-3' }
+log: [3.10 0644 007 1e-4 no, "it's \"50%\" & $HOME $(id)  two  spaces"]

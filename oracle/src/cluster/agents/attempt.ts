@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { DekuperError, inParallel, type LeaseRef, ranksOfSite } from "@dekuper/protocol";
 import type { Parts, RunOrder } from "../driver.ts";
+import { graceMiBOf } from "../objects/resources.ts";
 import type { AgentLink } from "./agent-link.ts";
 import type { AgentState } from "./agent-state.ts";
 import { AGENT, environmentOf, FAR } from "./environment.ts";
@@ -59,6 +60,7 @@ export async function startAttempt(
         graceSeconds: spec.grace,
         processes,
         storageBytes: spec.resources.storageMiB * 2 ** 20,
+        graceBytes: graceMiBOf(spec.resources) * 2 ** 20,
         secrets: order.masked,
         slots: spec.resources.gpus || spec.resources.vCpus,
       };

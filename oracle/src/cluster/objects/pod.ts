@@ -13,7 +13,7 @@ import { AGENT, taskPaths } from "../agents/environment.ts";
 import type { PodOrder } from "../driver.ts";
 import { GPU, type GpuPlace } from "./gpus.ts";
 import { leaseLabels, names } from "./names.ts";
-import { helperRoom, podRoom, type Room, shmMiBOf } from "./resources.ts";
+import { helperRoom, podRoom, type Room, STORAGE_HEADROOM_MIB, shmMiBOf } from "./resources.ts";
 
 /** Settings for the pods of a provider's cluster. */
 export interface PodOptions {
@@ -23,6 +23,8 @@ export interface PodOptions {
   readonly userNamespaces: boolean;
   /** Share of the ordered vCPUs that a pod requests [1]. Its limit stays as ordered. */
   readonly cpuRequestShare?: number;
+  /** How far the kubelet's limits on files lie above the ordered storage [`STORAGE_HEADROOM_MIB`]. */
+  readonly storageHeadroomMiB?: number;
   /** The provider's own sets of hosts. */
   readonly networkSets?: Readonly<Record<string, readonly string[]>>;
   /** IP addresses that lead to the provider beside those of the machines, such as its router's. Tasks must not reach them. */
@@ -69,7 +71,8 @@ export function renderPodTemplate(
 
 function podSpec(order: PodOrder, place: GpuPlace, options: PodOptions): V1PodSpec {
   const { resources } = order.envelope;
-  const { main, helper } = podRoom(order.envelope, place.resource, options.cpuRequestShare);
+  const { cpuRequestShare, storageHeadroomMiB = STORAGE_HEADROOM_MIB } = options;
+  const { main, helper } = podRoom(order.envelope, place.resource, cpuRequestShare, storageHeadroomMiB);
   return {
     // In a user namespace each image keeps its own user. `restricted` allows root there, because it has no rights on the machine.
     ...unprivileged(options, options.userNamespaces ? {} : ORDINARY_USER),
@@ -108,7 +111,7 @@ function podSpec(order: PodOrder, place: GpuPlace, options: PodOptions): V1PodSp
       },
       mainContainer(order, main, options),
     ],
-    volumes: volumes(order),
+    volumes: volumes(order, storageHeadroomMiB),
   };
 }
 
@@ -192,21 +195,21 @@ function mainContainer({ envelope }: PodOrder, resources: Room, options: PodOpti
   };
 }
 
-function volumes({ envelope: { resources } }: PodOrder): V1Volume[] {
+function volumes({ envelope: { resources } }: PodOrder, headroomMiB: number): V1Volume[] {
   const disk = (name: string, sizeMiB: number): V1Volume => ({
     name,
     emptyDir: { sizeLimit: `${sizeMiB}Mi` },
   });
-  const { storageMiB } = resources;
+  const limitMiB = resources.storageMiB + headroomMiB;
   return [
     disk("bin", 32),
     disk("link", 8),
     // Sealed inputs are stored here until they are decrypted.
-    disk("private", storageMiB + helperRoom.storageMiB),
-    disk("input", storageMiB),
-    disk("output", storageMiB),
-    disk("checkpoint", storageMiB),
-    disk("tmp", storageMiB),
+    disk("private", limitMiB + helperRoom.storageMiB),
+    disk("input", limitMiB),
+    disk("output", limitMiB),
+    disk("checkpoint", limitMiB),
+    disk("tmp", limitMiB),
     { name: "shm", emptyDir: { medium: "Memory", sizeLimit: `${shmMiBOf(resources)}Mi` } },
   ];
 }

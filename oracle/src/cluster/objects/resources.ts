@@ -18,6 +18,18 @@ export const helperRoom = {
   storageMiB: 32,
 } as const;
 
+/**
+ * How far the kubelet's limits on a pod's files lie above the ordered storage. The kubelet deletes a pod with all its files
+ * if one of its counts finds too many, even if they have been removed since. So the agent enforces the storage, and the
+ * kubelet only backs it up. This covers `graceMiBOf`, and what a fast disk takes in while the agent counts.
+ */
+export const STORAGE_HEADROOM_MIB = 32 * 1024;
+
+/** How much a command that was stopped for its full disk may still write, to save its work. */
+export function graceMiBOf({ storageMiB }: Pick<Resources, "storageMiB">): number {
+  return Math.min(Math.max(storageMiB, 256), STORAGE_HEADROOM_MIB / 4);
+}
+
 /** Size of /dev/shm, which counts as the task's memory: half of that, unless the order says otherwise. */
 export function shmMiBOf({ shmMiB, memoryMiB }: Pick<Resources, "shmMiB" | "memoryMiB">): number {
   // The default of container runtimes is only 64 MiB.
@@ -40,7 +52,8 @@ export function processesOf({ vCpus }: Pick<Resources, "vCpus">, userNamespaces:
 
 /**
  * The order in Kubernetes' terms, with `gpus` of an extended resource. Inputs, output, checkpoints and /tmp share the ordered
- * storage. With a `cpuRequestShare` below 1, the CPU requests are lower than the limits, so that test
+ * storage. The pod requests only that, so a machine whose disk runs low evicts pods that exceed it first.
+ * With a `cpuRequestShare` below 1, the CPU requests are lower than the limits, so that test
  * clusters can share one small machine.
  *
  * In a run of several providers the agent encrypts the traffic that the task waits for. There it takes over half
@@ -50,20 +63,24 @@ export function podRoom(
   { resources, providers }: Pick<Envelope, "resources" | "providers">,
   gpuResource: string,
   cpuRequestShare = 1,
+  storageHeadroomMiB = STORAGE_HEADROOM_MIB,
 ): { main: Room; helper: Room } {
   const { gpus, vCpus, memoryMiB, storageMiB } = resources;
   const millis = Math.max(1, Math.ceil(vCpus * 1000 * cpuRequestShare));
   const lent = providers === undefined ? 0 : Math.min(Math.floor(millis / 2), helperRoom.cpuLimitMillis);
   const shared = {
     memory: `${memoryMiB}Mi`,
-    "ephemeral-storage": `${storageMiB}Mi`,
     ...(gpus > 0 ? { [gpuResource]: String(gpus) } : {}),
   };
   const helperStorage = { "ephemeral-storage": `${helperRoom.storageMiB}Mi` };
   return {
     main: {
-      requests: { cpu: `${millis - lent}m`, ...shared },
-      limits: { cpu: `${vCpus * 1000}m`, ...shared },
+      requests: { cpu: `${millis - lent}m`, "ephemeral-storage": `${storageMiB}Mi`, ...shared },
+      limits: {
+        cpu: `${vCpus * 1000}m`,
+        "ephemeral-storage": `${storageMiB + storageHeadroomMiB}Mi`,
+        ...shared,
+      },
     },
     helper: {
       requests: { cpu: `${lent}m`, memory: `${helperRoom.memoryMiB}Mi`, ...helperStorage },

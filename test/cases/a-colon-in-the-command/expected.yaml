@@ -1,1 +1,0 @@
-log: ["learning rate: 0.1"]

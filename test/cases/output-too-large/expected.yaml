@@ -1,2 +1,0 @@
-files: { metrics.txt: "0.93" }
-absent: [model.bin]

@@ -1,2 +1,0 @@
-outcome: TimeLimit
-log: [before the end]

@@ -1,1 +1,0 @@
-log: [written, root /root]
