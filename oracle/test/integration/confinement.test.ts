@@ -1,15 +1,19 @@
 import assert from "node:assert/strict";
-import { before, describe, it } from "node:test";
+import { before, it } from "node:test";
 import type { V1Pod } from "@kubernetes/client-node";
+import { namespaceOf } from "../../src/cluster/objects/names.ts";
 import { type Facts, parseFacts } from "../../src/doctor/look-around.ts";
-import { core, imageOf, kubectl, see } from "./embedded-cluster.ts";
-import { aLease, driver, inPod, logOf, prepare, runToEnd, sh, start } from "./leases.ts";
+import { until as eventually } from "../until.ts";
+import { api, core, imageOf, kubectl, see } from "./embedded-cluster.ts";
+import { inPod, logOf, openDriver, runToEnd, sh, soon, start } from "./leases.ts";
+import { sharedPods } from "./shared-pods.ts";
+import { describeBeside } from "./side-by-side.ts";
 
 /** A namespace without fences. One of its pods answers on a port. */
 const NEIGHBOUR = "neighbour";
 const PORT = 8080;
 
-function neighbourPod(name: string, script: string): unknown {
+function neighbourPod(name: string, script: string): V1Pod {
   return {
     apiVersion: "v1",
     kind: "Pod",
@@ -41,8 +45,8 @@ unshare -n true 2>/dev/null && say can unshare
 ls /proc/1/root/ >/dev/null 2>&1; ps -o pid | grep -c . | while read -r lines; do say processes "$lines"; done
 while read -r address _ _ scope _; do [ "$scope" = 00 ] && say has "$address"; done </proc/net/if_inet6
 own=$(ip -4 -o addr show dev eth0 | awk '{split($4, a, "/"); print a[1]}')
-nc -l -p ${PORT} </dev/null >/dev/null & sleep 0.3
-nc -w 3 "$own" ${PORT} </dev/null && say control "reaches itself"
+nc -l -p ${PORT} </dev/null >/dev/null &
+until nc -w 3 "$own" ${PORT} </dev/null 2>/dev/null; do sleep 0.1; done; say control "reaches itself"
 for target in "$@"; do
   ( nc -w 3 "\${target% *}" "\${target#* }" </dev/null 2>/dev/null && say reached "$target" ) &
 done
@@ -51,28 +55,25 @@ done
 wait
 `;
 
-/** Runs `lookAround` and returns its facts by name. */
-async function factsOf(targets: readonly string[], dns: string): Promise<Facts> {
-  const command = [...sh(lookAround), "look", ...targets];
-  await using lease = await aLease({ command, env: { DNS: dns }, resources: { memoryMiB: 256, shmMiB: 48 } });
-  await runToEnd(driver, lease);
-  return parseFacts(await logOf(driver, lease));
-}
+const driver = await openDriver();
 
-describe("what a task can see and do in its pod", { concurrency: true }, () => {
+describeBeside("what a task can see and do in its pod", { concurrency: 1 }, () => {
+  const next = sharedPods(driver, { resources: { memoryMiB: 256, shmMiB: 48 } });
   let facts: Facts;
   let neighbour = "";
   let dns = "";
 
   before(async () => {
-    await kubectl(["create", "namespace", NEIGHBOUR]);
+    await core.createNamespace({ body: { metadata: { name: NEIGHBOUR } } });
+    const account = `/api/v1/namespaces/${NEIGHBOUR}/serviceaccounts/default`;
+    await eventually(() => see(account).then(Boolean, () => false), "pods can be made", 250);
     const pods = [
       neighbourPod("listener", `nc -lk -p ${PORT} -e true || while :; do nc -l -p ${PORT} </dev/null; done`),
       neighbourPod("client", "sleep 600"),
     ];
-    await kubectl(["apply", "-f", "-"], JSON.stringify({ apiVersion: "v1", kind: "List", items: pods }));
-    await kubectl(["wait", "-n", NEIGHBOUR, "pod", "--all", "--for=condition=Ready", "--timeout=60s"]);
-    neighbour = (await see<V1Pod>("pod", "-n", NEIGHBOUR, "listener")).status?.podIP ?? "";
+    await Promise.all(pods.map((pod) => api.create(pod, soon())));
+    await kubectl(["wait", "-n", NEIGHBOUR, "pod", "--all", "--for=condition=Ready", "--timeout=180s"]);
+    neighbour = (await see<V1Pod>(`/api/v1/namespaces/${NEIGHBOUR}/pods/listener`)).status?.podIP ?? "";
     const [node] = (await core.listNode()).items;
     const address = node?.status?.addresses?.find(({ type }) => type === "InternalIP")?.address ?? "";
     const service =
@@ -91,7 +92,9 @@ describe("what a task can see and do in its pod", { concurrency: true }, () => {
       "fd00:ec2::254 80",
       "2606:4700:4700::1111 443",
     ];
-    facts = await factsOf(targets, address);
+    const lease = await next({ command: [...sh(lookAround), "look", ...targets], env: { DNS: dns } });
+    await runToEnd(driver, lease);
+    facts = parseFacts(await logOf(driver, lease));
   });
 
   const only = (name: string) => facts.get(name)?.join(", ");
@@ -138,21 +141,21 @@ describe("what a task can see and do in its pod", { concurrency: true }, () => {
   });
 
   it("cannot be reached from other pods", async () => {
-    await using lease = await aLease({ command: sh(`while :; do nc -l -p ${PORT} </dev/null; done`) });
+    const lease = await next({ command: sh(`while :; do nc -l -p ${PORT} </dev/null; done`) });
     const { namespace, workers } = await start(driver, lease);
-    const pod = await see<V1Pod>("pod", "-n", namespace, workers[0]?.podName ?? "");
+    const pod = await see<V1Pod>(`/api/v1/namespaces/${namespace}/pods/${workers[0]?.podName}`);
     const connect = `nc -w 3 ${pod.status?.podIP} ${PORT} </dev/null`;
-    await inPod(driver, lease, connect);
+    await inPod(driver, lease, `until ${connect}; do sleep 0.1; done`);
     await assert.rejects(kubectl(["exec", "-n", NEIGHBOUR, "client", "--", "sh", "-c", connect]));
   });
 
   it("has a namespace that refuses privileges and the machine's network and files", async () => {
-    await using lease = await aLease();
-    const { namespace } = await prepare(driver, lease);
+    const namespace = namespaceOf(await next());
     const dryRun = (spec: object) =>
-      kubectl(
-        ["create", "--dry-run=server", "-n", namespace, "-f", "-"],
-        JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name: "more" }, spec }),
+      api.create(
+        { apiVersion: "v1", kind: "Pod", metadata: { name: "more", namespace }, spec },
+        soon(),
+        true,
       );
     const container = { name: "main", image: imageOf("busybox") };
     const hostPath = [{ name: "host", hostPath: { path: "/" } }];

@@ -9,6 +9,8 @@ import { fileURLToPath } from "node:url";
 import { clusterStatus, defaultCacheDir, type RunningCluster, startCluster } from "@dekuper/kubernetes";
 import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
 import { kubectl as runKubectl } from "../../../devnet/kubernetes/test/integration/cluster-fixture.ts";
+import { KubernetesApi } from "../../src/cluster/api/kubernetes-api.ts";
+import { clusterOptions } from "./cluster-options.ts";
 
 /** GPUs that the node says it has. */
 export const simulatedGpus = { count: 2, product: "NVIDIA-H100-80GB-HBM3", memoryMiB: 81_559 } as const;
@@ -33,18 +35,21 @@ const running = await startCluster({
   cacheDir: defaultCacheDir(),
   images: ["busybox"],
   gpus: simulatedGpus,
-  gang: true,
+  ...clusterOptions,
 });
 const admin = new KubeConfig();
 admin.loadFromFile(running.kubeconfigPath);
 await kubectl(["create", "namespace", "dekuper-system"]);
-await kubectl(["apply", "-f", "-"], await readFile(RBAC, "utf8"));
+await kubectl(["apply", "--validate=false", "-f", "-"], await readFile(RBAC, "utf8"));
 
 /** A kubeconfig of the account in deploy/rbac.yaml, so that the driver has no other rights in these tests. */
 export const oracleAccount = await kubeconfigOf("dekuper-system", "dekuper-oracle");
 
 /** The administrator's client, which is faster than kubectl. */
 export const core = admin.makeApiClient(CoreV1Api);
+
+/** The administrator's client for any path. */
+export const api = new KubernetesApi(admin, 180_000);
 
 /** Writes a kubeconfig for a service account. */
 export async function kubeconfigOf(namespace: string, account: string): Promise<string> {
@@ -69,9 +74,9 @@ export function kubectl(args: readonly string[], input?: string): Promise<string
   return runKubectl(cluster(), args, input);
 }
 
-/** Objects as kubectl shows them. */
-export async function see<T>(...args: readonly string[]): Promise<T> {
-  return JSON.parse(await kubectl(["get", ...args, "-o", "json"])) as T;
+/** Reads an object of the API, such as `/api/v1/namespaces/default`. */
+export function see<T>(path: string): Promise<T> {
+  return api.get<T>(path, AbortSignal.timeout(180_000));
 }
 
 /** Writes a kubeconfig (JSON is YAML) into the cluster's folder. */

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
-import type { Digest } from "@dekuper/protocol";
+import { it } from "node:test";
 import { namespaceOf } from "../../src/cluster/objects/names.ts";
-import { kubectl } from "./embedded-cluster.ts";
+import { see } from "./embedded-cluster.ts";
 import {
   aLease,
   dismiss,
-  driver,
   folderOf,
+  inPod,
+  kindsOf,
   logOf,
   look,
   openDriver,
@@ -16,14 +16,22 @@ import {
   sh,
   soon,
   start,
+  unschedulable,
   until,
+  untilLogged,
   untilStage,
 } from "./leases.ts";
+import { sharedPods } from "./shared-pods.ts";
+import { describeBeside } from "./side-by-side.ts";
 
-describe("how a command ends", { concurrency: 5 }, () => {
+const driver = await openDriver();
+
+describeBeside("how a command ends", { concurrency: 1 }, () => {
+  const next = sharedPods(driver, { resources: { memoryMiB: 32 } });
+
   it("is told with exit code, time and image", async () => {
     const begun = Math.floor(Date.now() / 1000);
-    await using lease = await aLease({ command: sh("exit 3") });
+    const lease = await next({ command: sh("exit 3") });
     const { end, imageDigest } = await runToEnd(driver, lease);
     assert.deepEqual([end?.exitCode, end?.outOfMemory, end?.timeLimit, end?.rank], [3, false, false, 0]);
     assert.ok((end?.finishedAt ?? 0) >= begun);
@@ -31,49 +39,16 @@ describe("how a command ends", { concurrency: 5 }, () => {
   });
 
   it("is by a signal, which is not taken for a lack of memory", async () => {
-    await using lease = await aLease({ command: sh("kill -KILL $$") });
+    const lease = await next({ command: sh("kill -KILL $$") });
     const { end } = await runToEnd(driver, lease);
     assert.deepEqual([end?.exitCode, end?.outOfMemory], [137, false]);
   });
 
-  it("is out of memory if it used more than ordered, and its output can still be read", async () => {
-    const script = "echo kept >/output/kept; a=x; while :; do a=$a$a; done";
-    await using lease = await aLease({ command: sh(script), resources: { memoryMiB: 32 } });
-    const { end } = await runToEnd(driver, lease);
-    assert.deepEqual([end?.exitCode, end?.outOfMemory], [137, true]);
-    assert.equal((await folderOf(driver, lease)).files.get("kept")?.toString(), "kept\n");
-  });
-
-  it("is out of memory in the middle of a save, and the whole copy stays", async () => {
-    const script = `echo whole >/output/last.pt; echo saved; until [ -e /tmp/go ]; do sleep 0.1; done
-      exec 3>/output/last.pt; echo half >&3; echo saving; until [ -e /tmp/grow ]; do sleep 0.1; done
-      a=x; while :; do a=$a$a; done`;
-    await using lease = await aLease({ command: sh(script), resources: { memoryMiB: 32 } });
-    const wish = { folder: "output", maxBytes: 2 ** 20 } as const;
-    const snapshotAt = async (line: string, next: string, have: readonly Digest[] = []) => {
-      const { bytes } = await driver.readLog(lease, { rank: 0, offset: 0, follow: true }, soon());
-      let log = "";
-      for await (const piece of bytes) {
-        log += Buffer.from(piece).toString();
-        if (log.includes(line)) break;
-      }
-      const taken = await driver.snapshot(lease, 0, { ...wish, have }, lease.parts, soon());
-      await kubectl(["exec", "-n", namespaceOf(lease), podName, "-c", "main", "--", "touch", next]).catch(
-        () => undefined,
-      );
-      return taken ?? assert.fail("there is no snapshot");
-    };
-    const podName = (await start(driver, lease)).workers[0]?.podName ?? "";
-    const whole = await snapshotAt("saved", "/tmp/go");
-    await snapshotAt("saving", "/tmp/grow", whole.parts);
-    assert.equal((await untilStage(driver, lease, "ended")).end?.outOfMemory, true);
-    const last = await driver.snapshot(lease, 0, { ...wish, have: whole.parts }, lease.parts, soon());
-    assert.equal(last?.root, whole.root);
-  });
-
   it("is by its time limit, even if it ignores SIGTERM, and its output can still be read", async () => {
-    const script = "trap '' TERM; echo kept >/output/kept; while :; do sleep 1; done";
-    await using lease = await aLease({ command: sh(script), runSeconds: 1, grace: 2 });
+    // An earlier attempt writes the file, because a busy machine may need more than the second that this one has.
+    await runToEnd(driver, await next({ command: sh("echo kept >/output/kept") }));
+    const script = "trap '' TERM; while :; do sleep 1; done";
+    const lease = await next({ command: sh(script), runSeconds: 1, grace: 1 });
     const { end } = await runToEnd(driver, lease);
     assert.deepEqual([end?.timeLimit, end?.outOfMemory], [true, false]);
     assert.notEqual(end?.exitCode, 0);
@@ -83,10 +58,9 @@ describe("how a command ends", { concurrency: 5 }, () => {
   it("is by a stop: all its processes get TERM, and as much time as the task says", async () => {
     const script = `trap 'echo told; wait; exit 9' TERM
       sh -c "trap 'sleep 7; echo child >/output/c; exit' TERM; echo up; while :; do sleep 0.1; done" & wait`;
-    await using lease = await aLease({ command: sh(script), grace: 20 });
+    const lease = await next({ command: sh(script), grace: 120 });
     await start(driver, lease);
-    const { bytes } = await driver.readLog(lease, { rank: 0, offset: 0, follow: true }, soon());
-    for await (const _ of bytes) break;
+    await untilLogged(driver, lease, "up");
     await driver.stopMain(lease, soon());
     await driver.stopMain(lease, soon());
     const { end } = await untilStage(driver, lease, "ended");
@@ -94,15 +68,47 @@ describe("how a command ends", { concurrency: 5 }, () => {
     assert.equal((await folderOf(driver, lease)).files.get("c")?.toString(), "child\n");
     assert.match(await logOf(driver, lease), /^told$/m);
   });
+
+  // Last, because the kernel may kill the whole container.
+  it("is out of memory if it used more than ordered: its output can be read, and a file that it was saving stays whole", async () => {
+    const script = `echo whole >/output/last.pt; echo saved; until [ -e /tmp/go ]; do sleep 0.1; done
+      exec 3>/output/last.pt; echo half >&3; echo saving; until [ -e /tmp/grow ]; do sleep 0.1; done
+      echo late >/output/late; a=x; while :; do a=$a$a; done`;
+    const lease = await next({ command: sh(script) });
+    await start(driver, lease);
+    await untilLogged(driver, lease, "saved");
+    const { parts: have } = (await folderOf(driver, lease)).snapshot;
+    await inPod(driver, lease, ": >/tmp/go");
+    await untilLogged(driver, lease, "saving");
+    await folderOf(driver, lease, "output", { have });
+    await inPod(driver, lease, ": >/tmp/grow").catch(() => undefined); // the kernel may kill this too
+    const { end } = await untilStage(driver, lease, "ended");
+    assert.deepEqual([end?.exitCode, end?.outOfMemory], [137, true]);
+    const { files } = await folderOf(driver, lease, "output", { have });
+    assert.deepEqual([`${files.get("last.pt")}`, `${files.get("late")}`], ["whole\n", "late\n"]);
+  });
 });
 
-describe("a lease that is no longer needed", { concurrency: 5 }, () => {
-  it("frees its machine when it is released, and nothing can be read from it afterwards", async () => {
-    await using lease = await aLease({ command: sh("true") });
-    await runToEnd(driver, lease);
+describeBeside("a lease that is no longer needed", { concurrency: 5 }, () => {
+  it("is torn down with everything in it while its neighbour stays, can be made again, and frees its machine when it is released", async () => {
+    const login = { username: "me", password: "secret" };
+    await using lease = await aLease({ command: sh("exit 5"), login });
+    await using neighbour = await aLease();
+    const [first, other] = await Promise.all([start(driver, lease), prepare(driver, neighbour)]);
+    assert.deepEqual(await kindsOf(lease), ["Job", "NetworkPolicy", "Secret", "ServiceAccount"]);
+    await driver.tearDown(lease, soon());
+    await driver.tearDown(lease, soon());
+    await assert.rejects(see(`/api/v1/namespaces/${namespaceOf(lease)}`), { status: 404 });
+    assert.deepEqual([await look(driver, lease), await kindsOf(lease)], [undefined, []]);
+    const still = await look(driver, neighbour);
+    assert.deepEqual([still?.workers, still?.stage], [other.workers, "ready"]);
+
+    const again = await runToEnd(driver, lease);
+    assert.notEqual(again.workers[0]?.podUid, first.workers[0]?.podUid);
+    assert.equal(again.end?.exitCode, 5);
+
     await driver.release(lease, soon());
-    const seen = await untilStage(driver, lease, "gone");
-    assert.equal(seen.reason, "Completed");
+    assert.equal((await untilStage(driver, lease, "gone")).reason, "Completed");
     await until(
       driver,
       lease,
@@ -114,39 +120,18 @@ describe("a lease that is no longer needed", { concurrency: 5 }, () => {
   });
 
   it("is never made again after its Job was deleted", async () => {
-    await using lease = await aLease();
-    await start(driver, lease);
-    await kubectl(["delete", "job", "--all", "-n", namespaceOf(lease)]);
+    await using lease = await aLease({ resources: unschedulable });
+    await driver.prepare(lease, soon());
+    await dismiss(lease);
     const gone = await untilStage(driver, lease, "gone");
     assert.equal(gone.reason, "JobDeleted");
     await driver.prepare(lease, soon());
     assert.equal((await look(driver, lease))?.stage, "gone");
   });
 
-  it("is torn down with everything in it, and its neighbour stays", async () => {
-    const [ended, neighbour] = [await aLease(), await aLease()];
-    const [, other] = await Promise.all([start(driver, ended), prepare(driver, neighbour)]);
-    await driver.tearDown(ended, soon());
-    await driver.tearDown(ended, soon());
-    assert.equal(await kubectl(["get", "namespace", namespaceOf(ended), "--ignore-not-found"]), "");
-    assert.equal(await look(driver, ended), undefined);
-    const still = await look(driver, neighbour);
-    assert.deepEqual([still?.workers, still?.stage], [other.workers, "ready"]);
-    await dismiss(neighbour);
-  });
-
-  it("can be made again after it was torn down", async () => {
-    await using lease = await aLease({ command: sh("exit 5") });
-    const first = await start(driver, lease);
-    await driver.tearDown(lease, soon());
-    const again = await runToEnd(driver, lease);
-    assert.notEqual(again.workers[0]?.podUid, first.workers[0]?.podUid);
-    assert.equal(again.end?.exitCode, 5);
-  });
-
   it("is neither seen nor torn down by another node's oracle", async () => {
-    const stranger = await openDriver({ node: `0x${"99".repeat(20)}` });
-    await using lease = await aLease({ resources: { gpus: 1, gpuModel: "none" } });
+    await using stranger = await openDriver();
+    await using lease = await aLease({ resources: unschedulable });
     await driver.prepare(lease, soon());
     assert.equal(await look(stranger, lease), undefined);
     await assert.rejects(stranger.tearDown(lease, soon()), { code: "CLUSTER_REFUSED" });

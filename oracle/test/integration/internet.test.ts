@@ -1,13 +1,18 @@
 import assert from "node:assert/strict";
-import { after, before, describe, it } from "node:test";
+import { after, before, it } from "node:test";
 import { openInternet, SITE, type TestInternet } from "../../../devnet/kubernetes/test/internet/internet.ts";
 import { namespaceOf } from "../../src/cluster/objects/names.ts";
 import { cluster, kubectl } from "./embedded-cluster.ts";
-import { aLease, driver, inPod, logOf, look, runToEnd, sh, start } from "./leases.ts";
+import { inPod, logOf, openDriver, runToEnd, sh, start, untilStage } from "./leases.ts";
+import { sharedPods } from "./shared-pods.ts";
+import { describeBeside } from "./side-by-side.ts";
 
 const PROXY = "127.0.0.1 29398";
 
-describe("a task with a network", { concurrency: 3 }, () => {
+const driver = await openDriver();
+
+describeBeside("a task with a network", { concurrency: 1 }, () => {
+  const next = sharedPods(driver, { network: ["example.org", "inner.example.org"] });
   let internet: TestInternet | undefined;
   before(async () => {
     const names = {
@@ -20,12 +25,12 @@ describe("a task with a network", { concurrency: 3 }, () => {
   after(() => internet?.close());
 
   it("reaches the names that it lists, and its log says why it reaches no other", async () => {
-    await using lease = await aLease({
-      network: ["example.org", "inner.example.org"],
+    const lease = await next({
       command: sh(`wget -qO- http://example.org/plain
-        { printf 'CONNECT example.org:80 HTTP/1.1\\r\\n\\r\\nGET /tunnel HTTP/1.0\\r\\nHost: a\\r\\n\\r\\n'; sleep 3; } | nc ${PROXY} | tail -n 1
+        { printf 'CONNECT example.org:80 HTTP/1.1\\r\\n\\r\\nGET /tunnel HTTP/1.0\\r\\nHost: a\\r\\n\\r\\n'; until grep -qs a/tunnel /tmp/answer; do sleep 0.1; done; } | nc ${PROXY} >/tmp/answer
+        tail -n 1 /tmp/answer
         for site in inner.example.org other.example.org example.org:25; do wget -qO- http://$site/; done
-        nc -w 3 ${SITE} 80 </dev/null || echo no other way`),
+        nc -w 1 ${SITE} 80 </dev/null || echo no other way`),
     });
     const { traffic = { sent: 0, received: 0 } } = await runToEnd(driver, lease);
     const log = await logOf(driver, lease);
@@ -42,7 +47,7 @@ describe("a task with a network", { concurrency: 3 }, () => {
   });
 
   it("cannot use the gateway without its agent, nor could a gateway reach private addresses", async () => {
-    await using lease = await aLease({ network: ["*"], command: sh("sleep 600") });
+    const lease = await next({ command: sh("sleep 600") });
     await start(driver, lease);
     const namespace = namespaceOf(lease);
     const selector = [
@@ -63,14 +68,15 @@ describe("a task with a network", { concurrency: 3 }, () => {
   });
 
   it("goes on after its gateway was lost", async () => {
-    await using lease = await aLease({
-      network: ["example.org"],
-      command: sh("until [ -e /tmp/go ]; do sleep 0.2; done; wget -qO- http://example.org/after"),
+    const lease = await next({
+      command: sh(
+        "until [ -e /tmp/go ]; do sleep 0.2; done; until wget -qO- http://example.org/after; do sleep 0.5; done",
+      ),
     });
     await start(driver, lease);
     await kubectl(["delete", "pods", "-n", namespaceOf(lease), "-l", "dekuper.io/gateway", "--now"]);
     await inPod(driver, lease, ": >/tmp/go");
-    for (let log = ""; log !== "example.org/after\n"; log = await logOf(driver, lease))
-      await look(driver, lease);
+    await untilStage(driver, lease, "ended");
+    assert.match(await logOf(driver, lease), /^example.org\/after$/m);
   });
 });

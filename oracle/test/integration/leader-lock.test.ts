@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { describe, it } from "node:test";
+import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDekuperError } from "@dekuper/protocol";
+import { until as eventually } from "../until.ts";
 import { ApiProxy } from "./api-proxy.ts";
 import { anInstance, leaseOf, renewedAt, writeLock } from "./leader-locks.ts";
 import { openDriver, soon } from "./leases.ts";
+import { describeBeside } from "./side-by-side.ts";
 
-describe("the leader lock", { concurrency: true }, () => {
+describeBeside("the leader lock", { concurrency: true }, () => {
   it("is refused to a second instance, with the holder's name, until the first releases it", async () => {
     const [first, second] = [await openDriver(), await openDriver()];
     const holder = anInstance();
@@ -19,13 +21,11 @@ describe("the leader lock", { concurrency: true }, () => {
       return true;
     });
     assert.equal((await leaseOf(holder)).spec?.holderIdentity, holder.instanceId);
-    await lock.release();
-    const end = Date.now() + 10_000;
-    for (;;) {
-      const taken = await second.acquireLeaderLock(other, soon()).catch(() => undefined);
-      if (taken !== undefined) break;
-      assert.ok(Date.now() < end, "a lock that was let go is free soon after");
-    }
+    // A release gives up after a few seconds, which a busy machine may need.
+    const release = () => lock.release().then(() => leaseOf(holder));
+    await eventually(async () => (await release()).spec?.leaseDurationSeconds === 1, "it is about to expire");
+    const take = () => second.acquireLeaderLock(other, soon()).then(Boolean, () => false);
+    await eventually(take, "the second has it", 250);
     assert.equal((await leaseOf(holder)).spec?.holderIdentity, other.instanceId);
   });
 
@@ -58,7 +58,8 @@ describe("the leader lock", { concurrency: true }, () => {
     await writeLock(anInstance(robbed.node), 0);
     if (!lost.lost.aborted) await once(lost.lost, "abort", { signal: soon() });
     assert.ok(isDekuperError(lost.lost.reason, "LEADER_LOCK_HELD"));
-    while ((await renewedAt(kept)) <= before) assert.equal(held.lost.aborted, false);
+    await eventually(async () => (await renewedAt(kept)) > before, "it is renewed", 250);
+    assert.equal(held.lost.aborted, false);
     await held.release();
   });
 

@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
 import type { V1Lease } from "@kubernetes/client-node";
 import { bytesToHex, type Hex } from "viem";
-import type { Wire } from "../../src/cluster/api/kubernetes-api.ts";
-import { kubectl, see } from "./embedded-cluster.ts";
+import { objectPath, type Wire } from "../../src/cluster/api/kubernetes-api.ts";
+import { api, see } from "./embedded-cluster.ts";
 
 const NAMESPACE = "dekuper-system";
 
@@ -18,7 +18,7 @@ export function anInstance(node: Hex = bytesToHex(randomBytes(20))): Instance {
 
 /** The Lease that stands for a node's lock. */
 export function leaseOf({ node }: Pick<Instance, "node">): Promise<Wire<V1Lease>> {
-  return see<Wire<V1Lease>>("lease", "-n", NAMESPACE, `node-${node}`);
+  return see<Wire<V1Lease>>(`/apis/coordination.k8s.io/v1/namespaces/${NAMESPACE}/leases/node-${node}`);
 }
 
 /** Unix milliseconds. */
@@ -35,5 +35,10 @@ export async function writeLock({ node, instanceId }: Instance, secondsAgo: numb
     metadata: { name: `node-${node}`, namespace: NAMESPACE },
     spec: { holderIdentity: instanceId, leaseDurationSeconds: 30, renewTime },
   };
-  await kubectl(["apply", "--server-side", "--force-conflicts", "-f", "-"], JSON.stringify(lease));
+  await api.call("PATCH", objectPath(lease), {
+    query: { fieldManager: "test", force: true },
+    body: lease,
+    contentType: "application/apply-patch+yaml",
+    signal: AbortSignal.timeout(180_000),
+  });
 }

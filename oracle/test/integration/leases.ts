@@ -1,8 +1,10 @@
+import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { text } from "node:stream/consumers";
 import { after } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
+  type Digest,
   envelopeOf,
   type LeaseRef,
   type RegistryLogin,
@@ -11,6 +13,7 @@ import {
   type TaskSpec,
 } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
+import { execText } from "../../src/cluster/api/exec.ts";
 import type {
   ClusterDriver,
   LeaseObservation,
@@ -20,35 +23,41 @@ import type {
   Snapshot,
 } from "../../src/cluster/driver.ts";
 import { createKubernetesDriver, type KubernetesDriverOptions } from "../../src/cluster/kubernetes-driver.ts";
+import { POD_GROUP_API } from "../../src/cluster/objects/job.ts";
 import { namespaceOf } from "../../src/cluster/objects/names.ts";
 import { MemoryParts } from "../../src/doctor/memory-parts.ts";
 import { aTaskSpec } from "../task-spec.ts";
 import { openTree, storeTree } from "../trees.ts";
-import { core, imageOf, kubectl, oracleAccount } from "./embedded-cluster.ts";
+import { clusterOptions } from "./cluster-options.ts";
+import { api, imageOf, oracleAccount } from "./embedded-cluster.ts";
 
-/** The operator's address of these tests. */
-export const NODE: Hex = "0x00000000000000000000000000000000000d4cab";
+const PATIENCE_MS = 180_000;
+
+/** A driver sees, and connects to, only the pods of its own node. `await using` stops it. */
+export type TestDriver = ClusterDriver & AsyncDisposable & { readonly node: Hex };
 
 const drivers: ClusterDriver[] = [];
 after(() => Promise.all(drivers.map((driver) => driver.stop())));
 
-/** Starts a driver. It is stopped when the run ends. */
-export async function openDriver(options: Partial<KubernetesDriverOptions> = {}): Promise<ClusterDriver> {
+/** Starts a driver, of a new node unless it is given one. It is stopped when the run ends, at the latest. */
+export async function openDriver(options: Partial<KubernetesDriverOptions> = {}): Promise<TestDriver> {
+  const { node = bytesToHex(randomBytes(20)) } = options;
   const driver = createKubernetesDriver({
     kubeconfig: oracleAccount,
-    node: NODE,
     agentImage: imageOf("agent"),
     // The tests' pods share two cores: limits stay, requests shrink.
     cpuRequestShare: 0.02,
+    callSeconds: PATIENCE_MS / 1000,
     ...options,
+    node,
   });
   drivers.push(driver);
   await driver.start(soon());
-  return driver;
+  return Object.assign(driver, { node, [Symbol.asyncDispose]: () => driver.stop() });
 }
 
-/** The driver of all tests that need nothing special: each one connects to every pod. */
-export const driver = await openDriver();
+/** No machine has this GPU: the pod stays where the scheduler left it, and costs nothing. */
+export const unschedulable = { gpus: 1, gpuModel: "none" } as const;
 
 /** What a test wants of a lease. Everything else is small. */
 export interface LeaseWish {
@@ -72,6 +81,8 @@ export interface TestLease extends PodOrder, AsyncDisposable {
   readonly run: RunOrder;
   readonly parts: MemoryParts;
   readonly taskKey: TaskKey;
+  /** Bytes in each worker's log before this attempt. */
+  readonly logFrom: readonly number[];
 }
 
 export async function aLease(wish: LeaseWish = {}): Promise<TestLease> {
@@ -103,6 +114,7 @@ export async function aLease(wish: LeaseWish = {}): Promise<TestLease> {
     },
     parts,
     taskKey,
+    logFrom: [],
     [Symbol.asyncDispose](this: TestLease) {
       return dismiss(this);
     },
@@ -120,11 +132,14 @@ export async function prepare(driver: ClusterDriver, lease: TestLease): Promise<
   return untilStage(driver, lease, "ready");
 }
 
-/** Makes a lease's pods and starts its commands. */
+/** Starts a lease's commands. For the first attempt, it makes the pods. Returns how it was before the start. */
 export async function start(driver: ClusterDriver, lease: TestLease): Promise<LeaseObservation> {
-  const ready = await prepare(driver, lease);
+  const before =
+    lease.run.attempt === 1
+      ? await prepare(driver, lease)
+      : await until(driver, lease, "it is there", Boolean);
   await driver.run(lease, lease.run, lease.parts, soon());
-  return ready;
+  return before;
 }
 
 /** Runs a lease until its commands have ended. */
@@ -133,30 +148,38 @@ export async function runToEnd(driver: ClusterDriver, lease: TestLease): Promise
   return untilStage(driver, lease, "ended");
 }
 
+/** Waits for a stage. Commands of earlier attempts do not count. */
 export function untilStage(
   driver: ClusterDriver,
-  lease: LeaseRef,
+  lease: TestLease,
   stage: LeaseStage,
 ): Promise<LeaseObservation> {
-  return until(driver, lease, `it is ${stage}`, (seen) => seen?.stage === stage);
+  const attempt = stage === "running" || stage === "ended" ? lease.run.attempt : 0;
+  return until(driver, lease, `it is ${stage}`, (seen) => seen?.stage === stage && seen.attempt >= attempt);
 }
 
-/** Looks at a lease until it is as it should be. */
+/** Looks at a lease until it is as it should be: like the daemon, after hints and at regular intervals. */
 export async function until(
   driver: ClusterDriver,
   lease: LeaseRef,
   what: string,
   holds: (seen: LeaseObservation | undefined) => boolean,
-  seconds = 180,
 ): Promise<LeaseObservation> {
-  const end = Date.now() + seconds * 1000;
-  let seen: LeaseObservation | undefined;
-  while (Date.now() < end) {
-    seen = await look(driver, lease);
-    if (holds(seen)) return seen as LeaseObservation;
-    await sleep(150);
+  const end = Date.now() + PATIENCE_MS;
+  let hinted = Promise.withResolvers<void>();
+  const off = driver.onHint(() => hinted.resolve());
+  try {
+    for (;;) {
+      hinted = Promise.withResolvers();
+      const seen = await look(driver, lease);
+      if (holds(seen)) return seen as LeaseObservation;
+      assert.ok(Date.now() < end, `it has not come to this: ${what}; it is ${JSON.stringify(seen)}`);
+      await sleep(250);
+      await Promise.race([hinted.promise, sleep(1_500)]);
+    }
+  } finally {
+    off();
   }
-  throw new Error(`not within ${seconds} s: ${what}; it is ${JSON.stringify(seen)}`);
 }
 
 export async function look(driver: ClusterDriver, lease: LeaseRef): Promise<LeaseObservation | undefined> {
@@ -171,20 +194,63 @@ export async function inPod(
   rank = 0,
 ): Promise<string> {
   const pod = (await look(driver, lease))?.workers[rank]?.podName ?? "";
-  return kubectl(["exec", "-n", namespaceOf(lease), pod, "-c", "main", "--", "sh", "-c", script]);
+  return execText(api, { namespace: namespaceOf(lease), pod, container: "main" }, sh(script), soon());
 }
 
-/** Deletes a lease without waiting for it: the next tests need the processors. */
+/** Deletes a lease's pods without waiting. Its namespace stays, because emptying one takes hundreds of requests. */
 export async function dismiss(lease: LeaseRef): Promise<void> {
   const namespace = namespaceOf(lease);
-  await kubectl(["delete", "job", "--all", "-n", namespace, "--wait=false"]);
-  await core.deleteCollectionNamespacedPod({ namespace, gracePeriodSeconds: 1 });
-  await core.deleteNamespace({ name: namespace });
+  await api.delete(`/apis/batch/v1/namespaces/${namespace}/jobs`, undefined, soon());
+  await api.delete(`/api/v1/namespaces/${namespace}/pods`, undefined, soon(), 1);
 }
 
-export async function logOf(driver: ClusterDriver, lease: LeaseRef, rank = 0): Promise<string> {
-  const { bytes } = await driver.readLog(lease, { rank, offset: 0, follow: false }, soon());
+/** The kinds of the objects that a driver has made in a lease's namespace. */
+export async function kindsOf(lease: LeaseRef): Promise<string[]> {
+  const collections = {
+    Job: "/apis/batch/v1/jobs",
+    NetworkPolicy: "/apis/networking.k8s.io/v1/networkpolicies",
+    ...(clusterOptions.gang && { PodGroup: `/apis/${POD_GROUP_API}/podgroups` }),
+    Secret: "/api/v1/secrets",
+    ServiceAccount: "/api/v1/serviceaccounts",
+  };
+  const query = {
+    labelSelector: "dekuper.io/node",
+    fieldSelector: `metadata.namespace=${namespaceOf(lease)}`,
+  };
+  const kinds = Object.entries(collections).map(async ([kind, path]) =>
+    (await api.list(path, query, soon())).map(() => kind),
+  );
+  return (await Promise.all(kinds)).flat();
+}
+
+/** A worker's log, from the beginning of the lease's attempt. */
+export async function logOf(driver: ClusterDriver, lease: TestLease, rank = 0): Promise<string> {
+  const { bytes } = await driver.readLog(
+    lease,
+    { rank, offset: lease.logFrom[rank] ?? 0, follow: false },
+    soon(),
+  );
   return text(bytes);
+}
+
+/** Waits until a worker's command has written this to its log. */
+export async function untilLogged(
+  driver: ClusterDriver,
+  lease: TestLease,
+  words: string,
+  rank = 0,
+): Promise<void> {
+  const { bytes } = await driver.readLog(
+    lease,
+    { rank, offset: lease.logFrom[rank] ?? 0, follow: true },
+    soon(),
+  );
+  let log = "";
+  for await (const piece of bytes) {
+    log += Buffer.from(piece).toString();
+    if (log.includes(words)) return;
+  }
+  assert.fail(`the command has ended without "${words}":\n${log}`);
 }
 
 /** What a folder of a worker holds: files by path, and the tree's index. */
@@ -192,9 +258,9 @@ export async function folderOf(
   driver: ClusterDriver,
   lease: TestLease,
   folder: "output" | "checkpoint" = "output",
-  { rank = 0, maxBytes = 2 ** 30 } = {},
+  { rank = 0, maxBytes = 2 ** 30, have = [] as readonly Digest[] } = {},
 ): Promise<Awaited<ReturnType<typeof openTree>> & { readonly snapshot: Snapshot }> {
-  const snapshot = await driver.snapshot(lease, rank, { folder, maxBytes }, lease.parts, soon());
+  const snapshot = await driver.snapshot(lease, rank, { folder, maxBytes, have }, lease.parts, soon());
   if (snapshot === undefined) throw new Error(`/${folder} is empty, or changed while it was read`);
   const tree = await openTree(lease.taskKey, snapshot.root, (name) => lease.parts.read(name));
   return { ...tree, snapshot };
@@ -202,5 +268,5 @@ export async function folderOf(
 
 /** The longest that a call of the driver may take in a test. */
 export function soon(): AbortSignal {
-  return AbortSignal.timeout(180_000);
+  return AbortSignal.timeout(PATIENCE_MS);
 }

@@ -1,17 +1,16 @@
 import assert from "node:assert/strict";
-import { subscribe } from "node:diagnostics_channel";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { ClientRequest } from "node:http";
 import { describe, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import type { ClusterDriver } from "../../src/cluster/driver.ts";
+import { until as eventually } from "../until.ts";
 import { ApiProxy, type Fate } from "./api-proxy.ts";
-import { kubectl, pidOf } from "./embedded-cluster.ts";
+import { pidOf } from "./embedded-cluster.ts";
 import { anInstance, renewedAt } from "./leader-locks.ts";
 import {
   aLease,
   dismiss,
-  driver,
   logOf,
   look,
   openDriver,
@@ -19,66 +18,73 @@ import {
   sh,
   soon,
   start,
-  until,
+  unschedulable,
   untilStage,
 } from "./leases.ts";
+import { sharedPods } from "./shared-pods.ts";
+import { describeBeside } from "./side-by-side.ts";
 
 /** Checks that the driver does not answer, and that the caller may try again. */
 async function assertUnreachable(driver: ClusterDriver, why: string): Promise<void> {
   await assert.rejects(driver.observe(soon()), { code: "CLUSTER_UNREACHABLE", retryable: true }, why);
 }
 
+const driver = await openDriver();
+
 it("the driver keeps its connection to the API server", async () => {
   const sent: { request: ClientRequest }[] = [];
-  subscribe("http.client.request.start", (message) => sent.push(message as (typeof sent)[number]));
+  const note = (message: unknown) => sent.push(message as (typeof sent)[number]);
+  subscribe("http.client.request.start", note);
   await driver.observe(soon());
+  unsubscribe("http.client.request.start", note);
   assert.ok(sent.some(({ request }) => request.reusedSocket && request.path.startsWith("/api")));
 });
 
-describe("an API server that does not answer", () => {
-  it("is unreachable, not empty, and costs neither pods nor the leader lock", async () => {
-    const own = await openDriver();
-    await using lease = await aLease();
-    const { workers } = await prepare(own, lease);
+describe("a part of the cluster that fails", () => {
+  const next = sharedPods(driver);
+
+  it("is unreachable, not empty, if it is the API server, and costs neither pods nor the leader lock", async () => {
+    const lease = await next();
+    const { workers } = await prepare(driver, lease);
     const instance = anInstance();
-    const lock = await own.acquireLeaderLock(instance, soon());
+    const lock = await driver.acquireLeaderLock(instance, soon());
     const before = await renewedAt(instance);
+    // Longer than a renewal of the lock takes to come due.
+    await using impatient = await openDriver({ node: driver.node, callSeconds: 12 });
     const pid = await pidOf("kube-apiserver");
     signalProcess(pid, "SIGSTOP");
     try {
-      // Longer than a renewal of the lock takes to come due; the driver gives each call up by itself.
-      await assertUnreachable(own, "stopped");
+      await assertUnreachable(impatient, "stopped");
     } finally {
       signalProcess(pid, "SIGCONT");
     }
-    const seen = await until(own, lease, "it is seen again", Boolean);
-    assert.deepEqual([seen.workers, seen.stage], [workers, "ready"]);
-    while ((await renewedAt(instance)) <= before) await sleep(250);
+    for (const one of [driver, impatient])
+      assert.deepEqual((await untilStage(one, lease, "ready")).workers, workers);
+    await eventually(async () => (await renewedAt(instance)) > before, "the lock is renewed", 250);
     assert.equal(lock.lost.aborted, false);
     await lock.release();
   });
-});
 
-describe("a kubelet that is killed", () => {
-  it("costs no worker: its command goes on, and the daemon finds it again", async () => {
-    await using lease = await aLease({ command: sh("while :; do date; sleep 0.2; done") });
+  it("costs no worker if it is the kubelet: its command goes on, and the daemon finds it again", async () => {
+    const lease = await next({ command: sh("while :; do date; sleep 0.2; done") });
     await start(driver, lease);
     const { workers } = await untilStage(driver, lease, "running");
     const killed = await pidOf("kubelet");
     signalProcess(killed, "SIGKILL");
-    while ((await pidOf("kubelet").catch(() => killed)) === killed) await sleep(100);
-    const before = (await logOf(driver, lease)).length;
-    while ((await logOf(driver, lease)).length === before) await sleep(100);
+    await eventually(async () => (await pidOf("kubelet").catch(() => killed)) !== killed, "it is back", 250);
+    const lengths = new Set<number>();
+    const hasGrown = async () => lengths.add((await logOf(driver, lease)).length).size > 1;
+    await eventually(() => hasGrown().catch(() => false), "the log grows", 250);
     const seen = await untilStage(driver, lease, "running");
     assert.deepEqual([seen.attempt, seen.workers], [1, workers]);
   });
 });
 
-describe("a connection that fails", { concurrency: 3 }, () => {
+describeBeside("a connection that fails", { concurrency: 3 }, () => {
   it("never makes a list of the cluster shorter than it is", async () => {
     const proxy = await ApiProxy.open();
-    const own = await openDriver({ kubeconfig: proxy.kubeconfig });
-    await using lease = await aLease({ resources: { gpus: 1, gpuModel: "none" } });
+    await using own = await openDriver({ kubeconfig: proxy.kubeconfig });
+    await using lease = await aLease({ resources: unschedulable });
     await own.prepare(lease, soon());
     assert.ok(await look(own, lease));
     const fates: Fate[] = [
@@ -103,8 +109,9 @@ describe("a connection that fails", { concurrency: 3 }, () => {
 
   it("does not make a lease look deleted that is made while the cluster is listed", async () => {
     const proxy = await ApiProxy.open();
-    const [own, looking] = [await openDriver(), await openDriver({ kubeconfig: proxy.kubeconfig })];
-    await using lease = await aLease({ resources: { gpus: 1, gpuModel: "none" } });
+    await using own = await openDriver();
+    await using looking = await openDriver({ kubeconfig: proxy.kubeconfig, node: own.node });
+    await using lease = await aLease({ resources: unschedulable });
     let made: Promise<void> | undefined;
     proxy.decide = async ({ path, query }): Promise<Fate> => {
       if (query.has("watch") || path !== "/api/v1/namespaces") return "pass";
@@ -117,29 +124,28 @@ describe("a connection that fails", { concurrency: 3 }, () => {
 
   it("only loses hints if it goes silent: lists stay correct, and hints come back", async () => {
     const proxy = await ApiProxy.open();
-    const own = await openDriver({ kubeconfig: proxy.kubeconfig, watchSeconds: 2 });
+    await using own = await openDriver({ kubeconfig: proxy.kubeconfig, watchSeconds: 2 });
     let hints = 0;
     const off = own.onHint(() => {
       hints += 1;
     });
-    const lease = await aLease();
-    const { namespace } = await prepare(own, lease);
-    assert.ok(hints > 0, "a pod that changes is a hint");
+    const lease = await aLease({ resources: unschedulable });
+    await own.prepare(lease, soon());
+    await eventually(() => hints > 0, "a pod that changes is a hint");
     let watches = 0;
     proxy.decide = ({ query }) => {
       if (!query.has("watch")) return "pass";
       watches += 1;
       return watches === 1 ? "silent" : "pass";
     };
-    while (watches === 0) await sleep(50);
-    await kubectl(["delete", "job", "--all", "-n", namespace, "--wait=false"]);
+    await eventually(() => watches > 0);
+    await dismiss(lease);
     await untilStage(own, lease, "gone");
-    while (watches === 1) await sleep(100);
+    await eventually(() => watches > 1);
     hints = 0;
-    const next = await aLease({ resources: { gpus: 1, gpuModel: "none" } });
+    await using next = await aLease({ resources: unschedulable });
     await own.prepare(next, soon());
-    while (hints === 0) await sleep(100);
+    await eventually(() => hints > 0);
     off();
-    await Promise.all([dismiss(lease), dismiss(next)]);
   });
 });

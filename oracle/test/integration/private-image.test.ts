@@ -1,10 +1,13 @@
 import assert from "node:assert/strict";
-import { after, before, describe, it } from "node:test";
+import { after, before, it } from "node:test";
 import { cluster } from "./embedded-cluster.ts";
-import { aLease, dismiss, driver, logOf, runToEnd, sh, until } from "./leases.ts";
+import { aLease, dismiss, logOf, openDriver, runToEnd, sh, soon, until } from "./leases.ts";
 import { openRegistry, type TestRegistry } from "./registry.ts";
+import { describeBeside } from "./side-by-side.ts";
 
-describe("a private image", () => {
+const driver = await openDriver();
+
+describeBeside("a private image", {}, () => {
   let registry: TestRegistry;
   before(async () => {
     registry = await openRegistry(cluster().stateDir);
@@ -19,7 +22,7 @@ describe("a private image", () => {
     await dismiss(lease);
 
     const stranger = await aLease({ image, login: { ...login, password: "a guess" } });
-    await driver.prepare(stranger, AbortSignal.timeout(60_000));
+    await driver.prepare(stranger, soon());
     const { message } = await until(
       driver,
       stranger,

@@ -1,28 +1,34 @@
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
-import { describe, it } from "node:test";
+import { it } from "node:test";
 import { ApiProxy } from "./api-proxy.ts";
-import { aLease, driver, folderOf, inPod, openDriver, runToEnd, sh, soon, start } from "./leases.ts";
+import { folderOf, inPod, openDriver, runToEnd, sh, soon, start } from "./leases.ts";
+import { sharedPods } from "./shared-pods.ts";
+import { describeBeside } from "./side-by-side.ts";
 
 const sha256 = (bytes: Uint8Array) => createHash("sha256").update(bytes).digest("hex");
 const digests = (of: ReadonlyMap<string, Uint8Array>) =>
   Object.fromEntries([...of].map(([path, bytes]) => [path, sha256(bytes)]).sort());
 
-describe("inputs and outputs", { concurrency: 4 }, () => {
-  it("arrive byte for byte, 32 MiB of them", async () => {
-    const inputs = new Map<string, Uint8Array>([
-      ["data/train/part 1.bin", randomBytes(32 * 2 ** 20)],
-      ["data/train/part-2.bin", randomBytes(4097)],
-      ["empty", new Uint8Array()],
-      ["übung/ein-sehr-langer-name".padEnd(190, "x"), randomBytes(512)],
-      [".hidden/$(touch x)", Buffer.from("not expanded\n")],
-    ]);
-    const command = sh("cp -r /input/. /output/");
-    await using lease = await aLease({
-      command,
-      files: inputs,
-      resources: { storageMiB: 256, memoryMiB: 128 },
+const driver = await openDriver();
+
+describeBeside("inputs and outputs", { concurrency: 1 }, () => {
+  const inputs = new Map<string, Uint8Array>([
+    ["data/train/part 1.bin", randomBytes(32 * 2 ** 20)],
+    ["data/train/part-2.bin", randomBytes(4097)],
+    ["empty", new Uint8Array()],
+    ["übung/ein-sehr-langer-name".padEnd(190, "x"), randomBytes(512)],
+    [".hidden/$(touch x)", Buffer.from("not expanded\n")],
+  ]);
+  const next = sharedPods(driver, { files: inputs, resources: { storageMiB: 256, memoryMiB: 128 } });
+  /** The next attempt, whose script finds nothing in /output. */
+  const afresh = (script: string) =>
+    next({
+      command: sh(`chmod u+rwx /output/closed 2>/dev/null; rm -rf /output/* /output/.[!.]*; ${script}`),
     });
+
+  it("arrive byte for byte, 32 MiB of them", async () => {
+    const lease = await afresh("cp -r /input/. /output/");
     assert.equal((await runToEnd(driver, lease)).end?.exitCode, 0);
     assert.deepEqual(digests((await folderOf(driver, lease)).files), digests(inputs));
   });
@@ -35,7 +41,7 @@ describe("inputs and outputs", { concurrency: 4 }, () => {
 line'; echo byte >"$(printf 'latin\\377')"; echo suid >suid; chmod 4755 suid
       echo hidden >closed-file; chmod 000 closed-file
       mkdir closed; echo inside >closed/inside; chmod 000 closed`;
-    await using lease = await aLease({ command: sh(script) });
+    const lease = await afresh(script);
     await runToEnd(driver, lease);
     const { files, index } = await folderOf(driver, lease);
     const wanted = {
@@ -65,48 +71,44 @@ line'; echo byte >"$(printf 'latin\\377')"; echo suid >suid; chmod 4755 suid
 
   it("do not arrive shorter or changed when the exec breaks, and do not need it where TCP reaches the pod", async () => {
     const proxy = await ApiProxy.open();
-    await using lease = await aLease({ command: sh("head -c 3000000 /dev/urandom >/output/noise") });
+    const lease = await afresh("head -c 3000000 /dev/urandom >/output/noise");
     await runToEnd(driver, lease);
     const breakExecs = ({ path }: { readonly path: string }) =>
       path.endsWith("/exec") ? { downAfter: 2_000_000 } : "pass";
     proxy.decide = breakExecs;
-    const cut = await openDriver({ kubeconfig: proxy.kubeconfig, isDirect: false });
+    const cut = await openDriver({ node: driver.node, kubeconfig: proxy.kubeconfig, isDirect: false });
     await assert.rejects(folderOf(cut, lease), { code: "OUTPUT_UNREADABLE" });
     proxy.decide = () => "pass"; // before it connects again
     assert.equal((await folderOf(cut, lease)).files.get("noise")?.length, 3_000_000);
     await cut.stop();
     proxy.decide = breakExecs;
-    const direct = await openDriver({ kubeconfig: proxy.kubeconfig });
+    const direct = await openDriver({ node: driver.node, kubeconfig: proxy.kubeconfig });
     assert.equal((await folderOf(direct, lease)).files.get("noise")?.length, 3_000_000);
     await direct.stop();
   });
 
   it("leave out only files that do not fit", async () => {
-    await using lease = await aLease({
-      command: sh("cd /output; echo small >a; head -c 2000000 /dev/zero >b"),
-    });
+    const lease = await afresh("cd /output; echo small >a; head -c 2000000 /dev/zero >b");
     await runToEnd(driver, lease);
     const { files, index } = await folderOf(driver, lease, "output", { maxBytes: 1_000_000 });
     assert.deepEqual([...files.keys()], ["a"]);
     assert.deepEqual(index.skipped, [{ path: "b", reason: "too-large" }]);
   });
-});
 
-describe("a folder of a command that runs", () => {
-  it("can be read again and again, and only what is new travels", async (t) => {
+  it("can be read again and again while the command runs, and only what is new travels", async (t) => {
     const script = `cd "$CHECKPOINT_DIR"; head -c 5000000 /dev/urandom >model; touch /tmp/done
       while [ ! -e /tmp/go ]; do sleep 0.1; done; mkdir -p step/1; printf weights >step/1/model; touch /tmp/more; sleep 600`;
-    await using lease = await aLease({ command: sh(script) });
+    const lease = await afresh(script);
     await start(driver, lease);
+    await inPod(driver, lease, "while [ ! -e /tmp/done ]; do sleep 0.1; done");
     const wish = { folder: "output", maxBytes: 2 ** 20 } as const;
     assert.equal(await driver.snapshot(lease, 0, wish, lease.parts, soon()), undefined);
-    await inPod(driver, lease, "while [ ! -e /tmp/done ]; do sleep 0.1; done");
     const first = await folderOf(driver, lease, "checkpoint");
     assert.equal(first.files.get("model")?.length, 5_000_000);
     await inPod(driver, lease, ": >/tmp/go; while [ ! -e /tmp/more ]; do sleep 0.1; done");
     const put = t.mock.method(lease.parts, "put");
-    const next = { folder: "checkpoint", maxBytes: 2 ** 30, have: first.snapshot.parts } as const;
-    await driver.snapshot(lease, 0, next, lease.parts, soon());
+    const again = { folder: "checkpoint", maxBytes: 2 ** 30, have: first.snapshot.parts } as const;
+    await driver.snapshot(lease, 0, again, lease.parts, soon());
     const sizes = put.mock.calls.map(({ arguments: [, bytes] }) => bytes.length);
     assert.ok(sizes.reduce((sum, size) => sum + size, 0) < 10_000, `${sizes} bytes`);
     const second = await folderOf(driver, lease, "checkpoint");

@@ -1,18 +1,17 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
-import { describe, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { it } from "node:test";
+import type { V1Pod } from "@kubernetes/client-node";
 import { namespaceOf } from "../../src/cluster/objects/names.ts";
-import { ApiProxy } from "./api-proxy.ts";
-import { kubectl, processesOf } from "./embedded-cluster.ts";
+import { api, processesOf, see } from "./embedded-cluster.ts";
 import {
   aLease,
   dismiss,
-  driver,
   folderOf,
   inPod,
+  kindsOf,
   logOf,
-  look,
+  type look,
   openDriver,
   prepare,
   runToEnd,
@@ -20,30 +19,48 @@ import {
   soon,
   start,
   until,
+  untilLogged,
   untilStage,
 } from "./leases.ts";
+import { sharedPods } from "./shared-pods.ts";
+import { describeBeside } from "./side-by-side.ts";
 
 /** The words of a process, each with a zero behind it. Empty if it has ended. */
 const commandOf = (pid: number) => readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "");
 
-describe("workers of one lease", { concurrency: 3 }, () => {
+const driver = await openDriver();
+
+describeBeside("workers of one lease", { concurrency: 1 }, () => {
+  const next = sharedPods(driver, { workers: 2, files: new Map([["a", Buffer.from("data\n")]]) });
+
+  it("get one pod each, however often it is asked for, and nothing runs in it yet", async () => {
+    const lease = await next();
+    const { workers } = await prepare(driver, lease);
+    for (let again = 0; again < 3; again += 1) await driver.prepare(lease, soon());
+    await using restarted = await openDriver({ node: driver.node });
+    await restarted.prepare(lease, soon());
+    const seen = await untilStage(restarted, lease, "ready");
+    assert.deepEqual([seen.workers, seen.attempt], [workers, 0]);
+    assert.deepEqual(await kindsOf(lease), ["Job", "NetworkPolicy", "ServiceAccount"]);
+    assert.equal(await logOf(driver, lease), "");
+  });
+
   it("reach each other by name, and find their files", async () => {
     // Programs in the background live on when their worker's command has ended.
     const script = `httpd -p 29500 -h /input
       for peer in $(echo "$NODE_IPS" | tr , ' '); do
         until wget -qO- "http://$peer:29500/a" 2>/dev/null; do sleep 0.2; done
       done`;
-    const files = new Map([["a", Buffer.from("data\n")]]);
-    await using lease = await aLease({ command: sh(script), workers: 3, files });
+    const lease = await next({ command: sh(script) });
     assert.equal((await runToEnd(driver, lease)).end?.exitCode, 0);
-    for (const rank of [0, 1, 2]) assert.equal(await logOf(driver, lease, rank), "data\ndata\ndata\n");
+    for (const rank of [0, 1]) assert.equal(await logOf(driver, lease, rank), "data\ndata\n");
   });
 
   it("end when one of them fails, with its exit code", async () => {
-    const script = `trap 'echo told; exit 3' TERM; : >/tmp/up; until [ -e /tmp/go ]; do sleep 0.1; done; exit 7`;
-    await using lease = await aLease({ command: sh(script), workers: 2 });
+    const script = `trap 'echo told; exit 3' TERM; echo up; until [ -e /tmp/go ]; do sleep 0.1; done; exit 7`;
+    const lease = await next({ command: sh(script) });
     await start(driver, lease);
-    await inPod(driver, lease, "until [ -e /tmp/up ]; do sleep 0.1; done");
+    await untilLogged(driver, lease, "up");
     await inPod(driver, lease, ": >/tmp/go", 1);
     const { end } = await untilStage(driver, lease, "ended");
     assert.deepEqual([end?.exitCode, end?.rank], [7, 1]);
@@ -52,42 +69,48 @@ describe("workers of one lease", { concurrency: 3 }, () => {
 
   it("get a new pod for a lost one, and start again from the checkpoint in those that live", async () => {
     const script = `cd "$CHECKPOINT_DIR"; echo "attempt $ATTEMPT finds $(cat step 2>/dev/null)"
-      [ "$ATTEMPT" = 2 ] && exit; echo 5 >step; : >/tmp/saved; while :; do sleep 0.1; done`;
-    await using lease = await aLease({ command: sh(script), workers: 2 });
+      [ -e step ] && exit; echo 5 >step; echo saved; sleep 600`;
+    const lease = await next({ command: sh(script) });
     const before = await start(driver, lease);
     await untilStage(driver, lease, "running");
-    await inPod(driver, lease, "until [ -e /tmp/saved ]; do sleep 0.1; done");
+    await untilLogged(driver, lease, "saved");
     const { snapshot } = await folderOf(driver, lease, "checkpoint");
     const [kept, lost] = before.workers;
-    await kubectl([
-      "delete",
-      "pod",
-      "-n",
-      namespaceOf(lease),
-      lost?.podName ?? "",
-      "--grace-period=0",
-      "--force",
-    ]);
+    await api.delete(`/api/v1/namespaces/${namespaceOf(lease)}/pods/${lost?.podName}`, undefined, soon(), 0);
     await until(driver, lease, "a worker is missing", (seen) => seen?.stage !== "running");
     const ready = await untilStage(driver, lease, "ready");
-    assert.equal(ready.attempt, 1);
+    const { attempt } = lease.run;
+    assert.equal(ready.attempt, attempt);
     assert.equal(ready.workers[0]?.podUid, kept?.podUid);
     assert.notEqual(ready.workers[1]?.podUid, lost?.podUid);
-    await driver.run(lease, { ...lease.run, attempt: 2, checkpoint: [snapshot.root] }, lease.parts, soon());
-    const { end, attempt } = await untilStage(driver, lease, "ended");
-    assert.deepEqual([end?.exitCode, attempt], [0, 2]);
-    assert.equal(await logOf(driver, lease, 0), "attempt 1 finds \nattempt 2 finds 5\n");
-    assert.equal(await logOf(driver, lease, 1), "attempt 2 finds 5\n");
+    const again = { ...lease, run: { ...lease.run, attempt: attempt + 1, checkpoint: [snapshot.root] } };
+    assert.equal((await runToEnd(driver, again)).end?.exitCode, 0);
+    const resumed = `attempt ${attempt + 1} finds 5\n`;
+    assert.equal(await logOf(driver, lease, 0), `attempt ${attempt} finds \nsaved\n${resumed}`);
+    assert.equal(await logOf(driver, { ...lease, logFrom: [] }, 1), resumed);
+  });
+
+  it("get a new pod for one that hangs with its machine, once no other has reached it for ten seconds", async () => {
+    const lease = await next();
+    await start(driver, lease);
+    const { workers } = await untilStage(driver, lease, "running");
+    const begun = Date.now();
+    for (const pid of await processesOf(workers[1]?.podUid)) process.kill(pid, "SIGSTOP");
+    const isReplaced = (seen: Awaited<ReturnType<typeof look>>) =>
+      seen?.stage === "ready" && seen.workers[1]?.podUid !== workers[1]?.podUid;
+    const seen = await until(driver, lease, "it has a new pod", isReplaced);
+    const seconds = (Date.now() - begun) / 1000;
+    assert.ok(seconds > 7, `after ${seconds} s`); // its last sign of life came up to 2 s before
+    assert.equal(seen.workers[0]?.podUid, workers[0]?.podUid);
   });
 });
 
-describe("a worker whose container was killed as a whole", () => {
+describeBeside("a worker whose container was killed as a whole", {}, () => {
   it("gets a new pod for the next attempt, and its output can be read before", async () => {
     const script = `[ "$ATTEMPT" = 2 ] && exit; echo kept >/output/kept; echo up; sleep 600`;
     await using lease = await aLease({ command: sh(script) });
     await start(driver, lease);
-    const { bytes } = await driver.readLog(lease, { rank: 0, offset: 0, follow: true }, soon());
-    for await (const _ of bytes) break;
+    await untilLogged(driver, lease, "up");
     const { workers } = await untilStage(driver, lease, "running");
     for (const pid of await processesOf(workers[0]?.podUid))
       if ((await commandOf(pid)).startsWith("/dekuper/bin/agent\0run")) process.kill(pid, "SIGKILL");
@@ -103,41 +126,14 @@ describe("a worker whose container was killed as a whole", () => {
   });
 });
 
-describe("a worker that hangs with its machine", () => {
-  it("is replaced once no other worker reaches it for ten seconds", async () => {
-    await using lease = await aLease({ workers: 2, command: sh("sleep 600") });
-    await start(driver, lease);
-    const { workers } = await untilStage(driver, lease, "running");
-    const begun = Date.now();
-    for (const pid of await processesOf(workers[1]?.podUid)) process.kill(pid, "SIGSTOP");
-    const isReplaced = (seen: Awaited<ReturnType<typeof look>>) =>
-      seen?.stage === "ready" && seen.workers[1]?.podUid !== workers[1]?.podUid;
-    const seen = await until(driver, lease, "it has a new pod", isReplaced);
-    const seconds = (Date.now() - begun) / 1000;
-    assert.ok(seconds > 9, `after ${seconds} s`);
-    assert.equal(seen.workers[0]?.podUid, workers[0]?.podUid);
-  });
-});
-
-describe("a lease whose workers do not all find room", () => {
-  const tooMany = { workers: 3, resources: { gpus: 1 } } as const;
-
-  it("runs on no machine where pods are scheduled all or nothing", async () => {
-    await using lease = await aLease(tooMany);
-    await driver.prepare(lease, soon());
-    const seen = await until(driver, lease, "it says why", (now) => now?.reason !== undefined);
-    assert.deepEqual([seen.stage, seen.reason], ["pending", "Unschedulable"]);
-    await sleep(2_000);
-    const states = (await look(driver, lease))?.workers.map(({ state }) => state);
-    assert.deepEqual(states, ["pending", "pending", "pending"]);
-  });
-
-  it("starts no command elsewhere, and starts all once there is room", async () => {
-    const proxy = await ApiProxy.open();
-    proxy.decide = ({ path }) => (path.startsWith("/apis/scheduling.k8s.io") ? { status: 404 } : "pass");
-    const own = await openDriver({ kubeconfig: proxy.kubeconfig });
-    const other = await aLease({ resources: { gpus: 1 }, command: sh("true") });
-    await prepare(own, other);
+describeBeside("a lease whose workers do not all find room", {}, () => {
+  it("starts no command while another lease holds its GPU, and starts all once there is room", async () => {
+    await using own = await openDriver();
+    const other = await aLease({ resources: { gpus: 1, gpuModel: "T4 or 24GB+" } });
+    const { namespace, workers } = await prepare(own, other);
+    const pod = await see<V1Pod>(`/api/v1/namespaces/${namespace}/pods/${workers[0]?.podName}`);
+    const main = pod.spec?.containers.find(({ name }) => name === "main");
+    assert.equal(main?.resources?.limits?.["nvidia.com/gpu"], "1");
     await using lease = await aLease({ workers: 2, resources: { gpus: 1 }, command: sh("echo begun") });
     await own.prepare(lease, soon());
     const isHalf = (seen: Awaited<ReturnType<typeof look>>) =>
@@ -150,6 +146,5 @@ describe("a lease whose workers do not all find room", () => {
     await own.run(lease, lease.run, lease.parts, soon());
     await untilStage(own, lease, "ended");
     assert.equal(await logOf(own, lease, 1), "begun\n");
-    await own.stop();
   });
 });

@@ -1,0 +1,2 @@
+/** A test file may change these before it imports `embedded-cluster.ts`, if it runs in a process of its own. */
+export const clusterOptions = { gang: false };
