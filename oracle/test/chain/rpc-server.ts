@@ -1,6 +1,7 @@
-import { createServer } from "node:http";
+import { once } from "node:events";
+import { createServer, request as send } from "node:http";
 import type { AddressInfo } from "node:net";
-import { text } from "node:stream/consumers";
+import { json, text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 
 /** An error that an RPC answers with. */
@@ -33,6 +34,8 @@ export class RpcServer {
   readonly handlers: Map<string, Handler>;
   /** Every method that was asked for. */
   readonly asked: string[] = [];
+  /** How many HTTP requests have come, in any mood. */
+  requests = 0;
   mood: Mood = "answers";
   private readonly upstream: string | undefined;
 
@@ -49,6 +52,7 @@ export class RpcServer {
   ): Promise<RpcServer> {
     const http = createServer(async (request, response) => {
       const body = await text(request);
+      rpc.requests++;
       const { mood } = rpc;
       if (mood === "hangs") return;
       if (mood === "down" || mood === "limited") {
@@ -92,11 +96,12 @@ export class RpcServer {
   }
 
   private async pass(request: Request): Promise<object> {
-    const answer = await fetch(this.upstream as string, {
+    // Node's own client needs far less processor time than fetch.
+    const call = send(this.upstream as string, {
       method: "POST",
       headers: { "content-type": "application/json" },
-      body: JSON.stringify({ jsonrpc: "2.0", ...request }),
     });
-    return (await answer.json()) as object;
+    const [answer] = await once(call.end(JSON.stringify({ jsonrpc: "2.0", ...request })), "response");
+    return (await json(answer)) as object;
   }
 }

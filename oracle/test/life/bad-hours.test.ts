@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { resultDigest } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { RpcFault } from "../chain/rpc-server.ts";
 import { chain } from "./chain.ts";
 import { startConsumer } from "./consumer.ts";
 import { startRun } from "./run.ts";
-import { startOracle, until } from "./running-oracle.ts";
+import { type RunningOracle, startOracle, until } from "./running-oracle.ts";
 
 const request = (method: string, ...params: unknown[]) =>
   (chain.control.request as (call: object) => Promise<unknown>)({ method, params });
@@ -27,15 +26,18 @@ async function reorg(depth: number): Promise<Hex[]> {
   return raw;
 }
 
-/** Long enough for several looks of the daemon. */
-const looks = () => sleep(1_000);
+/** Waits until the daemon has looked at the chain several times more. */
+async function looks({ rpc }: RunningOracle): Promise<void> {
+  const enough = rpc.requests + 10;
+  await until("the daemon looks", () => rpc.requests >= enough);
+}
 
 describe("a reorg", () => {
   it("that takes back the hire lets the command run on until the order returns", async (t) => {
-    const { cluster, result } = await startRun(t);
+    const { daemon, cluster, result } = await startRun(t);
     const [order] = await reorg(1);
     assert.ok(order);
-    await looks();
+    await looks(daemon);
     assert.equal(cluster.running, 1);
     await request("eth_sendRawTransaction", order);
     cluster.exit();
@@ -51,18 +53,22 @@ describe("a reorg", () => {
     assert.equal((await status()).left?.reason, "order-vanished");
   });
 
-  for (const depth of [1, 12])
-    it(`of ${depth} that takes back the completion has it sent again`, async (t) => {
-      const { cluster, consumer, taskId, result } = await startRun(t);
-      cluster.exit();
-      const { statement } = await result();
+  it("of 1 or 12 blocks that takes back the completion has it sent again", async (t) => {
+    const { daemon, cluster, consumer, taskId, result } = await startRun(t);
+    cluster.exit();
+    const { statement } = await result();
+    for (const depth of [1, 12]) {
       await chain.control.mine({ blocks: depth - 1 });
-      await looks();
+      await looks(daemon);
+      // It must not send the completion again before the test has seen that it is gone.
+      daemon.rpc.mood = "down";
       await reorg(depth);
       assert.ok(await consumer.market.lease(taskId), "the completion was taken back");
+      daemon.rpc.mood = "answers";
       await until("it is mined again", async () => (await consumer.market.lease(taskId)) === undefined);
       assert.equal((await consumer.market.run(taskId)).leases[0]?.result, resultDigest(statement));
-    });
+    }
+  });
 });
 
 describe("a chain that stops producing blocks", () => {
@@ -79,9 +85,10 @@ describe("a chain that stops producing blocks", () => {
   });
 });
 
-describe("RPCs", () => {
+describe("RPCs", { concurrency: true }, () => {
   it("that differ about a hire start no command; it starts once they agree", async (t) => {
-    const { node, cluster, rpcs } = await startOracle(t, { rpcs: 2 });
+    const daemon = await startOracle(t, { rpcs: 2 });
+    const { node, cluster, rpcs } = daemon;
     const consumer = await startConsumer(t);
     const prepared = await consumer.task();
     await consumer.prepare(node, prepared);
@@ -92,33 +99,31 @@ describe("RPCs", () => {
     liar.handlers.set("eth_call", (call: object) => request("eth_call", call, before));
     const taskId = await consumer.hire(node, prepared);
     await consumer.start(node, taskId, prepared);
-    await looks();
+    await looks(daemon);
     assert.equal(cluster.running, 0);
     liar.handlers.clear();
     await until("the command runs", () => cluster.running === 1);
   });
 
-  for (const mood of ["down", "limited", "hangs", "garbage"] as const)
-    it(`of which one is ${mood} and the other is pruned cost nothing`, async (t) => {
-      const { node, cluster, rpcs } = await startOracle(t, { rpcs: 2 });
-      const [first, second] = rpcs;
-      assert.ok(first && second);
-      first.mood = mood;
-      second.handlers.set("eth_getLogs", () => {
-        throw new RpcFault(-32000, "history has been pruned for this block");
-      });
-      const consumer = await startConsumer(t);
-      const taskId = await consumer.run(node);
-      await until("the command runs", () => cluster.running === 1);
-      cluster.exit();
-      await until("the run is over", () => consumer.isOver(node, taskId));
-      await consumer.fetch(node, taskId);
+  it("of which one each is down, limited, hangs or answers garbage, and the last is pruned, cost nothing", async (t) => {
+    const moods = ["down", "limited", "hangs", "garbage", "answers"] as const;
+    const { node, cluster, rpcs } = await startOracle(t, { rpcs: moods.length });
+    for (const [index, rpc] of rpcs.entries()) rpc.mood = moods[index] ?? "answers";
+    rpcs.at(-1)?.handlers.set("eth_getLogs", () => {
+      throw new RpcFault(-32000, "history has been pruned for this block");
     });
+    const consumer = await startConsumer(t);
+    const taskId = await consumer.run(node);
+    await until("the command runs", () => cluster.running === 1);
+    cluster.exit();
+    await until("the run is over", () => consumer.isOver(node, taskId));
+    await consumer.fetch(node, taskId);
+  });
 
   it("that are all away let the command run on, and its result is safe", async (t) => {
     const { daemon, cluster, status, result } = await startRun(t);
     daemon.rpc.mood = "down";
-    await looks();
+    await looks(daemon);
     assert.equal(cluster.running, 1);
     cluster.exit();
     await until("the result is safe", async () => (await status()).result !== undefined);

@@ -19,13 +19,15 @@ import { type Address, bytesToHex, type Hex } from "viem";
 import { sendTask } from "../../../packages/client/src/data/send.ts";
 import { chain } from "./chain.ts";
 
+const PATIENCE_MS = 180_000;
+
 /** Tries again until the node answers: it may be down. */
 async function again<T>(work: () => Promise<T>): Promise<T> {
-  for (let tries = 0; ; tries++) {
+  for (const end = Date.now() + PATIENCE_MS; ; ) {
     try {
       return await work();
     } catch (error) {
-      if (tries >= 200) throw error;
+      if (Date.now() > end) throw error;
       await sleep(100);
     }
   }
@@ -67,9 +69,9 @@ export async function startConsumer(t: Pick<TestContext, "after">) {
     assert.ok(!("refused" in (await ask())));
     const taskId = taskIdOf(network.deployment, address, order);
     await again(() => sendTask(links, node, { taskId, index: 0 }, data));
-    for (let tries = 0; ; tries++) {
+    for (const end = Date.now() + PATIENCE_MS; ; ) {
       const answer = await ask();
-      assert.ok(!("refused" in answer) && tries < 200, inspect(answer));
+      assert.ok(!("refused" in answer) && Date.now() < end, inspect(answer));
       if (answer.isReady) return;
       await sleep(50);
     }

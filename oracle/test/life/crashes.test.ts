@@ -19,12 +19,16 @@ const STEPS = [
   "torn_down",
 ] as const;
 
-describe("kill -9 of the daemon", { concurrency: 3 }, () => {
-  for (const step of STEPS)
-    it(`right after "${step}" costs no lease: one pod, one command, one result`, async (t) => {
-      const daemon = await startOracle(t, { killAt: step });
+/** The steps are dealt out to this many leases, so that a daemon takes some undisturbed before the next kill. */
+const LEASES = 3;
+
+describe("kill -9 of the daemon", { concurrency: true }, () => {
+  for (let lease = 0; lease < LEASES; lease++) {
+    const killAt = STEPS.filter((_, index) => index % LEASES === lease);
+    it(`right after each of ${killAt.join(", ")} costs no lease: one pod, one command, one result`, async (t) => {
+      const daemon = await startOracle(t, { killAt });
       const { node, cluster } = daemon;
-      const revived = daemon.killed.then(() => daemon.revive());
+      const revived = daemon.outliveKills();
       const consumer = await startConsumer(t);
       const taskId = await consumer.run(node);
       await until("the command runs", () => cluster.running === 1);
@@ -36,17 +40,16 @@ describe("kill -9 of the daemon", { concurrency: 3 }, () => {
       await until("the cluster is empty", () => cluster.size === 0);
       assert.deepEqual([cluster.made.length, cluster.started.length], [1, 1]);
     });
+  }
 
-  for (const step of ["saved", "restarted"])
-    it(`right after "${step}" lets a command that has failed go on from its checkpoint, once`, async (t) => {
-      const change = { killAt: step, checkpoint: { "step.txt": "7" } };
-      const { daemon, cluster, result } = await startRun(t, change);
-      const revived = daemon.killed.then(() => daemon.revive());
-      cluster.exit(1);
-      await revived;
-      await until("the command runs again", () => cluster.running === 1);
-      cluster.exit();
-      assert.equal((await result()).statement.outcome, "Success");
-      assert.deepEqual([cluster.made.length, cluster.started.length], [1, 2]);
-    });
+  it("right after each of saved, restarted lets a command that has failed go on from its checkpoint, once", async (t) => {
+    const change = { killAt: ["saved", "restarted"], checkpoint: { "step.txt": "7" } };
+    const { daemon, cluster, result } = await startRun(t, change);
+    cluster.exit(1);
+    await daemon.outliveKills();
+    await until("the command runs again", () => cluster.running === 1);
+    cluster.exit();
+    assert.equal((await result()).statement.outcome, "Success");
+    assert.deepEqual([cluster.made.length, cluster.started.length], [1, 2]);
+  });
 });

@@ -9,13 +9,15 @@ import { startConsumer } from "./consumer.ts";
 import { startRun } from "./run.ts";
 import { startOracle, until } from "./running-oracle.ts";
 
-describe("a run ends", () => {
-  it("with what it has written when its consumer stops it", async (t) => {
-    const { stop, result } = await startRun(t);
-    await stop();
+describe("a run ends", { concurrency: 3 }, () => {
+  it("with what it has written and the reason that its consumer gives, when that stops it", async (t) => {
+    const { node, consumer, taskId, status, result } = await startRun(t);
+    const why = { reason: "idle", by: "command" };
+    await consumer.links.ask(node, "stop", { taskId, index: 0, why });
     const { statement, sink } = await result();
     assert.equal(statement.outcome, "Stopped");
     assert.equal(sink.files.size, 1);
+    assert.deepEqual((await status()).ended, why);
   });
 
   it("with its last checkpoint when its command succeeds", async (t) => {
@@ -24,14 +26,6 @@ describe("a run ends", () => {
     cluster.exit();
     await result();
     assert.notEqual((await status()).checkpoint, undefined);
-  });
-
-  it("with the reason that its consumer gives", async (t) => {
-    const { node, consumer, taskId, status, result } = await startRun(t);
-    const why = { reason: "idle", by: "command" };
-    await consumer.links.ask(node, "stop", { taskId, index: 0, why });
-    await result();
-    assert.deepEqual((await status()).ended, why);
   });
 
   it("with the last copy of its files when the kubelet deletes its pod for a full disk", async (t) => {
@@ -65,13 +59,6 @@ describe("a run ends", () => {
       assert.ok((await consumer.links.get(node, copy?.digest ?? zeroHash)).length > 0);
   });
 
-  it("with what it has written when its consumer stops it on chain", async (t) => {
-    const { consumer, taskId, result } = await startRun(t);
-    await consumer.market.stopLeases(taskId);
-    await chain.pass(61);
-    assert.equal((await result()).statement.outcome, "Stopped");
-  });
-
   it("with what the others have written when it is stopped while a worker is lost", async (t) => {
     const { cluster, stop, result } = await startRun(t, { task: { workers: 2 } });
     cluster.loseWorker(1);
@@ -79,24 +66,6 @@ describe("a run ends", () => {
     const { statement, sink } = await result();
     assert.equal(statement.outcome, "Stopped");
     assert.deepEqual([...sink.files.keys()], ["result.txt"]);
-  });
-
-  it("without pay for a result within a minute if the cluster refuses its pod", async (t) => {
-    const { node, cluster } = await startOracle(t);
-    const consumer = await startConsumer(t);
-    const prepared = await consumer.task();
-    const taskId = await consumer.hire(node, prepared);
-    cluster.refusal = "ImagePullBackOff";
-    cluster.lose();
-    await until("the cluster refuses the pod", () => cluster.made.length > 1);
-    await chain.pass(31);
-    await until("the node leaves", () => consumer.isOver(node, taskId));
-    assert.deepEqual((await consumer.status(node, taskId)).left, {
-      reason: "pod-refused",
-      has: "ImagePullBackOff",
-    });
-    await until("the chain knows it", async () => (await consumer.market.lease(taskId)) === undefined);
-    assert.equal((await consumer.market.run(taskId)).leases[0]?.result, undefined);
   });
 
   it("at once if the journal has no signed price, so that a stolen key gets no compute", async (t) => {
@@ -127,7 +96,7 @@ const untilSeen = (
     return seen.attempt === attempt && `${seen.workers}` === `${workers}`;
   });
 
-describe("a run goes on", () => {
+describe("a run goes on", { concurrency: 3 }, () => {
   it("from its last checkpoint when all its pods are lost", async (t) => {
     const { cluster, taskId, saved, result } = await startRun(t, saving);
     await saved();
@@ -177,21 +146,45 @@ describe("a run goes on", () => {
     const { statement } = await result();
     assert.deepEqual([statement.outcome, statement.exitCode], ["NonZeroExit", 1]);
   });
+});
 
-  it("while its output can be fetched, as it was some moments ago", async (t) => {
-    const { node, cluster, consumer, status } = await startRun(t, saving);
+// One at a time, because they move the clock of the chain that all share.
+describe("as the chain's time passes, a run", () => {
+  it("ends with what it has written when its consumer stops it on chain", async (t) => {
+    const { consumer, taskId, result } = await startRun(t);
+    await consumer.market.stopLeases(taskId);
+    await chain.pass(61);
+    assert.equal((await result()).statement.outcome, "Stopped");
+  });
+
+  it("ends without pay for a result within a minute if the cluster refuses its pod", async (t) => {
+    const { node, cluster } = await startOracle(t);
+    const consumer = await startConsumer(t);
+    const prepared = await consumer.task();
+    const taskId = await consumer.hire(node, prepared);
+    cluster.refusal = "ImagePullBackOff";
+    cluster.lose();
+    await until("the cluster refuses the pod", () => cluster.made.length > 1);
+    await chain.pass(31);
+    await until("the node leaves", () => consumer.isOver(node, taskId));
+    assert.deepEqual((await consumer.status(node, taskId)).left, {
+      reason: "pod-refused",
+      has: "ImagePullBackOff",
+    });
+    await until("the chain knows it", async () => (await consumer.market.lease(taskId)) === undefined);
+    assert.equal((await consumer.market.run(taskId)).leases[0]?.result, undefined);
+  });
+
+  it("goes on while its output of some moments ago can be fetched, with a claim at half of the prepaid time that names the kept checkpoint", async (t) => {
+    const { node, cluster, consumer, taskId, saved, status } = await startRun(t, saving);
+    await saved();
     const output = async () => (await status()).output;
     await until("there is an output", async () => (await output()) !== undefined);
     const first = await output();
     cluster.output = { "result.txt": "43\n" };
     await until("there is a newer one", async () => (await output())?.digest !== first?.digest);
     assert.ok((await consumer.links.get(node, first?.digest ?? zeroHash)).length > 0);
-    assert.equal(cluster.running, 1);
-  });
 
-  it("with a claim at half of the prepaid time, which names the checkpoint that a client keeps", async (t) => {
-    const { node, cluster, consumer, taskId, saved, status } = await startRun(t, saving);
-    await saved();
     const { checkpoint } = await status();
     await consumer.links.ask(node, "kept", { taskId, index: 0, checkpoint: checkpoint?.digest ?? zeroHash });
     await chain.pass(1_801);

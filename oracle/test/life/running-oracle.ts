@@ -30,11 +30,20 @@ const say = (fields: object, event: string) => {
 
 export interface OracleChange {
   readonly rpcs?: number;
-  /** A step of the journal after which the daemon is killed, once. `revive` starts it again. */
-  readonly killAt?: string;
+  /** Steps of the journal after which the daemon is killed, once each. `revive` starts it again. */
+  readonly killAt?: readonly string[];
   /** GPUs of the cluster's one machine. */
   readonly gpus?: number;
   readonly config?: Partial<OracleConfigInput>;
+}
+
+/** A daemon from its start until it is killed. */
+interface Life {
+  readonly oracle: OracleHandle;
+  readonly rpc: RpcServer;
+  readonly rpcs: readonly RpcServer[];
+  readonly kill: () => void;
+  readonly killed: AbortSignal;
 }
 
 /** A whole daemon on a real chain, with a cluster in memory, and RPCs in between that the test may spoil. */
@@ -55,24 +64,22 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
   cluster.gpus = change.gpus ?? 0;
   const listen = [`/ip4/127.0.0.1/tcp/${await freePort()}`];
   let life = 0;
-  let killAt = change.killAt;
+  const killAt = new Set(change.killAt);
 
-  const start = async () => {
+  const start = async (): Promise<Life> => {
     const stateDir = join(dir, `state-${life}`);
     const rpcs = await Promise.all(
       Array.from({ length: change.rpcs ?? 1 }, () => RpcServer.start(t, {}, chain.rpcUrl)),
     );
     const [rpc] = rpcs;
     assert.ok(rpc);
-    const killed = Promise.withResolvers<void>();
-    let isDead = false;
+    const killed = new AbortController();
     /** What kill -9 leaves: the folder as it is at this moment, and a process that reaches nothing any more. */
     const kill = () => {
-      isDead = true;
       life++;
       cpSync(stateDir, join(dir, `state-${life}`), { recursive: true });
       for (const one of rpcs) one.mood = "down";
-      killed.resolve();
+      killed.abort();
     };
     const config = oracleConfigSchema.parse({
       network: chain.network,
@@ -87,25 +94,26 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
       listen,
       httpPort: 0,
       partsPort: 0,
-      pollInterval: 100,
+      pollInterval: 200,
       snapshotInterval: 3,
       gas: { replaceAfter: 2 },
       ...change.config,
     } satisfies OracleConfigInput);
     const oracle = await runOracle({
       config,
-      driver: severable(cluster, () => isDead),
+      driver: severable(cluster, () => killed.signal.aborted),
+      signal: killed.signal,
       log: { debug: say, info: say, warn: say, error: say },
       onStep: (step) => {
-        if (step === killAt) {
-          killAt = undefined;
-          kill();
-        }
-        if (isDead) throw new Error("The daemon was killed.");
+        if (!killed.signal.aborted && killAt.delete(step)) kill();
+        if (killed.signal.aborted) throw new Error("The daemon was killed.");
       },
+    }).catch((error: unknown) => {
+      if (!killed.signal.aborted) throw error;
     });
+    if (oracle === undefined) return start(); // it took a step, and was killed, while it started
     running.push(oracle);
-    return { oracle, rpc, rpcs, kill, killed: killed.promise };
+    return { oracle, rpc, rpcs, kill, killed: killed.signal };
   };
 
   const daemon = {
@@ -118,6 +126,13 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
     revive: async (): Promise<void> => {
       await daemon.oracle.stop().catch(() => undefined);
       Object.assign(daemon, await start());
+    },
+    /** Starts the daemon again after each kill, until it has been killed at all steps of `killAt`. */
+    outliveKills: async (): Promise<void> => {
+      while (killAt.size > 0 || daemon.killed.aborted) {
+        await until(`it is killed at one of ${[...killAt]}`, () => daemon.killed.aborted);
+        await daemon.revive();
+      }
     },
   };
   return daemon;
@@ -142,6 +157,6 @@ function severable(cluster: ClusterDriver, isDead: () => boolean): ClusterDriver
 
 /** Waits until it is so. Otherwise fails with what was awaited, and with what the daemons said last. */
 export async function until(what: string, isSo: () => boolean | Promise<boolean>): Promise<void> {
-  for (const end = Date.now() + PATIENCE * 1000; !(await isSo()); await sleep(50))
+  for (const end = Date.now() + PATIENCE * 1000; !(await isSo()); await sleep(100))
     assert.ok(Date.now() < end, `it has not come to this: ${what}\n${said.slice(-40).join("\n")}`);
 }

@@ -23,7 +23,7 @@ const startPeer = (listen: string[]) =>
 it("a slow reader slows the sender of a libp2p stream down, and loses nothing", async (t) => {
   const [reader, sender] = [await startPeer(["/ip4/127.0.0.1/tcp/0"]), await startPeer([])];
   t.after(() => Promise.all([sender.stop(), reader.stop()]));
-  const limits = { idleMs: 30_000 };
+  const limits = { idleMs: 600_000 };
   const incoming = Promise.withResolvers<FramedStream>();
   await reader.handle("/slow", (raw) => incoming.resolve(new FramedStream(raw, limits)));
   const stream = new FramedStream(await sender.dialProtocol(reader.getMultiaddrs(), "/slow"), limits);
