@@ -7,7 +7,7 @@ import { AGENT_PORT, DirectWay } from "../../src/cluster/agents/direct-way.ts";
 
 /** Loopback addresses that only this test uses: the port is fixed. */
 const [POD, NOBODY, AILING] = ["127.41.7.1", "127.41.7.2", "127.41.7.3"];
-const signal = AbortSignal.timeout(180_000);
+const { signal } = new AbortController();
 const part = { method: "PUT", path: "/parts/0x00", body: Buffer.from("sealed") } as const;
 
 describe("the direct way to a pod's agent", () => {

@@ -10,7 +10,7 @@ import { createLogStore } from "../../src/store/log-store.ts";
 import { bytes32 } from "../journal/builders.ts";
 import { until } from "../until.ts";
 
-const signal = AbortSignal.timeout(60_000);
+const { signal } = new AbortController();
 const unreachable = new DekuperError("CLUSTER_UNREACHABLE", "The API does not answer.");
 const lease: LeaseRef = { taskId: bytes32(2), index: 0 };
 

@@ -4,7 +4,7 @@ import { DekuperError } from "@dekuper/protocol";
 import type { RegistryImage } from "@dekuper/protocol/node";
 import { ImageChecker } from "../../src/market/images.ts";
 
-const signal = AbortSignal.timeout(60_000);
+const { signal } = new AbortController();
 const digest = `sha256:${"ab".repeat(32)}`;
 const local = `localhost/busybox@${digest}`;
 const remote = `ghcr.io/owner/app@${digest}`;

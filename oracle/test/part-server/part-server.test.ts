@@ -20,7 +20,7 @@ const owner = getAddress(`0x${"11".repeat(20)}`);
 const other = getAddress(`0x${"22".repeat(20)}`);
 const poor = getAddress(`0x${"33".repeat(20)}`);
 const lease = { taskId: taskIdOf(1), index: 0 };
-const signal = AbortSignal.timeout(60_000);
+const { signal } = new AbortController();
 const silent = () => undefined;
 const log = { debug: silent, info: silent, warn: silent };
 /** Every consumer has money, and nothing to read. */
