@@ -57,6 +57,10 @@ const nodeTests = (
   inputs,
 });
 
+/** Unit tests whose files share one process, and so load the same modules only once. */
+const inOneProcess = (name: string, args: readonly string[], inputs: Inputs): Suite =>
+  nodeTests("units", name, ["--test-isolation=none", ...args], inputs, 1);
+
 /** Tests that start clusters, one file at a time. */
 const clusterTests = (name: string, args: readonly string[], inputs: Inputs): Suite => ({
   ...nodeTests("integration", name, args, inputs, 1),
@@ -68,7 +72,7 @@ const preparation = (name: string, command: Suite["command"], neededBy: readonly
   neededBy,
 });
 
-/** Prepares what the other suites need. This takes a quarter of an hour on a new machine, and seconds later. */
+/** Prepares what the other suites need. This takes minutes on a new machine, and seconds later. */
 const preparations: readonly Suite[] = [
   preparation(
     "contracts",
@@ -129,11 +133,13 @@ const tests: readonly Suite[] = [
     [...oracle, ...client, ...contracts],
   ),
   nodeTests("browser", "dApp", ["frontend/test/*.test.ts"], [...network, ...frontend]),
-  nodeTests(
-    "units",
-    "command",
-    ["cli/test/**/*.test.ts", "devnet/market/test/*.test.ts"],
-    [...network, "frontend/test", "docs", "README.md"],
+  // Half of their time is waiting, so two halves run side by side.
+  ...["1/2", "2/2"].map((shard) =>
+    inOneProcess(
+      `command ${shard}`,
+      [`--test-shard=${shard}`, "cli/test/**/*.test.ts"],
+      [...network, "frontend/test", "docs", "README.md"],
+    ),
   ),
   nodeTests(
     "packages",
@@ -141,7 +147,13 @@ const tests: readonly Suite[] = [
     ["test/packages/*.test.ts"],
     [...network, "frontend/test", "test/packages", "test/setup", "scripts", "package.json"],
   ),
-  nodeTests("units", "client", ["packages/client/test/**/*.test.ts"], [...client, ...contracts]),
+  // Apart from the client's other tests, which mock the clock.
+  inOneProcess(
+    "client with a chain and peers",
+    ["packages/client/test/loopback/*.test.ts"],
+    [...client, ...contracts],
+  ),
+  inOneProcess("client", ["packages/client/test/{,statement/}*.test.ts"], client),
   {
     group: "contracts",
     name: "contracts",
@@ -155,7 +167,7 @@ const tests: readonly Suite[] = [
     ["test/releases/!(together).test.ts"],
     [...network, ...frontend, "test/releases"],
   ),
-  nodeTests("units", "protocol", ["packages/protocol/test/*.test.ts"], protocol),
+  inOneProcess("protocol", ["packages/protocol/test/*.test.ts"], protocol),
   {
     group: "units",
     name: "programs in pods",
@@ -163,6 +175,8 @@ const tests: readonly Suite[] = [
     counts: "go-test",
     inputs: [...agent, "packages/protocol/test/vectors", "examples/train-ddp"],
   },
+  nodeTests("units", "local market", ["devnet/market/test/*.test.ts"], network),
+  nodeTests("units", "benchmarks", ["bench/test/*.test.ts"], [...network, "bench", "docs/benchmarks.md"]),
   nodeTests("units", "kubernetes", ["devnet/kubernetes/test/*.test.ts"], kubernetes),
   nodeTests(
     "units",
@@ -194,9 +208,9 @@ const tests: readonly Suite[] = [
         "cli/src",
         "devnet/market/src",
       ],
-      ...["frontend/app", "frontend/features", "frontend/ui"],
+      ...["frontend/app", "frontend/features", "frontend/ui", "bench", "scripts"],
     ],
-    [...network, ...frontend, ".dependency-cruiser.cjs"],
+    [...network, ...frontend, "bench", "scripts", ".dependency-cruiser.cjs"],
   ),
   check(
     "lint",
@@ -244,4 +258,15 @@ function testsThat(areSlow: boolean): Suite[] {
 export const quickSuites: readonly Suite[] = [...preparations, ...testsThat(false)];
 
 /** The suites of `npm run test:slow`. */
-export const slowSuites: readonly Suite[] = [...preparations, ...testsThat(true)];
+export const slowSuites: readonly Suite[] = [
+  ...preparations,
+  {
+    ...preparation(
+      "the newest Kubernetes",
+      ["node", "devnet/kubernetes/src/main.ts", "build"],
+      ["integration"],
+    ),
+    env: { DEKUPER_KUBERNETES: "source" },
+  },
+  ...testsThat(true),
+];
