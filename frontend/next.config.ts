@@ -25,6 +25,12 @@ const config: NextConfig = {
   typescript: { ignoreBuildErrors: true },
   transpilePackages: ["@dekuper/protocol", "@dekuper/client"],
   turbopack: { root: fileURLToPath(new URL("..", import.meta.url)) },
+  // A first `npm start` waits for the build, so it leaves out what no browser gets.
+  experimental: {
+    turbopackSourceMaps: false,
+    turbopackMinify: { server: false },
+    turbopackFileSystemCacheForBuild: false,
+  },
   headers: async () => [
     {
       source: "/:path*",

@@ -1,6 +1,5 @@
 import { chainOf, transportOf } from "@dekuper/client";
-import { type Config, createConfig, createStorage } from "wagmi";
-import { injected } from "wagmi/connectors";
+import { type Config, createConfig, createStorage, injected } from "wagmi";
 import { burner } from "../wallet/burner-connector.ts";
 import type { SiteNetwork } from "./load-network.ts";
 
