@@ -2,7 +2,35 @@ import assert from "node:assert/strict";
 import { mkdir, readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { type Browser, chromium, type Page } from "playwright-core";
+import {
+  type Browser,
+  type BrowserContext,
+  type BrowserContextOptions,
+  chromium,
+  type Page,
+} from "playwright-core";
+
+/** Features of Chromium that tests are better without. The list replaces Playwright's own, so it repeats what matters of that. */
+const DISABLED_FEATURES = [
+  // Each window would load the hidden pop-ups of its address bar, which takes more processor time than the app does.
+  "WebUIOmniboxPopup",
+  "WebUIOmniboxAimPopup",
+  // These call servers.
+  "AimEnabled",
+  "LensOverlay",
+  "MediaRouter",
+  "NetworkTimeServiceQuerying",
+  "OptimizationHints",
+  "PreconnectToSearch",
+  "Translate",
+  // These disturb automation.
+  "AvoidUnnecessaryBeforeUnloadCheckSync",
+  "DestroyProfileOnBrowserClose",
+  "HttpsUpgrades",
+  "PaintHolding",
+];
+/** Longest wait for anything on a page, in milliseconds. */
+const WAIT_MS = 300_000;
 
 /** Debian's Chromium; `DEKUPER_CHROMIUM` names another. */
 export function launchBrowser(): Promise<Browser> {
@@ -16,16 +44,34 @@ export function launchBrowser(): Promise<Browser> {
       "--disable-background-networking",
       "--disable-component-update",
       "--disable-sync",
+      `--disable-features=${DISABLED_FEATURES.join(",")}`,
     ],
   });
 }
 
+/** Starts a profile without data. It shows no animations, because a browser without a GPU spends a processor on them. */
+export async function newProfile(
+  browser: Browser,
+  options: BrowserContextOptions = {},
+): Promise<BrowserContext> {
+  const context = await browser.newContext({ reducedMotion: "reduce", ...options });
+  context.setDefaultTimeout(WAIT_MS);
+  return context;
+}
+
+const AXE_OPTIONS = {
+  runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"],
+  resultTypes: ["violations"],
+};
+
 /** What axe-core finds, one line each. */
 async function violations(page: Page): Promise<string[]> {
-  const axe = await readFile(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
-  await page.evaluate(axe);
+  if (await page.evaluate("typeof axe === 'undefined'"))
+    await page.evaluate(
+      await readFile(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8"),
+    );
   const { violations } = (await page.evaluate(
-    "axe.run(document, { runOnly: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice'] })",
+    `axe.run(document, ${JSON.stringify(AXE_OPTIONS)}).then(({ violations }) => ({ violations }))`,
   )) as { violations: { id: string; nodes: { html: string; failureSummary: string }[] }[] };
   return violations.flatMap(({ id, nodes }) =>
     nodes.map(({ html, failureSummary }) => `${id}: ${html.slice(0, 160)} ${failureSummary}`),
@@ -45,7 +91,7 @@ export async function looksRight(page: Page, name: string): Promise<void> {
     [1280, "light"],
   ] as const) {
     await page.setViewportSize({ width, height: 900 });
-    await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
+    await page.emulateMedia({ colorScheme });
     if (folder !== undefined) {
       await mkdir(folder, { recursive: true });
       await page.screenshot({ path: join(folder, `${name}-${width}.png`), fullPage: true });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import { aNetwork } from "../../packages/client/test/builders.ts";
-import { launchBrowser, looksRight } from "./browser.ts";
+import { launchBrowser, looksRight, newProfile } from "./browser.ts";
 import { serveDapp } from "./dapp-server.ts";
 
 /** Its RPC does not answer. */
@@ -17,7 +17,7 @@ const STALL_DRAFTS = `new Promise((stalled) => {
   };
 })`;
 
-describe("the dApp while the chain does not answer", { timeout: 600_000 }, () => {
+describe("the dApp while the chain does not answer", () => {
   let dapp: { url: string; stop(): Promise<void> };
   let browser: Browser;
   let page: Page;
@@ -25,8 +25,7 @@ describe("the dApp while the chain does not answer", { timeout: 600_000 }, () =>
   before(async () => {
     dapp = await serveDapp(NETWORK);
     browser = await launchBrowser();
-    page = await browser.newPage({ colorScheme: "light" });
-    page.setDefaultTimeout(180_000);
+    page = await (await newProfile(browser)).newPage();
   });
 
   after(async () => {

@@ -4,29 +4,34 @@ import { after, before, describe, it } from "node:test";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { start } from "../../test/lib/command-line.ts";
-import { launchBrowser, looksRight } from "./browser.ts";
+import { launchBrowser, looksRight, newProfile } from "./browser.ts";
 import { serveDapp } from "./dapp-server.ts";
 import { type LocalMarket, startLocalMarket } from "./local-market.ts";
 import { type SimulatedNode, startSimulatedNode } from "./simulated-node.ts";
-import { endOfRun, orderRun } from "./task-path.ts";
+import { endOfRun, openPage, orderRun } from "./task-path.ts";
 import { injectWallet, type WalletWindow } from "./test-wallet.ts";
 
-const TRAINING = `for step in 1 2 3 4 5 6; do echo "step $step"; sleep 0.5; done
+const signs = scratchFolder();
+/** A line of a script that waits until the test calls `letGo` with this name. */
+const holdFor = (name: string) => `until [ -e ${signs}/${name} ]; do sleep 0.2; done`;
+const letGo = (name: string) => writeFile(`${signs}/${name}`, "");
+
+const TRAINING = `for step in 1 2; do echo "step $step"; done
+${holdFor("training")}
+for step in 3 4 5 6; do echo "step $step"; done
 echo '{"steps": 6, "accuracy": 0.98}' > /output/metrics.json
 `;
-const GO = `${scratchFolder()}/go`;
-/** Each worker prints its rank; the first one measures. None ends before the file `GO` exists. */
+/** Each worker prints its rank; the first one measures. */
 const TOGETHER = `for step in $(seq 10 30); do
   echo "rank $NODE_RANK at step $step"
   test "$NODE_RANK" != 0 || echo "{\\"step\\": $step, \\"loss\\": 0.$((99 - step))}" >> /output/metrics.jsonl
-  sleep 1
+  test $step != 15 || ${holdFor("together")}
 done
-until [ -e ${GO} ]; do sleep 0.1; done
 exit $((NODE_RANK * 3))
 `;
 const TOKENS = 1_000_000_000n;
 
-describe("runs in a browser, against a node's real peer", { timeout: 600_000 }, () => {
+describe("runs in a browser, against a node's real peer", () => {
   let market: LocalMarket;
   let node: SimulatedNode;
   let dapp: { url: string; stop(): Promise<void> };
@@ -40,11 +45,10 @@ describe("runs in a browser, against a node's real peer", { timeout: 600_000 }, 
     [market, browser] = await Promise.all([startLocalMarket(), launchBrowser()]);
     node = await startSimulatedNode(market);
     dapp = await serveDapp(market.network);
-    context = await browser.newContext({ viewport: { width: 1280, height: 900 } });
+    context = await newProfile(browser, { viewport: { width: 1280, height: 900 } });
     const key = await market.newAccount(TOKENS);
     windows = await injectWallet(context, { network: market.network, key, batches: true });
     page = await context.newPage();
-    page.setDefaultTimeout(180_000);
     page.on("pageerror", (error) => errors.push(error.message));
   });
 
@@ -73,6 +77,7 @@ describe("runs in a browser, against a node's real peer", { timeout: 600_000 }, 
     await page.reload();
     await page.getByRole("log").getByText("step 1").waitFor();
     await looksRight(page, "running");
+    await letGo("training");
     assert.equal(await endOfRun(page), "Done");
   });
 
@@ -107,7 +112,7 @@ describe("runs in a browser, against a node's real peer", { timeout: 600_000 }, 
     await node.loseWorker(1, page.getByText("worker-1 was lost. Another one takes its place.").waitFor());
     await page.getByText("Attempt 2 began: all workers go on from the last checkpoint.").waitFor();
     await looksRight(page, "workers");
-    await writeFile(GO, "");
+    await letGo("together");
     assert.equal(await endOfRun(page), "Failed with exit code 3");
     await page.getByRole("button", { name: "Download log-1.txt" }).waitFor();
     const lines = page.getByRole("alert", { name: "Last lines of the log" });
@@ -117,7 +122,11 @@ describe("runs in a browser, against a node's real peer", { timeout: 600_000 }, 
   });
 
   it("stops a run and keeps what it wrote", async () => {
-    await orderRun(page, dapp.url, { name: "too-slow", script: "echo half > /output/half.txt\nsleep 600\n" });
+    await orderRun(page, dapp.url, {
+      name: "too-slow",
+      script: "echo half > /output/half.txt\necho written\nsleep 3600\n",
+    });
+    await page.getByRole("log").getByText("written").waitFor();
     await page.getByRole("heading", { name: /^Running for/ }).waitFor();
     await page.getByRole("button", { name: "Stop", exact: true }).click();
     assert.equal(await endOfRun(page), "Stopped by you");
@@ -126,8 +135,8 @@ describe("runs in a browser, against a node's real peer", { timeout: 600_000 }, 
   });
 
   it("shows the command and its warnings before the order, and that the balance ends first", async () => {
-    await page.goto(`${dapp.url}/submit`);
-    await page.getByLabel("Script (sh)").fill("python3 train.py\nsleep 600\n");
+    await openPage(page, dapp.url, "New run");
+    await page.getByLabel("Script (sh)").fill("python3 train.py\nsleep 3600\n");
     const limit = page.getByLabel("Stop after", { exact: true });
     await limit.fill("29d");
     const price = page.getByRole("complementary", { name: "Price" });
@@ -187,7 +196,7 @@ describe("runs in a browser, against a node's real peer", { timeout: 600_000 }, 
     const stateDir = scratchFolder({
       "network.json": JSON.stringify(market.network),
       "pair.yaml":
-        "template: batch\ncommand: echo begun; sleep 600\nproviders: 2\nworkers: 4\nduration: 10m\n",
+        "template: batch\ncommand: echo begun; sleep 3600\nproviders: 2\nworkers: 4\nduration: 10m\n",
     });
     const download = page.waitForEvent("download");
     await page.getByRole("button", { name: "Save key as a file" }).click();
@@ -200,7 +209,7 @@ describe("runs in a browser, against a node's real peer", { timeout: 600_000 }, 
     await page.getByText(/MiB\/s, 50 ms round trip$/).waitFor();
     await page.getByText(/^Last exchange .* ago$/).waitFor();
     await looksRight(page, "map");
-    await page.goto(`${dapp.url}/account`);
+    await openPage(page, dapp.url, "Account");
   });
 
   it("gives the same key at the second sign-in, with the same runs", async () => {
@@ -213,11 +222,10 @@ describe("runs in a browser, against a node's real peer", { timeout: 600_000 }, 
   });
 
   it("opens four wallet windows for the first run where the wallet takes no batches", async () => {
-    const other = await browser.newContext({ viewport: { width: 390, height: 844 }, hasTouch: true });
+    const other = await newProfile(browser, { viewport: { width: 390, height: 844 }, hasTouch: true });
     const key = await market.newAccount(TOKENS);
     const opened = await injectWallet(other, { network: market.network, key, batches: false });
     const visitor = await other.newPage();
-    visitor.setDefaultTimeout(180_000);
     await orderRun(visitor, dapp.url, { wallet: "Browser wallet" });
     assert.deepEqual(opened, ["connect", "sign", "sign", "transaction"]);
     await other.close();
@@ -231,14 +239,13 @@ describe("runs in a browser, against a node's real peer", { timeout: 600_000 }, 
     const rates = { gpuHour: 0n, vCpuHour: 10_000n };
     const cheap = await startSimulatedNode(market, { name: "cheap", rates });
     t.after(() => cheap.stop());
-    const fresh = await browser.newContext();
+    const fresh = await newProfile(browser);
     await injectWallet(fresh, {
       network: market.network,
       key: await market.newAccount(TOKENS),
       batches: true,
     });
     const page = await fresh.newPage();
-    page.setDefaultTimeout(180_000);
     await page.goto(`${dapp.url}/submit`);
     await page.getByRole("button", { name: /^Run for 0\.01/ }).click();
     rates.vCpuHour = 30_000n;

@@ -10,7 +10,7 @@ import { encodeRun } from "@dekuper/client";
 import { build, transform } from "esbuild";
 import type { Page } from "playwright-core";
 import { aNetwork, aRun } from "../../packages/client/test/builders.ts";
-import { launchBrowser, looksRight } from "./browser.ts";
+import { launchBrowser, looksRight, newProfile } from "./browser.ts";
 import type { StoragePage } from "./storage-page.tsx";
 
 /** Globals of the pages. */
@@ -21,6 +21,7 @@ const here = import.meta.dirname;
 const { outputFiles } = await build({
   entryPoints: [join(here, "storage-page.tsx")],
   bundle: true,
+  minify: true,
   write: false,
   outdir: "/",
   format: "esm",
@@ -62,8 +63,7 @@ after(async () => {
 
 /** Starts a browser profile without data. Returns a function that opens a tab in it. */
 async function profile(t: TestContext): Promise<(path: string) => Promise<Page>> {
-  const context = await browser.newContext();
-  context.setDefaultTimeout(180_000);
+  const context = await newProfile(browser);
   t.after(() => context.close());
   return async (path) => {
     const page = await context.newPage();

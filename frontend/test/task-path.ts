@@ -1,5 +1,14 @@
 import type { Page } from "playwright-core";
 
+/** Opens a page by its link in the app's header. Loads the app first if the tab does not show it. */
+export async function openPage(page: Page, url: string, name: string): Promise<void> {
+  if (!page.url().startsWith(url)) await page.goto(url);
+  const link = page.getByRole("navigation").getByRole("link", { name, exact: true });
+  const path = await link.getAttribute("href");
+  await link.click();
+  await page.waitForURL(`${url}${path}`);
+}
+
 /** Fills in the batch template, runs it, and opens the run's page. Throws what the page says instead. */
 export async function orderRun(
   page: Page,
@@ -12,7 +21,7 @@ export async function orderRun(
     readonly wallet?: string;
   },
 ): Promise<void> {
-  await page.goto(`${url}/submit`);
+  await openPage(page, url, "New run");
   if (run.name !== undefined) await page.getByLabel("Name").fill(run.name);
   if (run.script !== undefined) await page.getByLabel("Script (sh)").fill(run.script);
   if (run.workers !== undefined) await page.getByLabel("Workers").fill(String(run.workers));
