@@ -114,7 +114,7 @@ const tests: readonly Suite[] = [
     [...oracle, ...kubernetes],
   ),
   {
-    ...clusterTests("realistic jobs", ["test/cases/cases.test.ts"], [...network, "test/cases"]),
+    ...clusterTests("realistic jobs", ["test/cases/*.test.ts"], [...network, "test/cases"]),
     group: "cases",
   },
   {
@@ -128,8 +128,13 @@ const tests: readonly Suite[] = [
   clusterTests("embedded Kubernetes", ["devnet/kubernetes/test/integration/*.test.ts"], kubernetes),
   nodeTests(
     "units",
+    "oracle with a chain and peers",
+    ["oracle/test/@(life|peer)/*.test.ts"],
+    [...oracle, ...client, ...contracts],
+  ),
+  inOneProcess(
     "oracle",
-    ["oracle/test/!(integration)/*.test.ts"],
+    ["oracle/test/!(integration|life|peer)/*.test.ts"],
     [...oracle, ...client, ...contracts],
   ),
   nodeTests("browser", "dApp", ["frontend/test/*.test.ts"], [...network, ...frontend]),
