@@ -6,6 +6,7 @@ import { after, before, describe, it } from "node:test";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
 import { isAlive } from "../../cli/src/processes.ts";
+import { runHere } from "../../cli/test/run-command.ts";
 import { rpc } from "../../devnet/market/src/chain.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
 import { NetworkState } from "../../devnet/market/src/state.ts";
@@ -13,6 +14,7 @@ import { loadConfig } from "../../oracle/src/config/load.ts";
 import { until } from "../../oracle/test/until.ts";
 import { runJson, start } from "../lib/command-line.ts";
 import { leftOf } from "../lib/leftovers.ts";
+import { root } from "../lib/run-suite.ts";
 import { checkDemo, type DemoJson } from "./demo-result.ts";
 import { followGuide, guides } from "./guides.ts";
 import { describeLooks } from "./look.ts";
@@ -22,16 +24,21 @@ describe("dekuper up, run, down", () => {
   let folder = "";
   let env: Record<string, string> = {};
   const state = () => new NetworkState(env.DEKUPER_STATE ?? "");
-  const json = <Value = Record<string, unknown>>(args: readonly string[], exitCode = 0) =>
-    runJson<Value>([...args, "--json"], { env, exitCode });
+  /** Runs a command in this process, which saves the start of one. */
+  const here = (args: readonly string[]) => runHere(args, { stateDir: state().dir, env });
+  const json = async <Value = Record<string, unknown>>(args: readonly string[], exitCode = 0) => {
+    const ran = await here([...args, "--json"]);
+    assert.equal(ran.code, exitCode, ran.stdout + ran.stderr);
+    return ran.json<Value>();
+  };
 
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), "dekuper-command-"));
     env = { DEKUPER_STATE: join(folder, "state"), XDG_CONFIG_HOME: join(folder, "config") };
-    await json(["up", "--providers", "1"]);
+    await runJson(["up", "--providers", "1", "--json"], { env });
   });
   after(async () => {
-    await start("dekuper", ["down"], env).ended;
+    await here(["down"]);
     await rm(folder, { recursive: true, force: true });
   });
 
@@ -43,9 +50,9 @@ describe("dekuper up, run, down", () => {
 
   it("runs a task at once, and its owner can withdraw the pay", async () => {
     const to = join(folder, "result");
-    const run = start("dekuper", ["run", "examples/hello/task.yaml", "--to", to], env);
-    assert.equal(await run.ended, 0, run.stderr());
-    assert.match(run.stdout(), /^hello from /);
+    const run = await here(["run", join(root, "examples/hello/task.yaml"), "--to", to]);
+    assert.equal(run.code, 0, run.stderr);
+    assert.match(run.stdout, /^hello from /);
     assert.equal(await readFile(join(to, "output", "answer.txt"), "utf8"), "42\n");
     const [provider] = state().require().providers;
     const key = join(provider?.nodeDir ?? "", "owner-key");
@@ -55,7 +62,7 @@ describe("dekuper up, run, down", () => {
 
   describeLooks({ env: () => env, folder: () => folder });
 
-  describe("a reader of a guide", { concurrency: 4 }, () => {
+  describe("a reader of a guide", { concurrency: 3 }, () => {
     for (const guide of guides)
       it(`can do what docs/guides/${guide} says`, async () => {
         await followGuide(guide, join(folder, guide.replace(".md", "")), env);
@@ -101,11 +108,14 @@ describe("dekuper up, run, down", () => {
     const [rpcUrl = ""] = network.rpcUrls;
     const { busybox = "", agent = "" } = network.images;
     const own = join(folder, "existing");
-    const demo = await json<DemoJson>([
-      ...["demo", "--keep", "--sample", "hello", "--state", own],
-      ...["--rpc-url", rpcUrl, "--deployer-key", accounts.deployer.privateKey],
-      ...["--kubeconfig", kubeconfig, "--image", busybox, "--agent-image", agent],
-    ]);
+    const demo = await runJson<DemoJson>(
+      [
+        ...["demo", "--json", "--keep", "--sample", "hello", "--state", own],
+        ...["--rpc-url", rpcUrl, "--deployer-key", accounts.deployer.privateKey],
+        ...["--kubeconfig", kubeconfig, "--image", busybox, "--agent-image", agent],
+      ],
+      { env },
+    );
     try {
       await checkDemo(demo);
       assert.equal(demo.kubeconfig, kubeconfig);
@@ -127,7 +137,7 @@ describe("dekuper up, run, down", () => {
     const { dir } = state();
     for (const { identity, name } of state().load()?.processes ?? [])
       if (name.endsWith("daemon") && isAlive(identity)) signalProcess(identity.pid, "SIGKILL");
-    assert.deepEqual(await json(["down"]), { stopped: true });
+    assert.deepEqual(await runJson(["down", "--json"], { env }), { stopped: true });
     assert.deepEqual(await leftOf(dir), []);
     assert.deepEqual(await json(["down"]), { stopped: false });
   });
