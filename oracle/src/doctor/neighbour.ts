@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { DekuperError } from "@dekuper/protocol";
 import type { V1Namespace, V1Pod } from "@kubernetes/client-node";
 import type { Address } from "viem";
+import { isConflict } from "../cluster/api/api-errors.ts";
 import { execText } from "../cluster/api/exec.ts";
 import type { KubernetesApi, WirePod } from "../cluster/api/kubernetes-api.ts";
 import { labels, MANAGED_BY } from "../cluster/objects/names.ts";
@@ -31,6 +32,11 @@ export class Neighbour {
     signal: AbortSignal,
   ): Promise<{ readonly listener: readonly string[]; readonly hosts: readonly string[] }> {
     await this.api.create(this.renderNamespace(), signal);
+    // Pods are refused without this account, and a busy cluster takes a while to add it.
+    const metadata = { name: "default", namespace: this.namespace };
+    await this.api.create({ apiVersion: "v1", kind: "ServiceAccount", metadata }, signal).catch((error) => {
+      if (!isConflict(error)) throw error;
+    });
     await this.api.create(this.renderPod("listener"), signal);
     await this.api.create(this.renderPod("client"), signal);
     const end = Date.now() + this.wish.startSeconds * 1000;

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { V1Job } from "@kubernetes/client-node";
 import { type DoctorReport, PROBE_NODE, runDoctor } from "../../src/doctor/doctor.ts";
 import { ApiProxy, type Fate, type SeenRequest } from "./api-proxy.ts";
-import { core, imageOf, kubeconfigOf, kubectl, oracleAccount } from "./embedded-cluster.ts";
+import { core, imageOf, kubeconfigOf, oracleAccount } from "./embedded-cluster.ts";
 import { withoutPacketFilter } from "./packet-filter.ts";
 
 /** Names of probes' namespaces. */
@@ -17,26 +17,31 @@ async function probeNamespaces(): Promise<string[]> {
 
 async function leaveBehind(name: string): Promise<void> {
   const labels = { "app.kubernetes.io/managed-by": "dekuper", "dekuper.io/node": PROBE_NODE };
-  const namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name, labels } };
-  await kubectl(["apply", "-f", "-"], JSON.stringify(namespace));
+  await core.createNamespace({ body: { metadata: { name, labels } } });
 }
 
 const failures = ({ checks }: DoctorReport): string[] =>
   checks.filter(({ ok }) => !ok).map(({ check, detail }) => `${check}: ${detail}`);
 const namesOf = (lines: readonly string[]): string[] => lines.map((line) => line.split(":")[0] ?? "");
 
-/** Keeps pods with a user namespace from starting, as a runtime without them does. */
+/** Longer than any pod needs to start on a busy machine. */
+const startSeconds = 180;
+
+/** Keeps pods with a user namespace from starting, as a runtime without them does, and ends their Job at once. */
 function endUserNamespaces(body: string): string {
   const job = JSON.parse(body) as V1Job;
   const pod = job.spec?.template.spec;
-  if (pod?.hostUsers === false) pod.nodeSelector = { "kubernetes.io/hostname": "none" };
+  if (job.spec && pod?.hostUsers === false) {
+    pod.nodeSelector = { "kubernetes.io/hostname": "none" };
+    job.spec.activeDeadlineSeconds = 1;
+  }
   return JSON.stringify(job);
 }
 
 describe("the doctor", { concurrency: true }, () => {
   it("proves user-namespace isolation if the cluster enforces everything", async () => {
     await leaveBehind("dkp-probe-young");
-    const report = await runDoctor({ kubeconfig: oracleAccount, agentImage: imageOf("agent") });
+    const report = await runDoctor({ kubeconfig: oracleAccount, agentImage: imageOf("agent"), startSeconds });
     assert.deepEqual(failures(report), []);
     assert.equal(report.isolation, "user-namespace");
     const details = new Map(report.checks.map(({ check, detail }) => [check, detail]));
@@ -54,7 +59,12 @@ describe("the doctor", { concurrency: true }, () => {
       return "pass";
     };
     await assert.rejects(
-      runDoctor({ kubeconfig: proxy.kubeconfig, agentImage: imageOf("agent"), signal: stop.signal }),
+      runDoctor({
+        kubeconfig: proxy.kubeconfig,
+        agentImage: imageOf("agent"),
+        signal: stop.signal,
+        startSeconds,
+      }),
     );
     const made = proxy.seen.flatMap(
       ({ path }) => /^\/api\/v1\/namespaces\/(dkp-[^/]+)/.exec(path)?.[1] ?? [],
@@ -68,7 +78,10 @@ describe("the doctor", { concurrency: true }, () => {
   });
 
   it("names the rights that an account lacks, and makes nothing", async () => {
-    await kubectl(["create", "serviceaccount", "-n", "default", "stranger"]);
+    await core.createNamespacedServiceAccount({
+      namespace: "default",
+      body: { metadata: { name: "stranger" } },
+    });
     const kubeconfig = await kubeconfigOf("default", "stranger");
     const report = await runDoctor({ kubeconfig, agentImage: imageOf("agent") });
     assert.equal(report.isolation, "container");
@@ -79,9 +92,14 @@ describe("the doctor", { concurrency: true }, () => {
 
   it("says why if its image cannot be pulled", async () => {
     const agentImage = `localhost/missing@sha256:${"cd".repeat(32)}`;
-    const report = await runDoctor({ kubeconfig: oracleAccount, agentImage, startSeconds: 15 });
-    assert.equal(report.isolation, "container");
-    assert.match(failures(report).join("\n"), /ErrImagePull|ImagePullBackOff/);
+    // The doctor tells how far the pod came in the time that it was given, and a busy machine needs more.
+    for (let seconds = 5; ; seconds *= 3) {
+      const report = await runDoctor({ kubeconfig: oracleAccount, agentImage, startSeconds: seconds });
+      assert.equal(report.isolation, "container");
+      const said = failures(report).join("\n");
+      if (/ErrImagePull|ImagePullBackOff/.test(said)) return;
+      assert.ok(seconds < 100, said);
+    }
   });
 });
 
@@ -103,7 +121,7 @@ describe("the doctor of a cluster that enforces nothing", () => {
         kubeconfig: proxy.kubeconfig,
         agentImage: imageOf("agent"),
         staleAfterSeconds: 1,
-        startSeconds: 20,
+        startSeconds,
       }),
     );
     assert.deepEqual(namesOf(failures(report)).sort(), [
