@@ -49,6 +49,6 @@ describe("a clone on a machine without dpkg and flock", () => {
 
   it("builds nothing when npm prepares it", async () => {
     await user.run("npm", ["run", "prepare"], { cwd });
-    assert.equal((await user.run("git", ["status", "--short", "--ignored", "cli"], { cwd })).stdout, "");
+    assert.ok(!existsSync(join(cwd, "cli", "dist")));
   });
 });

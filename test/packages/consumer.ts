@@ -9,6 +9,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { TestContext } from "node:test";
+import { signalProcess } from "@dekuper/kubernetes/processes";
 import { identify } from "../../cli/src/processes.ts";
 import { startLocalMarket } from "../../frontend/test/local-market.ts";
 import { startSimulatedNode } from "../../frontend/test/simulated-node.ts";
@@ -84,7 +85,8 @@ async function readThroughForward(dekuper: Dekuper, page: string): Promise<strin
     for await (const url of createInterface(forward.stdout)) return await (await fetch(url)).text();
     throw new Error(`forward has ended: ${await forward.stderr.toArray()}`);
   } finally {
-    forward.kill("SIGINT");
+    // Ctrl-C reaches the whole group. The shell of `npm run` would not pass it on.
+    if (forward.pid !== undefined) signalProcess(-forward.pid, "SIGINT");
     await exited;
   }
 }

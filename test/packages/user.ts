@@ -66,6 +66,7 @@ export class User {
     return repository;
   }
 
+  /** Starts a program in a process group of its own, as a shell does. */
   start(file: string, args: readonly string[], options: StartOptions = {}): ChildProcessWithoutNullStreams {
     const env = {
       ...Object.fromEntries(Object.entries(process.env).filter(([name]) => OF_THE_NETWORK.test(name))),
@@ -78,7 +79,12 @@ export class User {
       ...(options.hasOurCache && { npm_config_cache: npmSetting("cache") }),
       ...options.env,
     };
-    return spawn(file, args, { cwd: options.cwd ?? this.home, env, ...(!options.hasOurCache && this.#ids) });
+    return spawn(file, args, {
+      cwd: options.cwd ?? this.home,
+      env,
+      detached: true,
+      ...(!options.hasOurCache && this.#ids),
+    });
   }
 
   /** Runs a program that has to succeed. */
