@@ -24,15 +24,22 @@ export function testByCommand(
   servers: Awaited<ReturnType<typeof openServers>>,
 ): void {
   const { state, record } = network;
-  const env = { ...servers.env, HOME: state.dir, XDG_CACHE_HOME: "", DOCKER_CONFIG: state.dir };
-  const run = (name: string, task: object, ...options: string[]) => {
-    const usual = { template: "batch", cpu: 1, memory: "64Mi", storage: "64Mi", duration: "5m" };
-    const file = state.path(`${name}.yaml`);
-    writeFileSync(file, JSON.stringify({ ...usual, ...task }));
-    return start("dekuper", ["run", file, "--yes", "--to", state.path(name), ...options], env);
+  /** An account of its own, because a node prepares one order of an account at a time. */
+  const aConsumer = async () => {
+    await using own = await network.consumer();
+    const home = { HOME: state.dir, XDG_CACHE_HOME: "", DOCKER_CONFIG: state.dir };
+    const env = { ...servers.env, ...home, DEKUPER_STATE: own.stateDir };
+    const run = (name: string, task: object, ...options: string[]) => {
+      const usual = { template: "batch", cpu: 1, memory: "64Mi", storage: "64Mi", duration: "5m" };
+      const file = state.path(`${name}.yaml`);
+      writeFileSync(file, JSON.stringify({ ...usual, ...task }));
+      return start("dekuper", ["run", file, "--yes", "--to", state.path(name), ...options], env);
+    };
+    return { run, env };
   };
 
   it("gets inputs from the hub, a bucket, a site and git, and passes its output to the next run", async () => {
+    const { run } = await aConsumer();
     await servers.s3.request("/mine", { method: "PUT" });
     await servers.s3.request("/mine/train/a%20b%2B.csv", { method: "PUT", body: "rows\n" });
     execFileSync("sh", ["-c", REPOSITORY], { cwd: state.dir, env: { PATH: process.env.PATH } });
@@ -46,6 +53,7 @@ export function testByCommand(
   });
 
   it("gets a private model after the hire, with a token that is in no file of the daemon", async () => {
+    const { run } = await aConsumer();
     const inputs = ["hf://me/private", "hf://org/tiny"];
     const task = { inputs, env: ["HF_TOKEN=hf_secret"], command: "cat private/weights tiny/config.json" };
     assert.match(await logOf(run("gated", task, "--dry-run")), /^paid time +downloading 8 B.* HF_TOKEN$/m);
@@ -54,6 +62,7 @@ export function testByCommand(
   });
 
   it("shows how much a run has moved over the Internet", async () => {
+    const { run, env } = await aConsumer();
     const command = "wget -qO- http://files.example.org/words";
     await logOf(run("online", { network: ["files.example.org"], command }));
     const shown = await logOf(start("dekuper", ["show", "online"], env));
@@ -61,12 +70,14 @@ export function testByCommand(
   });
 
   it("is refused if an input's name leads to a private address", async () => {
+    const { run } = await aConsumer();
     const refused = run("inner", { inputs: [linkTo("inner.example.org/a")], command: "true" });
     assert.equal(await refused.ended, 1);
     assert.match(refused.stderr(), /leads to 127.0.0.1, which tasks may not reach/);
   });
 
   it("runs in a private image, whose login is in no output and in no file of the daemon", async () => {
+    const { run } = await aConsumer();
     const { username, password } = servers.registry.login;
     const auth = btoa(`${username}:${password}`);
     writeFileSync(state.path("config.json"), JSON.stringify({ auths: { [REGISTRY]: { auth } } }));
@@ -79,6 +90,7 @@ export function testByCommand(
   });
 
   it("waits with --wait until another run has given up the GPUs", async (t) => {
+    const { run } = await aConsumer();
     const script = "echo busy; until [ -e /tmp/go ]; do sleep 0.2; done";
     const first = await network.start({ script, resources: { gpu: 8 } });
     await network.untilLogged(first, "busy");

@@ -2,58 +2,8 @@
  * Runs each folder beside this file that has a `task.yaml`, and compares what happens with its `expected.yaml`. Other folders with
  * cases: `node test/cases/cases.test.ts FOLDER...`
  */
-import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
-import { existsSync, readdirSync } from "node:fs";
-import { cp, mkdtemp, readdir, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
-import { after, describe, it } from "node:test";
-import { promisify } from "node:util";
-import { NetworkFixture } from "../lib/network-fixture.ts";
 import { testByCommand } from "./by-command.ts";
-import { checkResult, readExpected } from "./expected.ts";
-import { enterOwnNetwork, openServers } from "./own-internet.ts";
+import { describeCases } from "./cases.ts";
 
-const run = promisify(execFile);
 const given = process.argv.slice(2);
-const folders = given.length > 0 ? given : [import.meta.dirname];
-const cases = folders.flatMap((folder) =>
-  readdirSync(folder)
-    .map((name) => join(folder, name))
-    .filter((path) => existsSync(join(path, "task.yaml"))),
-);
-
-/** Copies a case into a temporary folder. Scripts called `make-...` create files that are too large for the repository. */
-async function copyOf(path: string): Promise<string> {
-  const copy = await mkdtemp(join(tmpdir(), "dekuper-case-"));
-  await cp(path, copy, { recursive: true, verbatimSymlinks: true });
-  await run("chmod", ["-R", "u+w", copy]);
-  for (const name of await readdir(copy))
-    if (/^make-.*\.sh$/.test(name)) await run("sh", [name], { cwd: copy });
-  return copy;
-}
-
-await enterOwnNetwork();
-await using stack = new AsyncDisposableStack();
-const network = stack.use(await NetworkFixture.open({ providers: 1, images: ["busybox", "torch"] }));
-const servers = await openServers(network, stack);
-const opened = stack.move();
-
-describe("a realistic job", { concurrency: 4, timeout: 1_200_000 }, () => {
-  after(() => opened.disposeAsync());
-  if (given.length === 0) testByCommand(network, servers);
-
-  for (const path of cases)
-    it(basename(path), async () => {
-      const expected = await readExpected(join(path, "expected.yaml"));
-      const copy = await copyOf(path);
-      try {
-        const started = network.startFile(join(copy, "task.yaml"), { ...servers.env, ...expected.env });
-        if (expected.error === undefined) checkResult(expected, await network.result(await started));
-        else await assert.rejects(started, ({ message }) => message.includes(expected.error));
-      } finally {
-        await rm(copy, { recursive: true, force: true });
-      }
-    });
-});
+await (given.length > 0 ? describeCases(given) : describeCases([import.meta.dirname], testByCommand));

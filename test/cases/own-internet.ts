@@ -59,6 +59,6 @@ export async function openServers(network: NetworkFixture, stack: AsyncDisposabl
   await writeFile(trust.NODE_EXTRA_CA_CERTS, sites.certificate + registry.certificate);
   await network.killDaemon(provider);
   await startDaemon(state, provider, { env: { ...trust, DEKUPER_ORACLE_IMAGE_HOSTS: `["${REGISTRY}"]` } });
-  const env = { ...trust, ...s3.env, CERTIFICATE: sites.certificate, DEKUPER_STATE: state.dir };
+  const env = { ...trust, ...s3.env, CERTIFICATE: sites.certificate };
   return { env, s3, registry };
 }

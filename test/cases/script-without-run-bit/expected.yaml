@@ -1,1 +1,1 @@
-log: [ran with --epochs 3]
+log: [ran with --epochs 3, '{"layers": 2}']

@@ -1,8 +1,7 @@
 import pathlib
-import sys
 
 from torch.utils.data import DataLoader
 
-files = sorted(pathlib.Path(sys.argv[1]).iterdir())
+files = sorted(pathlib.Path("../images").iterdir())
 loader = DataLoader([int(file.read_text()) for file in files], batch_size=100, num_workers=2)
 print("sum", sum(int(batch.sum()) for batch in loader))

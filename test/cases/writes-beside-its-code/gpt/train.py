@@ -1,6 +1,7 @@
 import os
 import sys
 
+import images  # noqa: F401 (it reads many small files with a DataLoader)
 import torch
 
 exec(open(sys.argv[1]).read())
