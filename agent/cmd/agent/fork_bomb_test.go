@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
-	"time"
 )
 
 func TestStopEndsAForkBombAtThePodsProcessLimit(t *testing.T) {
@@ -13,11 +12,11 @@ func TestStopEndsAForkBombAtThePodsProcessLimit(t *testing.T) {
 	group := limitPod(t, p, 120)
 	// A shell ends when it cannot fork, so the command itself forks only once.
 	p.start(1, `trap '' TERM; bomb() { bomb | bomb & }; while bomb; do sleep 0.1; done 2>/dev/null & exec sleep 600`, fields{"graceSeconds": 1})
-	for refused := "max 0\n"; refused == "max 0\n"; time.Sleep(50 * time.Millisecond) {
+	p.until("the kernel refuses a process", func() bool {
 		text, err := os.ReadFile(filepath.Join(group, "pids.events"))
 		must(t, err)
-		refused = string(text)
-	}
+		return string(text) != "max 0\n"
+	})
 	p.stop()
 	equal(t, "reason", p.end().Reason, "stopped")
 	equal(t, "processes left", len(childrenOf(t, p.run.Process.Pid)), 0)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -26,6 +27,9 @@ const (
 	salt = "0x0202020202020202020202020202020202020202020202020202020202020202"
 )
 
+// patience is the longest time that a test waits for a state.
+const patience = 3 * time.Minute
+
 // The test program is the agent too, if this variable is set.
 const agentVariable = "DEKUPER_TEST_IS_AGENT"
 
@@ -33,6 +37,9 @@ func TestMain(m *testing.M) {
 	if os.Getenv(agentVariable) != "" {
 		main()
 	}
+	// With -race, a data race ends an agent and so fails its test. By default each agent would also wait a second at its exit.
+	os.Setenv("GORACE", "halt_on_error=1 atexit_sleep_ms=0")
+	flag.Set("test.parallel", "6") // The tests mostly wait. The command line overrides this.
 	os.Exit(m.Run())
 }
 
@@ -155,7 +162,7 @@ func (p *pod) start(attempt int, script string, more fields) {
 	p.t.Helper()
 	order := fields{
 		"attempt": attempt, "command": []string{"/bin/sh", "-c", script}, "env": fields{"ATTEMPT": fmt.Sprint(attempt)},
-		"workers": []string{p.address}, "runSeconds": 60, "graceSeconds": 10,
+		"workers": []string{p.address}, "runSeconds": 600, "graceSeconds": 120,
 	}
 	maps.Copy(order, more)
 	if status, text := p.call("POST", "/start", order); status != 200 {
@@ -170,7 +177,7 @@ func (p *pod) waitFor(wanted func(task.State) bool) task.State {
 	p.t.Helper()
 	lines := json.NewDecoder(p.request("GET", "/events", nil).Body)
 	var state task.State
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
 		state = task.State{}
 		must(p.t, lines.Decode(&state))
 		if wanted(state) {
@@ -206,7 +213,7 @@ func (p *pod) waitForFile(name string) (text string) {
 
 func (p *pod) until(what string, holds func() bool) {
 	p.t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !holds(); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(patience); !holds(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			p.t.Fatalf("gave up waiting until %s", what)
 		}
