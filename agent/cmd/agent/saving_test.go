@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/hex"
 	"io"
@@ -10,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"dekuper.io/agent/internal/sealed"
 )
 
 // node keeps the snapshots of one folder, as the daemon does.
@@ -49,9 +52,18 @@ func (n *node) take(p *pod) {
 // read returns a file of the last snapshot as the consumer gets it.
 func (n *node) read(t *testing.T, name string) string {
 	t.Helper()
-	reader := startWorker(t)
-	reader.openFrom(n.parts, fields{"seed": seed, "salt": salt, "inputs": n.root})
-	text, err := os.ReadFile(filepath.Join(reader.root.Input(), name))
+	key, err := sealed.NewKey(bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 32)) // seed and salt
+	must(t, err)
+	store, err := sealed.NewStore(t.TempDir())
+	must(t, err)
+	for name, part := range n.parts {
+		must(t, store.Put(name, bytes.NewReader(part)))
+	}
+	folder := t.TempDir()
+	missing, err := sealed.Open(t.Context(), key, store, []string{n.root}, folder)
+	must(t, err)
+	equal(t, "missing parts", len(missing), 0)
+	text, err := os.ReadFile(filepath.Join(folder, name))
 	if err != nil {
 		return "missing"
 	}
@@ -128,9 +140,11 @@ func TestSetupRunsBeforeFilesReturnToTheWorkingFolder(t *testing.T) {
 
 var firstSave = strings.Repeat("1\n", 500)
 
-// save writes as torch.save does. It runs its second argument in the middle.
-const saving = steps + `save() { { yes $1 | head -n 100; eval "$2"; yes $1 | head -n 400; } >$FILE; }
-save 1; step saved
+// save writes as torch.save does, into each folder that comes back. It runs its second argument in the middle.
+const saving = steps + `put() { for fd in 3 4 5; do yes $1 | head -n $2 >&$fd; done; }
+open() { eval "$1" 3>checkpoint/last.pt 4>output/best.pt 5>input/work.pt; }
+save() { open "put $1 100; $2; put $1 400"; }
+save 1 :; step saved
 `
 
 func TestAHalfWrittenFileNeverReplacesAWholeCopy(t *testing.T) {
@@ -141,41 +155,47 @@ func TestAHalfWrittenFileNeverReplacesAWholeCopy(t *testing.T) {
 		whole   string
 		killAll bool
 	}{
-		"stopped":                 {script: "save 2 'step half'", isTold: true, grace: 10, whole: firstSave},
-		"exits with 0 on TERM":    {script: "trap 'exit 0' TERM; save 2 'step half'", isTold: true, grace: 10, whole: firstSave},
-		"flushes on TERM":         {script: "trap 'echo 2; exit 0' TERM; save 2 'step half'", isTold: true, grace: 10, whole: firstSave},
+		"stopped":                 {script: "save 2 'step half'", isTold: true, grace: 120, whole: firstSave},
+		"exits with 0 on TERM":    {script: "trap 'exit 0' TERM; save 2 'step half'", isTold: true, grace: 120, whole: firstSave},
+		"flushes on TERM":         {script: "trap 'put 2 1; exit 0' TERM; save 2 'step half'", isTold: true, grace: 120, whole: firstSave},
 		"killed after its grace":  {script: "trap '' TERM; save 2 'step half'", isTold: true, whole: firstSave},
 		"kills itself":            {script: "save 2 'step half; kill -9 $$'", whole: firstSave},
 		"dies with its container": {script: "save 2 'step half'", killAll: true, whole: firstSave},
-		"finishes on TERM":        {script: "trap ': >go-half' TERM; save 2 'step half'", isTold: true, grace: 10, whole: strings.Repeat("2\n", 500)},
-		"finishes a shorter one":  {script: "{ echo 2; step half; } >$FILE", whole: "2\n"},
+		"finishes on TERM":        {script: "trap ': >go-half' TERM; save 2 'step half'", isTold: true, grace: 120, whole: strings.Repeat("2\n", 500)},
+		"finishes a shorter one":  {script: "open 'put 2 1; step half'", whole: "2\n"},
 	} {
-		for _, folder := range []string{"checkpoint", "output", "input"} {
-			t.Run(name+" in "+folder, func(t *testing.T) {
-				p := startPod(t)
-				p.openKey()
-				saved := newNode(strings.Replace(folder, "input", "output", 1))
-				p.start(1, saving+test.script, fields{"env": fields{"FILE": folder + "/last.pt"}, "graceSeconds": test.grace})
-				p.reach("saved")
-				saved.take(p)
-				p.proceed("saved")
-				p.reach("half")
-				saved.take(p)
-				equal(t, "during the save", saved.read(t, "last.pt"), firstSave)
-				switch {
-				case test.isTold:
-					p.stop()
-				case test.killAll:
-					p.run.Process.Kill()
-				default:
-					p.proceed("half")
+		t.Run(name, func(t *testing.T) {
+			p := startPod(t)
+			p.openKey()
+			checkpoint, output := newNode("checkpoint"), newNode("output")
+			files := map[string]*node{"last.pt": checkpoint, "best.pt": output, "work.pt": output}
+			expect := func(when, want string) {
+				checkpoint.take(p)
+				output.take(p)
+				for file, saved := range files {
+					equal(t, file+" "+when, saved.read(t, file), want)
 				}
-				p.end()
-				saved.take(p)
-				equal(t, "after the end", saved.read(t, "last.pt"), test.whole)
-				equal(t, "the log names it", strings.Contains(p.log(), "last.pt was half-written"), test.whole == firstSave)
-			})
-		}
+			}
+			p.start(1, saving+test.script, fields{"graceSeconds": test.grace})
+			p.reach("saved")
+			expect("before the save", firstSave)
+			p.proceed("saved")
+			p.reach("half")
+			expect("during the save", firstSave)
+			switch {
+			case test.isTold:
+				p.stop()
+			case test.killAll:
+				p.run.Process.Kill()
+			default:
+				p.proceed("half")
+			}
+			p.end()
+			expect("after the end", test.whole)
+			for file := range files {
+				equal(t, "the log names "+file, strings.Contains(p.log(), file+" was half-written"), test.whole == firstSave)
+			}
+		})
 	}
 }
 
@@ -183,7 +203,7 @@ func TestAShorterSaveOnTermIsKept(t *testing.T) {
 	p := startPod(t)
 	p.openKey()
 	saved := newNode("checkpoint")
-	p.start(1, "trap 'echo last >$FILE; exit 143' TERM\n"+saving, fields{"env": fields{"FILE": "checkpoint/last.pt"}})
+	p.start(1, "trap 'echo last >checkpoint/last.pt; exit 143' TERM\n"+saving, nil)
 	p.reach("saved")
 	saved.take(p)
 	p.stop()

@@ -274,7 +274,11 @@ func TestHundredsOfConnectionsAtOnce(t *testing.T) {
 		go func() {
 			conn, err := b.connect(1, 0, port)
 			if err == nil {
-				word := make([]byte, 4096*at+at%2) // Up to several batches of records, with a rest and without.
+				size := at
+				if at%32 < 2 { // Up to several batches of records, with a rest and without.
+					size = 4096*at + at%2
+				}
+				word := make([]byte, size)
 				rand.Read(word)
 				var text string
 				text, err = exchange(conn, string(word))

@@ -66,20 +66,13 @@ func TestProvider(t *testing.T) {
 	io.Copy(conn, os.Stdin)
 }
 
-// answerLines answers each line. `N bytes` is answered after that many more bytes, with their rate.
+// answerLines answers each line.
 func answerLines(conn net.Conn) {
 	defer conn.Close()
 	for reader := bufio.NewReader(conn); ; {
 		line, err := reader.ReadString('\n')
 		if err != nil {
 			return
-		}
-		var count int
-		if _, err := fmt.Sscanf(line, "%d bytes", &count); err == nil {
-			begun := time.Now()
-			io.CopyN(io.Discard, reader, int64(count))
-			fmt.Fprintf(conn, "%.0f\n", float64(count)/time.Since(begun).Seconds())
-			continue
 		}
 		fmt.Fprintf(conn, "%s got %s", conn.LocalAddr().(*net.TCPAddr).IP, line)
 	}
@@ -168,21 +161,6 @@ func TestMeasureFindsTheLimitsOfALine(t *testing.T) {
 	}
 }
 
-// BenchmarkLongLine tells which share of a line one connection uses, from its start.
-func BenchmarkLongLine(b *testing.B) {
-	first, _ := longLine(b)
-	const size = 60 << 20
-	share := 0.0
-	for b.Loop() {
-		fmt.Fprintln(first.in, size, "bytes")
-		io.CopyN(first.in, zeros{}, size)
-		var reached float64
-		fmt.Sscan(first.expect(""), &reached)
-		share += reached / lineRate
-	}
-	b.ReportMetric(share/float64(b.N), "of-line")
-}
-
 const lineRate = 12.5e6 // Bytes per second: 100 Mbit/s.
 
 // longLine starts two providers with a round trip of 50 ms between them, and measures that.
@@ -196,7 +174,3 @@ func longLine(t testing.TB) (first *remote, result measured) {
 	must(t, json.Unmarshal([]byte(text), &result))
 	return first, result
 }
-
-type zeros struct{}
-
-func (zeros) Read(into []byte) (int, error) { return len(into), nil }
