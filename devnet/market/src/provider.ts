@@ -61,7 +61,10 @@ export async function startProvider(options: {
     keepFinishedPods: options.keepFinishedPods,
     imageHosts: hostsOf([...Object.values(network.images), agentImage]),
   });
-  state.update((record) => ({ ...record, providers: [...record.providers, provider] }));
+  // Providers start side by side, and any of them may get here first.
+  const byName = (one: LocalProvider, other: LocalProvider) =>
+    one.name.localeCompare(other.name, "en", { numeric: true });
+  state.update((record) => ({ ...record, providers: [...record.providers, provider].sort(byName) }));
   await startDaemon(state, provider, { signal, command: cluster.command });
   progress.done(`${name}: node ${operator.address} is for hire`);
 }
