@@ -1,17 +1,15 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createMarket, walletClientOf } from "@dekuper/client";
-import { clusterLayout, defaultCacheDir, ensureBinaries } from "@dekuper/kubernetes";
+import { clusterLayout } from "@dekuper/kubernetes";
 import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
 import type { Hex } from "viem";
-import { privateKeyToAccount } from "viem/accounts";
 import { parse } from "yaml";
 import { importImage } from "../../devnet/kubernetes/src/images/image-store.ts";
+import type { ClusterSettings } from "../../devnet/kubernetes/src/settings.ts";
 import { podOf } from "../../devnet/market/src/demo/pod.ts";
-import { fundAccounts } from "../../devnet/market/src/funding.ts";
 import { stopProcess } from "../../devnet/market/src/processes.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
-import { freshAccount, type LocalProvider } from "../../devnet/market/src/state.ts";
+import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { NetworkFixture } from "../lib/network-fixture.ts";
 import { buildPodPrograms } from "./install.ts";
 import { User } from "./user.ts";
@@ -36,7 +34,6 @@ export class MixedMarket implements AsyncDisposable {
   readonly released: Provider;
   readonly current: Provider;
   private readonly users: User[] = [];
-  private funding: Promise<unknown> = Promise.resolve();
 
   private constructor(network: NetworkFixture) {
     this.network = network;
@@ -50,30 +47,22 @@ export class MixedMarket implements AsyncDisposable {
       providers: 2,
       adaptCluster: async (cluster) => {
         if (cluster.provider !== "provider1" || cluster.clusterDir === undefined) return cluster;
-        const programs = await ensureBinaries({ cacheDir: defaultCacheDir() });
-        await importImage(programs, clusterLayout(cluster.clusterDir).containerdSocket, agentImage);
+        const { clusterFile, containerdSocket } = clusterLayout(cluster.clusterDir);
+        const { binDir }: ClusterSettings = JSON.parse(readFileSync(clusterFile, "utf8"));
+        await importImage(binDir, containerdSocket, agentImage);
         return { ...cluster, command: release.command, agentImage: agentImage.reference, linksProgram };
       },
     });
     const market = new MixedMarket(network);
-    // Clusters and daemons outlive this process unless it stops them.
-    for (const signal of ["SIGINT", "SIGTERM"] as const)
-      process.once(signal, () => market[Symbol.asyncDispose]().finally(() => process.exit(1)));
+    // The users' commands have process groups of their own. The fixture stops the rest.
+    for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => market.endUsers());
     return market;
   }
 
   /** Makes a user with an account, a project and a state folder of their own, so that tests can run side by side. */
   async user(version: Version): Promise<User> {
-    const { network, accounts } = this.network.record;
-    const { address: to, privateKey } = freshAccount();
-    // One at a time, because the deployer's transactions are numbered.
-    this.funding = this.funding.then(() =>
-      fundAccounts(network, accounts.deployer, [{ to, ether: "1", dollars: 200 }]),
-    );
-    await this.funding;
-    const wallet = walletClientOf(network, privateKeyToAccount(privateKey));
-    await createMarket({ network, wallet }).deposit(DEPOSIT);
-    const user = new User(version, network, privateKey);
+    const { privateKey } = await this.network.account(DEPOSIT);
+    const user = new User(version, this.network.record.network, privateKey);
     this.users.push(user);
     return user;
   }
@@ -99,8 +88,12 @@ export class MixedMarket implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.users.map((user) => user.endAll()));
+    await this.endUsers();
     await this.network[Symbol.asyncDispose]();
+  }
+
+  private async endUsers(): Promise<void> {
+    await Promise.all(this.users.map((user) => user.endAll()));
   }
 
   private provider(name: string, gpu: string): Provider {

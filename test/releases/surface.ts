@@ -15,6 +15,16 @@ const load = <Module>({ folder }: Version, path: string): Promise<Module> =>
 const readJson = <Value>({ folder }: Version, path: string): Value =>
   JSON.parse(readFileSync(join(folder, pathIn(folder, path)), "utf8"));
 
+/** Parses each file once for all programs, and without its comments: most of them are the types of libraries. */
+const host = ts.createCompilerHost({});
+host.jsDocParsingMode = ts.JSDocParsingMode.ParseNone;
+const parsed = new Map<string, ts.SourceFile | undefined>();
+const parse = host.getSourceFile;
+host.getSourceFile = (file, ...rest) => {
+  if (!parsed.has(file)) parsed.set(file, parse(file, ...rest));
+  return parsed.get(file);
+};
+
 /** Reads source files with the compiler. */
 function compile(
   { folder }: Version,
@@ -24,6 +34,7 @@ function compile(
   const program = ts.createProgram(
     paths.map((path) => join(folder, pathIn(folder, path))),
     options,
+    host,
   );
   const checker = program.getTypeChecker();
   const exportsIn = (path: string): ts.Symbol[] => {

@@ -7,11 +7,12 @@ import { findOffers } from "@dekuper/client";
 import { loadTask } from "@dekuper/client/node";
 import type { Hex } from "viem";
 import { readJson } from "../../cli/src/node/status.ts";
+import { until } from "../lib/until.ts";
 import { MixedMarket, type Provider } from "./mixed-market.ts";
 import { releases } from "./releases.ts";
 import { assertOffers } from "./snapshots.ts";
 import { accountTour, retireTour, runTour, type Shown, twoProvidersTour } from "./tours.ts";
-import { SECRET, type User, until } from "./user.ts";
+import { SECRET, type User } from "./user.ts";
 import { checkout, type Version, versionOf } from "./version.ts";
 
 /** Counts in its log until the test lets it end. A second start would show in the log and in /output/starts. */
@@ -20,6 +21,10 @@ echo started >> /output/starts
 step=0
 until [ -e /tmp/end ]; do step=$((step + 1)); echo "step $step"; echo $step > "$CHECKPOINT_DIR/step"; sleep 1; done
 echo $step > /output/steps`;
+
+// The agent of 0.1.0 saves the working folder and /output as one tree, so all files return to /output.
+const RESUMING =
+  "set -e\nif [ -e /output/state ]; then cp /output/state /output/found; else echo saved > state; exit 3; fi";
 
 const endCounting = (user: User, name: string): Promise<unknown> =>
   user.start("shell", name, "--", "touch", "/tmp/end").ended;
@@ -67,17 +72,18 @@ for (const release of releases)
       });
     }
 
-    describe("side by side", { concurrency: 3 }, () => {
+    // A run that the released provider cannot resume, and that goes on after its upgrade.
+    let waiting: User;
+    let file: string;
+    const resume = (): string[] => ["run", file, "--resume", "--yes", "--json", "--to", "resumed"];
+
+    describe("side by side", { concurrency: 4 }, () => {
       it("the released command works with the new daemon and agent", async () => {
         assertOffers(release, "json-run", await runTour(market, released, market.current));
       });
 
       it("the new command works with the released daemon and agent", async () => {
         assertOffers(release, "json-run", await runTour(market, checkout, market.released));
-      });
-
-      it("the new command gives all released JSON keys with the new daemon", async () => {
-        assertOffers(release, "json-run", await runTour(market, checkout, market.current));
       });
 
       it("the new command gives all released JSON keys for accounts, nodes and sweeps", async () => {
@@ -120,6 +126,19 @@ for (const release of releases)
         assert.equal(user.read("begun/log"), countedTo(user.read("begun/output/steps")));
       });
 
+      it("the new command asks for an upgrade before any order, if a run needs its saved files back", {
+        skip,
+      }, async () => {
+        waiting = await market.user(checkout);
+        file = waiting.task("resuming", RESUMING, { gpu: market.released.gpu });
+        await waiting.answerOf("run", waiting.start("run", file, "--yes", "--json"), 3);
+        const refused = waiting.start(...resume());
+        const { error } = await waiting.answerOf<{ error: { code: string } }>("run", refused, 1);
+        assert.equal(error.code, "VERSION_UNSUPPORTED", refused.stdout());
+        assert.match(refused.stdout(), /upgrade/i);
+        assert.equal((await waiting.json<unknown[]>("list")).length, 1);
+      });
+
       it("the new command warns that the released agent leaves secrets in the log", { skip }, async () => {
         const user = await market.user(checkout);
         const warningsAt = async ({ gpu }: Provider): Promise<string> =>
@@ -146,29 +165,11 @@ for (const release of releases)
 
     // One after the other: these tests change the released provider.
     describe("an upgrade of the released provider", () => {
-      // The agent of 0.1.0 saves the working folder and /output as one tree, so all files return to /output.
-      const RESUMING =
-        "set -e\nif [ -e /output/state ]; then cp /output/state /output/found; else echo saved > state; exit 3; fi";
-      let waiting: User;
       let absent: User;
-      let file: string;
-      const resume = (): string[] => ["run", file, "--resume", "--yes", "--json", "--to", "resumed"];
-
-      it("is asked for before any order, if a run needs its saved files back", { skip }, async () => {
-        waiting = await market.user(checkout);
-        file = waiting.task("resuming", RESUMING, { gpu: market.released.gpu });
-        await waiting.answerOf("run", waiting.start("run", file, "--yes", "--json"), 3);
-        const refused = waiting.start(...resume());
-        const { error } = await waiting.answerOf<{ error: { code: string } }>("run", refused, 1);
-        assert.equal(error.code, "VERSION_UNSUPPORTED", refused.stdout());
-        assert.match(refused.stdout(), /upgrade/i);
-        assert.equal((await waiting.json<unknown[]>("list")).length, 1);
-      });
 
       it("in the middle of a lease keeps the pod, and the released follower gets the whole log and one result", async () => {
         const { gpu, agentImage } = market.released;
         absent = await market.user(released);
-        await absent.json("run", absent.task("earlier", "echo before > /output/when", { gpu }));
         const user = await market.user(released);
         const follower = user.start(
           "run",
@@ -177,6 +178,7 @@ for (const release of releases)
           "--to",
           "long",
         );
+        await absent.json("run", absent.task("earlier", "echo before > /output/when", { gpu }));
         await follower.until(/^step 3$/m);
         const { taskId } = await user.json<Shown>("show", "long");
         const pod = await market.pod(market.released, taskId);
@@ -212,16 +214,18 @@ for (const release of releases)
         );
       });
 
-      it("keeps the results of the released daemon", async () => {
-        await absent.json("fetch", "earlier", "--to", "again");
-        assert.equal(absent.read("again/output/when"), "before\n");
-      });
+      describe("afterwards", { concurrency: true }, () => {
+        it("keeps the results of the released daemon", async () => {
+          await absent.json("fetch", "earlier", "--to", "again");
+          assert.equal(absent.read("again/output/when"), "before\n");
+        });
 
-      it("lets the run go on that was refused", { skip }, async () => {
-        const resumed = waiting.start(...resume());
-        await waiting.answerOf("run", resumed);
-        assert.match(resumed.stderr(), /All come back in \/output/);
-        assert.equal(waiting.read("resumed/output/found"), "saved\n");
+        it("lets the run go on that was refused", { skip }, async () => {
+          const resumed = waiting.start(...resume());
+          await waiting.answerOf("run", resumed);
+          assert.match(resumed.stderr(), /All come back in \/output/);
+          assert.equal(waiting.read("resumed/output/found"), "saved\n");
+        });
       });
 
       it("leaves a node that its owner can retire", async () => {

@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import type { Hex } from "viem";
 import { freePort } from "../../devnet/market/src/processes.ts";
+import { until } from "../lib/until.ts";
 import type { MixedMarket, Provider } from "./mixed-market.ts";
-import { SECRET, until } from "./user.ts";
+import { SECRET } from "./user.ts";
 import type { Version } from "./version.ts";
 
 /** The parts of the answer of `show` that tests wait for. */
@@ -58,6 +59,7 @@ export async function runTour(
     );
     return daemon?.connected.length;
   });
+  await until("the metrics in the result folder", () => user.has("followed/output/metrics.jsonl"));
   await until("a checkpoint and copied metrics", async () => {
     const { status, figures } = await user.json<Shown>("show", "tour");
     return status?.checkpoint !== undefined && "loss" in figures;

@@ -1,33 +1,18 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Network } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { identify, isAlive, type ProcessIdentity } from "../../cli/src/processes.ts";
 import { stopProcess } from "../../devnet/market/src/processes.ts";
 import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
 import { type CommandLine, startProgram } from "../lib/command-line.ts";
+import { until } from "../lib/until.ts";
 import { keysOf } from "./snapshots.ts";
 import type { Version } from "./version.ts";
 
 /** The value of `TOKEN` in every user's shell. */
 export const SECRET = "hf_wJx41QmZpL0aTe7RkVb93s";
-
-/** Longest wait for a state, in milliseconds. */
-const WAIT_MS = 240_000;
-
-/** Asks until the answer is truthy, and returns it. */
-export async function until<Value>(
-  what: string,
-  ask: () => Value | Promise<Value>,
-): Promise<NonNullable<Value>> {
-  for (const deadline = Date.now() + WAIT_MS; Date.now() < deadline; await sleep(300)) {
-    const answer = await ask();
-    if (answer) return answer;
-  }
-  throw new Error(`Waited in vain for ${what}.`);
-}
 
 /** A person who types commands in a project folder. */
 export class User {
@@ -49,7 +34,7 @@ export class User {
 
   /** Writes NAME.yaml, a small task with a shell script, and returns the file's name. */
   task(name: string, command: string, { gpu, ...more }: Readonly<Record<string, unknown>> = {}): string {
-    const resources = { gpu, cpu: 1, memory: "64Mi", storage: "64Mi", duration: "15m" };
+    const resources = { gpu, cpu: 1, memory: "64Mi", storage: "64Mi", duration: "30m" };
     this.write({
       [`${name}.yaml`]: JSON.stringify({ name, template: "batch", command, resources, ...more }),
     });
@@ -58,6 +43,10 @@ export class User {
 
   write(files: Readonly<Record<string, string>>): void {
     writeFiles(this.project, files);
+  }
+
+  has(path: string): boolean {
+    return existsSync(resolve(this.project, path));
   }
 
   read(path: string): string {
