@@ -5,6 +5,7 @@ import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
 import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { podPids } from "./pod-pids.ts";
+import { until } from "./until.ts";
 
 /** Ends the processes of a pod whose command line matches: its words, with a zero behind each. */
 export async function killInPod(podUid: string, words: RegExp): Promise<void> {
@@ -27,36 +28,63 @@ export async function killDoor(daemonPid: number): Promise<void> {
   throw new Error(`the daemon ${daemonPid} has no door`);
 }
 
-/** Drops all packets to and from these ports on loopback (`127.0.0.1:4004`), until it is disposed or for five minutes. */
-export async function dropPackets(endpoints: readonly string[]): Promise<AsyncDisposable> {
+/**
+ * Blocks all packets to and from these ports on loopback (`127.0.0.1:4004`), until it is disposed or for ten minutes. A sender
+ * notices `drop` only by its time limit, and `reject` at once.
+ */
+export async function blockPorts(
+  endpoints: readonly string[],
+  how: "drop" | "reject",
+): Promise<AsyncDisposable> {
   const table = `table ip dekuper-partition-${process.pid}`;
+  const verdict = how === "drop" ? "drop" : "reject with tcp reset";
   const nft = async (input: string) => void (await runCommand("nft", ["-f", "-"], { input }));
   await nft(`${table} {
-    set ports { type inet_service; timeout 5m; elements = { ${endpoints.map((one) => one.split(":")[1])} }; }
-    chain input { type filter hook input priority 0; iif lo tcp dport @ports drop; iif lo tcp sport @ports drop; }
+    set ports { type inet_service; timeout 10m; elements = { ${endpoints.map((one) => one.split(":")[1])} }; }
+    chain input {
+      type filter hook input priority 0
+      ${how === "reject" ? "tcp flags & rst == rst accept" : ""}
+      iif lo tcp dport @ports ${verdict}
+      iif lo tcp sport @ports ${verdict}
+    }
   }`);
   return { [Symbol.asyncDispose]: () => nft(`delete ${table}`) };
 }
 
-/** Ends a part of a provider's cluster by kill -9. The cluster starts it again. */
+/** Ends a part of a provider's cluster by kill -9. Returns when the cluster has started it again, and it answers. */
 export async function killComponent(
-  { clusterDir = "" }: LocalProvider,
+  { clusterDir = "", kubeconfig }: LocalProvider,
   name: "kubelet" | "kube-apiserver",
 ): Promise<void> {
-  const { components } = await clusterStatus(clusterDir);
-  const pid = components.find((component) => component.name === name)?.pid;
+  const core = coreOf(kubeconfig);
+  const node = await nodeOf(core);
+  const pidOf = async () =>
+    (await clusterStatus(clusterDir)).components.find((one) => one.name === name)?.pid;
+  const pid = await pidOf();
   if (pid === undefined) throw new Error(`the cluster has no ${name}`);
   process.kill(pid, "SIGKILL");
+  await until(`another ${name}`, async () => ((await pidOf()) ?? pid) !== pid);
+  // This question passes both the API server and the kubelet.
+  await until(`an answer of ${name}`, () =>
+    core.connectGetNodeProxyWithPath({ name: node, path: "healthz" }).catch(() => undefined),
+  );
+}
+
+function coreOf(kubeconfig: string): CoreV1Api {
+  const config = new KubeConfig();
+  config.loadFromFile(kubeconfig);
+  return config.makeApiClient(CoreV1Api);
+}
+
+async function nodeOf(core: CoreV1Api): Promise<string> {
+  return (await core.listNode()).items[0]?.metadata?.name ?? "";
 }
 
 /** Opens a provider's machine for new pods, or closes it. Those that run stay. Returns when the scheduler knows. */
 export async function setRoom({ kubeconfig }: LocalProvider, hasRoom: boolean): Promise<void> {
-  const config = new KubeConfig();
-  config.loadFromFile(kubeconfig);
-  const core = config.makeApiClient(CoreV1Api);
-  const [node] = (await core.listNode()).items;
+  const core = coreOf(kubeconfig);
   const unschedulable = [{ op: "add", path: "/spec/unschedulable", value: !hasRoom }];
-  await core.patchNode({ name: node?.metadata?.name ?? "", body: unschedulable });
+  await core.patchNode({ name: await nodeOf(core), body: unschedulable });
   while ((await findsRoom(core)) !== hasRoom);
 }
 

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Run, type RunEvent, watchRun } from "@dekuper/client";
 import { checkpointFolder } from "@dekuper/client/node";
 import type { RunStatus, TaskFile } from "@dekuper/protocol";
-import type { NetworkFixture } from "./network-fixture.ts";
+import type { NetworkFixture, TaskWish } from "./network-fixture.ts";
 
 type Over = RunEvent & { readonly kind: "over" };
 
@@ -14,6 +14,7 @@ const ENDLESS = {
 
 /** Follows an example that prints `step 50  loss 0.1234`. Keeps its checkpoints and replaces lost providers as `dekuper run` does. */
 export class TrainingWatch {
+  readonly network: NetworkFixture;
   /** The last event. */
   over!: Promise<Over>;
   /** With its newest providers. */
@@ -24,18 +25,23 @@ export class TrainingWatch {
   readonly lines: string[] = [];
   /** The step that a worker printed last. */
   step = 0;
+  private kept = 0;
   private readonly rests = new Map<number, string>();
   private readonly closed = new AbortController();
+
+  private constructor(network: NetworkFixture) {
+    this.network = network;
+  }
 
   /** Starts an example that trains until it is stopped. `lostAfter`: how long a provider may be away, seconds. */
   static async start(
     network: NetworkFixture,
     name: string,
     more: Partial<TaskFile> = {},
-    lostAfter?: number,
+    { lostAfter, at }: Pick<TaskWish, "at"> & { readonly lostAfter?: number | undefined } = {},
   ): Promise<TrainingWatch> {
-    const [watch, change] = [new TrainingWatch(), { ...ENDLESS, ...more }];
-    const run = await network.startExample(name, change);
+    const [watch, change] = [new TrainingWatch(network), { ...ENDLESS, ...more }];
+    const run = await network.startExample(name, change, at);
     const checkpoints = (site: number) => checkpointFolder(network.state.path(run.taskId, `${site}`));
     const replace = (lost: Run, site: number) =>
       network.replaceExample(name, lost, change, checkpoints, site);
@@ -58,8 +64,33 @@ export class TrainingWatch {
     return this.until(`${pattern}`, () => this.lines.slice(at).some((line) => pattern.test(line)), most);
   }
 
+  /** Waits until each provider has copied another checkpoint than now. */
+  newCheckpoints(): Promise<void> {
+    const digests = () => this.run.leases.map((_, site) => this.sites[site]?.checkpoint?.digest);
+    const before = digests();
+    return this.until("new checkpoint", () =>
+      digests().every((digest, site) => digest && digest !== before[site]),
+    );
+  }
+
+  /** Waits until this client has copied a further checkpoint. */
+  keptCheckpoint(): Promise<void> {
+    const { kept } = this;
+    return this.until("copy of a checkpoint", () => this.kept > kept);
+  }
+
+  /** The lowest step in the lines from this index on. */
+  earliestStep(from: number): number {
+    return Math.min(
+      ...this.lines
+        .slice(from)
+        .flatMap((line) => PRINTED.exec(line)?.[1] ?? [])
+        .map(Number),
+    );
+  }
+
   /** Waits until something holds. Fails after `most` seconds, with the last lines. */
-  async until(what: string, holds: () => boolean, most = 300): Promise<void> {
+  async until(what: string, holds: () => boolean, most = 400): Promise<void> {
     for (const end = performance.now() + most * 1000; !holds(); await sleep(100))
       if (performance.now() > end)
         throw new Error(`no ${what} in ${most} s:\n${this.lines.slice(-40).join("\n")}`);
@@ -85,6 +116,7 @@ export class TrainingWatch {
       if ("words" in event) this.lines.push(`(${event.words})`);
       if (event.kind === "over") return event;
       if (event.kind === "status") this.sites = event.sites;
+      if (event.kind === "checkpoint") this.kept++;
       if (event.kind === "replaced") this.run = event.run;
       if (event.kind !== "log") continue;
       const text = (this.rests.get(event.rank) ?? "") + Buffer.from(event.bytes).toString();

@@ -1,0 +1,48 @@
+/** The chain falls silent, or its clock jumps. That concerns all runs of the market. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { placeOf } from "@dekuper/client";
+import { signalProcess } from "@dekuper/kubernetes/processes";
+import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import type { NetworkFixture } from "../lib/network-fixture.ts";
+import { until } from "../lib/until.ts";
+
+export function testChainOutage(network: NetworkFixture): void {
+  it("a run goes on while no RPC answers, and ends when one is back", async () => {
+    const run = await network.start({
+      script: "echo begun; until [ -e /tmp/go ]; do sleep 0.1; done; echo survived > /output/x",
+    });
+    await network.untilLogged(run, "begun");
+    const { node, taskId, index } = placeOf(run, 0, 1);
+    const { identity } = network.process("chain");
+    signalProcess(identity.pid, "SIGSTOP");
+    try {
+      const readiness = async () => (await fetch(`${network.providerOf(run).statusUrl}/readyz`)).text();
+      await until("a daemon that misses the chain", async () => /chain/.test(await readiness()));
+      await network.exec(run, ["touch", "/tmp/go"]);
+      await until("the end of the command", async () => {
+        const { workers } = await network.session.links.ask(node, "status", { taskId, index });
+        return workers[0] !== "running";
+      });
+    } finally {
+      signalProcess(identity.pid, "SIGCONT");
+    }
+    const { statement, output } = await network.result(run);
+    assert.deepEqual([statement.outcome, output.get("x")], ["Success", "survived\n"]);
+  });
+}
+
+export function testMoneyRunningOut(network: NetworkFixture, provider: LocalProvider): void {
+  it("a run is handed over before the consumer's money runs out", async () => {
+    await using poor = await network.consumer(66_000n); // a little more than the first hour of one vCPU
+    const script = "echo begun > /output/x; echo begun; sleep 600";
+    const run = await poor.start({ script, resources: { duration: "6h" }, at: [provider] });
+    await poor.untilLogged(run, "begun");
+    const { fundedUntil = 0 } = (await poor.session.market.lease(run.taskId)) ?? {};
+    const { timestamp } = await poor.session.market.head();
+    await network.pass(fundedUntil - Number(timestamp) - 300);
+    const { statement, output } = await poor.result(run);
+    assert.equal(statement.outcome, "OutOfMoney");
+    assert.equal(output.get("x"), "begun\n");
+  });
+}

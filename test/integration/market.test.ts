@@ -1,0 +1,43 @@
+/**
+ * A task's life and its failures, in one market with a real chain and three real clusters. Tests run side by side as long as
+ * each one harms only a provider of its own. Choose some with `--test-name-pattern`.
+ */
+import assert from "node:assert/strict";
+import { after, describe } from "node:test";
+import { NetworkFixture } from "../lib/network-fixture.ts";
+import { testChainOutage, testMoneyRunningOut } from "./chain.ts";
+import { testClusterFailures } from "./cluster-failures.ts";
+import { testLostProvider } from "./lost-provider.ts";
+import { testCutOff, testTwoProviders } from "./providers.ts";
+import { testResumeByCommand, testResumeElsewhere } from "./resume.ts";
+import { testRuns } from "./runs.ts";
+import { testTorch } from "./training.ts";
+
+const network = await NetworkFixture.open({ providers: 3, images: ["busybox", "torch"] });
+after(() => network[Symbol.asyncDispose]());
+const [first, second, third] = network.record.providers;
+assert.ok(first && second && third);
+const own = await network.consumer();
+
+describe("a market", { timeout: 1_800_000 }, () => {
+  describe("side by side", { concurrency: true }, () => {
+    describe("at a provider that nothing harms", { concurrency: 1 }, () => {
+      describe("a small task", { concurrency: 4 }, () => {
+        testResumeByCommand(own, "L40S"); // only the second provider has it
+        testRuns(network, second);
+      });
+      testTorch(own, second); // afterwards, because it slows down the creation of pods beside it
+    });
+    testClusterFailures(network, third);
+    describe("two providers", { concurrency: 1 }, () => {
+      testTwoProviders(network, first, second);
+      testResumeElsewhere(network, first, second);
+    });
+  });
+
+  // These concern the whole market, and the last ones change it for good.
+  testChainOutage(network);
+  testLostProvider(network, first, second);
+  testCutOff(network, second, third);
+  testMoneyRunningOut(network, second);
+});
