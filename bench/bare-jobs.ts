@@ -1,7 +1,6 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { defaultCacheDir, ensureBinaries } from "@dekuper/kubernetes";
-import { UPTIME_COMMAND, uptimeMs } from "./uptime.ts";
 
 const NAMESPACE = "bare";
 
@@ -21,30 +20,10 @@ export async function openBareNamespace(kubeconfig: string): Promise<Kubectl> {
   return kubectl;
 }
 
-/** Plain Kubernetes Jobs with the same image, command, resources and security settings as our pods. */
-export class BareJobs {
-  readonly #kubectl: Kubectl;
-  readonly #image: string;
-  #count = 0;
-
-  private constructor(kubectl: Kubectl, image: string) {
-    this.#kubectl = kubectl;
-    this.#image = image;
-  }
-
-  static async open(kubeconfig: string, image: string): Promise<BareJobs> {
-    return new BareJobs(await openBareNamespace(kubeconfig), image);
-  }
-
-  /** Runs a Job. Returns the milliseconds between `kubectl create` and its first output. */
-  async measureJob(): Promise<number> {
-    const name = `bare-${++this.#count}`;
-    const created = uptimeMs();
-    const job = jobOf(name, { image: this.#image, command: UPTIME_COMMAND });
-    await this.#kubectl(["create", "-f", "-"], JSON.stringify(job));
-    await this.#kubectl(["wait", "--for=condition=complete", "--timeout=120s", `job/${name}`]);
-    return uptimeMs(await this.#kubectl(["logs", `job/${name}`])) - created;
-  }
+/** Returns the cluster's version, such as `1.33.4`. */
+export async function kubernetesVersion(kubectl: Kubectl): Promise<string> {
+  const { gitVersion } = JSON.parse(await kubectl(["get", "--raw", "/version"])) as { gitVersion: string };
+  return gitVersion.replace(/^v/, "");
 }
 
 /** What a bare Job runs. */

@@ -7,15 +7,16 @@ export async function measureGas(): Promise<Report> {
   const cwd = fileURLToPath(new URL("..", import.meta.url));
   execFileSync("node_modules/.bin/hardhat", ["compile"], { cwd, stdio: ["ignore", 2, 2] });
   const { measureLife } = await import("../test/contracts/gas.ts");
-  const json = await measureLife();
+  const figures = await measureLife();
   const rows = [
-    ...Object.entries(json.steps).map(([call, gas]) => [`\`${call}\``, gas] as const),
-    ["a life with one claim", json.life] as const,
+    ...Object.entries(figures.steps).map(([call, gas]) => [`\`${call}\``, gas] as const),
+    ["a life with one claim", figures.life] as const,
   ];
   const table = markdownTable(
     ["", "gas"],
     rows.map(([what, gas]) => [what, gas.toLocaleString("en")]),
   );
-  const note = "Measured in the second life of the same accounts. The first one also pays for fresh storage.";
-  return { name: "gas", title: "Gas", table: `${table}\n\n${note}`, json };
+  const method =
+    "Measured in the second life of the same accounts. The first one also pays for fresh storage.";
+  return { figures, section: { title: "Gas", table, method } };
 }

@@ -1,117 +1,55 @@
-import {
-  createMarket,
-  findOffers,
-  prepareTask,
-  type SpendingKey,
-  spendingKeyOf,
-  startRun,
-  walletClientOf,
-  watchRun,
-} from "@dekuper/client";
-import { createNodeLinks } from "@dekuper/client/node";
-import type { Network } from "@dekuper/protocol";
-import { memoryRuns } from "../packages/client/test/memory-stores.ts";
-import { BareJobs } from "./bare-jobs.ts";
+import { kubernetesVersion } from "./bare-jobs.ts";
+import { FirstLines, type TimedRun } from "./first-lines.ts";
 import { openLocalMarket } from "./local-market.ts";
-import { markdownTable, quantile, type Report } from "./report.ts";
-import { UPTIME_COMMAND, uptimeMs } from "./uptime.ts";
+import { markdownTable, quantile, type Report, rounded, say } from "./report.ts";
 
-/**
- * Measures the time from the order's block to the command's first output. Beside it, in turns and on the same cluster, the time
- * from `kubectl create` of a Job to the first output of the same command.
- */
-export async function measureLatency(runs: number): Promise<Report> {
-  await using local = await openLocalMarket({ providers: 1 });
-  const { network, accounts, providers } = local.record;
-  const bare = await BareJobs.open(providers[0]?.kubeconfig ?? "", network.images.busybox ?? "");
-  const consumer = new Consumer(network, spendingKeyOf(accounts.consumer.privateKey));
-  const times = { ours: [] as number[], bare: [] as number[] };
-  try {
-    // The first of each fills caches and does not count.
-    for (let run = 0; run <= runs; run++) {
-      const pair = { ours: await consumer.measureRun(), bare: await bare.measureJob() };
-      process.stderr.write(`run ${run} of ${runs}: ours ${pair.ours} ms, bare ${pair.bare} ms\n`);
-      if (run === 0) continue;
-      times.ours.push(pair.ours);
-      times.bare.push(pair.bare);
-    }
-  } finally {
-    await consumer.stop();
-  }
-  const figures = (values: readonly number[]) => ({
-    p50Ms: quantile(values, 0.5),
-    p95Ms: quantile(values, 0.95),
-  });
-  const json = { runs, ours: figures(times.ours), bare: figures(times.bare) };
-  const table = markdownTable(
-    ["", "p50, ms", "p95, ms"],
-    [
-      ["order mined → first output", json.ours.p50Ms, json.ours.p95Ms],
-      ["`kubectl create` of a Job → first output", json.bare.p50Ms, json.bare.p95Ms],
-    ],
-  );
-  const note = `${runs} runs of each, in turns. Blocks come each second. The pod waits before the order is sent.`;
-  return { name: "latency", title: "From the order to the first output", table: `${table}\n\n${note}`, json };
+/** The times of one run of ours and of the Job after it, in milliseconds. */
+export interface TimedPair extends TimedRun {
+  readonly bare: number;
 }
 
-/** Orders tasks, and knows when each block was mined. */
-class Consumer {
-  readonly #market;
-  readonly #links;
-  readonly #key: SpendingKey;
-  readonly #blocks = new Map<bigint, number>();
-  readonly #watch: NodeJS.Timeout;
-
-  constructor(network: Network, key: SpendingKey) {
-    this.#key = key;
-    this.#market = createMarket({ network, wallet: walletClientOf(network, key.account) });
-    this.#links = createNodeLinks({ network, key, directory: this.#market.directory });
-    this.#watch = setInterval(async () => {
-      const at = uptimeMs();
-      const number = await this.#market.publicClient.getBlockNumber({ cacheTime: 0 }).catch(() => undefined);
-      if (number !== undefined && !this.#blocks.has(number)) this.#blocks.set(number, at);
-    }, 20);
+/** Measures how soon `dekuper run` and `kubectl create job` give their first line, in turns. */
+export async function measureLatency(runs = 20): Promise<Report> {
+  await using market = await openLocalMarket({ providers: 1 });
+  await using lines = await FirstLines.open(market);
+  const pairs: TimedPair[] = [];
+  for (let run = 0; run <= runs; run++) {
+    const pair = { ...(await lines.timeRun(run / runs)), bare: await lines.timeJob(run / runs) };
+    say(`run ${run} of ${runs}: ours ${pair.fromEnter} ms, bare ${pair.bare} ms`);
+    if (run > 0) pairs.push(pair); // the first fills caches
   }
+  return latencyReport(pairs, await kubernetesVersion(lines.kubectl));
+}
 
-  /** Runs a task. Returns the milliseconds between its order's block and its first output. */
-  async measureRun(): Promise<number> {
-    const from = { market: this.#market, links: this.#links };
-    const task = await prepareTask({
-      file: {
-        name: "latency",
-        template: "batch",
-        command: UPTIME_COMMAND,
-        resources: { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "1m" },
-      },
-      network: this.#market.network,
-      token: await this.#market.token(),
-      key: this.#key,
-    });
-    const { offers, declined } = await findOffers({ ...from, task });
-    if (offers.length === 0) throw new Error(`no offer: ${declined.map(({ words }) => words).join("; ")}`);
-    let hash: `0x${string}` | undefined;
-    const run = await startRun({
-      ...from,
-      key: this.#key,
-      store: memoryRuns(),
-      task,
-      offers,
-      onProgress: (progress) => {
-        if (progress.step === "ordered") hash = progress.transaction;
-      },
-    });
-    if (hash === undefined) throw new Error("the order was not sent");
-    const { blockNumber } = await this.#market.publicClient.getTransactionReceipt({ hash });
-    const minedAt = this.#blocks.get(blockNumber);
-    if (minedAt === undefined) throw new Error(`block ${blockNumber} was not seen`);
-    let log = "";
-    for await (const event of watchRun({ ...from, key: this.#key, run }))
-      if (event.kind === "log") log += new TextDecoder().decode(event.bytes);
-    return uptimeMs(log) - minedAt;
-  }
+export function latencyReport(pairs: readonly TimedPair[], kubernetes: string): Report {
+  const spread = (of: keyof TimedPair) => {
+    const times = pairs.map((pair) => pair[of]);
+    return { p50Ms: quantile(times, 0.5), p95Ms: quantile(times, 0.95) };
+  };
+  const [ours, bare, fromOrder] = [spread("fromEnter"), spread("bare"), spread("fromOrder")];
+  const fromEnter = { oursMs: ours.p50Ms, bareMs: bare.p50Ms, ratio: rounded(ours.p50Ms / bare.p50Ms) };
+  const table = markdownTable(
+    ["", "p50", "p95"],
+    [
+      ["**`dekuper run`: from Enter to the first line, ms**", `**${ours.p50Ms}**`, ours.p95Ms],
+      ["**`kubectl create job`: the same, ms**", `**${bare.p50Ms}**`, bare.p95Ms],
+      ["ours / the Job's", fromEnter.ratio, ""],
+      ["of ours: from the order's block to the line, in a waiting pod, ms", fromOrder.p50Ms, fromOrder.p95Ms],
+    ],
+  );
+  const method = `${pairs.length} runs of each real command, in turns, on one idle cluster (Kubernetes ${kubernetes}) that has the image. Blocks come each second, and all is on one machine. Our line counts when the terminal shows it; the Job's already when its pod writes it. To set the last row beside the Job is to compare a waiting pod with a new one: the node makes our pod before the order.`;
+  return {
+    figures: { runs: pairs.length, fromEnter, ours: fromOrder, bare },
+    section: { title: "From Enter to the first line", table, method },
+  };
+}
 
-  async stop(): Promise<void> {
-    clearInterval(this.#watch);
-    await this.#links.stop();
-  }
+/** Measures `dekuper run` alone, for the JSON of the bench `data`. */
+export async function measureFirstLine(runs = 9): Promise<Report> {
+  await using market = await openLocalMarket({ providers: 1 });
+  await using lines = await FirstLines.open(market);
+  const times: number[] = [];
+  for (let run = 0; run <= runs; run++) times.push((await lines.timeRun(run / runs)).fromEnter);
+  const at = (q: number) => rounded(quantile(times.slice(1), q) / 1_000);
+  return { figures: { firstLine: { seconds: at(0.5), slowestSeconds: at(1) } } };
 }

@@ -5,6 +5,8 @@ import { stopNetwork } from "../devnet/market/src/down.ts";
 import { terminalProgress } from "../devnet/market/src/progress.ts";
 import { NetworkState, type StartedNetwork } from "../devnet/market/src/state.ts";
 import { startNetwork, type UpOptions } from "../devnet/market/src/up.ts";
+import { NetworkFixture } from "../test/lib/network-fixture.ts";
+import { cleanedUp } from "./clean-up.ts";
 
 /** A local network in a temporary folder. */
 export interface LocalMarket extends AsyncDisposable {
@@ -12,18 +14,25 @@ export interface LocalMarket extends AsyncDisposable {
   readonly record: StartedNetwork;
 }
 
-/** Starts a whole market for one bench. Progress goes to stderr. Disposing stops and removes everything. */
-export async function openLocalMarket(
-  options: Pick<UpOptions, "providers" | "images" | "rpcUrl" | "deployerKey">,
-): Promise<LocalMarket> {
-  const state = new NetworkState(await mkdtemp(join(tmpdir(), "dkp-bench-")));
-  const progress = terminalProgress();
-  const stop = async () => {
-    await stopNetwork(state, progress);
-    await rm(state.dir, { recursive: true, force: true });
-  };
-  for (const signal of ["SIGINT", "SIGTERM"] as const)
-    process.once(signal, () => void stop().finally(() => process.exit(1)));
-  const record = await startNetwork({ ...options, state, progress });
-  return { state, record, [Symbol.asyncDispose]: stop };
+type MarketOptions = Pick<UpOptions, "providers" | "images" | "rpcUrl" | "deployerKey">;
+
+/** Starts a market whose daemons read the chain and copy results as a provider's do. Progress goes to stderr. Disposing removes everything. */
+export function openLocalMarket(options: MarketOptions): Promise<LocalMarket> {
+  return cleanedUp(async (signal) => {
+    const state = new NetworkState(await mkdtemp(join(tmpdir(), "dkp-bench-")));
+    const progress = terminalProgress();
+    const stop = async () => {
+      await stopNetwork(state, progress);
+      await rm(state.dir, { recursive: true, force: true });
+    };
+    const record = await startNetwork({ ...options, isUnhurried: true, state, progress, signal });
+    return { state, record, [Symbol.asyncDispose]: stop };
+  });
+}
+
+/** Starts such a market, and a client in this process. */
+export function openMarketWithClient(options: MarketOptions): Promise<NetworkFixture> {
+  return cleanedUp((signal) =>
+    NetworkFixture.open({ ...options, isUnhurried: true, progress: terminalProgress(), signal }),
+  );
 }

@@ -1,49 +1,47 @@
 /**
- * Measures the market: `npm run bench [-- latency|gas|scale|training|data|across] [--runs N] [--json] [--write]`. Prints tables, or with `--json` one
- * JSON value on stdout. Without a name it measures everything. `--write` rewrites docs/benchmarks.md.
+ * Measures the market: `npm run bench [-- NAME...] [--runs N] [--rounds N] [--json] [--write]`. A name is a bench, such as `across`, or one of its
+ * parts, such as `across/link`; without a name it measures everything. Prints tables, or with `--json` one JSON value on stdout. `--write`
+ * rewrites the parts' sections of docs/benchmarks.md.
  */
 import { parseArgs } from "node:util";
-import { type Report, writeReports } from "./report.ts";
+import { cleanUpOnSignal } from "./clean-up.ts";
+import { writeSection } from "./page.ts";
+import { figuresByBench, type Part, type Size, selectParts } from "./parts.ts";
 
-const benches: Readonly<Record<string, (runs: number) => Promise<Report>>> = {
-  latency: async (runs) => (await import("./latency.ts")).measureLatency(runs),
-  gas: async () => (await import("./gas.ts")).measureGas(),
-  scale: async () => (await import("./scale.ts")).measureScale(),
-  training: async () => (await import("./training.ts")).measureTraining(),
-  data: async () => (await import("./data.ts")).measureData(),
-  across: async () => (await import("./across.ts")).measureAcross(),
-};
+const { parts, size, json, write } = readArguments();
+cleanUpOnSignal();
+const measured: (readonly [string, object])[] = [];
+for (const { name, measure } of parts) {
+  const { figures, section } = await measure(size);
+  measured.push([name, figures]);
+  if (section === undefined) continue;
+  if (!json) console.log(`\n${section.title}\n\n${section.table}\n\n${section.method}\n`);
+  if (write) await writeSection(name, section);
+}
+if (json) console.log(JSON.stringify(figuresByBench(measured)));
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    json: { type: "boolean", default: false },
-    write: { type: "boolean", default: false },
-    runs: { type: "string", default: "20" },
-  },
-});
-const names = positionals.length > 0 ? positionals : Object.keys(benches);
-const runs = Number(values.runs);
-const unknown = names.find((name) => !(name in benches));
-if (unknown !== undefined || !Number.isInteger(runs) || runs < 1) {
-  console.error(
-    unknown === undefined
-      ? `--runs: got ${values.runs}, expected a whole number above 0.`
-      : `There is no bench ${unknown}. There are ${Object.keys(benches).join(", ")}.`,
-  );
-  process.exit(2);
+function readArguments(): { parts: readonly Part[]; size: Size; json: boolean; write: boolean } {
+  try {
+    const { values, positionals } = parseArgs({
+      allowPositionals: true,
+      options: {
+        json: { type: "boolean", default: false },
+        write: { type: "boolean", default: false },
+        runs: { type: "string" },
+        rounds: { type: "string" },
+      },
+    });
+    const size = { runs: countOf("--runs", values.runs, 0), rounds: countOf("--rounds", values.rounds, 1) };
+    return { ...values, parts: selectParts(positionals), size };
+  } catch (error) {
+    console.error(error instanceof Error ? error.message : error);
+    process.exit(2);
+  }
 }
 
-const reports: Report[] = [];
-for (const name of names) {
-  const report = await benches[name]?.(runs);
-  if (report === undefined) continue;
-  reports.push(report);
-  if (!values.json) console.log(`\n${report.title}\n\n${report.table}\n`);
+function countOf(flag: string, text: string | undefined, above: number): number | undefined {
+  if (text === undefined) return undefined;
+  const count = Number(text);
+  if (Number.isInteger(count) && count > above) return count;
+  throw new RangeError(`${flag}: got ${text}, expected a whole number above ${above}.`);
 }
-if (values.json) {
-  const [only] = reports;
-  const all = Object.fromEntries(reports.map(({ name, json }) => [name, json]));
-  console.log(JSON.stringify(reports.length === 1 ? only?.json : all));
-}
-if (values.write) await writeReports(reports);

@@ -1,34 +1,22 @@
-import { execFileSync } from "node:child_process";
-import { readFile, writeFile } from "node:fs/promises";
-import { cpus } from "node:os";
-
-/** What one bench found. */
+/** What one part of a bench found. */
 export interface Report {
-  readonly name: string;
+  /** For `--json`. */
+  readonly figures: object;
+  /** Missing if another part's section has these figures. */
+  readonly section?: Section;
+}
+
+/** A section of docs/benchmarks.md, in Markdown. */
+export interface Section {
   readonly title: string;
-  /** A Markdown table with a line or two that explain it. */
   readonly table: string;
-  readonly json: unknown;
+  /** How the figures were measured, and what they leave out. */
+  readonly method: string;
 }
 
-const FILE = new URL("../docs/benchmarks.md", import.meta.url);
-const HEAD =
-  "# Benchmarks\n\nWritten by `npm run bench`. Each table is one run, on the machine and at the commit that it names. Compare times within a table only.\n";
-
-/** Replaces the reports' sections of docs/benchmarks.md and keeps the others. */
-export async function writeReports(reports: readonly Report[]): Promise<void> {
-  let text = await readFile(FILE, "utf8").catch(() => HEAD);
-  for (const report of reports) {
-    const section = `<!-- ${report.name} -->\n## ${report.title}\n\n${where()}\n\n${report.table}\n<!-- /${report.name} -->`;
-    const existing = new RegExp(`<!-- ${report.name} -->[\\s\\S]*<!-- /${report.name} -->`);
-    text = existing.test(text) ? text.replace(existing, () => section) : `${text.trimEnd()}\n\n${section}\n`;
-  }
-  await writeFile(FILE, text);
-}
-
-function where(): string {
-  const commit = execFileSync("git", ["rev-parse", "--short", "HEAD"], { encoding: "utf8" }).trim();
-  return `${new Date().toISOString().slice(0, 10)}, commit ${commit}, ${cpus().length} cores (${cpus()[0]?.model.trim()}), Node ${process.versions.node}.`;
+/** Tells how a measurement is going, on stderr. */
+export function say(line: string): void {
+  process.stderr.write(`${line}\n`);
 }
 
 /** A Markdown table. */
@@ -50,3 +38,10 @@ export function quantile(values: readonly number[], q: number): number {
 
 /** Rounds to two decimals. */
 export const rounded = (value: number) => Number(value.toFixed(2));
+
+/** Returns the number in a pattern's first group. Throws with the text if there is none. */
+export function numberIn(text: string, pattern: RegExp): number {
+  const value = Number(pattern.exec(text)?.[1]);
+  if (Number.isNaN(value)) throw new Error(`There is no ${pattern} in:\n${text}`);
+  return value;
+}

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { createMarket, findOffers, prepareTask, publicClientOf, spendingKeyOf } from "@dekuper/client";
 import { createNodeLinks } from "@dekuper/client/node";
 import { signalProcess } from "@dekuper/kubernetes/processes";
-import { type Network, nodeRegistryAbi } from "@dekuper/protocol";
+import { HEARTBEAT_INTERVAL_MS, type Network, nodeRegistryAbi } from "@dekuper/protocol";
 import type { LocalProcess } from "../cli/src/processes.ts";
 import { DEV_DEPLOYER, mineEverySecond, rpc, startChain } from "../devnet/market/src/chain.ts";
 import { stopProcess } from "../devnet/market/src/processes.ts";
@@ -12,7 +12,7 @@ import { startDaemon } from "../devnet/market/src/provider.ts";
 import { HeartbeatCrowd } from "./heartbeats.ts";
 import { type LocalMarket, openLocalMarket } from "./local-market.ts";
 import { registerNodes } from "./registered-nodes.ts";
-import { markdownTable, quantile, type Report } from "./report.ts";
+import { markdownTable, quantile, type Report, rounded, say } from "./report.ts";
 import { RpcCounter } from "./rpc-counter.ts";
 
 /** Registered nodes that have been silent on the chain for three days. */
@@ -32,8 +32,10 @@ export async function measureScale(): Promise<Report> {
   let chain: LocalProcess | undefined;
   const stopChain = () => {
     if (chain !== undefined) signalProcess(chain.identity.pid, "SIGTERM");
+    chain = undefined;
   };
   process.once("exit", stopChain);
+  using _ = { [Symbol.dispose]: stopChain };
   const { rpcUrl } = await startChain({
     logFile: "/dev/null",
     // Each block's state is large here.
@@ -64,8 +66,7 @@ async function measure({ state, record }: LocalMarket, rpcUrl: string, counter: 
   const alive = await registerNodes(rpcUrl, network, ALIVE);
   await requireRegistered(network, rpcUrl, SILENT + GONE + ALIVE + 1);
   await mineEverySecond(rpcUrl);
-  // The local network polls faster than a real node does.
-  await startDaemon(state, provider, { env: { DEKUPER_ORACLE_POLL_INTERVAL: "5000" } });
+  await startDaemon(state, provider);
   const daemon = daemonOf(state.require().processes);
 
   const market = createMarket({ network: { ...network, rpcUrls: [rpcUrl] } });
@@ -97,25 +98,32 @@ async function measure({ state, record }: LocalMarket, rpcUrl: string, counter: 
     plans.push(await planMs({ ...network, rpcUrls: [rpcUrl] }, accounts.consumer.privateKey));
 
   say(`${heartbeats} heartbeats: ${busy.cpuMs} ms of processor time, ${2 * silent.cpuMs} ms without them`);
-  const json = {
+  return scaleReport({
     idleRpcPerMinute: idle.calls,
     planMs: quantile(plans, 0.5),
-    heartbeatCpuMs: Number(((busy.cpuMs - 2 * silent.cpuMs) / heartbeats).toFixed(2)),
-  };
+    heartbeatCpuMs: rounded((busy.cpuMs - 2 * silent.cpuMs) / heartbeats),
+  });
+}
+
+export function scaleReport(measured: {
+  idleRpcPerMinute: number;
+  planMs: number;
+  heartbeatCpuMs: number;
+}): Report {
+  const nodes = { registered: SILENT + GONE + ALIVE + 1, alive: ALIVE + 1 };
+  const liveNodesPerCore = Math.round(HEARTBEAT_INTERVAL_MS / measured.heartbeatCpuMs);
   const table = markdownTable(
     ["", "measured", "aim"],
     [
-      ["RPC calls a minute of an idle daemon", json.idleRpcPerMinute, "under 60"],
-      ["`dekuper plan`, ms", json.planMs, "under 3,000"],
-      ["processor time for each heartbeat, ms", json.heartbeatCpuMs, "under 5"],
+      ["RPC calls a minute of an idle daemon", measured.idleRpcPerMinute, "under 60"],
+      ["a new client of the SDK finds its offers, ms", measured.planMs, "under 3,000"],
+      ["the daemon's processor time for each heartbeat, ms", measured.heartbeatCpuMs, "under 5"],
+      ["live nodes that would fill one core of every daemon (extrapolated)", liveNodesPerCore, ""],
     ],
   );
-  const note = `${SILENT + GONE + ALIVE + 1} registered nodes: ${SILENT} silent for three days, ${GONE} announced today and gone, ${ALIVE + 1} alive.`;
-  return { name: "scale", title: "A market of 10,000 nodes", table: `${table}\n\n${note}`, json };
-}
-
-function say(line: string): void {
-  process.stderr.write(`${line}\n`);
+  const title = `${nodes.registered.toLocaleString("en")} registered nodes, ${nodes.alive} alive`;
+  const method = `One node is a real daemon, and ${ALIVE} only send heartbeats. ${SILENT.toLocaleString("en")} have been silent for three days, and ${GONE} announced themselves today and are gone. So the first two rows show what dead entries cost. Live nodes cost more: every daemon hears each of them every ${HEARTBEAT_INTERVAL_MS / 1_000} s. A larger live market has not been measured.`;
+  return { figures: { ...measured, nodes, liveNodesPerCore }, section: { title, table, method } };
 }
 
 async function requireRegistered(network: Network, rpcUrl: string, count: number): Promise<void> {

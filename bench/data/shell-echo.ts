@@ -1,6 +1,6 @@
 import { placeOf, stopRun } from "@dekuper/client";
-import type { NetworkFixture } from "../test/lib/network-fixture.ts";
-import { quantile } from "./report.ts";
+import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
+import { quantile } from "../report.ts";
 
 const KEYS = 200;
 /** The keys before these fill caches and do not count. */

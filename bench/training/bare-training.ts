@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { jobOf, type Kubectl } from "./bare-jobs.ts";
+import { jobOf, type Kubectl } from "../bare-jobs.ts";
 
 const WORKERS = 4;
 const MASTER = "/tmp/master";

@@ -1,10 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Run, stopRun } from "@dekuper/client";
 import { HEARTBEAT_INTERVAL_MS, PREPAID_SECONDS } from "@dekuper/protocol";
-import { loseCluster } from "../../test/lib/disasters.ts";
 import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
-import { TrainingWatch } from "../../test/lib/training-watch.ts";
-import { rounded } from "../report.ts";
 
 /** In an all-reduce of two processes, each sends as many bytes as the tensor has. DistributedDataParallel sends buckets of 25 MiB. */
 const ALL_REDUCE = `import os, time, torch, torch.distributed as dist
@@ -21,13 +18,16 @@ while True:
         if not os.path.exists("/tmp/measured"): print(name, "MB/s", round(2 * values.nbytes / 1e6 / fmean(times[name])), flush=True)
 `;
 const PAUSE = "rm -f /tmp/paused; touch /tmp/pause; until [ -e /tmp/paused ]; do sleep 0.2; done";
-const TURNS = 15;
 const CLAIM_ROUNDS = 6;
 /** A claim is late if the chain does not show it this long after it is due, in milliseconds. */
 const CLAIM_MS = 10_000;
 
 /** Saturates the link between two clusters with Gloo's all-reduce. Returns its rates, and how punctual the daemons are meanwhile. It takes turns with `baseline`. */
-export async function measureAllReduce(network: NetworkFixture, baseline: () => Promise<unknown>) {
+export async function measureAllReduce(
+  network: NetworkFixture,
+  turns: number,
+  baseline: () => Promise<unknown>,
+) {
   const run = await network.start({
     script: "torchrun --nnodes $NNODES --node-rank $NODE_RANK --master-addr $MASTER_ADDR sum.py",
     inputs: { "sum.py": ALL_REDUCE },
@@ -35,7 +35,7 @@ export async function measureAllReduce(network: NetworkFixture, baseline: () => 
     more: { template: "pytorch", providers: 2, env: { OMP_NUM_THREADS: "1" } },
   });
   await network.untilLogged(run, "MB/s");
-  for (let turn = 0; turn < TURNS; turn++) {
+  for (let turn = 0; turn < turns; turn++) {
     await network.exec(run, ["sh", "-c", PAUSE]);
     await baseline();
     await network.exec(run, ["sh", "-c", "rm /tmp/pause; sleep 8"]);
@@ -68,20 +68,4 @@ async function countLate(network: NetworkFixture, { taskId, leases }: Run) {
   }
   clearInterval(listening);
   return { late: [...isLate.values()].filter(Boolean).length, of: isLate.size };
-}
-
-/** Kills the provider of worker 0. Returns the seconds until its replacement has finished a sync, with the client's defaults. */
-export async function measureRecovery(network: NetworkFixture): Promise<number> {
-  using watch = await TrainingWatch.start(network, "train-across");
-  await watch.line(/^sync 3 /);
-  const lost = network.providerOf(watch.run);
-  const killedAt = performance.now();
-  await network.killDaemon(lost);
-  await loseCluster(lost);
-  await watch.line(/^process 0 of \d+ at provider 0/, 600);
-  await watch.progress();
-  const seconds = (performance.now() - killedAt) / 1000;
-  await stopRun({ ...network.session, run: watch.run });
-  await watch.over;
-  return rounded(seconds);
 }

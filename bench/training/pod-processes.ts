@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { clusterLayout } from "@dekuper/kubernetes";
-import type { NetworkFixture } from "../test/lib/network-fixture.ts";
-import { podPids } from "../test/lib/pod-pids.ts";
+import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
+import { podPids } from "../../test/lib/pod-pids.ts";
 
 /** Lists the processes in the pods of all local clusters of a network. Throws if there is no agent among them. */
 export async function podProcesses({ record }: NetworkFixture) {

@@ -1,44 +1,35 @@
 import { type Run, stopRun } from "@dekuper/client";
-import { NetworkFixture } from "../test/lib/network-fixture.ts";
-import { jobOf, type Kubectl, openBareNamespace } from "./bare-jobs.ts";
-import { markdownTable, type Report, rounded } from "./report.ts";
-import { measureSpeed, ROUNDS, TURN_MS, TURNS } from "./training-turns.ts";
-import { uptimeMs } from "./uptime.ts";
+import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
+import { jobOf, type Kubectl, openBareNamespace } from "../bare-jobs.ts";
+import { openMarketWithClient } from "../local-market.ts";
+import { markdownTable, type Report, rounded, say } from "../report.ts";
+import { uptimeMs } from "../uptime.ts";
 
 const OUTPUT_MIB = 2048;
 const GANG = 32;
 
-/** Measures training on several workers: its speed, how it recovers, how output leaves the pods, and how a large gang starts. */
-export async function measureTraining(): Promise<Report> {
-  await using network = await NetworkFixture.open({
-    providers: 1,
-    images: ["busybox", "torch"],
-    isUnhurried: true,
-  });
+/** Measures how a training recovers, how output leaves the pods, and how a large gang starts. */
+export async function measureOperations(): Promise<Report> {
+  await using network = await openMarketWithClient({ providers: 1, images: ["busybox", "torch"] });
   const kubectl = await openBareNamespace(network.record.providers[0]?.kubeconfig ?? "");
-  const { busybox = "", torch = "" } = network.record.network.images;
-  const json = {
-    ddp: await measureSpeed(network, kubectl, torch),
-    recovery: { workerSeconds: await measureRecovery(network) },
-    output: await measureOutput(network, kubectl, busybox),
-    gang: await measureGang(network),
-  };
-  const { ddp, recovery, output, gang } = json;
+  const recovery = { workerSeconds: await measureRecovery(network) };
+  const output = await measureOutput(network, kubectl, network.record.network.images.busybox ?? "");
+  const gang = await measureGang(network);
   const table = markdownTable(
     ["", "measured", "aim"],
     [
-      ["steps per second of 4 workers, ours / a bare Job", ddp.ratio, "at least 0.98"],
-      ["its standard error", ddp.standardError, ""],
-      ["what the daemon uses meanwhile, % of a core", ddp.daemonPercent, ""],
       ["a killed worker to the next training step, s", recovery.workerSeconds, "under 30"],
       [`${OUTPUT_MIB} MiB of /output to sealed and fetchable, MB/s`, output.mbPerSecond, ""],
-      ["the same / `tar` piped through `sha256sum`", output.ratio, "at least 0.5"],
-      [`${GANG} pods: from the order to all commands running, s`, gang.seconds, "under 30"],
-      ["the same from the plan on, which makes the pods, s", gang.planSeconds, ""],
+      ["the same / `tar` piped through `sha256sum` in a bare Job", output.ratio, "at least 0.5"],
+      [`${GANG} pods: from the plan to all commands running, s`, gang.planSeconds, ""],
+      ["of that: from the order on, when the pods wait already, s", gang.seconds, "under 30"],
     ],
   );
-  const note = `The trainings had ${TURNS} turns of ${TURN_MS} ms each, ${ROUNDS} times with new pods. All pods and their agents share one core; the daemon, Kubernetes and a client that follows status and log have room beside it. Agents and daemon work in our turns only. So the ratio does not hold for a small machine where all of them compete for the same two cores: there it was 0.93 at commit 73be38f. The checkpoints are tiny.`;
-  return { name: "training", title: "Training on several workers", table: `${table}\n\n${note}`, json };
+  const method = "One paid run for each. The training is `train-ddp`, whose checkpoints are tiny.";
+  return {
+    figures: { recovery, output, gang },
+    section: { title: "Recovery, output and many pods", table, method },
+  };
 }
 
 /** Seconds from a killed pod to the first steps of the next attempt. */
@@ -50,7 +41,7 @@ async function measureRecovery(network: NetworkFixture): Promise<number> {
   await untilLog(network, run, /going on at step \d+\n[\s\S]*step \d+ {2}loss/);
   const seconds = (uptimeMs() - killedAt) / 1_000;
   await stop(network, run);
-  note(`the next step came ${seconds} s after a worker was killed`);
+  say(`the next step came ${seconds} s after a worker was killed`);
   return rounded(seconds);
 }
 
@@ -71,7 +62,7 @@ async function measureOutput(network: NetworkFixture, kubectl: Kubectl, image: s
   await kubectl(["wait", "--for=condition=complete", "--timeout=600s", "job/tar"]);
   const [begun = "", ended = ""] = (await kubectl(["logs", "job/tar"])).match(/^\d+\.\d\d .*$/gm) ?? [];
   const tar = speed(uptimeMs(ended) - uptimeMs(begun));
-  note(`output: ${ours} MB/s, tar and sha256sum: ${tar} MB/s`);
+  say(`output: ${ours} MB/s, tar and sha256sum: ${tar} MB/s`);
   return { mbPerSecond: ours, ratio: rounded(ours / tar) };
 }
 
@@ -93,7 +84,7 @@ async function measureGang(network: NetworkFixture) {
   const { startedAt = Number.NaN } = (await network.session.market.task(run.taskId)) ?? {};
   const seconds = Date.now() / 1_000 - startedAt;
   await stop(network, run);
-  note(`${GANG} pods: ${planSeconds} s from the plan, ${seconds} s from the order`);
+  say(`${GANG} pods: ${planSeconds} s from the plan, ${seconds} s from the order`);
   return { seconds: rounded(seconds), planSeconds: rounded(planSeconds) };
 }
 
@@ -112,8 +103,4 @@ async function untilLog(network: NetworkFixture, run: Run, pattern: RegExp): Pro
 
 function stop({ session: { market, links } }: NetworkFixture, run: Run): Promise<void> {
   return stopRun({ market, links, run });
-}
-
-function note(words: string): void {
-  process.stderr.write(`${words}\n`);
 }

@@ -1,7 +1,7 @@
 /** A node's part server and part store for the data bench: `part-node.ts FOLDER CONSUMER`. Sends the way to the server to its parent. */
 import type { Address } from "viem";
-import { startPartServer } from "../oracle/src/part-server/server.ts";
-import { createBlobStore } from "../oracle/src/store/blob-store.ts";
+import { startPartServer } from "../../oracle/src/part-server/server.ts";
+import { createBlobStore } from "../../oracle/src/store/blob-store.ts";
 
 const [dir = "", consumer] = process.argv.slice(2);
 const silent = () => undefined;

@@ -1,0 +1,35 @@
+import { join } from "node:path";
+import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
+import { root } from "../../test/lib/run-suite.ts";
+import { openMarketWithClient } from "../local-market.ts";
+import { markdownTable, numberIn, type Report, rounded, say } from "../report.ts";
+import { measureAllReduce } from "./all-reduce.ts";
+
+/** Measures how many bytes the link between two providers carries when no line limits it. */
+export async function measureLink(turns = 8): Promise<Report> {
+  await using network = await openMarketWithClient({ providers: 2, images: ["busybox", "torch"] });
+  const program = network.state.path("door.test");
+  await runCommand("go", ["test", "-c", "-o", program, "./internal/net/door"], { cwd: join(root, "agent") });
+  const texts: string[] = [];
+  const { whole, buckets, claims } = await measureAllReduce(network, turns, async () => {
+    const only = ["-test.run=^$", "-test.bench=^BenchmarkLink$", "-test.benchtime=1x"];
+    texts.push(await runCommand(program, only));
+    say(`turn ${texts.length} of ${turns}`);
+  });
+  const mean = (pattern: RegExp) => texts.reduce((sum, text) => sum + numberIn(text, pattern) / turns, 0);
+  const [tls, streamRatio] = [Math.round(mean(/([\d.]+) TLS-MB\/s/)), rounded(mean(/([\d.]+) of-TLS/))];
+  const [ratio, bucketsRatio] = [rounded(whole / tls), rounded(buckets / tls)];
+  const link = { mbPerSecond: whole, tlsMbPerSecond: tls, ratio, bucketsRatio, streamRatio };
+  const table = markdownTable(
+    ["", "measured", "aim"],
+    [
+      ["Gloo's all-reduce between two providers on one machine, MB/s", whole, ""],
+      ["the same / one plain TLS connection", ratio, "at least 0.5"],
+      ["the same in overlapping buckets of 25 MiB, as DDP sends them", bucketsRatio, ""],
+      ["one stream through the link's code alone, without pods / that TLS connection", streamRatio, ""],
+      [`late ones of ${claims.of} claims and heartbeats while the link is saturated`, claims.late, "0"],
+    ],
+  );
+  const method = `The all-reduce is a paid run, and counts both directions. It takes ${turns} turns with the TLS connection, which runs over loopback. The processor limits both.`;
+  return { figures: { link, claims }, section: { title: "The link between providers", table, method } };
+}

@@ -1,0 +1,28 @@
+import { stopRun } from "@dekuper/client";
+import { loseCluster } from "../../test/lib/disasters.ts";
+import { TrainingWatch } from "../../test/lib/training-watch.ts";
+import { openMarketWithClient } from "../local-market.ts";
+import { markdownTable, type Report, rounded } from "../report.ts";
+
+/** Kills the provider of worker 0, and measures the time until its replacement has finished a sync. */
+export async function measureRecovery(): Promise<Report> {
+  await using network = await openMarketWithClient({ providers: 3, images: ["busybox", "torch"] });
+  using watch = await TrainingWatch.start(network, "train-across");
+  await watch.line(/^sync 3 /);
+  const lost = network.providerOf(watch.run);
+  const killedAt = performance.now();
+  await network.killDaemon(lost);
+  await loseCluster(lost);
+  await watch.line(/^process 0 of \d+ at provider 0/, 600);
+  await watch.progress();
+  const seconds = rounded((performance.now() - killedAt) / 1000);
+  await stopRun({ ...network.session, run: watch.run });
+  await watch.over;
+  const table = markdownTable(
+    ["", "measured", "aim"],
+    [["a killed provider to the first sync of its replacement, s", seconds, "under 180"]],
+  );
+  const method =
+    "A paid run of `train-across` loses the daemon and the cluster of worker 0. The client, with its default patience, hires a third provider.";
+  return { figures: { recovery: { seconds } }, section: { title: "A lost provider", table, method } };
+}

@@ -1,0 +1,58 @@
+import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
+import { openMarketWithClient } from "../local-market.ts";
+import { markdownTable, type Report, rounded } from "../report.ts";
+import { measureEcho } from "./shell-echo.ts";
+
+const FILES = 100_000;
+const FOLDERS = 100;
+const FILE_BYTES = 1024;
+
+/** Measures how fast many small files, and single keys, travel from a consumer into a pod. */
+export async function measurePods(): Promise<Report> {
+  await using network = await openMarketWithClient({ providers: 1 });
+  const smallFiles = { seconds: await measureSmallFiles(network) };
+  const shell = { echoMs: await measureEcho(network) };
+  const table = markdownTable(
+    ["", "measured", "aim"],
+    [
+      [
+        `${FILES.toLocaleString("en")} files of 1 KiB: from the folder into the pod, s`,
+        smallFiles.seconds,
+        "under 60",
+      ],
+      ["a task's shell: from a key to its echo, ms (p50)", shell.echoMs, "under 50"],
+    ],
+  );
+  const method =
+    "Paid runs through the SDK, over loopback. The files' time ends when the task has counted them.";
+  return { figures: { smallFiles, shell }, section: { title: "Small files and the shell", table, method } };
+}
+
+/** From the first look at the folder to the first word of a command that finds all files. */
+async function measureSmallFiles(network: NetworkFixture): Promise<number> {
+  const folder = await mkdtemp(join(tmpdir(), "dekuper-small-"));
+  try {
+    const content = crypto.getRandomValues(new Uint8Array(FILE_BYTES));
+    for (let index = 0; index < FOLDERS; index++) {
+      mkdirSync(join(folder, `${index}`));
+      for (let file = 0; file < FILES / FOLDERS; file++) {
+        content.set([index, file, file >> 8]);
+        writeFileSync(join(folder, `${index}`, `${file}`), content);
+      }
+    }
+    const begun = performance.now();
+    const run = await network.start({
+      script: "find /input -type f | wc -l",
+      resources: { memory: "256Mi", storage: "2Gi" },
+      more: { inputs: [{ from: folder, to: "" }] },
+    });
+    await network.untilLogged(run, `${FILES}\n`);
+    return rounded((performance.now() - begun) / 1_000);
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+}

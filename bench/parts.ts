@@ -1,0 +1,55 @@
+import type { Report } from "./report.ts";
+
+/** How often to repeat. Each part has its own default. */
+export interface Size {
+  /** Runs of `dekuper run`. */
+  readonly runs?: number | undefined;
+  /** Rounds of a training's speed, turns of the link, or syncs of `train-across`. */
+  readonly rounds?: number | undefined;
+}
+
+/** A measurement that runs by itself, on a market of its own. */
+export interface Part {
+  /** `BENCH` or `BENCH/PART`. */
+  readonly name: string;
+  readonly measure: (size: Size) => Promise<Report>;
+}
+
+const MEASURES: Readonly<Record<string, Part["measure"]>> = {
+  latency: async ({ runs }) => (await import("./latency.ts")).measureLatency(runs),
+  gas: async () => (await import("./gas.ts")).measureGas(),
+  scale: async () => (await import("./scale.ts")).measureScale(),
+  "training/reserved": async ({ rounds }) => (await import("./training/speed.ts")).measureReserved(rounds),
+  "training/shared": async ({ rounds }) => (await import("./training/speed.ts")).measureShared(rounds),
+  "training/operations": async () => (await import("./training/operations.ts")).measureOperations(),
+  "data/transfer": async () => (await import("./data/transfer.ts")).measureTransfers(),
+  "data/pods": async () => (await import("./data/pods.ts")).measurePods(),
+  "data/first-line": async ({ runs }) => (await import("./latency.ts")).measureFirstLine(runs),
+  "across/link": async ({ rounds }) => (await import("./across/link.ts")).measureLink(rounds),
+  "across/training": async ({ rounds }) => (await import("./across/training.ts")).measureTraining(rounds),
+  "across/recovery": async () => (await import("./across/recovery.ts")).measureRecovery(),
+};
+const PARTS: readonly Part[] = Object.entries(MEASURES).map(([name, measure]) => ({ name, measure }));
+
+const benchOf = (part: string): string => part.replace(/\/.*/, "");
+
+/** Returns the parts of these benches and parts, each once; all without a name. Throws for an unknown name. */
+export function selectParts(names: readonly string[]): readonly Part[] {
+  if (names.length === 0) return PARTS;
+  const selected = names.flatMap((wanted) => {
+    const found = PARTS.filter(({ name }) => name === wanted || benchOf(name) === wanted);
+    if (found.length > 0) return found;
+    const known = new Set(PARTS.flatMap(({ name }) => [benchOf(name), name]));
+    throw new RangeError(`There is no bench ${wanted}. There are ${[...known].join(", ")}.`);
+  });
+  return [...new Set(selected)];
+}
+
+/** Joins the figures of each bench's parts. Returns those of a single bench as they are, and those of several by their names. */
+export function figuresByBench(measured: readonly (readonly [part: string, figures: object])[]): object {
+  const benches = new Map<string, object>();
+  for (const [part, figures] of measured)
+    benches.set(benchOf(part), { ...benches.get(benchOf(part)), ...figures });
+  const [only] = benches.values();
+  return only !== undefined && benches.size === 1 ? only : Object.fromEntries(benches);
+}

@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+
+type Figures = Record<string, Record<string, number>>;
+
+/** Runs a bench on a real market. The tests check what it reports, never how fast something was. */
+async function bench(...args: string[]): Promise<Figures> {
+  const main = fileURLToPath(new URL("../main.ts", import.meta.url));
+  return JSON.parse((await promisify(execFile)(process.execPath, [main, ...args, "--json"])).stdout);
+}
+
+function assertMeasured(figures: Record<string, number> | undefined, keys: readonly string[]): void {
+  for (const key of keys) assert.ok((figures?.[key] ?? 0) > 0, `${key} in ${JSON.stringify(figures)}`);
+}
+
+test("latency times the real dekuper run and kubectl create job", async () => {
+  const { fromEnter, ours, bare } = await bench("latency", "--runs", "1");
+  assertMeasured(fromEnter, ["oursMs", "bareMs", "ratio"]);
+  for (const side of [ours, bare]) assertMeasured(side, ["p50Ms", "p95Ms"]);
+});
+
+test("train-across runs as a paid run over the long line, and tells the model's size", async () => {
+  const { wan, diloco } = await bench("across/training", "--rounds", "2");
+  assertMeasured(wan, ["ratio"]);
+  assertMeasured(diloco, ["computeShare", "lossRatio", "syncMB"]);
+  assert.equal(diloco?.parameters, 664_832);
+});
+
+test("a training on shared cores is counted beside a bare Job", async () => {
+  const { ddpShared } = await bench("training/shared", "--rounds", "2");
+  assertMeasured(ddpShared, ["ratio", "daemonPercent"]);
+});

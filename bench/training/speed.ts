@@ -1,0 +1,56 @@
+import { kubernetesVersion, openBareNamespace } from "../bare-jobs.ts";
+import { openMarketWithClient } from "../local-market.ts";
+import { markdownTable, type Report, rounded } from "../report.ts";
+import { type Cores, type Round, TURN_MS, takeTurns } from "./turns.ts";
+
+/** Each round has new pods, because two sets of the same pods differ by some percent. */
+const ROUNDS = 5;
+const TURNS = 60;
+
+/** Measures a training beside a bare Job, as in a cluster that reserves the ordered CPUs. */
+export async function measureReserved(rounds = ROUNDS): Promise<Report> {
+  const { speed, turns } = await measureSpeed("reserved", rounds);
+  const method = `\`train-ddp\` on CPUs, with 641 parameters. ${turns} All pods and their agents share one core; the daemon, Kubernetes and a client that follows the run have room beside it.`;
+  const table = tableOf(speed, "at least 0.98");
+  return { figures: { ddp: speed }, section: { title: "Training on several workers", table, method } };
+}
+
+/** Measures the same on a small machine, where the daemon and Kubernetes take their time from the training. */
+export async function measureShared(rounds = ROUNDS): Promise<Report> {
+  const { speed, turns } = await measureSpeed("shared", rounds);
+  const method = `The same training, but pods, agents, daemon and Kubernetes compete for the same two cores. ${turns}`;
+  const table = tableOf(speed, "");
+  return { figures: { ddpShared: speed }, section: { title: "Training on a shared machine", table, method } };
+}
+
+async function measureSpeed(cores: Cores, count: number) {
+  await using network = await openMarketWithClient({ providers: 1, images: ["busybox", "torch"] });
+  const kubectl = await openBareNamespace(network.record.providers[0]?.kubeconfig ?? "");
+  const rounds: Round[] = [];
+  while (rounds.length < count) rounds.push(await takeTurns(network, kubectl, cores, TURNS));
+  const turns = `A paid run and a bare Job on Kubernetes ${await kubernetesVersion(kubectl)} take ${TURNS} turns of ${TURN_MS} ms each, ${count} times with new pods. Agents and daemon do all their work in our turns.`;
+  return { speed: speedOf(rounds), turns };
+}
+
+/** Returns our steps over the bare Job's, with the standard error of that ratio among the rounds. */
+export function speedOf(rounds: readonly Round[]) {
+  const sum = (of: keyof Round) => rounds.reduce((all, round) => all + round[of], 0);
+  const ratio = sum("ours") / sum("bare");
+  const spread = Math.hypot(...rounds.map(({ ours, bare }) => ours - ratio * bare)) / sum("bare");
+  return {
+    ratio: Number(ratio.toFixed(3)),
+    standardError: Number((spread * Math.sqrt(rounds.length / (rounds.length - 1))).toFixed(3)),
+    daemonPercent: rounded((100 * sum("daemonCores")) / rounds.length),
+  };
+}
+
+function tableOf({ ratio, standardError, daemonPercent }: ReturnType<typeof speedOf>, aim: string): string {
+  return markdownTable(
+    ["", "measured", "aim"],
+    [
+      ["steps per second of 4 workers, ours / a bare Job", ratio, aim],
+      ["its standard error", standardError, ""],
+      ["what the daemon uses meanwhile, % of a core", daemonPercent, ""],
+    ],
+  );
+}

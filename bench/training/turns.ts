@@ -1,0 +1,95 @@
+import { readFile } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+import { stopRun } from "@dekuper/client";
+import { clusterStatus } from "@dekuper/kubernetes";
+import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
+import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
+import type { Kubectl } from "../bare-jobs.ts";
+import { say } from "../report.ts";
+import { startBareTraining } from "./bare-training.ts";
+import { podProcesses } from "./pod-processes.ts";
+
+/** A shared machine's speed changes threefold within a minute, so the turns are short. */
+export const TURN_MS = 250;
+
+/** How the machine is divided. `reserved`: all pods on one core, the rest beside it. `shared`: pods, daemon and Kubernetes on the same two. */
+export type Cores = "reserved" | "shared";
+
+/** The steps that each side took in its turns, and the share of a core that the daemon used. */
+export interface Round {
+  readonly ours: number;
+  readonly bare: number;
+  readonly daemonCores: number;
+}
+
+/**
+ * Counts the steps of `examples/train-ddp` and of a bare Job with the same script. Both stay alive and have `turns` turns each.
+ * Agents and daemon stand still in the bare Job's turns, so that all their work falls into ours.
+ */
+export async function takeTurns(
+  network: NetworkFixture,
+  kubectl: Kubectl,
+  cores: Cores,
+  turns: number,
+): Promise<Round> {
+  const image = network.record.network.images.torch ?? "";
+  const read = (path: string) => readFile(new URL(path, import.meta.url), "utf8");
+  const [prelude, example] = [await read("turns.py"), await read("../../examples/train-ddp/train.py")];
+  const scriptFor = (side: 0 | 1) =>
+    prelude + example.replace("range(first, STEPS + 1)", `steps_in_turns(${side}, ${TURN_MS / 1000})`);
+  const run = await network.start({
+    script: "torchrun train.py",
+    inputs: { "train.py": scriptFor(0) },
+    resources: { memory: "1Gi", storage: "1Gi", duration: "20m" },
+    more: { template: "pytorch", workers: 4, env: { OMP_NUM_THREADS: 1 } },
+  });
+  await using bare = await startBareTraining(kubectl, image, scriptFor(1));
+  await network.untilLogged(run, "step 100 ");
+  while (!(await bare.log()).includes("step 100 ")) await sleep(1_000);
+  const { pid } = network.process("provider1 daemon").identity;
+  const agents = await confine(network, cores, pid);
+  const result = network.result(run);
+  const first = 2 * Math.ceil(Date.now() / TURN_MS / 2);
+  const busyBefore = await busyMs(pid);
+  for (let turn = first; turn <= first + 2 * turns; turn++) {
+    await sleep(turn * TURN_MS - Date.now());
+    for (const own of [pid, ...agents]) process.kill(own, turn % 2 ? "SIGSTOP" : "SIGCONT");
+  }
+  const daemonCores = ((await busyMs(pid)) - busyBefore) / (2 * turns * TURN_MS);
+  await sleep(2_000); // a rank that began a step alone reports its turn only when the others are back
+  await stopRun({ ...network.session, run });
+  const steps = (log: string) =>
+    [...log.matchAll(/^turn (\d+) (\d+)$/gm)]
+      .filter(([, turn]) => Number(turn) >= first && Number(turn) < first + 2 * turns)
+      .reduce((all, [, , count]) => all + Number(count), 0);
+  const counted = { ours: steps((await result).log), bare: steps(await bare.log()) };
+  say(`${counted.ours} steps of ours, ${counted.bare} of the bare Job`);
+  return { ...counted, daemonCores };
+}
+
+/** Moves the pods, and on shared cores also the daemon and Kubernetes, to their cores. Returns the ids of the agents. */
+async function confine(network: NetworkFixture, cores: Cores, daemon: number): Promise<number[]> {
+  const allowed = /Cpus_allowed_list:\s*(.+)$/m.exec(await readFile("/proc/self/status", "utf8"))?.[1] ?? "0";
+  const list = lastCores(allowed, cores === "shared" ? 2 : 1).join(",");
+  const pods = await podProcesses(network);
+  const { components } = await clusterStatus(network.record.providers[0]?.clusterDir ?? "");
+  const beside = cores === "shared" ? [daemon, ...components.flatMap(({ pid }) => pid ?? [])] : [];
+  for (const pid of [...pods.map((pod) => pod.pid), ...beside])
+    await runCommand("taskset", ["--all-tasks", "--cpu-list", "--pid", list, `${pid}`]);
+  return pods.filter(({ isAgent }) => isAgent).map(({ pid }) => pid);
+}
+
+/** Returns the last cores of a list such as `0-3,8`. */
+export function lastCores(list: string, count: number): number[] {
+  const cores = list.split(",").flatMap((range) => {
+    const [first = 0, last = first] = range.split("-").map(Number);
+    return Array.from({ length: last - first + 1 }, (_, index) => first + index);
+  });
+  return cores.slice(-count);
+}
+
+/** Returns the processor time that a process has used, in milliseconds (proc_pid_stat(5): utime and stime). */
+async function busyMs(pid: number): Promise<number> {
+  const fields = (await readFile(`/proc/${pid}/stat`, "utf8")).replace(/^.*\) /s, "").split(" ");
+  return 10 * (Number(fields[11]) + Number(fields[12]));
+}
