@@ -16,7 +16,7 @@ import { runJson, start } from "../lib/command-line.ts";
 import { leftOf } from "../lib/leftovers.ts";
 import { root } from "../lib/run-suite.ts";
 import { checkDemo, type DemoJson } from "./demo-result.ts";
-import { followGuide, guides } from "./guides.ts";
+import { followGuide, quickGuides } from "./guides.ts";
 import { describeLooks } from "./look.ts";
 
 /** Tests the command for consumers and providers on a real network. */
@@ -63,7 +63,7 @@ describe("dekuper up, run, down", () => {
   describeLooks({ env: () => env, folder: () => folder });
 
   describe("a reader of a guide", { concurrency: 3 }, () => {
-    for (const guide of guides)
+    for (const guide of quickGuides)
       it(`can do what docs/guides/${guide} says`, async () => {
         await followGuide(guide, join(folder, guide.replace(".md", "")), env);
       });

@@ -7,7 +7,11 @@ import { promisify } from "node:util";
 import { root } from "../lib/run-suite.ts";
 
 const folder = join(root, "docs", "guides");
-export const guides: readonly string[] = readdirSync(folder);
+/** Guides that train on several workers. `npm start` runs the same training. */
+export const slowGuides: readonly string[] = ["many-workers.md"];
+export const quickGuides: readonly string[] = readdirSync(folder).filter(
+  (name) => !slowGuides.includes(name),
+);
 
 /** A fenced block. It may stand in a list, and its first line may name a file: ```yaml count.yaml. */
 const BLOCK = /^( *)```(\w+)(?: (\S+))?\n([\s\S]*?)^\1```$/gm;

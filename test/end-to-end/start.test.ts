@@ -3,9 +3,10 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
-import { launchBrowser } from "../../frontend/test/browser.ts";
+import { runHere } from "../../cli/test/run-command.ts";
+import { launchBrowser, newProfile } from "../../frontend/test/browser.ts";
 import { endOfRun, orderRun } from "../../frontend/test/task-path.ts";
-import { runJson, start } from "../lib/command-line.ts";
+import { start } from "../lib/command-line.ts";
 import { leftOf } from "../lib/leftovers.ts";
 
 it("npm start trains the sample, serves the app, and Ctrl-C stops everything", async () => {
@@ -17,13 +18,14 @@ it("npm start trains the sample, serves the app, and Ctrl-C stops everything", a
     const shown = command.stdout();
     for (const part of [/Timeline/, /createTask +consumer/, /Money/, /outcome +Success/, /^loss 0/m])
       assert.match(shown, part);
+    const { stdout, stderr } = await runHere(["logs", "train-ddp", "--worker", "2"], { stateDir: state });
+    assert.match(stdout, /^rank 2 of 4 on worker-2$/m, stderr);
 
     // A second run, from sign-in to its files, in a real browser.
     const url = /Open (http:\/\/localhost:\d+)/.exec(shown)?.[1] ?? "";
     const browser = await launchBrowser();
     try {
-      const page = await browser.newPage();
-      page.setDefaultTimeout(180_000);
+      const page = await (await newProfile(browser)).newPage();
       await page.goto(url);
       await page.getByText("Online", { exact: true }).first().waitFor();
       await orderRun(page, url, { wallet: "Local test account" });
@@ -37,7 +39,7 @@ it("npm start trains the sample, serves the app, and Ctrl-C stops everything", a
     await command.ended;
     assert.deepEqual(await leftOf(state), []);
   } finally {
-    await runJson(["down", "--json", "--state", state]);
+    await runHere(["down"], { stateDir: state });
     for (const folder of [state, results()])
       if (folder !== undefined) await rm(folder, { recursive: true, force: true });
   }
