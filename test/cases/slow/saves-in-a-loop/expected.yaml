@@ -1,0 +1,3 @@
+outcome: TimeLimit
+exitCode: 143
+log: [saved once, saving without a pause]
