@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { isDekuperError } from "@dekuper/protocol";
 import { until as eventually } from "../until.ts";
 import { ApiProxy } from "./api-proxy.ts";
@@ -67,11 +66,12 @@ describeBeside("the leader lock", { concurrency: true }, () => {
     const proxy = await ApiProxy.open();
     const driver = await openDriver({ kubeconfig: proxy.kubeconfig });
     const instance = anInstance();
-    await driver.acquireLeaderLock(instance, soon());
-    await sleep(1_100); // the lock is dated in whole seconds
+    // Another node's lock makes the namespace. Nobody renews this one, so only the writes below are counted.
+    await driver.acquireLeaderLock(anInstance(), soon());
+    await writeLock(instance, 5);
     let again = 0;
     proxy.decide = ({ method, path }) => {
-      if (method !== "PUT" || !path.includes("/leases/")) return "pass";
+      if (method !== "PUT" || !path.includes(`/leases/node-${instance.node}`)) return "pass";
       again += 1;
       return again === 1 ? "twice" : "pass";
     };
