@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 
@@ -29,15 +29,24 @@ function install(name: string, requirements: string, more: (folder: string) => r
   const hash = createHash("sha256").update(readFileSync(requirements)).digest("hex").slice(0, 12);
   const folder = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "dekuper", `${name}-${hash}`);
   const ready = join(folder, "ready");
+  if (existsSync(ready)) return folder;
+  mkdirSync(folder, { recursive: true });
+  using _ = lock(`${folder}.lock`);
   if (!existsSync(ready)) {
     console.log(`Installing ${name}, once.`);
-    mkdirSync(folder, { recursive: true });
     const options = ["--quiet", "--disable-pip-version-check", "--require-hashes", ...more(folder)];
     run("python3", ["-m", "venv", "--clear", folder]);
     run(join(folder, "bin/pip"), ["install", ...options, "--requirement", requirements]);
     writeFileSync(ready, "");
   }
   return folder;
+}
+
+/** Waits until no other process has the lock: suites that run side by side need the same programs. Without `flock` it does not wait. */
+function lock(file: string): Disposable {
+  const descriptor = openSync(file, "a");
+  spawnSync("flock", ["--exclusive", "3"], { stdio: ["ignore", "inherit", "inherit", descriptor] });
+  return { [Symbol.dispose]: () => closeSync(descriptor) };
 }
 
 function run(program: string, args: readonly string[]): void {

@@ -190,6 +190,7 @@ const tests: readonly Suite[] = [
     [
       "scripts/setup.mjs",
       "scripts/gpu-check",
+      "scripts/python-programs.ts",
       "cli/bin",
       "test/packages",
       "test/setup",
