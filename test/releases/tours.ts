@@ -83,10 +83,10 @@ export async function runTour(
   return user.keys;
 }
 
-/** Each worker serves its rank and reads the other's, then waits until the other has done so too. */
+/** Each worker prints and serves its rank and reads the other's, then waits until the other has done so too. */
 const EXCHANGE = `set -e
 mkdir /tmp/served
-echo "rank $NODE_RANK" > /tmp/served/rank
+echo "rank $NODE_RANK" | tee /tmp/served/rank
 httpd -p 8000 -h /tmp/served
 other="http://worker-$((1 - NODE_RANK)):8000"
 until wget -q -O /output/heard "$other/rank"; do sleep 1; done
