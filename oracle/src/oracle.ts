@@ -53,7 +53,10 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
     await life.stop();
     ended.resolve();
   };
-  const onAbort = () => void stop().catch((error) => log.warn({ error: errorFields(error) }, "stop-failed"));
+  const stopAndLog = () => stop().catch((error) => log.warn({ error: errorFields(error) }, "stop-failed"));
+  let isStarting = true;
+  let failure: unknown;
+  const onAbort = () => (isStarting ? life.cancel() : void stopAndLog());
   signal?.addEventListener("abort", onAbort, { once: true });
   try {
     signal?.throwIfAborted();
@@ -70,6 +73,7 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
       metrics: createMetrics(),
       health,
       fail: (error) => {
+        failure ??= error;
         ended.reject(error);
         onAbort();
       },
@@ -82,14 +86,17 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
     const runs = runLeases(base, chain, cluster, market, links);
     const peer = await openPeer(base, chain, cluster, market, runs, links);
     const url = await serve(base, chain, cluster, market, peer);
+    life.signal.throwIfAborted();
     await keepPresent(base, chain, market, peer, links);
+    life.signal.throwIfAborted();
     const { peerId, multiaddrs } = peer;
     log.info({ node, peerId, multiaddrs, url }, "oracle-started");
     return { url, ended: ended.promise, stop };
   } catch (error) {
-    await stop().catch((cause) => log.warn({ error: errorFields(cause) }, "stop-failed"));
-    throw error;
+    await stopAndLog();
+    throw failure ?? error;
   } finally {
+    isStarting = false;
     signal?.removeEventListener("abort", onAbort);
   }
 }

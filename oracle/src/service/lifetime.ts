@@ -18,9 +18,14 @@ export class Lifetime {
     this.onStop(() => ended);
   }
 
+  /** Fires `signal` and stops nothing yet: a part that is starting must first note how to stop it. */
+  cancel(): void {
+    this.running.abort();
+  }
+
   /** Runs all steps even if some fail, then throws the first error. */
   stop(): Promise<void> {
-    this.running.abort();
+    this.cancel();
     this.stopped ??= this.stopAll();
     return this.stopped;
   }

@@ -53,3 +53,12 @@ describe("kill -9 of the daemon", { concurrency: true }, () => {
     assert.deepEqual([cluster.made.length, cluster.started.length], [1, 2]);
   });
 });
+
+describe("a daemon that is told to end while it starts", () => {
+  it("leaves no port open, so the next one starts", async (t) => {
+    let starts = 0;
+    const { oracle } = await startOracle(t, { whileStarting: (kill) => starts++ === 0 && kill() });
+    assert.equal(starts, 2);
+    assert.equal((await fetch(`${oracle.url}/healthz`)).status, 200);
+  });
+});

@@ -56,6 +56,8 @@ export class MemoryCluster implements ClusterDriver {
   /** The kubelet has evicted the pods, because their files exceeded the storage. */
   diskFull = false;
   gpus = 0;
+  /** Called when a daemon takes the leader lock. */
+  onLeaderLock: () => void = () => undefined;
   private readonly leases = new Map<string, Lease>();
   private readonly images_: ReadonlySet<string>;
   private pods = 0;
@@ -246,6 +248,7 @@ export class MemoryCluster implements ClusterDriver {
     return { names: this.images_, isComplete: true };
   }
   async acquireLeaderLock() {
+    this.onLeaderLock();
     return { lost: new AbortController().signal, release: async () => undefined };
   }
 

@@ -34,6 +34,8 @@ export interface OracleChange {
   readonly killAt?: readonly string[];
   /** GPUs of the cluster's one machine. */
   readonly gpus?: number;
+  /** Called while the daemon starts, before it opens its ports. `kill` cancels that start. */
+  readonly whileStarting?: (kill: () => void) => void;
   readonly config?: Partial<OracleConfigInput>;
 }
 
@@ -99,6 +101,7 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
       gas: { replaceAfter: 2 },
       ...change.config,
     } satisfies OracleConfigInput);
+    cluster.onLeaderLock = () => change.whileStarting?.(kill);
     const oracle = await runOracle({
       config,
       driver: severable(cluster, () => killed.signal.aborted),
