@@ -153,3 +153,9 @@ export interface LeaseRecord {
   /** Why the node ends the lease without a result. */
   readonly left?: Refusal;
 }
+
+/** What the journal stores about a lease besides its terms. */
+export type Facts = Omit<
+  LeaseRecord,
+  "taskId" | "index" | "consumer" | "order" | "envelope" | "createdAt" | "isClosed" | "key" | "steps"
+> & { readonly steps: readonly Step[] };

@@ -1,9 +1,10 @@
 import type { Digest, EndReason, LeaseRef, Member, Refusal } from "@dekuper/protocol";
-import { type Address, getAddress, type Hex } from "viem";
+import { type Address, getAddress } from "viem";
 import type { Database } from "./database.ts";
 import { fromJson, toJson } from "./json.ts";
 import type {
   EndedRun,
+  Facts,
   LeaseRecord,
   LeaseSecrets,
   SignedResult,
@@ -13,16 +14,10 @@ import type {
   StoredBundle,
 } from "./lease-record.ts";
 import { PartJournal } from "./parts.ts";
-import { openText, sealText } from "./sealed.ts";
-import type { Row } from "./tables.ts";
+import { RecordReader } from "./record-reader.ts";
+import { sealText } from "./sealed.ts";
 
 export type * from "./lease-record.ts";
-
-/** Facts about a lease besides its terms. */
-type Facts = Omit<
-  LeaseRecord,
-  "taskId" | "index" | "consumer" | "order" | "envelope" | "createdAt" | "isClosed" | "key" | "steps"
-> & { readonly steps: readonly Step[] };
 
 /** A command that failed sooner than this counts as a strike, even if it saved a checkpoint. In seconds. */
 const SHORT_SECONDS = 60;
@@ -36,6 +31,7 @@ export class LeaseJournal {
   readonly parts: PartJournal;
   private readonly db: Database;
   private readonly secret: Uint8Array;
+  private readonly records: RecordReader;
   private readonly now: () => number;
   private readonly did: (step: string) => void;
 
@@ -52,6 +48,7 @@ export class LeaseJournal {
     this.db = db;
     this.parts = new PartJournal(db);
     this.secret = secret;
+    this.records = new RecordReader(secret);
     this.now = now;
     this.did = onStep;
   }
@@ -257,20 +254,20 @@ export class LeaseJournal {
       lease.taskId,
       lease.index,
     );
-    return row && this.record(row);
+    return row && this.records.read(row);
   }
 
   /** Returns all leases that are not finished, the oldest first. */
   live(): readonly LeaseRecord[] {
     return this.db
       .all("SELECT * FROM leases WHERE over_at IS NULL ORDER BY created_at, rowid")
-      .map((row) => this.record(row));
+      .map((row) => this.records.read(row));
   }
 
   ofConsumer(consumer: Address): readonly LeaseRecord[] {
     return this.db
       .all("SELECT * FROM leases WHERE consumer = ? ORDER BY created_at, rowid", getAddress(consumer))
-      .map((row) => this.record(row));
+      .map((row) => this.records.read(row));
   }
 
   /** Marks a lease as finished. Deletes the task's key and its inputs, and keeps the rest until `sweep`. */
@@ -283,6 +280,7 @@ export class LeaseJournal {
         lease.taskId,
         lease.index,
       );
+      this.records.forget(lease);
       this.parts.keepOnly(lease, "input", []);
       if (hasResult) this.parts.keepOnly(lease, "output", []); // the delivery contains all data
     });
@@ -291,6 +289,7 @@ export class LeaseJournal {
   /** Deletes a lease with all its data. */
   forget(lease: LeaseRef): void {
     this.db.run("DELETE FROM leases WHERE task_id = ? AND lease_index = ?", lease.taskId, lease.index);
+    this.records.forget(lease);
   }
 
   /** Removes leases that were closed before `before` (Unix milliseconds). Returns how many. */
@@ -315,24 +314,6 @@ export class LeaseJournal {
       lease.taskId,
       lease.index,
     );
-  }
-
-  private record(row: Row): LeaseRecord {
-    const { steps, ...facts } = fromJson<Facts>(row.facts as string);
-    const terms = fromJson<Pick<LeaseRecord, "order" | "envelope">>(row.terms as string);
-    return {
-      taskId: row.task_id as Hex,
-      index: row.lease_index as number,
-      consumer: row.consumer as Address,
-      createdAt: row.created_at as number,
-      isClosed: row.over_at !== null,
-      ...terms,
-      ...facts,
-      steps: new Set(steps),
-      ...(row.sealed_key === null
-        ? {}
-        : { key: fromJson<LeaseSecrets>(openText(this.secret, row.sealed_key as Hex)) }),
-    };
   }
 }
 

@@ -1,0 +1,53 @@
+import type { LeaseRef } from "@dekuper/protocol";
+import type { Address, Hex } from "viem";
+import { fromJson } from "./json.ts";
+import type { Facts, LeaseRecord, LeaseSecrets } from "./lease-record.ts";
+import { openText } from "./sealed.ts";
+import type { Row } from "./tables.ts";
+
+/** Decodes rows of the table `leases`. Every request reads all open leases, so their records are kept while their rows stay the same. */
+export class RecordReader {
+  private readonly secret: Uint8Array;
+  private readonly open = new Map<string, { readonly row: Row; readonly record: LeaseRecord }>();
+
+  /** `secret`: 32 bytes that seal the tasks' keys. */
+  constructor(secret: Uint8Array) {
+    this.secret = secret;
+  }
+
+  read(row: Row): LeaseRecord {
+    const name = nameOf({ taskId: row.task_id as Hex, index: row.lease_index as number });
+    const known = this.open.get(name);
+    if (known !== undefined && isSame(known.row, row)) return known.record;
+    const record = this.decode(row);
+    if (!record.isClosed) this.open.set(name, { row, record });
+    return record;
+  }
+
+  /** Drops a lease's record, and with it the task's key. */
+  forget(lease: LeaseRef): void {
+    this.open.delete(nameOf(lease));
+  }
+
+  private decode(row: Row): LeaseRecord {
+    const { steps, ...facts } = fromJson<Facts>(row.facts as string);
+    const terms = fromJson<Pick<LeaseRecord, "order" | "envelope">>(row.terms as string);
+    return {
+      taskId: row.task_id as Hex,
+      index: row.lease_index as number,
+      consumer: row.consumer as Address,
+      createdAt: row.created_at as number,
+      isClosed: row.over_at !== null,
+      ...terms,
+      ...facts,
+      steps: new Set(steps),
+      ...(row.sealed_key === null
+        ? {}
+        : { key: fromJson<LeaseSecrets>(openText(this.secret, row.sealed_key as Hex)) }),
+    };
+  }
+}
+
+const nameOf = ({ taskId, index }: LeaseRef): string => `${taskId}/${index}`;
+
+const isSame = (a: Row, b: Row): boolean => Object.keys(a).every((column) => a[column] === b[column]);
