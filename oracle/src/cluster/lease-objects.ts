@@ -22,7 +22,8 @@ import { annotations, leaseLabels, names, namespaceOf, ownSelector, siteJobOf } 
 import type { PodOptions } from "./objects/pod.ts";
 import type { LeaseObjects } from "./workers/observe.ts";
 
-const POLL_MS = 100;
+/** Kubernetes takes at least five seconds to delete a namespace. */
+const POLL_MS = 500;
 type AnyObject = Parameters<typeof objectPath>[0];
 
 /** Creates, lists and deletes an oracle's objects in a cluster. */
