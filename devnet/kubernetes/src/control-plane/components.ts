@@ -75,7 +75,7 @@ export function planComponents(layout: ClusterLayout, settings: ClusterSettings)
     name,
     needs,
     command: [join(settings.binDir, name), ...args],
-    env: { PATH: `${settings.binDir}:${SYSTEM_PATH}`, HOME: layout.stateDir, GOGC: "50", ...env },
+    env: { PATH: `${settings.binDir}:${SYSTEM_PATH}`, HOME: layout.stateDir, ...env },
   });
   const { node } = settings.addresses;
   const gang = settings.gang ? GANG : [];

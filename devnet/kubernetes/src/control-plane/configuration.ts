@@ -75,7 +75,7 @@ export function cniConfig(layout: ClusterLayout, { id, addresses }: ClusterSetti
 }
 
 /** KubeletConfiguration v1beta1, as JSON, which is YAML too. */
-export function kubeletConfig(layout: ClusterLayout, { addresses }: ClusterSettings): string {
+export function kubeletConfig(layout: ClusterLayout, { addresses, distribution }: ClusterSettings): string {
   return JSON.stringify(
     {
       apiVersion: "kubelet.config.k8s.io/v1beta1",
@@ -123,8 +123,9 @@ export function kubeletConfig(layout: ClusterLayout, { addresses }: ClusterSetti
       enableControllerAttachDetach: false,
       localStorageCapacityIsolation: true,
       syncFrequency: "10s",
-      // Without it, the kubelet notices the end of an init container up to a second late.
-      featureGates: { EventedPLEG: true },
+      // Without it, the kubelet notices the end of an init container up to a second late. With it, that of
+      // Kubernetes 1.34 reports a pod as running only when it renews its cache, every five seconds.
+      featureGates: { EventedPLEG: distribution !== "conda" },
     },
     undefined,
     2,
