@@ -1,13 +1,19 @@
 /** Bundles the command and its packages into `cli/dist`, so that it runs with nothing else installed. Needs only Node 18. */
-import { rmSync } from "node:fs";
+import { readdirSync, rmSync, statSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { stampBundle } from "./bin/launcher/bundle-stamp.mjs";
+
+/** A command that still runs may load a part of an earlier bundle, so such parts stay for a month. */
+const KEEP_MS = 30 * 24 * 3_600_000;
 
 /** @type {(path: string) => string} */
 const pathOf = (path) => fileURLToPath(new URL(path, import.meta.url));
 
-rmSync(pathOf("dist"), { recursive: true, force: true });
-await build({
+/** @type {import("esbuild").BuildOptions} */
+const options = {
+  absWorkingDir: pathOf(".."),
   // A module starts its worker thread from the file of this name beside itself, so all files share one folder.
   entryPoints: {
     main: pathOf("src/main.ts"),
@@ -29,4 +35,14 @@ await build({
     js: 'import { createRequire as makeRequire } from "node:module"; const require = makeRequire(import.meta.url);',
   },
   logLevel: "warning",
+};
+
+await stampBundle(async () => {
+  const { metafile } = await build({ ...options, metafile: true });
+  const own = Object.keys(metafile.inputs).filter((path) => !path.includes("node_modules/"));
+  return [...own, "cli/bundle.mjs", "package-lock.json"];
 });
+for (const name of readdirSync(options.outdir)) {
+  const file = join(options.outdir, name);
+  if (statSync(file).mtimeMs < Date.now() - KEEP_MS) rmSync(file);
+}

@@ -5,7 +5,7 @@
  * npm also runs this script after each `npm ci` and `npm install` in a clone. There it does nothing. Needs only Node 18.
  */
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, realpathSync, unlinkSync } from "node:fs";
+import { existsSync, mkdirSync, realpathSync, rmSync, unlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -19,6 +19,7 @@ const isFirstInstall = isRoot(env.INIT_CWD);
 if (isInCacheOfNpm ? !isFirstInstall : env.npm_command === "pack") {
   if (isInCacheOfNpm) replaceGlobalLink();
   if (!existsSync(join(root, "node_modules"))) installForBundle();
+  rmSync(join(root, "cli", "dist"), { recursive: true, force: true });
   await import("../cli/bundle.mjs");
 }
 

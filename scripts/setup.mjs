@@ -4,7 +4,7 @@
  *
  *   node scripts/setup.mjs [--with-cluster] [--with-tests] [--with-bench] [-- FILE ARGS...]
  *
- * Installs Node 24 and the npm packages; with `--with-cluster` also the Debian packages that build and run the embedded
+ * Installs Node 24 and the npm packages, and bundles the command; with `--with-cluster` also the Debian packages that build and run the embedded
  * Kubernetes, and with `--with-tests` or `--with-bench` those that the tests or the benchmarks need. Then runs FILE under Node 24
  * in this terminal.
  *
@@ -16,6 +16,7 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { isBundleFresh } from "../cli/bin/launcher/bundle-stamp.mjs";
 import { withLock } from "../cli/bin/launcher/lock.mjs";
 import { isNodeAtLeast, isOnPath } from "../cli/bin/launcher/machine.mjs";
 import { exitWith, SetupError, say, toSetupError } from "../cli/bin/launcher/messages.mjs";
@@ -23,6 +24,7 @@ import { installNode } from "../cli/bin/launcher/newer-node.mjs";
 import { handOn, run, withNode } from "../cli/bin/launcher/programs.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
+const cloneKey = createHash("sha256").update(root).digest("hex").slice(0, 12);
 const separator = process.argv.indexOf("--");
 const options = process.argv.slice(2, separator < 0 ? undefined : separator);
 const [file, ...args] = separator < 0 ? [] : process.argv.slice(separator + 1);
@@ -39,6 +41,7 @@ try {
   if (withCluster) requireGo();
   const node = isNodeAtLeast(24, 9) ? process.execPath : await installNode();
   await installPackages(node);
+  await bundleCommand(node);
   if (file !== undefined) handOn(node, join(root, file), args);
 } catch (thrown) {
   exitWith(toSetupError(thrown));
@@ -110,8 +113,7 @@ async function installPackages(node) {
   const stampFile = join(root, "node_modules", ".dekuper-setup");
   const isFresh = () => existsSync(stampFile) && readFileSync(stampFile, "utf8") === stamp;
   if (isFresh()) return;
-  const key = createHash("sha256").update(root).digest("hex").slice(0, 12);
-  await withLock(`packages-${key}`, async (lock) => {
+  await withLock(`packages-${cloneKey}`, async (lock) => {
     if (isFresh()) return;
     say("installing the npm packages (npm ci)");
     rmSync(stampFile, { force: true });
@@ -119,5 +121,13 @@ async function installPackages(node) {
     await run("npm", ["ci", ...quiet], { cwd: root, env: withNode(node), lock });
     mkdirSync(dirname(stampFile), { recursive: true });
     writeFileSync(stampFile, stamp);
+  });
+}
+
+/** Bundles the command if its sources have changed. If that fails, it runs from the sources, and their errors show there. */
+async function bundleCommand(node) {
+  if (isBundleFresh()) return;
+  await withLock(`bundle-${cloneKey}`, async () => {
+    if (!isBundleFresh()) spawnSync(node, [join(root, "cli", "bundle.mjs")], { stdio: "ignore" });
   });
 }

@@ -4,10 +4,17 @@ import { existsSync } from "node:fs";
 import module from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { isBundleFresh } from "./launcher/bundle-stamp.mjs";
 import { cacheDir, isNodeAtLeast } from "./launcher/machine.mjs";
 
+/** These commands load the daemon or the local market, which bring the sources of the same packages. */
+const WITH_SOURCES = ["node", "oracle", "start", "up", "down", "demo", "status"];
+const wantsSources =
+  process.env.DEKUPER_DEBUG === "1" || process.argv.some((word) => WITH_SOURCES.includes(word));
+
 /** The command in a clone, in the package `dekuper`, and as npm installs it from the git URL. */
-const entry = ["../src/main.ts", "../src/main.js", "../dist/bundle/main.js"]
+const BUNDLE = "../dist/bundle/main.js";
+const entry = (!wantsSources && isBundleFresh() ? [BUNDLE] : ["../src/main.ts", "../src/main.js", BUNDLE])
   .map((path) => new URL(path, import.meta.url))
   .find((url) => existsSync(url));
 

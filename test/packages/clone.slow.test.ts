@@ -1,6 +1,6 @@
 /** A fresh clone of a user who has neither dpkg nor flock, as on a Mac, and whose caches are empty. */
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { type Dekuper, followInTheBackground, planRunAndFetch, startMarketOf } from "./consumer.ts";
@@ -48,6 +48,7 @@ describe("a clone on a machine without dpkg and flock", () => {
   });
 
   it("builds nothing when npm prepares it", async () => {
+    rmSync(join(cwd, "cli", "dist"), { recursive: true, force: true });
     await user.run("npm", ["run", "prepare"], { cwd });
     assert.ok(!existsSync(join(cwd, "cli", "dist")));
   });

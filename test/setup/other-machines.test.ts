@@ -101,6 +101,33 @@ describe("the installed command under an old Node", { concurrency: true, timeout
   });
 });
 
+describe("the command in a clone", () => {
+  it("is the bundle until a source changes, and the sources for debugging and for a node", async (t) => {
+    const project = new Project(t);
+    const says = (what: string) => `export function main() { console.log("${what}"); return 0; }`;
+    const stamp = `import { stampBundle } from "./bin/launcher/bundle-stamp.mjs";
+      await stampBundle(async () => ["cli/src/main.ts"]);`;
+    writeFiles(project.path("cli"), {
+      "package.json": '{"type":"module"}',
+      "src/main.ts": says("sources"),
+      "dist/bundle/main.js": says("bundle"),
+      "bundle.mjs": stamp,
+    });
+    const ran = async (args: string[], preload?: string) => {
+      const command = project.start(args, { file: "cli/bin/dekuper.mjs", ...(preload && { preload }) });
+      await endsWith(command, done);
+      return command.stdout().trim();
+    };
+    assert.equal(await ran(["list"]), "sources");
+    await endsWith(project.start(), done);
+    assert.equal(await ran(["list"]), "bundle");
+    assert.equal(await ran(["node", "start"]), "sources");
+    assert.equal(await ran(["list"], 'process.env.DEKUPER_DEBUG="1"'), "sources");
+    writeFiles(project.path("cli"), { "src/main.ts": says("edited") });
+    assert.equal(await ran(["list"]), "edited");
+  });
+});
+
 describe("the lock file", () => {
   interface Locked {
     readonly os?: readonly string[];
