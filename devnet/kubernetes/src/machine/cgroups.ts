@@ -1,8 +1,12 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { systemErrorCode } from "../errors.ts";
 import { signalProcess } from "./processes.ts";
+
+/** A cluster is a dozen programs. With the weight of one, it starves on a busy machine, also beside the clients that wait for it. */
+const CLUSTER_WEIGHT = 4;
 
 export interface CgroupHierarchy {
   mountPoint: string;
@@ -41,7 +45,15 @@ export function createCgroups(name: string): void {
     if (hierarchy.controllers.includes("cpuset")) [root, system].forEach(inheritCpuset);
     // Version 2 hands controllers down only where a parent says so; its leaves alone may hold processes.
     if (hierarchy.version === 2) [hierarchy.mountPoint, root].forEach(delegateControllers);
+    setCpuWeight(root, CLUSTER_WEIGHT);
+    setCpuWeight(system, 2 * availableParallelism()); // twice that of all pods, so that a busy pod delays no new one
   }
+}
+
+/** `weight`: as a multiple of one program's. Each version has one of the two files. */
+function setCpuWeight(folder: string, weight: number): void {
+  writeQuietly(join(folder, "cpu.shares"), String(Math.min(262_144, 1024 * weight)));
+  writeQuietly(join(folder, "cpu.weight"), String(Math.min(10_000, 100 * weight)));
 }
 
 /** Moves this process, and so all its later children, into the cluster's `system` folder. */

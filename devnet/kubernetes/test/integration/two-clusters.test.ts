@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
+import { globSync, readdirSync, readFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 import { describe, it } from "node:test";
 import { clusterLayout } from "../../src/layout.ts";
 import { getJson, type PodStatus } from "./cluster-fixture.ts";
@@ -27,6 +28,15 @@ describe("two embedded clusters on one machine", () => {
     const layouts = pair.stateDirs.map(clusterLayout);
     assert.notEqual(layouts[0]?.netns, layouts[1]?.netns);
     assert.notEqual(addressesOf(pair.first).index, addressesOf(pair.second).index);
+  });
+
+  it("give their own programs more processor time than their pods, and than another program", () => {
+    const { cgroup } = clusterLayout(pair.first.stateDir);
+    const [file = ""] = globSync(`/sys/fs/cgroup/{,cpu/}${cgroup}/cpu.{shares,weight}`);
+    const weightOf = (folder: string) =>
+      Number(readFileSync(join(dirname(file), folder, basename(file)), "utf8"));
+    assert.ok(weightOf("system") > weightOf("kubepods"));
+    assert.equal(weightOf("."), 4 * (file.endsWith("shares") ? 1024 : 100));
   });
 
   it("keep their pods in their own cgroups and their logs in their own folders", async () => {
