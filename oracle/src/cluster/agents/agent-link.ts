@@ -24,8 +24,8 @@ const SILENCE_MS = 15_000;
 const RETRY_MS = [100, 250, 500, 1_000] as const;
 /** Time that a request waits for a connection, in milliseconds. */
 const CONNECT_MS = 10_000;
-/** The same for a session: a consumer waits for it, and a busy machine takes long to open a connection. */
-const SESSION_CONNECT_MS = 30_000;
+/** The same for a session: a busy machine takes long to open a connection, and clients wait a minute. */
+export const SESSION_CONNECT_MS = 50_000;
 /** HTTP/2 receive windows for each request and for the connection, in bytes. Responses that nobody reads must not block the events. */
 const STREAM_WINDOW = 4 * 2 ** 20;
 const SESSION_WINDOW = 64 * 2 ** 20;
@@ -51,6 +51,7 @@ export class AgentLink {
   private readonly open: (signal: AbortSignal) => Promise<Duplex>;
   private readonly onState: () => void;
   private readonly streamWindow: number;
+  private readonly silenceMs: number;
   private readonly ended = new AbortController();
   private readonly running: Promise<void>;
   private session: ClientHttp2Session | undefined;
@@ -58,15 +59,18 @@ export class AgentLink {
 
   /**
    * `open` makes a connection to the agent's socket. `onState` is called after each change of the state or the connection.
-   * `streamWindow`: received bytes of one request that may be under way.
+   * `streamWindow`: received bytes of one request that may be under way. `silenceMs`: time without a byte after which
+   * it connects anew.
    */
   constructor(
     open: (signal: AbortSignal) => Promise<Duplex>,
     onState: () => void,
     streamWindow: number = STREAM_WINDOW,
+    silenceMs: number = SILENCE_MS,
   ) {
     this.open = open;
     this.streamWindow = streamWindow;
+    this.silenceMs = silenceMs;
     this.onState = onState;
     this.news.setMaxListeners(0);
     this.running = this.run();
@@ -180,7 +184,7 @@ export class AgentLink {
       connection.destroy();
     };
     session.on("error", () => undefined);
-    const silence = setTimeout(() => end(new Error("the agent went silent")), SILENCE_MS);
+    const silence = setTimeout(() => end(new Error("the agent went silent")), this.silenceMs);
     connection.on("data", () => {
       this.heardAt = performance.now();
       silence.refresh();

@@ -1,5 +1,5 @@
 import type { Duplex } from "node:stream";
-import { AgentLink } from "./agent-link.ts";
+import { AgentLink, SESSION_CONNECT_MS } from "./agent-link.ts";
 
 /** Receive window for one client, in bytes, so that all clients together stay below the connection's window. */
 const STREAM_WINDOW = 512 * 1024;
@@ -24,7 +24,8 @@ export class SessionLink {
   /** Opens a session. Throws what `AgentLink.join` throws. */
   async join(path: string, signal: AbortSignal): Promise<Duplex> {
     clearTimeout(this.idle);
-    this.link ??= new AgentLink(this.open, () => undefined, STREAM_WINDOW);
+    // A starved agent is slow to answer, and a new connection would only start that wait again.
+    this.link ??= new AgentLink(this.open, () => undefined, STREAM_WINDOW, SESSION_CONNECT_MS);
     this.sessions += 1;
     try {
       const session = await this.link.join(path, signal);
