@@ -155,11 +155,13 @@ for (const release of releases)
         const path = join(user.project, user.task("later", "true"));
         const plain = await loadTask({ path, network: chain.network, token, key });
         const task = { ...plain, spec: { ...plain.spec, needs: ["of-a-later-release"] } };
-        const { offers, declined } = await findOffers({ market: chain, links, task });
+        const { offers, declined } = await until("the answers of both nodes", async () => {
+          const found = await findOffers({ market: chain, links, task });
+          return found.declined.every(({ isForNow }) => !isForNow) && found;
+        });
         assert.deepEqual(offers, []);
         assert.equal(declined.length, 2);
-        for (const { words, isForNow } of declined)
-          assert.deepEqual([/upgrade/i.test(words), isForNow], [true, false], words);
+        for (const { words } of declined) assert.match(words, /upgrade/i);
       });
     });
 

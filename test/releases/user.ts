@@ -12,6 +12,7 @@ import { keysOf } from "./snapshots.ts";
 import type { Version } from "./version.ts";
 
 /** The value of `TOKEN` in every user's shell. */
+const TRIES = 3;
 export const SECRET = "hf_wJx41QmZpL0aTe7RkVb93s";
 
 /** A person who types commands in a project folder. */
@@ -67,8 +68,13 @@ export class User {
   }
 
   /** Runs `dekuper COMMAND ARGS --json`, which must succeed. `command` also names the answer in the snapshots. */
-  json<Value = Record<string, unknown>>(command: string, ...args: string[]): Promise<Value> {
-    return this.answerOf(command, this.start("--json", "--yes", ...command.split(" "), ...args));
+  async json<Value = Record<string, unknown>>(command: string, ...args: string[]): Promise<Value> {
+    for (let tries = 1; ; tries++) {
+      const line = this.start("--json", "--yes", ...command.split(" "), ...args);
+      // On a busy machine a node may miss a command's time to connect. The hint says to try again.
+      const isMissed = (await line.ended) === 1 && /"code": "PEER_UNREACHABLE"/.test(line.stdout());
+      if (!isMissed || command.startsWith("run") || tries === TRIES) return this.answerOf(command, line);
+    }
   }
 
   /** Waits until a command has ended with this exit code, and returns its JSON. */

@@ -26,6 +26,8 @@ export interface DoctorOptions {
   readonly staleAfterSeconds?: number;
   /** Time limit for a test pod to start, including the pull of its image, in seconds [60]. */
   readonly startSeconds?: number;
+  /** Time limit for one request to the API, in seconds [15]. */
+  readonly callSeconds?: number;
 }
 
 /**
@@ -34,15 +36,16 @@ export interface DoctorOptions {
  * objects, even if it is interrupted. Throws only if the cluster does not answer.
  */
 export async function runDoctor(options: DoctorOptions): Promise<DoctorReport> {
-  const { kubeconfig, agentImage } = options;
+  const { kubeconfig, agentImage, callSeconds = 15 } = options;
   const given = options.signal === undefined ? [] : [options.signal];
   const signal = AbortSignal.any([...given, AbortSignal.timeout(TIMEOUT_MS)]);
-  const api = new KubernetesApi(loadKubeconfig(kubeconfig));
+  const api = new KubernetesApi(loadKubeconfig(kubeconfig), callSeconds * 1000);
   const shared = {
     node: PROBE_NODE,
     agentImage,
     cpuRequestShare: 0.02, // so that a full cluster has room for a test
     kubeconfig,
+    callSeconds,
   };
   const usual = createKubernetesDriver(shared);
   const plain = createKubernetesDriver({ ...shared, userNamespaces: false });

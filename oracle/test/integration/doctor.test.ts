@@ -24,8 +24,8 @@ const failures = ({ checks }: DoctorReport): string[] =>
   checks.filter(({ ok }) => !ok).map(({ check, detail }) => `${check}: ${detail}`);
 const namesOf = (lines: readonly string[]): string[] => lines.map((line) => line.split(":")[0] ?? "");
 
-/** Longer than any pod needs to start on a busy machine. */
-const startSeconds = 180;
+/** Longer than any pod needs to start on a busy machine, and than any request takes there. */
+const patience = { startSeconds: 180, callSeconds: 180 };
 
 /** Keeps pods with a user namespace from starting, as a runtime without them does, and ends their Job at once. */
 function endUserNamespaces(body: string): string {
@@ -41,7 +41,7 @@ function endUserNamespaces(body: string): string {
 describe("the doctor", { concurrency: true }, () => {
   it("proves user-namespace isolation if the cluster enforces everything", async () => {
     await leaveBehind("dkp-probe-young");
-    const report = await runDoctor({ kubeconfig: oracleAccount, agentImage: imageOf("agent"), startSeconds });
+    const report = await runDoctor({ kubeconfig: oracleAccount, agentImage: imageOf("agent"), ...patience });
     assert.deepEqual(failures(report), []);
     assert.equal(report.isolation, "user-namespace");
     const details = new Map(report.checks.map(({ check, detail }) => [check, detail]));
@@ -63,8 +63,9 @@ describe("the doctor", { concurrency: true }, () => {
         kubeconfig: proxy.kubeconfig,
         agentImage: imageOf("agent"),
         signal: stop.signal,
-        startSeconds,
+        ...patience,
       }),
+      () => stop.signal.aborted,
     );
     const made = proxy.seen.flatMap(
       ({ path }) => /^\/api\/v1\/namespaces\/(dkp-[^/]+)/.exec(path)?.[1] ?? [],
@@ -121,7 +122,7 @@ describe("the doctor of a cluster that enforces nothing", () => {
         kubeconfig: proxy.kubeconfig,
         agentImage: imageOf("agent"),
         staleAfterSeconds: 1,
-        startSeconds,
+        ...patience,
       }),
     );
     assert.deepEqual(namesOf(failures(report)).sort(), [
