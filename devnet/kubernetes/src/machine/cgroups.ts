@@ -5,8 +5,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import { systemErrorCode } from "../errors.ts";
 import { signalProcess } from "./processes.ts";
 
-/** A cluster is a dozen programs. With the weight of one, it starves on a busy machine, also beside the clients that wait for it. */
-const CLUSTER_WEIGHT = 4;
+/** A cluster is a dozen programs. With the weight of one, it starves on a busy machine, also beside the clients that wait for it. With much more, those starve. */
+const CLUSTER_WEIGHT = 2;
 
 export interface CgroupHierarchy {
   mountPoint: string;

@@ -36,7 +36,7 @@ describe("two embedded clusters on one machine", () => {
     const weightOf = (folder: string) =>
       Number(readFileSync(join(dirname(file), folder, basename(file)), "utf8"));
     assert.ok(weightOf("system") > weightOf("kubepods"));
-    assert.equal(weightOf("."), 4 * (file.endsWith("shares") ? 1024 : 100));
+    assert.equal(weightOf("."), 2 * (file.endsWith("shares") ? 1024 : 100));
   });
 
   it("keep their pods in their own cgroups and their logs in their own folders", async () => {
