@@ -7,8 +7,8 @@ import { promisify } from "node:util";
 import { root } from "../lib/run-suite.ts";
 
 const folder = join(root, "docs", "guides");
-/** Guides that train on several workers. `npm start` runs the same training. */
-export const slowGuides: readonly string[] = ["many-workers.md"];
+/** Guides that take minutes. The integration tests run the same trainings, and `test/cases` the same kinds of inputs. */
+export const slowGuides: readonly string[] = ["data.md", "fine-tuning.md", "many-workers.md"];
 export const quickGuides: readonly string[] = readdirSync(folder).filter(
   (name) => !slowGuides.includes(name),
 );

@@ -1,6 +1,6 @@
 /** The trainings of the README and the guides at their full size. */
 import { join } from "node:path";
-import { it } from "node:test";
+import { after, before, describe, it } from "node:test";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { runJson } from "../lib/command-line.ts";
 import { followGuide, slowGuides } from "./guides.ts";
@@ -9,11 +9,13 @@ import { demoTrainsAcross } from "./train-across.ts";
 it("npm run -s demo trains examples/train-across as it is, with two workers at each provider", () =>
   demoTrainsAcross("examples/train-across/task.yaml", { workers: 4, steps: 250 }));
 
-for (const guide of slowGuides)
-  it(`a reader can do what docs/guides/${guide} says`, async (t) => {
-    const folder = scratchFolder();
-    const env = { DEKUPER_STATE: join(folder, "state"), XDG_CONFIG_HOME: join(folder, "config") };
-    t.after(() => runJson(["down", "--json"], { env }));
-    await runJson(["up", "--providers", "1", "--json"], { env });
-    await followGuide(guide, join(folder, "guide"), env);
-  });
+describe("a reader", { concurrency: 1 }, () => {
+  const folder = scratchFolder();
+  const env = { DEKUPER_STATE: join(folder, "state"), XDG_CONFIG_HOME: join(folder, "config") };
+  before(() => runJson(["up", "--providers", "1", "--json"], { env }));
+  after(() => runJson(["down", "--json"], { env }));
+
+  for (const guide of slowGuides)
+    it(`can do what docs/guides/${guide} says`, () =>
+      followGuide(guide, join(folder, guide.replace(".md", "")), env));
+});

@@ -17,18 +17,18 @@ const network = await NetworkFixture.open({ providers: 3, images: ["busybox", "t
 after(() => network[Symbol.asyncDispose]());
 const [first, second, third] = network.record.providers;
 assert.ok(first && second && third);
-const own = await network.consumer();
+const [own, trainer] = [await network.consumer(), await network.consumer()];
 
 describe("a market", { timeout: 1_800_000 }, () => {
   describe("side by side", { concurrency: true }, () => {
-    describe("at a provider that nothing harms", { concurrency: 1 }, () => {
-      describe("a small task", { concurrency: 4 }, () => {
-        testResumeByCommand(own, "L40S"); // only the second provider has it
-        testRuns(network, second);
-      });
-      testTorch(own, second); // afterwards, because it slows down the creation of pods beside it
+    describe("a small task at a provider that nothing harms", { concurrency: 4 }, () => {
+      testResumeByCommand(own, "L40S"); // only the second provider has it
+      testRuns(network, second);
     });
-    testClusterFailures(network, third);
+    describe("at a provider of their own", { concurrency: 1 }, () => {
+      testClusterFailures(network, third);
+      testTorch(trainer, third);
+    });
     describe("two providers", { concurrency: 1 }, () => {
       testTwoProviders(network, first, second);
       testResumeElsewhere(network, first, second);
