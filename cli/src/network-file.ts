@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { parseNetwork } from "@dekuper/client";
-import { DekuperError, type Network, newerThanThis } from "@dekuper/protocol";
+import { DekuperError, LOCAL_CHAIN_IDS, type Network, newerThanThis, ownRpcUrls } from "@dekuper/protocol";
 import { type Hex, isHex, size } from "viem";
 import { stateFolder } from "./folders.ts";
 
@@ -47,9 +47,18 @@ export async function findNetwork(named: string | undefined, env: NodeJS.Process
       cause,
     });
   }
-  const network = networkOf(content, path);
-  if (!network.local) return { network, stateDir };
+  const found = networkOf(content, path);
+  // `dekuper up` has written this one, with a chain and a key of its own.
+  const isOwn = found.local && resolve(path) === resolve(stateDir, "network.json");
+  const network = { ...found, rpcUrls: (isOwn ? undefined : ownRpcUrls(env)) ?? found.rpcUrls };
   const { burnerKey } = content as { burnerKey?: unknown };
+  const { chainId } = network.deployment;
+  if (burnerKey !== undefined && !isOwn && !LOCAL_CHAIN_IDS.has(chainId)) {
+    const message = `${path} brings a key of its own, but chain ${chainId} is no development chain.`;
+    const hint = "Everybody who has the file could take that key's money. Delete `burnerKey` from it.";
+    throw new DekuperError("CONFIG_INVALID", message, { details: { path, key: "burnerKey" }, hint });
+  }
+  if (!network.local) return { network, stateDir };
   const isKey = isHex(burnerKey) && size(burnerKey) === 32;
   return { network, stateDir: dirname(resolve(path)), burnerKey: isKey ? burnerKey : undefined };
 }

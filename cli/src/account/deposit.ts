@@ -16,13 +16,13 @@ export const deposit: Handler<{ from?: string }> = async (context, [text = ""], 
   const { address } = payer.account;
   const market =
     from === undefined ? own : createMarket({ network, wallet: walletClientOf(network, payer.account) });
-  const amount = readAmount(text, token, (await market.account(address)).tokens);
+  const amount = readAmount(text, token, (await market.funds(address)).tokens);
   const coin = from === undefined ? 0n : await coinLacking();
   const along = coin === 0n ? "" : ` and ${formatCoin(coin)} for gas`;
   await context.confirm(`Move ${formatAmount(amount, token)}${along} from ${address} into escrow?`);
   context.progress.step(`depositing ${formatAmount(amount, token)}`);
   const sent = await market.deposit(amount, { to, coin });
-  const { free } = await market.account(to);
+  const { free } = await market.funds(to);
   return {
     json: { ...sent, account: to, from: address, amount, coin, free },
     print: (out) => {
@@ -34,7 +34,7 @@ export const deposit: Handler<{ from?: string }> = async (context, [text = ""], 
   };
 
   async function coinLacking(): Promise<bigint> {
-    const [wanted, { coin }] = await Promise.all([market.coinFor(ORDERS), market.account(to)]);
+    const [wanted, { coin }] = await Promise.all([market.coinFor(ORDERS), market.funds(to)]);
     return coin < wanted ? wanted - coin : 0n;
   }
 };

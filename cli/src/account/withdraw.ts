@@ -25,7 +25,7 @@ async function withdrawFrom(
   named: string | undefined,
 ): Promise<Answer> {
   const token = await market.token();
-  const { free } = await market.account(account.address);
+  const { free } = await market.funds(account.address);
   const to = named === undefined ? account.address : readAddress(named, "--to");
   const amount = readAmount(text, token, free);
   if (amount > free) {

@@ -98,6 +98,7 @@ export function resultJson(result: SavedResult, { deployment }: Network) {
     skipped,
     ...(problem && { problem: problem.toJSON() }),
     ...(result.missing.length > 0 && { missing: result.missing }),
+    ...(result.unconfirmed && { unconfirmed: result.unconfirmed }),
     statement: resultTypedData(deployment, statement),
     signature,
     ...(results.length > 1 && {
@@ -123,6 +124,8 @@ export function printResult(out: Terminal, result: SavedResult): void {
       `${plural(files.length, "file")} and the log, as the ${results.length === 1 ? "provider" : "providers"} signed them`,
     ],
   ]);
+  if (result.unconfirmed !== undefined)
+    out.paragraph("The provider has signed this result, but has not recorded it on the chain.", "yellow");
   if (result.isLogWithheld)
     out.paragraph("The copy is public, so the log stayed here. To copy it too: output.publicLog.", "yellow");
   printFiles(out, result);

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import type { AccountInfo, Market, MarketNode, TokenInfo } from "@dekuper/client";
+import type { Funds, Market, MarketNode, TokenInfo } from "@dekuper/client";
 import type { Address } from "viem";
 import { readAddress } from "../arguments.ts";
 import type { CommandContext } from "../context.ts";
@@ -30,8 +30,8 @@ export const status: Handler<{ config: string }> = async (context, [text = ""], 
 async function showNode(market: Market, address: Address, statusUrl: string | undefined, token: TokenInfo) {
   const node = await market.node(address);
   const [gas, owner, daemon] = await Promise.all([
-    market.account(address),
-    market.account(node.owner),
+    market.funds(address),
+    market.funds(node.owner),
     statusUrl === undefined ? undefined : readJson(statusUrl),
   ]);
   const isRunning = statusUrl === undefined ? undefined : daemon !== undefined;
@@ -63,8 +63,8 @@ export async function readJson(url: string): Promise<Record<string, unknown> | u
 
 interface NodeFacts {
   readonly node: MarketNode;
-  readonly gas: AccountInfo;
-  readonly owner: AccountInfo;
+  readonly gas: Funds;
+  readonly owner: Funds;
   /** Undefined: the daemon is elsewhere. */
   readonly isRunning: boolean | undefined;
 }

@@ -45,6 +45,7 @@ export async function startProvider(options: {
   await writeKeys(provider);
   writeConfig(provider, {
     network: state.networkFile,
+    rpcUrls: network.rpcUrls, // also if the user's DEKUPER_RPC_URL names another chain
     provider: name,
     region: "this machine",
     owner: owner.address,

@@ -1,8 +1,8 @@
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, rpcFaultOf } from "@dekuper/protocol";
 import { BaseError, type Hex } from "viem";
 import type { ChainReader } from "./reader.ts";
 
-const KNOWN = /already known|already imported|known transaction|already exists|nonce too low.*same/i;
+const KNOWN = /nonce too low.*same/i;
 const NO_FUNDS = /insufficient funds|doesn't have enough funds|sender.*balance/i;
 
 /**
@@ -29,19 +29,10 @@ export async function broadcast(reader: ChainReader, raw: Hex): Promise<void> {
   });
 }
 
-/** Tells whether the RPC answered with an error, so it did not keep the transaction. */
+/** Tells whether the RPC has judged the transaction, and did not keep it. */
 function isRefusal(error: unknown): boolean {
-  return (
-    error instanceof BaseError &&
-    error.walk((item) => "code" in (item as object)) !== null &&
-    !isTransport(error)
-  );
-}
-
-function isTransport(error: BaseError): boolean {
-  return (
-    error.walk((item) => ["HttpRequestError", "TimeoutError"].includes((item as Error).name ?? "")) !== null
-  );
+  const fault = rpcFaultOf(error);
+  return fault === "refused" || fault === "reverted";
 }
 
 function textOf(error: unknown): string {

@@ -1,9 +1,6 @@
-import { DekuperError, type Deployment } from "@dekuper/protocol";
+import { DekuperError, type Deployment, LOCAL_CHAIN_IDS, rpcFaultOf } from "@dekuper/protocol";
 import { BlockNotFoundError, type PublicClient } from "viem";
-import type { ChainReader } from "./reader.ts";
-
-/** Chain ids of dev chains. */
-export const LOCAL_CHAIN_IDS: ReadonlySet<number> = new Set([31337, 1337]);
+import { type ChainReader, noAnswer } from "./reader.ts";
 
 /**
  * Checks that every RPC that answers serves the deployment's chain. The errors `NETWORK_MISMATCH`,
@@ -17,10 +14,7 @@ export async function checkNetwork(reader: ChainReader, deployment: Deployment):
   const failures = results.filter((result) => result.status === "rejected").map(({ reason }) => reason);
   const final = failures.find((error) => error instanceof DekuperError && !error.retryable);
   if (final !== undefined) throw final;
-  if (failures.length === results.length)
-    throw new DekuperError("RPC_UNAVAILABLE", `None of ${results.length} RPCs answers.`, {
-      cause: failures[0],
-    });
+  if (failures.length === results.length) throw noAnswer(results.length, failures[0]);
 }
 
 async function checkRpc(url: string, client: PublicClient, deployment: Deployment): Promise<void> {
@@ -52,8 +46,10 @@ async function checkDeploymentBlock(client: PublicClient, deployment: Deployment
   const { chainId, deploymentBlock, deploymentBlockHash } = deployment;
   const block = await client.getBlock({ blockNumber: BigInt(deploymentBlock) }).catch((error: unknown) => {
     if (error instanceof BlockNotFoundError) return undefined;
+    if (rpcFaultOf(error) === "refused") return "pruned";
     throw error;
   });
+  if (block === "pruned") return;
   if (block === undefined && !LOCAL_CHAIN_IDS.has(chainId)) {
     if ((await client.getBlockNumber()) >= deploymentBlock) return;
     throw new DekuperError("RPC_UNAVAILABLE", `The RPC has no block ${deploymentBlock} yet.`, {

@@ -1,8 +1,7 @@
-import { DekuperError } from "@dekuper/protocol";
-import { createPublicClient, type Hex, http, type PublicClient } from "viem";
+import { DekuperError, rpcFaultOf, rpcTransport, rpcWordsOf } from "@dekuper/protocol";
+import { createPublicClient, type Hex, type PublicClient } from "viem";
 import { Backoff } from "./backoff.ts";
 import type { Clock } from "./clock.ts";
-import { isAnswer } from "./rpc-errors.ts";
 
 /** A block, as far as the daemon needs it. */
 export interface BlockRef {
@@ -35,6 +34,8 @@ export interface ChainReaderOptions {
 
 /** Ignore an RPC if its head has not moved for this long while others have moved on, in milliseconds. */
 const BEHIND_MS = 120_000;
+/** How long to wait for the only RPC while it is busy, in milliseconds. */
+const PATIENCE_MS = 3_000;
 
 /** Reads the chain through one or several RPCs, and keeps the chain's time. */
 export class ChainReader {
@@ -52,11 +53,11 @@ export class ChainReader {
 
   constructor({ rpcUrls, clock, timeoutMs = 5_000 }: ChainReaderOptions) {
     this.clock = clock;
+    // The next RPC is better than a wait. And the daemon's loop asks again anyway.
+    const patienceMs = rpcUrls.length > 1 ? 0 : PATIENCE_MS;
     this.rpcs = rpcUrls.map((url) => ({
       url,
-      client: createPublicClient({
-        transport: http(url, { retryCount: 0, timeout: timeoutMs, batch: { batchSize: 64, wait: 0 } }),
-      }),
+      client: createPublicClient({ transport: rpcTransport([url], { timeoutMs, patienceMs, tries: 1 }) }),
     }));
   }
 
@@ -115,11 +116,11 @@ export class ChainReader {
       try {
         return await work(client);
       } catch (error) {
-        if (isAnswer(error)) throw error;
+        if (rpcFaultOf(error) === "reverted") throw error;
         cause = error;
       }
     }
-    throw new DekuperError("RPC_UNAVAILABLE", `None of ${order.length} RPCs answers.`, { cause });
+    throw noAnswer(order.length, cause);
   }
 
   /** Removes RPCs that have fallen behind. Otherwise one of them would hide every new hire. */
@@ -144,6 +145,13 @@ export class ChainReader {
     const now = this.clock.now();
     return this.lowest === undefined ? Math.min(now, timestamp * 1000) : now;
   }
+}
+
+/** Makes the error for a call that no RPC has served, with the words of one of them. */
+export function noAnswer(rpcs: number, cause: unknown): DekuperError {
+  return new DekuperError("RPC_UNAVAILABLE", `None of ${rpcs} RPCs answers: ${rpcWordsOf(cause)}.`, {
+    cause,
+  });
 }
 
 async function latestBlock(client: PublicClient): Promise<BlockRef> {

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { DekuperError, type Network, networkSchema } from "@dekuper/protocol";
+import { DekuperError, type Network, networkSchema, ownRpcUrls } from "@dekuper/protocol";
 import { parse as parseYaml } from "yaml";
 import { type ConfigProblem, configProblem, NO_SUCH_KEY } from "./problem.ts";
 import { type OracleConfig, oracleConfigSchema } from "./schema.ts";
@@ -25,8 +25,10 @@ export function loadConfig(path: string, env: NodeJS.ProcessEnv = process.env): 
   const config = parseConfig(settings, path);
   const base = dirname(resolve(path));
   const absolute = (file: string) => resolve(base, file);
+  const rpcUrls = config.rpcUrls ?? ownRpcUrls(env);
   return {
     ...config,
+    ...(rpcUrls && { rpcUrls }),
     stateDir: absolute(config.stateDir),
     keystore: absolute(config.keystore),
     ...(config.passwordFile === undefined ? {} : { passwordFile: absolute(config.passwordFile) }),

@@ -1,4 +1,5 @@
 import { checkNetwork } from "../chain/checks.ts";
+import { watchGas } from "../chain/gas-reserve.ts";
 import { ChainReader } from "../chain/reader.ts";
 import { TransactionQueue } from "../chain/transactions.ts";
 import { NodeDirectory } from "../market/directory.ts";
@@ -12,6 +13,7 @@ export async function connectChain(base: Base): Promise<Chain> {
   const reader = new ChainReader({ rpcUrls: config.rpcUrls ?? network.rpcUrls, clock });
   await untilReachable(() => checkNetwork(reader, deployment), log, life);
   await reader.look();
+  const maxFeePerGas = BigInt(config.gas.maxFeePerGas);
   const queue = new TransactionQueue({
     deployment,
     account: state.account,
@@ -19,11 +21,13 @@ export async function connectChain(base: Base): Promise<Chain> {
     journal: state.transactions,
     clock,
     settings: {
-      maxFeePerGas: BigInt(config.gas.maxFeePerGas),
+      maxFeePerGas,
       replaceAfterMs: config.gas.replaceAfter * 1000,
     },
     onEvent: (event, fields) => log.info(fields, event),
     ...(onStep === undefined ? {} : { onStep }),
   });
+  const gas = { maxFeePerGas, leases: () => state.leases.live().length, pollMs: config.pollInterval };
+  life.run(watchGas({ ...base, ...gas, reader }, life.signal));
   return { reader, queue, directory: new NodeDirectory({ reader, deployment, clock, log }) };
 }

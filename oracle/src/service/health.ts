@@ -1,5 +1,6 @@
 import { isDekuperError } from "@dekuper/protocol";
 import type { Clock } from "../chain/clock.ts";
+import type { GasProblem } from "../chain/gas-reserve.ts";
 
 /** Time after which a full disk is tried again, in milliseconds. */
 const DISK_RETRY_MS = 10_000;
@@ -15,6 +16,7 @@ export class Health {
   isClusterReachable = false;
   /** False once another daemon was seen under this key: this one signs nothing any more. */
   maySign = true;
+  gasProblem: GasProblem | undefined;
 
   constructor(clock: Pick<Clock, "now">) {
     this.clock = clock;
@@ -31,7 +33,7 @@ export class Health {
     if (this.isRetired) return "retired";
     if (!this.isChainReadable) return "chain-unreadable";
     if (!this.isClusterReachable) return "cluster-unreachable";
-    return this.isDiskFull ? "disk-full" : undefined;
+    return this.isDiskFull ? "disk-full" : this.gasProblem;
   }
 
   /** Records the failure of a step. */

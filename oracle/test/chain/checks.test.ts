@@ -4,6 +4,7 @@ import { type Deployment, isDekuperError } from "@dekuper/protocol";
 import { checkNetwork, origin } from "../../src/chain/checks.ts";
 import { aDeployment, readerOf } from "./builders.ts";
 import { FakeChain } from "./fake-chain.ts";
+import { RpcFault } from "./rpc-server.ts";
 
 const PRODUCTION = 8453;
 
@@ -51,6 +52,10 @@ describe("the network check", () => {
     chain.chainId = PRODUCTION;
     const { checked, rpcs } = await check(t, [chain], { deploymentBlock: 3 });
     rpcs[0]?.handlers.set("eth_getBlockByNumber", () => null);
+    await checked();
+    rpcs[0]?.handlers.set("eth_getBlockByNumber", () => {
+      throw new RpcFault(4444, "pruned history unavailable");
+    });
     await checked();
   });
 

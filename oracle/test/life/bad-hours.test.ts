@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { resultDigest } from "@dekuper/protocol";
-import type { Hex } from "viem";
+import { fetchRun, memorySink } from "@dekuper/client";
+import { envelopeOf, resultDigest } from "@dekuper/protocol";
+import { type Hex, parseEther } from "viem";
 import { RpcFault } from "../chain/rpc-server.ts";
 import { chain } from "./chain.ts";
 import { startConsumer } from "./consumer.ts";
@@ -82,6 +83,33 @@ describe("a chain that stops producing blocks", () => {
     await request("evm_setAutomine", true);
     await chain.control.mine({ blocks: 1 });
     await consumer.fetch(node, taskId);
+  });
+});
+
+describe("a node without gas", () => {
+  it("stops selling, hands over its signed result, and sells again once it has coin", async (t) => {
+    const { daemon, node, cluster, consumer, taskId, status } = await startRun(t);
+    const readiness = async () => (await fetch(`${daemon.oracle.url}/readyz`)).status;
+    await chain.control.setBalance({ address: node, value: 0n });
+    await until("it is not ready", async () => (await readiness()) !== 200);
+    const envelope = envelopeOf((await consumer.task()).spec);
+    assert.deepEqual(await consumer.links.ask(node, "offer", { envelope }), {
+      refused: { reason: "no-gas" },
+    });
+
+    cluster.exit();
+    await until("the result is signed", async () => (await status()).result !== undefined);
+    const { market, links, key } = consumer;
+    const lease: typeof market.lease = async (...which) => {
+      const state = await market.lease(...which);
+      return state && { ...state, endsAt: Math.floor(Date.now() / 1000) - 3_600 }; // stopped an hour ago
+    };
+    const [run, sink] = [{ taskId, leases: [{ taskId, index: 0, node }] }, memorySink()];
+    const { unconfirmed } = await fetchRun({ market: { ...market, lease }, links, key, run, sink });
+    assert.deepEqual([unconfirmed, [...sink.files.keys()]], [[node], ["result.txt"]]);
+
+    await chain.control.setBalance({ address: node, value: parseEther("1") });
+    await until("it is ready", async () => (await readiness()) === 200);
   });
 });
 

@@ -34,8 +34,8 @@ export interface TestAccount {
 /** A chain of a test's own, with the market on it. The deployer receives the fees. */
 export type TestChain = Awaited<ReturnType<typeof startTestChain>>;
 
-/** Starts anvil. It needs the compiled contracts. */
-export async function startTestChain() {
+/** Starts anvil. It needs the compiled contracts. `token`: its source under `contracts/`. */
+export async function startTestChain(token = "test/DemoDollar") {
   const port = await freePort();
   const rpcUrl = `http://127.0.0.1:${port}`;
   const { file, args } = anvil(port);
@@ -50,7 +50,7 @@ export async function startTestChain() {
   };
   try {
     await answers(rpcUrl, child);
-    const network = await deployMarket(rpcUrl);
+    const network = await deployMarket(rpcUrl, token);
     const control: TestClient = createTestClient({ mode: "anvil", transport: http(rpcUrl) });
     const deployer = accountOf(network, spendingKeyOf(DEPLOYER));
     return {
@@ -104,7 +104,7 @@ export async function sendAs(network: Network, account: PrivateKeyAccount, call:
   if (status !== "success") throw new Error("The transaction reverted.");
 }
 
-async function deployMarket(rpcUrl: string): Promise<Network> {
+async function deployMarket(rpcUrl: string, tokenSource: string): Promise<Network> {
   const network = aNetwork({ rpcUrls: [rpcUrl] });
   const wallet = walletClientOf(network, privateKeyToAccount(DEPLOYER));
   const client = publicClientOf(network);
@@ -118,7 +118,7 @@ async function deployMarket(rpcUrl: string): Promise<Network> {
     if (!receipt.contractAddress) throw new Error(`${source} was not deployed.`);
     return { ...receipt, address: receipt.contractAddress };
   };
-  const token = await deploy("test/DemoDollar", []);
+  const token = await deploy(tokenSource, []);
   const tasks = await deploy("TaskRegistry", [token.address, wallet.account.address, FEE_BPS]);
   const registry = { address: tasks.address, abi: taskRegistryAbi } as const;
   const [nodeRegistry, paymentEscrow] = await Promise.all([

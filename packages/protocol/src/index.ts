@@ -17,8 +17,17 @@ export {
   parseMiB,
   parseSeconds,
 } from "./base/units.ts";
-export { type Deployment, deploymentSchema, type Network, networkSchema } from "./chain/deployment.ts";
+/** @internal */
+export {
+  type Deployment,
+  deploymentSchema,
+  LOCAL_CHAIN_IDS,
+  type Network,
+  networkSchema,
+} from "./chain/deployment.ts";
 export { formatCost, formatMoney, type Token } from "./chain/format-money.ts";
+/** @internal */
+export { LogRange } from "./chain/log-range.ts";
 export { costOf, type Rates, rateOf, TOKEN_DECIMALS } from "./chain/money.ts";
 export { decodeNodeOffer, type NodeOffer } from "./chain/offer.ts";
 export {
@@ -31,6 +40,8 @@ export {
   PREPAID_SECONDS,
   taskIdOf,
 } from "./chain/order.ts";
+/** @internal */
+export { ownRpcUrls } from "./chain/own-rpcs.ts";
 export type { Quote } from "./chain/quote.ts";
 export {
   isKnownOutcome,
@@ -42,6 +53,10 @@ export {
   resultSigner,
   resultTypedData,
 } from "./chain/result.ts";
+/** @internal */
+export { rpcFaultOf, rpcWordsOf } from "./chain/rpc-faults.ts";
+/** @internal */
+export { rpcTransport } from "./chain/rpc-transport.ts";
 export type { SigningDomain } from "./chain/typed-data.ts";
 export type { SourceFile, SourceFolder } from "./sealed/seal-tree.ts";
 export { destinationSets } from "./task/destinations.ts";

@@ -1,6 +1,6 @@
 import { DekuperError, type Network } from "@dekuper/protocol";
-import type { PublicClient } from "viem";
-import { rpcFailure, rpcOrigin } from "./errors.ts";
+import { type PublicClient, toHex } from "viem";
+import { isRefusal, rpcFailure, rpcOrigin } from "./errors.ts";
 
 /**
  * Checks that the RPC serves the market that the network file names. Throws `RPC_UNAVAILABLE`,
@@ -20,10 +20,12 @@ export async function checkNetwork(client: PublicClient, network: Network): Prom
   }
   const contracts = ["nodeRegistry", "taskRegistry", "paymentEscrow", "token"] as const;
   const [block, ...codes] = await Promise.all([
-    client.request({
-      method: "eth_getBlockByNumber",
-      params: [`0x${deployment.deploymentBlock.toString(16)}`, false],
-    }),
+    client
+      .request({ method: "eth_getBlockByNumber", params: [toHex(deployment.deploymentBlock), false] })
+      .catch((cause) => {
+        if (isRefusal(cause)) return null; // the RPC has pruned the block
+        throw cause;
+      }),
     ...contracts.map((name) => client.getCode({ address: deployment[name] })),
   ]).catch((cause) => {
     throw rpcFailure(cause, network);

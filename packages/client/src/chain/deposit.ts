@@ -1,9 +1,10 @@
 import { DekuperError, demoDollarAbi, formatAmount, paymentEscrowAbi } from "@dekuper/protocol";
-import { type Address, encodeFunctionData, type Hex, parseSignature } from "viem";
+import { type Address, BaseError, encodeFunctionData, type Hex } from "viem";
 import { getCapabilities, sendCalls, waitForCallsStatus } from "viem/actions";
 import { readFunds, type TokenInfo } from "./account.ts";
 import { chainError, failedTo } from "./errors.ts";
 import { chainOf, type MarketWallet } from "./network-client.ts";
+import { signPermit } from "./permit.ts";
 import { mined, requireWallet, type Sender, type SentTransaction, send } from "./send.ts";
 
 export interface DepositOptions {
@@ -15,8 +16,8 @@ export interface DepositOptions {
   readonly mints?: boolean | undefined;
 }
 
-/** How long a permit is valid, in seconds. */
-const PERMIT_SECONDS = 1800n;
+/** A wallet's codes for calls that it has not sent: its owner declined the upgrade, or it cannot batch after all (EIP-5792). */
+const NO_BATCH: readonly unknown[] = [5750, 5760];
 
 /**
  * Pays tokens from the wallet into an account's balance. The wallet asks its owner as rarely as possible:
@@ -52,18 +53,20 @@ export async function deposit(
   const call = { ...escrow, functionName: "deposit", args: [options.to ?? owner, amount], value } as const;
   const approval = { ...dollars, functionName: "approve", args: [escrow.address, amount] } as const;
   const mint = { ...dollars, functionName: "mint", args: [owner, amount - funds.tokens] } as const;
-  if ((isShort || allowance < amount) && (await canBatch(sender, wallet)))
-    return sendTogether(sender, wallet, [...(isShort ? [mint] : []), approval, call]);
-  if (isShort) await send(sender, "mint demo tokens", mint);
+  if ((isShort || allowance < amount) && (await canBatch(sender, wallet))) {
+    const sent = await sendTogether(sender, wallet, [...(isShort ? [mint] : []), approval, call]);
+    if (sent !== undefined) return sent;
+  }
+  let last = isShort ? await send(sender, "mint demo tokens", mint) : undefined;
   if (allowance < amount) {
     const permit = await signPermit(sender, amount);
     if (permit !== undefined) {
       const args = [options.to ?? owner, amount, permit.deadline, permit.v, permit.r, permit.s] as const;
-      return send(sender, "deposit", { ...escrow, functionName: "depositWithPermit", args, value });
+      return send(sender, "deposit", { ...escrow, functionName: "depositWithPermit", args, value }, last);
     }
-    await send(sender, "approve the deposit", approval);
+    last = await send(sender, "approve the deposit", approval);
   }
-  return send(sender, "deposit", call);
+  return send(sender, "deposit", call, last);
 }
 
 export async function withdraw(sender: Sender, amount: bigint, to?: Address): Promise<SentTransaction> {
@@ -82,11 +85,12 @@ async function canBatch({ network }: Sender, wallet: MarketWallet): Promise<bool
   return status === "supported" || status === "ready";
 }
 
+/** Returns undefined if the wallet sends calls only one by one. */
 async function sendTogether(
   sender: Sender,
   wallet: MarketWallet,
   calls: readonly { readonly address: Address; readonly value?: bigint }[],
-): Promise<SentTransaction> {
+): Promise<SentTransaction | undefined> {
   try {
     const { id } = await sendCalls(wallet, {
       account: wallet.account,
@@ -103,42 +107,8 @@ async function sendTogether(
     if (hash === undefined) throw new DekuperError("INTERNAL", "The wallet returned no transaction.");
     return await mined(sender, "deposit", hash);
   } catch (cause) {
+    const isNoBatch = (error: unknown) => NO_BATCH.includes((error as { code?: unknown } | null)?.code);
+    if (cause instanceof BaseError && cause.walk(isNoBatch) !== null) return undefined;
     throw chainError(cause, "deposit", sender.network);
-  }
-}
-
-/** Signs an ERC-2612 permit. Returns undefined if the token does not support permits. */
-async function signPermit(sender: Sender, amount: bigint) {
-  const wallet = requireWallet(sender, "deposit");
-  const owner = wallet.account.address;
-  const contract = { address: sender.network.deployment.token, abi: demoDollarAbi } as const;
-  const facts = await Promise.all([
-    sender.client.readContract({ ...contract, functionName: "eip712Domain" }),
-    sender.client.readContract({ ...contract, functionName: "nonces", args: [owner] }),
-    sender.client.getBlock(),
-  ]).catch(() => undefined);
-  if (facts === undefined) return undefined;
-  const [[, name, version], nonce, head] = facts;
-  const deadline = head.timestamp + PERMIT_SECONDS;
-  const { chainId, paymentEscrow: spender } = sender.network.deployment;
-  try {
-    const signature = await wallet.signTypedData({
-      domain: { name, version, chainId, verifyingContract: contract.address },
-      types: {
-        Permit: [
-          { name: "owner", type: "address" },
-          { name: "spender", type: "address" },
-          { name: "value", type: "uint256" },
-          { name: "nonce", type: "uint256" },
-          { name: "deadline", type: "uint256" },
-        ],
-      },
-      primaryType: "Permit",
-      message: { owner, spender, value: amount, nonce, deadline },
-    });
-    const { r, s, yParity } = parseSignature(signature);
-    return { deadline, r, s, v: yParity + 27 };
-  } catch (cause) {
-    throw chainError(cause, "sign the deposit's permit", sender.network);
   }
 }

@@ -6,6 +6,8 @@ import {
   formatAmount,
   isDekuperError,
   type Network,
+  rpcFaultOf,
+  rpcWordsOf,
   TOKEN_DECIMALS,
   taskRegistryAbi,
 } from "@dekuper/protocol";
@@ -15,10 +17,8 @@ import {
   ChainMismatchError,
   decodeErrorResult,
   type Hex,
-  HttpRequestError,
   InsufficientFundsError,
   isHex,
-  TimeoutError,
   UserRejectedRequestError,
   WaitForTransactionReceiptTimeoutError,
 } from "viem";
@@ -115,8 +115,9 @@ export function chainError(cause: unknown, what: string, network?: Network): Dek
     const message = `The transaction to ${what} was not mined in time.`;
     return new DekuperError("TRANSACTION_STUCK", message, { cause });
   }
-  if (is(HttpRequestError) || is(TimeoutError)) return rpcFailure(cause, network);
-  return new DekuperError("TRANSACTION_REVERTED", `The chain refuses to ${what}: ${trimmed(cause)}`, {
+  const fault = rpcFaultOf(cause);
+  if (fault !== undefined && fault !== "reverted") return rpcFailure(cause, network);
+  return new DekuperError("TRANSACTION_REVERTED", `The chain refuses to ${what}: ${rpcWordsOf(cause)}.`, {
     cause,
   });
 }
@@ -137,8 +138,10 @@ export function rpcOrigin(url: string): string {
 export function rpcFailure(cause: unknown, network?: Network): DekuperError {
   if (isDekuperError(cause)) return cause;
   const rpcs = network?.rpcUrls.map(rpcOrigin) ?? [];
-  const why = cause instanceof BaseError ? trimmed(cause) : String((cause as Error)?.message ?? cause);
-  return new DekuperError("RPC_UNAVAILABLE", `No answer from ${rpcs.join(", ") || "the RPC"}: ${why}`, {
+  const fault = rpcFaultOf(cause);
+  const who = rpcs.join(", ") || "the RPC";
+  const what = fault === "refused" || fault === "busy" ? `Refused by ${who}` : `No answer from ${who}`;
+  return new DekuperError("RPC_UNAVAILABLE", `${what}: ${rpcWordsOf(cause)}.`, {
     details: { rpc: rpcs[0] },
     cause,
   });
@@ -146,12 +149,9 @@ export function rpcFailure(cause: unknown, network?: Network): DekuperError {
 
 /** Tells whether the RPC answered but refused the request, for example because it covers too many blocks. */
 export function isRefusal(error: unknown): boolean {
-  const inner = error instanceof BaseError ? error.walk(hasCode) : error;
-  return hasCode(inner) && inner.code !== -32_601;
+  const fault = rpcFaultOf(error);
+  return fault === "refused" || fault === "reverted";
 }
-
-const hasCode = (error: unknown): error is { readonly code: number } =>
-  typeof (error as { code?: unknown } | null)?.code === "number";
 
 function revertData(error: BaseError): Hex | undefined {
   let found: Hex | undefined;
@@ -162,11 +162,6 @@ function revertData(error: BaseError): Hex | undefined {
     return false;
   });
   return found;
-}
-
-function trimmed(error: BaseError): string {
-  const text = (error.details || error.shortMessage).split("\n")[0] ?? "";
-  return text.endsWith(".") ? text : `${text}.`;
 }
 
 function plain(value: unknown): string | number | boolean | bigint {

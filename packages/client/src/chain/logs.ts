@@ -1,13 +1,12 @@
-import type { Network } from "@dekuper/protocol";
+import { LogRange, type Network } from "@dekuper/protocol";
 import { type Address, type Hex, type PublicClient, type RpcLog, toHex } from "viem";
 import { isRefusal, rpcFailure } from "./errors.ts";
 
 /** Topics of `eth_getLogs`: undefined matches anything, and a list matches each of its items. */
 export type TopicFilter = readonly (Hex | readonly Hex[] | undefined)[];
 
-/** Number of blocks in the first request. If the RPC refuses, the next request asks for a quarter, down to 1 block. */
-const FIRST_RANGE = 10_000n;
-const LARGEST_RANGE = 100_000n;
+/** What each client has learnt about its RPC. */
+const ranges = new WeakMap<PublicClient, LogRange>();
 
 /** Reads all logs of these contracts that match any of the filters, oldest first. Splits the range if the RPC refuses it. */
 export async function getLogsInRanges(
@@ -21,10 +20,12 @@ export async function getLogsInRanges(
   },
 ): Promise<RpcLog[]> {
   const found: RpcLog[] = [];
-  let range = FIRST_RANGE;
+  const range = ranges.get(client) ?? new LogRange();
+  ranges.set(client, range);
   let from = query.fromBlock;
   while (from <= query.toBlock) {
-    const to = from + range - 1n < query.toBlock ? from + range - 1n : query.toBlock;
+    const blocks = Math.min(range.blocks, Number(query.toBlock - from) + 1);
+    const to = from + BigInt(blocks - 1);
     try {
       const within = { address: [...query.address], fromBlock: toHex(from), toBlock: toHex(to) };
       const pages = await Promise.all(
@@ -35,10 +36,10 @@ export async function getLogsInRanges(
       );
       for (const logs of pages) found.push(...logs);
       from = to + 1n;
-      if (range < LARGEST_RANGE) range *= 2n;
+      range.served(blocks);
     } catch (cause) {
-      if (range === 1n || !isRefusal(cause)) throw rpcFailure(cause, network);
-      range = range > 8n ? range / 4n : 1n;
+      if (blocks === 1 || !isRefusal(cause)) throw rpcFailure(cause, network);
+      range.refused(blocks);
     }
   }
   const unique = new Map(found.map((log) => [`${log.blockHash}:${log.logIndex}`, log]));

@@ -1,12 +1,10 @@
-import { DekuperError, type Network, networkSchema } from "@dekuper/protocol";
+import { DekuperError, type Network, networkSchema, rpcTransport } from "@dekuper/protocol";
 import {
   type Account,
   type Chain,
   createPublicClient,
   createWalletClient,
   defineChain,
-  fallback,
-  http,
   type PublicClient,
   type Transport,
   type WalletClient,
@@ -25,13 +23,9 @@ export function chainOf(network: Network): Chain {
   });
 }
 
-/** Uses the network's RPCs in order. Reads in the same tick share one request. */
+/** Uses the network's RPCs in order, and waits while they are busy. Reads in the same tick share one request. */
 export function transportOf(network: Network): Transport {
-  const each = network.rpcUrls.map((url) =>
-    http(url, { batch: { batchSize: 100 }, retryCount: 1, retryDelay: 200, timeout: 15_000 }),
-  );
-  const [only] = each;
-  return each.length === 1 && only !== undefined ? only : fallback(each);
+  return rpcTransport(network.rpcUrls, { timeoutMs: 15_000, patienceMs: 30_000, tries: 2 });
 }
 
 export function publicClientOf(network: Network): PublicClient {

@@ -5,12 +5,16 @@ import {
   BaseError,
   type ContractFunctionArgs,
   type ContractFunctionName,
+  encodeFunctionData,
   type Hex,
   NonceTooLowError,
   type PublicClient,
+  type TransactionReceipt,
 } from "viem";
+import { pause } from "../peer/retries.ts";
 import { chainError } from "./errors.ts";
 import { chainOf, type MarketWallet } from "./network-client.ts";
+import { type Clients, MINE_TIMEOUT_MS, type Prepared, receiptOf } from "./pending.ts";
 
 /** A mined transaction. */
 export interface SentTransaction {
@@ -19,11 +23,17 @@ export interface SentTransaction {
   readonly block: bigint;
 }
 
-/** Maximum time to wait until a transaction is mined, in milliseconds. */
-const MINE_TIMEOUT_MS = 120_000;
-
 /** How often to send a call whose nonce others take. */
 const MAX_TRIES = 10;
+const AGAIN_MS = 100;
+/** Maximum time to wait until an RPC shows the block of a receipt that it has given, in milliseconds. */
+const LAG_MS = 15_000;
+
+const GAS_SPREAD = 4_096;
+let extraGas = Math.floor(Math.random() * GAS_SPREAD);
+
+/** Equal calls of one key must not give equal bytes, or the chain takes them for one transaction. Unused gas costs nothing. */
+const uniqueGas = (): bigint => BigInt(extraGas++ % GAS_SPREAD);
 
 /** Clients that simulate and send a market's calls, and wait for them. */
 export interface Sender {
@@ -47,34 +57,50 @@ export async function send<
     /** Wei. */
     value?: bigint;
   },
+  /** An earlier transaction whose effect the call needs. */
+  after?: SentTransaction,
 ): Promise<SentTransaction> {
   const wallet = requireWallet(sender, what);
   const { client, network } = sender;
   const { account } = wallet;
   try {
-    const estimated = await client.estimateContractGas({ ...call, account } as never);
-    const hash = await write(wallet, {
-      ...(call as object),
+    const simulated = { ...call, account: account.address, blockNumber: after?.block };
+    const estimated = await client.estimateContractGas(simulated as never);
+    const request = {
+      to: call.address,
+      data: encodeFunctionData(call as never),
+      value: call.value,
       // A storage slot that does not change in the estimated block may change in the next, which costs more.
-      gas: (estimated * 5n) / 4n,
+      gas: (estimated * 5n) / 4n + uniqueGas(),
       account,
       chain: chainOf(network),
-    });
-    return await mined(sender, what, hash);
+    };
+    // A browser's wallet chooses nonce and fees, and replaces its own transactions.
+    if (account.type !== "local") return await mined(sender, what, await wallet.sendTransaction(request));
+    return await checked(sender, what, await write({ client, wallet }, what, request));
   } catch (cause) {
     throw chainError(cause, what, network);
   }
 }
 
-/** Signs and sends a call. Tries again if another command with the same key has taken its nonce meanwhile. */
-async function write(wallet: MarketWallet, call: object): Promise<Hex> {
-  for (let tries = 1; ; tries++) {
-    try {
-      return await wallet.writeContract(call as never);
-    } catch (error) {
-      if (tries === MAX_TRIES || wallet.account.type !== "local" || !isNonceTaken(error)) throw error;
-    }
+/** Signs and sends a transaction, and waits for it. Tries again if another command with the same key takes its nonce, or the RPC's nonce lags. */
+async function write(clients: Clients, what: string, request: object): Promise<TransactionReceipt> {
+  const { wallet } = clients;
+  for (let tries = 0; tries < MAX_TRIES; await pause(++tries * AGAIN_MS)) {
+    const prepared = (await wallet.prepareTransactionRequest(request as never)) as Prepared;
+    const hash = await wallet.sendTransaction(prepared as never).catch((error: unknown) => {
+      if (!isNonceTaken(error)) throw error;
+    });
+    const receipt = hash === undefined ? undefined : await receiptOf(clients, what, prepared, hash);
+    if (receipt !== undefined) return receipt;
   }
+  throw new DekuperError(
+    "TRANSACTION_STUCK",
+    `Other transactions of the key came before the one to ${what}.`,
+    {
+      hint: "Nothing was sent. Try again when fewer commands use this key.",
+    },
+  );
 }
 
 function isNonceTaken(error: unknown): boolean {
@@ -85,16 +111,33 @@ function isNonceTaken(error: unknown): boolean {
 }
 
 /** Waits until a transaction is mined, and checks that it did what it was sent for. */
-export async function mined({ client }: Sender, what: string, hash: Hex): Promise<SentTransaction> {
-  const receipt = await client.waitForTransactionReceipt({ hash, timeout: MINE_TIMEOUT_MS });
+export async function mined(sender: Sender, what: string, hash: Hex): Promise<SentTransaction> {
+  return checked(
+    sender,
+    what,
+    await sender.client.waitForTransactionReceipt({ hash, timeout: MINE_TIMEOUT_MS }),
+  );
+}
+
+/** Throws if a transaction has reverted. Else waits until reads show its effect: public RPCs give a receipt before that. */
+async function checked(
+  { client }: Sender,
+  what: string,
+  receipt: TransactionReceipt,
+): Promise<SentTransaction> {
+  const { transactionHash: hash, blockNumber: block, gasUsed } = receipt;
   if (receipt.status === "reverted") {
     throw new DekuperError(
       "TRANSACTION_REVERTED",
       `The transaction to ${what} was mined but reverted: the chain changed between simulation and block.`,
-      { details: { hash, block: receipt.blockNumber, gasUsed: receipt.gasUsed }, retryable: true },
+      { details: { hash, block, gasUsed }, retryable: true },
     );
   }
-  return { hash: receipt.transactionHash, gasUsed: receipt.gasUsed, block: receipt.blockNumber };
+  // The transaction is mined, so a failure of this read is none of the caller's.
+  const head = () => client.getBlockNumber({ cacheTime: 0 }).catch(() => block);
+  for (const until = Date.now() + LAG_MS; (await head()) < block && Date.now() < until; )
+    await pause(client.pollingInterval);
+  return { hash, gasUsed, block };
 }
 
 export function requireWallet(sender: Pick<Sender, "wallet">, what: string): MarketWallet {

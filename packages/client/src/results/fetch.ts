@@ -26,12 +26,14 @@ export interface SignedResult {
   readonly signature: Hex;
 }
 
-/** A verified result: it matches the nodes' signatures and the digests on the chain. */
+/** A verified result: it matches the nodes' signatures, and the digests that the chain has. */
 export interface FetchedRun extends Delivered, SignedResult {
   /** Of all providers, by site. The run's own fields are those of the one that decides how it ended. */
   readonly results: readonly SignedResult[];
   /** The nodes that delivered nothing. */
   readonly missing: readonly Address[];
+  /** Nodes whose signed result the chain does not have, as when they lack gas. Missing if there are none. */
+  readonly unconfirmed?: readonly Address[] | undefined;
   /** Why the run ended, if its node says more than the outcome. It is not signed. */
   readonly ended?: EndReason | undefined;
 }
@@ -82,8 +84,9 @@ export async function fetchRun(options: {
       open: links.openPart,
       onProgress,
     });
-    const onChain = found.map(({ lease, result }) => requireOnChain(market, lease, result, until));
-    const [delivered] = await Promise.all([downloading, ...onChain]);
+    const onChain = found.map(({ lease, result }) => checkOnChain(market, lease, result, until));
+    const [delivered, ...confirmed] = await Promise.all([downloading, ...onChain]);
+    const unconfirmed = found.flatMap(({ lease }, at) => (confirmed[at] ? [] : [lease.node]));
     const missing = run.leases.filter((lease) => !found.some((one) => one.lease === lease));
     if (missing.length > 0) await sink.preserve?.();
     await sink.commit();
@@ -99,6 +102,7 @@ export async function fetchRun(options: {
       ...decides,
       results,
       missing: missing.map(({ node }) => node),
+      ...(unconfirmed.length > 0 && { unconfirmed }),
       ...(ended && { ended }),
     };
   } catch (error) {
@@ -177,29 +181,29 @@ async function requireSigned(
   if (signer === undefined || !isAddressEqual(signer, node)) throw differs("signer", signer, node);
 }
 
-/** Checks that the chain has the same result, for the ordered spec. Waits until the node's last transaction is mined. */
-export async function requireOnChain(
+/**
+ * Checks that a result is for the ordered spec, and that the chain has no other. Waits until the node's last transaction is
+ * mined. Returns false if that does not come: the consumer has paid, and the node's signature binds it all the same.
+ */
+export async function checkOnChain(
   market: Pick<Market, "lease" | "run">,
   { taskId, index }: LeaseAt,
   { statement }: Result,
   signal: AbortSignal,
-): Promise<void> {
-  for (const until = Date.now() + MINE_MS; (await market.lease(taskId, index)) !== undefined; ) {
-    if (Date.now() > until)
-      throw new DekuperError(
-        "WRONG_STATE",
-        "The node has signed a result, but the chain does not have its digest yet.",
-        {
-          retryable: true,
-        },
-      );
+): Promise<boolean> {
+  const until = Date.now() + MINE_MS;
+  let lease = await market.lease(taskId, index);
+  while (lease !== undefined && Date.now() < Math.min(until, lease.endsAt * 1000 + MINE_MS)) {
     await pause(POLL_MS, signal);
+    lease = await market.lease(taskId, index);
   }
   const { order, leases } = await market.run(taskId);
   const result = leases[index]?.result;
   if (statement.spec !== order.specDigest) throw differs("spec", statement.spec, order.specDigest);
+  if (lease !== undefined) return false;
   const digest = resultDigest(statement);
   if (digest !== result) throw differs("statement", digest, result);
+  return true;
 }
 
 function noResult(status: RunStatus): DekuperError {

@@ -21,7 +21,7 @@ import { layoutOf, type PlacedFile, type WorkerData } from "../data/layout.ts";
 import { contentsOf } from "../data/saved-tree.ts";
 import { OUTPUT } from "../data/sink.ts";
 import type { Links } from "../peer/links.ts";
-import { requireOnChain, signedResults } from "../results/fetch.ts";
+import { checkOnChain, signedResults } from "../results/fetch.ts";
 import { listRuns, type NamedRun } from "../runs/list-runs.ts";
 import type { RunStore } from "../runs/run.ts";
 
@@ -107,7 +107,7 @@ async function outputOf(
       "WRONG_STATE",
       `A provider of run ${run.taskId} has delivered nothing, so its output is incomplete.`,
     );
-  await Promise.all(results.map(({ lease, result }) => requireOnChain(market, lease, result, signal)));
+  await Promise.all(results.map(({ lease, result }) => checkOnChain(market, lease, result, signal)));
   const contents = new Map<Digest, TreePart>();
   const data: WorkerData[] = [];
   let taskKey: TaskKey | undefined;

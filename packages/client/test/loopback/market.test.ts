@@ -38,13 +38,14 @@ describe("the market of a deployment", () => {
     const { market: own, address } = await chain.account({ wallet: 10 });
     const client = publicClientOf(network);
     const readContract = async (call: Parameters<typeof client.readContract>[0]) => {
-      if (call.functionName === "eip712Domain") throw new Error("There is no such function.");
+      if (call.functionName === "DOMAIN_SEPARATOR") throw new Error("There is no such function.");
       return client.readContract(call);
     };
     const publicClient = { ...client, readContract } as typeof client;
     const market = createMarket({ network, wallet: own.wallet, publicClient });
     await market.deposit(3n * DOLLAR);
     equal((await market.funds(address)).free, 3n * DOLLAR);
+    equal(await client.getTransactionCount({ address }), 2);
     await rejects(market.deposit(8n * DOLLAR), { code: "INSUFFICIENT_FUNDS" });
     await market.deposit(8n * DOLLAR, { mints: true });
     equal((await market.funds(address)).free, 11n * DOLLAR);

@@ -1,6 +1,9 @@
 import { z } from "zod";
 import { address, hex32 } from "../base/codecs.ts";
 
+/** Chain ids of development chains. */
+export const LOCAL_CHAIN_IDS: ReadonlySet<number> = new Set([31337, 1337]);
+
 /** One deployment of the market: everything a client or a node needs to find it. */
 export const deploymentSchema = z.object({
   chainId: z.int().positive(),
@@ -23,5 +26,7 @@ export const networkSchema = z.object({
   deployment: deploymentSchema,
   /** Short names to references by digest, such as `torch`. */
   images: z.record(z.string(), z.string()),
+  /** The nodes of a closed market: clients hire no others. Missing if the market is open. */
+  providers: z.array(address).max(256).optional(),
 });
 export type Network = z.infer<typeof networkSchema>;

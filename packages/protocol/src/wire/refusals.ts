@@ -27,6 +27,7 @@ const words: Readonly<Record<string, string>> = {
   duration: "the order lasts {needs} s, the task takes up to {has} s",
   prepaid: "{has} s are prepaid, the node wants {needs} s",
   balance: "the account's free balance is {has}, the prepaid time costs {needs}",
+  "not-served": "the node serves only the accounts that its owner lists",
   "not-prepared": "the node has not prepared this order",
   "no-links": "the node does not connect its workers to those of other providers",
   "busy-measuring": "the node has too many connections to measure",
@@ -36,6 +37,8 @@ const words: Readonly<Record<string, string>> = {
   "chain-unreadable": "the node cannot read the chain",
   "cluster-unreachable": "the node cannot reach its cluster",
   "disk-full": "the node's disk is full",
+  "gas-too-dear": "gas costs more than the node's owner allows",
+  "no-gas": "the node has too little coin for gas",
   retired: "the node's owner has retired it",
   stopping: "the node is stopping",
   // A run that ended without a result
@@ -57,7 +60,7 @@ const words: Readonly<Record<string, string>> = {
 
 const passing: ReadonlySet<string> = new Set([
   ...["busy", "disk-full", "image-unchecked", "another-daemon", "chain-unreadable", "cluster-unreachable"],
-  ...["busy-measuring", "no-links"],
+  ...["busy-measuring", "no-links", "no-gas", "gas-too-dear"],
 ]);
 
 /** Tells whether the node may accept the same order later. */

@@ -1,0 +1,113 @@
+import { DekuperError } from "@dekuper/protocol";
+import {
+  type Hex,
+  isAddressEqual,
+  keccak256,
+  type PublicClient,
+  type TransactionReceipt,
+  TransactionReceiptNotFoundError,
+} from "viem";
+import { pause } from "../peer/retries.ts";
+import type { MarketWallet } from "./network-client.ts";
+
+/** A transaction with its nonce and fees, as `prepareTransactionRequest` makes it. Fees in wei per gas. */
+export interface Prepared {
+  readonly nonce: number;
+  readonly gasPrice?: bigint | undefined;
+  readonly maxFeePerGas?: bigint | undefined;
+  readonly maxPriorityFeePerGas?: bigint | undefined;
+}
+
+/** Maximum time to wait until a transaction is mined, in milliseconds. */
+export const MINE_TIMEOUT_MS = 120_000;
+/** Time after which a transaction is signed again with higher fees, in milliseconds. */
+export const REPLACE_MS = 20_000;
+/** Every so many polls, the client looks whether its nonce is taken, in at most so many blocks. */
+const NONCE_POLLS = 4;
+const NONCE_BLOCKS = 64n;
+/** RPCs want a tenth more for a replacement. */
+const raised = (fee: bigint): bigint => fee + fee / 8n + 1n;
+
+export interface Clients {
+  readonly client: PublicClient;
+  readonly wallet: MarketWallet;
+}
+
+/**
+ * Waits for the receipt of a transaction that a local key has sent, and replaces it while it is stuck. All versions have one
+ * nonce, so at most one is mined. Returns undefined if another transaction has taken that nonce. Throws `TRANSACTION_STUCK`.
+ */
+export async function receiptOf(
+  clients: Clients,
+  what: string,
+  first: Prepared,
+  hash: Hex,
+): Promise<TransactionReceipt | undefined> {
+  const { client, wallet } = clients;
+  const hashes = [hash];
+  let sent = first;
+  const began = Date.now();
+  for (let replaced = 0, polls = 1; ; polls++, await pause(client.pollingInterval)) {
+    const receipts = await Promise.all(hashes.map((one) => findReceipt(client, one)));
+    const receipt = receipts.find((one) => one !== undefined);
+    if (receipt !== undefined) return receipt;
+    const taker = polls % NONCE_POLLS === 0 ? await takerOf(clients, sent.nonce) : undefined;
+    if (taker !== undefined && !hashes.includes(taker)) return undefined;
+    const waitedMs = Date.now() - began;
+    if (waitedMs > MINE_TIMEOUT_MS)
+      throw new DekuperError("TRANSACTION_STUCK", `The transaction to ${what} was not mined in time.`, {
+        details: { txHash: hashes.at(-1), nonce: sent.nonce },
+        hint: "It may still be mined. Look at your balance and your runs before you try again.",
+      });
+    if (waitedMs < (replaced + 1) * REPLACE_MS) continue;
+    replaced++;
+    sent = await withHigherFees(client, sent);
+    const serializedTransaction = await wallet.signTransaction(sent as never);
+    hashes.push(keccak256(serializedTransaction));
+    // If the RPC refuses it, an earlier version was mined meanwhile or still waits.
+    await wallet.sendRawTransaction({ serializedTransaction }).catch(() => undefined);
+    if (replaced > 1) await cancelEarlier(clients, sent).catch(() => undefined);
+  }
+}
+
+async function findReceipt(client: PublicClient, hash: Hex): Promise<TransactionReceipt | undefined> {
+  return client.getTransactionReceipt({ hash }).catch((error: unknown) => {
+    if (error instanceof TransactionReceiptNotFoundError) return undefined;
+    throw error;
+  });
+}
+
+/** Finds the mined transaction with a nonce of the key. A missing receipt proves nothing, because an RPC's receipts may lag. */
+async function takerOf({ client, wallet }: Clients, nonce: number): Promise<Hex | undefined> {
+  const { address } = wallet.account;
+  if ((await client.getTransactionCount({ address })) <= nonce) return undefined;
+  const head = await client.getBlockNumber({ cacheTime: 0 });
+  for (let blockNumber = head; blockNumber > 0n && blockNumber > head - NONCE_BLOCKS; blockNumber--) {
+    const block = await client.getBlock({ blockNumber, includeTransactions: true }).catch(() => undefined);
+    const found = block?.transactions.find((one) => one.nonce === nonce && isAddressEqual(one.from, address));
+    if (found !== undefined) return found.hash;
+  }
+  return undefined;
+}
+
+/** Takes the chain's current fees if they are higher still. */
+async function withHigherFees(client: PublicClient, sent: Prepared): Promise<Prepared> {
+  const type = sent.gasPrice === undefined ? "eip1559" : "legacy";
+  const current: Omit<Prepared, "nonce"> = await client.estimateFeesPerGas({ type, chain: client.chain });
+  const fees = (["gasPrice", "maxFeePerGas", "maxPriorityFeePerGas"] as const).flatMap((name) => {
+    const [before, now = 0n] = [sent[name], current[name]];
+    return before === undefined ? [] : [[name, now > raised(before) ? now : raised(before)]];
+  });
+  return { ...sent, ...Object.fromEntries(fees) };
+}
+
+/**
+ * A command that has ended may have left a stuck transaction, which holds up all later ones of the key, a `stop` too. An empty
+ * transaction takes its nonce.
+ */
+async function cancelEarlier({ client, wallet }: Clients, sent: Prepared): Promise<void> {
+  const { address } = wallet.account;
+  const empty = { to: address, data: undefined, value: 0n, gas: undefined };
+  for (let nonce = await client.getTransactionCount({ address }); nonce < sent.nonce; nonce++)
+    await wallet.sendTransaction({ ...sent, ...empty, nonce } as never);
+}

@@ -1,0 +1,77 @@
+import { demoDollarAbi, rpcFaultOf } from "@dekuper/protocol";
+import { domainSeparator, type Hex, parseAbi, parseSignature, type TypedDataDomain } from "viem";
+import { chainError } from "./errors.ts";
+import { requireWallet, type Sender } from "./send.ts";
+
+/** A signed ERC-2612 permit. `deadline` is Unix time. */
+export interface Permit {
+  readonly deadline: bigint;
+  readonly v: number;
+  readonly r: Hex;
+  readonly s: Hex;
+}
+
+/** How long a permit is valid, in seconds. */
+const PERMIT_SECONDS = 1800n;
+
+const versionAbi = parseAbi(["function version() view returns (string)"]);
+const types = {
+  Permit: [
+    { name: "owner", type: "address" },
+    { name: "spender", type: "address" },
+    { name: "value", type: "uint256" },
+    { name: "nonce", type: "uint256" },
+    { name: "deadline", type: "uint256" },
+  ],
+} as const;
+
+/** Lets the escrow take `value` of the wallet's tokens. Returns undefined if the token would not accept a permit of this wallet. */
+export async function signPermit(sender: Sender, value: bigint): Promise<Permit | undefined> {
+  const wallet = requireWallet(sender, "deposit");
+  const { client, network } = sender;
+  const owner = wallet.account.address;
+  const token = { address: network.deployment.token, abi: demoDollarAbi } as const;
+  try {
+    const [domain, nonce, code, head] = await Promise.all([
+      domainOf(sender),
+      client.readContract({ ...token, functionName: "nonces", args: [owner] }).catch(unlessMissing),
+      client.getCode({ address: owner }),
+      client.getBlock(),
+    ]);
+    // USDC asks an account with code by ERC-1271, also one that EIP-7702 has upgraded.
+    if (domain === undefined || nonce === undefined || code !== undefined) return undefined;
+    const deadline = head.timestamp + PERMIT_SECONDS;
+    const message = { owner, spender: network.deployment.paymentEscrow, value, nonce, deadline };
+    const signature = await wallet.signTypedData({ domain, types, primaryType: "Permit", message });
+    const { r, s, yParity } = parseSignature(signature);
+    return { deadline, r, s, v: yParity + 27 };
+  } catch (cause) {
+    throw chainError(cause, "sign the deposit's permit", network);
+  }
+}
+
+/** Finds the domain whose hash the token names. USDC has no `eip712Domain()`, and other tokens have no `version()`. */
+async function domainOf({ client, network }: Sender): Promise<TypedDataDomain | undefined> {
+  const { chainId, token: address } = network.deployment;
+  const token = { address, abi: demoDollarAbi } as const;
+  const [separator, described, name, version] = await Promise.all([
+    client.readContract({ ...token, functionName: "DOMAIN_SEPARATOR" }).catch(unlessMissing),
+    client.readContract({ ...token, functionName: "eip712Domain" }).catch(unlessMissing),
+    client.readContract({ ...token, functionName: "name" }).catch(unlessMissing),
+    client.readContract({ address, abi: versionAbi, functionName: "version" }).catch(unlessMissing),
+  ]);
+  const domain = {
+    name: described?.[1] ?? name ?? "",
+    version: described?.[2] ?? version ?? "1",
+    chainId,
+    verifyingContract: address,
+  };
+  return domainSeparator({ domain }) === separator ? domain : undefined;
+}
+
+/** For `catch`: a function that the token lacks gives undefined, but an RPC that fails is an error. */
+function unlessMissing(error: unknown): undefined {
+  const fault = rpcFaultOf(error);
+  if (fault === "busy" || fault === "away") throw error;
+  return undefined;
+}

@@ -1,0 +1,104 @@
+import { once } from "node:events";
+import { createServer, request as send } from "node:http";
+import type { AddressInfo } from "node:net";
+import { json } from "node:stream/consumers";
+import type { TestContext } from "node:test";
+import { toHex } from "viem";
+
+/** What public RPCs refuse. A test may change it at any time. */
+export interface Limits {
+  /** Most blocks in one `eth_getLogs`: 10 on Alchemy's free plan, 500 at Base. */
+  logBlocks?: number;
+  /** Tells whether a call meets the rate limit, which Base answers inside HTTP 200. `count` counts all calls. */
+  isLimited?: (method: string, count: number) => boolean;
+  /** Blocks and logs below this number are pruned. */
+  prunedBelow?: number;
+  /** After each new block, head and state stay behind for so many calls. Receipts do not. */
+  lagCalls?: number;
+  /** Tells whether to cut the connection after the chain has taken a call. */
+  losesAnswer?: (method: string) => boolean;
+}
+
+interface Call {
+  readonly id: number;
+  readonly method: string;
+  readonly params?: readonly unknown[];
+}
+
+const BATCH = 10;
+/** Where the calls that read state name their block. */
+const BLOCK_AT: Readonly<Record<string, number>> = {
+  eth_getBlockByNumber: 0,
+  eth_call: 1,
+  eth_estimateGas: 1,
+  eth_getBalance: 1,
+  eth_getCode: 1,
+  eth_getTransactionCount: 1,
+};
+
+const refusal = (id: number | null, code: number, message: string) => ({
+  jsonrpc: "2.0",
+  id,
+  error: { code, message },
+});
+
+/** Starts a proxy on loopback that treats its callers as public RPCs do. It takes batches of at most 10 calls. */
+export async function startPublicRpc(t: Pick<TestContext, "after">, upstream: string, limits: Limits = {}) {
+  const asked: string[] = [];
+  const view = { head: Number.POSITIVE_INFINITY, lagged: 0 };
+
+  async function pass(call: Call): Promise<{ result?: unknown }> {
+    const sent = send(upstream, { method: "POST", headers: { "content-type": "application/json" } });
+    const [answer] = await once(sent.end(JSON.stringify({ jsonrpc: "2.0", ...call })), "response");
+    return (await json(answer)) as object;
+  }
+
+  /** Returns the newest block that the proxy shows. */
+  async function visibleHead(): Promise<number> {
+    const head = Number((await pass({ id: 0, method: "eth_blockNumber" })).result);
+    if (head <= view.head || ++view.lagged > (limits.lagCalls ?? 0)) Object.assign(view, { head, lagged: 0 });
+    return view.head;
+  }
+
+  async function answer(call: Call): Promise<object> {
+    const { id, method, params = [] } = call;
+    const { logBlocks = Number.POSITIVE_INFINITY, prunedBelow = 0 } = limits;
+    asked.push(method);
+    if (limits.isLimited?.(method, asked.length)) return refusal(id, -32_016, "over rate limit");
+    if (method === "eth_fillTransaction") return refusal(id, -32_001, "rpc method is not whitelisted");
+    const head = await visibleHead();
+    if (method === "eth_blockNumber") return { jsonrpc: "2.0", id, result: toHex(head) };
+    if (method === "eth_getLogs") {
+      const { fromBlock, toBlock } = params[0] as Record<string, string>;
+      if (Number(fromBlock) < prunedBelow) return refusal(id, 4444, "pruned history unavailable");
+      if (Number(toBlock) - Number(fromBlock) >= logBlocks)
+        return refusal(id, -32_600, `eth_getLogs takes at most ${logBlocks} blocks`);
+    }
+    const at = BLOCK_AT[method];
+    if (at === undefined) return pass(call);
+    const block = Number.isNaN(Number(params[at])) ? head : Number(params[at]);
+    if (block > head) return refusal(id, -32_000, "header not found");
+    if (block < prunedBelow) return refusal(id, 4444, "pruned history unavailable");
+    return pass({ ...call, params: Object.assign([...params], { [at]: toHex(block) }) });
+  }
+
+  const http = createServer(async (request, response) => {
+    try {
+      const body = (await json(request)) as Call | Call[];
+      const calls = [body].flat();
+      const answers = calls.length > BATCH ? [] : await Promise.all(calls.map(answer));
+      if (calls.some(({ method }) => limits.losesAnswer?.(method))) return void response.destroy();
+      const whole = calls.length > BATCH ? refusal(null, -32_014, "maximum 10 calls in 1 batch") : answers;
+      response.setHeader("content-type", "application/json");
+      response.end(JSON.stringify(Array.isArray(body) ? whole : answers[0]));
+    } catch {
+      response.destroy(); // the chain has ended
+    }
+  });
+  await once(http.listen(0, "127.0.0.1"), "listening");
+  t.after(() => http.close().closeAllConnections());
+  const url = `http://127.0.0.1:${(http.address() as AddressInfo).port}`;
+  /** Counts the calls of one method. */
+  const count = (method: string): number => asked.filter((one) => one === method).length;
+  return { url, limits, asked, count };
+}

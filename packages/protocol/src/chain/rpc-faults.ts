@@ -1,0 +1,76 @@
+import {
+  BaseError,
+  ContractFunctionRevertedError,
+  HttpRequestError,
+  isHex,
+  RpcRequestError,
+  TimeoutError,
+} from "viem";
+
+/**
+ * Why a call to an RPC failed.
+ * - `reverted`: the chain's own answer, which every RPC would give
+ * - `refused`: this RPC does not serve the call, such as too many blocks of logs or a pruned block
+ * - `busy`: a rate limit, or a server that lacks a new block; the same call succeeds later
+ * - `away`: no valid answer came, so it is unknown whether the call arrived
+ */
+export type RpcFault = "reverted" | "refused" | "busy" | "away";
+
+/**
+ * Codes alone do not tell: Infura answers -32005 both for too many requests and for too many logs, and Base's -32016 means
+ * "unauthorized" elsewhere.
+ */
+const RATE_LIMIT = /rate.?limit|too many requests|request (limit|rate|count)|per second|\/second|capacity/i;
+/** Behind a load balancer, one server may lack the block that another has just named. */
+const LAGGING = /header not found|unknown block|block not found|BlockOutOfRange|beyond current head/i;
+const TOO_MANY_REQUESTS = 429;
+/** With these, Alchemy and QuickNode refuse a range of logs. */
+const BAD_REQUEST = [400, 413];
+
+/** Finds the RPC's fault in an error of viem. Returns undefined if the error has another cause. */
+export function rpcFaultOf(error: unknown): RpcFault | undefined {
+  const causes = causesOf(error);
+  if (causes.some(isRevert)) return "reverted";
+  for (const cause of causes) {
+    if (cause instanceof RpcRequestError) {
+      const isLimit = cause.code === TOO_MANY_REQUESTS || RATE_LIMIT.test(cause.details);
+      return isLimit || LAGGING.test(cause.details) ? "busy" : "refused";
+    }
+    if (cause instanceof HttpRequestError) {
+      if (cause.status === TOO_MANY_REQUESTS) return "busy";
+      return BAD_REQUEST.includes(cause.status ?? 0) ? "refused" : "away";
+    }
+    if (cause instanceof TimeoutError) return "away";
+  }
+  return undefined;
+}
+
+/** Returns what the RPC said, or why it said nothing, in one line. viem's own messages hold the URL, and so its key. */
+export function rpcWordsOf(error: unknown): string {
+  const causes = causesOf(error).filter((cause) => cause instanceof BaseError);
+  const said = causes.find(({ details }) => details)?.details ?? causes[0]?.shortMessage;
+  const [line = ""] = (said ?? (error instanceof Error ? error.message : String(error))).split("\n");
+  return line.replace(/\.$/, "");
+}
+
+/** viem takes every internal error of an RPC for a revert. Here the RPC must call it one, or send revert data. */
+function isRevert(error: Error): boolean {
+  return (
+    error.name === "InsufficientFundsError" ||
+    error.name === "ExecutionRevertedError" ||
+    (error instanceof ContractFunctionRevertedError && hasRevertData(error.raw)) ||
+    (error instanceof RpcRequestError &&
+      (error.code === 3 || /revert/i.test(error.details) || hasRevertData(error.data)))
+  );
+}
+
+function hasRevertData(data: unknown): boolean {
+  if (typeof data === "object" && data !== null && "data" in data) return hasRevertData(data.data);
+  return isHex(data) && data.length > 2;
+}
+
+function causesOf(error: unknown): Error[] {
+  const causes: Error[] = [];
+  for (let item = error; item instanceof Error && causes.length < 10; item = item.cause) causes.push(item);
+  return causes;
+}

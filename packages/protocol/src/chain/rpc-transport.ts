@@ -1,0 +1,80 @@
+import { createTransport, type Hex, http, keccak256, type Transport } from "viem";
+import { rpcFaultOf, rpcWordsOf } from "./rpc-faults.ts";
+
+export interface RpcOptions {
+  /** Time limit for one HTTP request, in milliseconds. */
+  readonly timeoutMs: number;
+  /** How long a call waits in all while RPCs are busy, in milliseconds. */
+  readonly patienceMs: number;
+  /** How often a call asks each RPC while none answers. */
+  readonly tries: number;
+}
+
+interface Call {
+  readonly method: string;
+  readonly params?: unknown;
+}
+
+interface Endpoint {
+  request(call: Call): Promise<unknown>;
+  /** Until then, by `Date.now()`, the other RPCs are asked first. */
+  restsUntil: number;
+}
+
+/** Base's and Optimism's public RPCs refuse larger batches. */
+const BATCH_SIZE = 10;
+const FIRST_PAUSE_MS = 200;
+const LONGEST_PAUSE_MS = 4_000;
+const REST_MS = 30_000;
+const KNOWN = /already known|already imported|known transaction|already exists/i;
+
+/**
+ * Makes the transport of clients and daemons. A call goes to the first RPC that works, and then to the next ones. While all are
+ * busy, it backs off and asks again. Calls of the same tick share requests.
+ */
+export function rpcTransport(urls: readonly string[], options: RpcOptions): Transport {
+  const batch = { batchSize: BATCH_SIZE };
+  const endpoints = urls.map((url): Endpoint => {
+    const { request } = http(url, { batch, retryCount: 0, timeout: options.timeoutMs })({});
+    return { request, restsUntil: 0 };
+  });
+  const request = (call: Call) => ask(endpoints, call, options);
+  return () =>
+    createTransport({ key: "rpc", name: "RPC", type: "rpc", request: request as never, retryCount: 0 });
+}
+
+async function ask(endpoints: readonly Endpoint[], call: Call, options: RpcOptions): Promise<unknown> {
+  let mayHaveArrived = false;
+  let waitedMs = 0;
+  for (let round = 1; ; round++) {
+    const failed: Partial<Record<"refused" | "busy" | "away", unknown>> = {};
+    for (const endpoint of inOrder(endpoints)) {
+      try {
+        return await endpoint.request(call);
+      } catch (error) {
+        const fault = rpcFaultOf(error) ?? "away";
+        if (call.method === "eth_sendRawTransaction" && (fault === "refused" || fault === "reverted")) {
+          // "Nonce too low" may mean this very transaction. Only its receipt tells, so it must not be signed anew.
+          if (mayHaveArrived || KNOWN.test(rpcWordsOf(error))) return keccak256((call.params as [Hex])[0]);
+        }
+        if (fault === "reverted") throw error;
+        if (fault !== "refused") endpoint.restsUntil = Date.now() + REST_MS;
+        mayHaveArrived ||= fault === "away";
+        failed[fault] ??= error;
+      }
+    }
+    if (failed.refused !== undefined) throw failed.refused;
+    // At random, so that calls which were refused together do not return together.
+    const pauseMs = Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** (round - 1)) * (0.5 + Math.random() / 2);
+    waitedMs += pauseMs;
+    const isOver = failed.busy === undefined ? round >= options.tries : waitedMs > options.patienceMs;
+    if (isOver) throw failed.busy ?? failed.away;
+    await new Promise((resolve) => setTimeout(resolve, pauseMs));
+  }
+}
+
+/** Keeps the user's order, but puts RPCs last that have failed lately. */
+function inOrder(endpoints: readonly Endpoint[]): readonly Endpoint[] {
+  const now = Date.now();
+  return endpoints.toSorted((a, b) => Number(a.restsUntil > now) - Number(b.restsUntil > now));
+}
