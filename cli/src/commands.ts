@@ -3,6 +3,11 @@ import { type Entry, REPEATED } from "./run.ts";
 
 /** Options for a script instead of a task file. */
 const gpu = ["--gpu <gpus>", "for a script: which GPUs it needs, such as H100 or 8x H100"] as const;
+const providers = [
+  ["--only <node>", "hire only this node, by its address", REPEATED],
+  ["--never <node>", "never hire this node", REPEATED],
+  ["--region <name>", "hire only nodes that name this region", REPEATED],
+] as const;
 const resume = ["--resume", "go on from what this project's last run of this name has saved"] as const;
 const to = ["--to <folder>", "where the result goes (default: ./NAME-ID)"] as const;
 
@@ -11,7 +16,7 @@ export const consumerCommands: readonly Entry[] = [
   {
     usage: "plan <file> [arguments...]",
     about: "show which providers can run a task or a script, and what it costs",
-    options: [gpu, resume],
+    options: [gpu, ...providers, resume],
     load: async () => (await import("./consumer/plan.ts")).plan,
   },
   {
@@ -19,6 +24,7 @@ export const consumerCommands: readonly Entry[] = [
     about: "run a task file or a script: hire a provider, follow the log, download the result",
     options: [
       gpu,
+      ...providers,
       ["--dry-run", "show the price and hire no provider, like `dekuper plan`"],
       to,
       ["-d, --detach", "follow the run in the background once its command has started"],

@@ -7,6 +7,7 @@ import { readSettingsFile } from "@dekuper/client/node";
 import { DekuperError, parseGpu, parseTaskFile, type TaskFile } from "@dekuper/protocol";
 import { Document, parseDocument, visit } from "yaml";
 import { quoted } from "../invocation.ts";
+import { type ProviderFlags, providerWords } from "../running/provider-flags.ts";
 import type { NamedTask } from "../running/start.ts";
 
 /** Templates for scripts, by file extension. */
@@ -134,9 +135,9 @@ const withoutTypes = (file: object): unknown =>
   JSON.parse(JSON.stringify(file, (_, value) => (typeof value === "number" ? String(value) : value)));
 
 /** Returns the `dekuper run` command line for these arguments. */
-export function runCommand(args: readonly string[], { gpu }: ScriptOptions): string {
+export function runCommand(args: readonly string[], flags: ScriptOptions & ProviderFlags): string {
   const [named = "", ...more] = args.map(quoted);
-  const options = gpu === undefined ? [] : ["--gpu", quoted(gpu)];
+  const options = [...(flags.gpu === undefined ? [] : ["--gpu", quoted(flags.gpu)]), ...providerWords(flags)];
   return ["dekuper run", named, ...options, ...(more.length === 0 ? [] : ["--", ...more])].join(" ");
 }
 

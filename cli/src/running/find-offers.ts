@@ -5,6 +5,7 @@ import {
   type NamedRun,
   type PreparedTask,
   readCommitments,
+  withChoice,
 } from "@dekuper/client";
 import { loadTask } from "@dekuper/client/node";
 import { DekuperError, type TaskFile } from "@dekuper/protocol";
@@ -12,6 +13,7 @@ import type { Hex } from "viem";
 import type { CommandContext } from "../context.ts";
 import { formatAmount } from "../output/format.ts";
 import { costWith, hiredOf, type Offers, type Priced } from "./offers.ts";
+import { choiceOfFlags, type ProviderFlags } from "./provider-flags.ts";
 
 /** Interval between requests to busy providers, in milliseconds. */
 const AGAIN_MS = 5_000;
@@ -29,7 +31,19 @@ export async function readTask(
   const { market, token, key } = session;
   context.progress.step("reading the task and its inputs");
   const { env, signal } = context;
-  return loadTask({ path, file, network: market.network, token, key, runs: session, env, salt, signal });
+  const flags = choiceOfFlags(context.options as ProviderFlags);
+  const task = await loadTask({
+    path,
+    file,
+    network: market.network,
+    token,
+    key,
+    runs: session,
+    env,
+    salt,
+    signal,
+  });
+  return { ...task, choice: withChoice(task.choice, flags) };
 }
 
 /** Asks the providers for their prices. `stopped`: the runs that the task replaces. */
@@ -104,9 +118,11 @@ export function problemOf(found: Priced): DekuperError | undefined {
       details: { declined: declined.length },
       hint: declined.some(({ isForNow }) => isForNow)
         ? "`dekuper run --wait FILE` starts it as soon as a provider is free."
-        : found.task.budget === undefined && found.task.rateCap === undefined
-          ? "Lower the task's requirements, or wait for other providers."
-          : "Lower the task's requirements or its `duration`, or raise its `budget` or `rate`.",
+        : found.task.choice !== undefined
+          ? "Lower the task's requirements, or change its `only`, `never` or `region`."
+          : found.task.budget === undefined && found.task.rateCap === undefined
+            ? "Lower the task's requirements, or wait for other providers."
+            : "Lower the task's requirements or its `duration`, or raise its `budget` or `rate`.",
     });
   }
   const { prepaid } = costWith(hired, found);

@@ -147,6 +147,13 @@ function printOffers(out: Terminal, found: Offers, more: readonly (readonly [str
     const free = formatMoney(account.free, token);
     const saving = formatSeconds(HAND_OVER_SECONDS);
     printFields(out, [
+      ...hired.chosen.flatMap(({ provider, node, paid }) => [
+        [
+          "data to",
+          `${provider}, which has earned ${paid === 0n ? "nothing yet" : formatMoney(paid, token)}`,
+        ] as const,
+        ["its node", node] as const,
+      ]),
       [
         "cost",
         `${out.bold(formatCost(atMost, token))} at most, with ${saving} to save the result; you pay by the second`,

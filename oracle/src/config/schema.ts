@@ -32,7 +32,7 @@ export const oracleConfigSchema = z.strictObject({
     .min(1)
     .optional()
     .describe(
-      "RPCs to use instead of those in the network file. The daemon believes a hire if all RPCs that answer show it.",
+      "RPCs to use instead of those in the network file. Default: `DEKUPER_RPC_URL`. The daemon believes a hire if all RPCs that answer show it.",
     ),
   stateDir: z
     .string()
@@ -55,6 +55,12 @@ export const oracleConfigSchema = z.strictObject({
       vCpuHour: rate.describe("Price of a vCPU for an hour, in tokens, such as `0.01`."),
     })
     .describe("Prices of the node."),
+  consumers: z
+    .array(addressSchema)
+    .optional()
+    .describe(
+      "The only accounts that may order here, by the address that `dekuper account` shows them. Default: all.",
+    ),
   kubeconfig: z
     .string()
     .optional()

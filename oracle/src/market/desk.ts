@@ -42,6 +42,8 @@ export interface DeskDeps {
     "waiting" | "ask" | "lastAsked" | "dismiss" | "standingOf" | "look" | "features"
   >;
   readonly settings: Pick<SellingFacts, "rates" | "maxInputBytes" | "network">;
+  /** The only accounts that the node serves. Undefined: all. */
+  readonly consumers?: readonly Address[] | undefined;
   /** Returns undefined if the node cannot connect its workers to other providers. */
   readonly links: () => LinksOffer | undefined;
   /** Returns why the node accepts no orders now, as a reason for `refusalWords`, or undefined if it accepts them. */
@@ -69,8 +71,8 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
   }
 
   /** Makes an offer. Does not ask the image's registry, because strangers could make this node send requests to others. */
-  async offer({ envelope }: RequestOf<"offer">): Promise<AnswerOf<"offer">> {
-    const judged = await this.judge(envelope);
+  async offer({ envelope }: RequestOf<"offer">, caller: Caller): Promise<AnswerOf<"offer">> {
+    const judged = await this.judge(envelope, caller);
     if ("refused" in judged) return this.refuse(judged.refused);
     const image = await this.deps.images.find(envelope.image, this.deps.signal);
     if ("refused" in image) return this.refuse(image.refused);
@@ -93,7 +95,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     const known = journal.find(lease);
     if (known?.steps.has("hired") === true)
       return { isReady: true, doing: "hired", ratePerHour: known.quote?.ratePerHour ?? 0n };
-    const judged = await this.judge(whole(envelope));
+    const judged = await this.judge(whole(envelope), caller);
     if ("refused" in judged) return this.refuse(judged.refused);
     const { ratePerHour } = judged;
     const terms = planTerms(order, envelope, ratePerHour, await this.freeFor({ ...lease, consumer }));
@@ -124,7 +126,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     if (record === undefined || record.consumer !== caller.consumer || record.steps.has("hired"))
       return this.refuse({ reason: "not-prepared" });
     const { order, envelope } = record;
-    const judged = await this.judge(whole(envelope));
+    const judged = await this.judge(whole(envelope), caller);
     if ("refused" in judged) return this.refuse(judged.refused);
     const { ratePerHour, room } = judged;
     const refused = planTerms(order, envelope, ratePerHour, await this.freeFor(record));
@@ -143,8 +145,11 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
       : this.refuse({ reason: problem });
   }
 
-  private async judge(envelope: Envelope): Promise<Judged> {
-    const { capacity, settings, links, problem, signal } = this.deps;
+  private async judge(envelope: Envelope, { consumer }: Caller): Promise<Judged> {
+    const { capacity, consumers, settings, links, problem, signal } = this.deps;
+    // A client may ask for an offer before it says whose it is. It cannot prepare an order so.
+    if (consumer !== undefined && consumers?.includes(consumer) === false)
+      return { refused: { reason: "not-served" } };
     this.requireFeatures(envelope);
     const blocked = problem();
     if (blocked !== undefined) return { refused: { reason: blocked } };

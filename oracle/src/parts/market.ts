@@ -56,6 +56,7 @@ export function openMarket(
     images: new ImageChecker({ ...shared, settings: { ...config, isLocalNetwork: network.local } }),
     slots: new Slots(shared),
     pods: waiting,
+    consumers: config.consumers,
     settings: { rates, maxInputBytes, network: allowedBy(internet) },
     links: () => links?.offer(),
     problem: () => health.problem,

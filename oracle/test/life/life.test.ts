@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type PreparedTask, runInputsOf } from "@dekuper/client";
-import { resultDigest } from "@dekuper/protocol";
+import { envelopeOf, resultDigest } from "@dekuper/protocol";
 import { startConsumer } from "./consumer.ts";
 import { type RunningOracle, startOracle, until } from "./running-oracle.ts";
 
@@ -61,5 +61,19 @@ describe("a lease, from offer to result", () => {
       "a node gave it to the other",
     );
     assert.deepEqual(await runOn(first, await next()), files, "the same node has it already");
+  });
+});
+
+describe("a node that lists its consumers", () => {
+  it("serves those, and prepares no order of another", async (t) => {
+    const [listed, other] = [await startConsumer(t), await startConsumer(t)];
+    const { node, cluster } = await startOracle(t, { config: { consumers: [listed.address.toLowerCase()] } });
+    const { order, spec } = await other.task();
+    const envelope = envelopeOf(spec);
+    const refusal = { refused: { reason: "not-served" } };
+    assert.deepEqual(await other.links.ask(node, "prepare", { order, index: 0, envelope }), refusal);
+    await listed.run(node);
+    await until("the command runs", () => cluster.running === 1);
+    assert.equal(cluster.made.length, 1);
   });
 });

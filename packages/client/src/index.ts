@@ -78,6 +78,7 @@ export type { PayLine, Period, Statement, StatementLine, TransferLine } from "./
 export type { InputFacts } from "./task/input-facts.ts";
 export { type MissingNetwork, missingNetworkOf, networkWords } from "./task/missing-network.ts";
 export { commandWords, warningsOf } from "./task/preview.ts";
+export { type ProviderChoice, withChoice } from "./task/provider-choice.ts";
 export { type EarlierRuns, type RunInputs, runInputsOf } from "./task/run-inputs.ts";
 export { isSameWork, type Work } from "./task/same-work.ts";
 export { imageOf, type PreparedTask, prepareTask } from "./task/task.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { findOffers, type MarketNode } from "@dekuper/client";
+import { findOffers, type MarketNode, type ProviderChoice } from "@dekuper/client";
 import {
   type AnswerOf,
   DekuperError,
@@ -23,7 +23,12 @@ interface Node {
 }
 
 /** Searches among these nodes. A node's address follows from its index. */
-async function search(nodes: readonly Node[], spec: Partial<TaskSpec> = {}, budget?: bigint) {
+async function search(
+  nodes: readonly Node[],
+  spec: Partial<TaskSpec> = {},
+  budget?: bigint,
+  choice?: ProviderChoice,
+) {
   const asked: number[] = [];
   const wanted: number[] = [];
   const registered = nodes.map(({ offer, paid = 1n }, index): MarketNode => {
@@ -43,7 +48,11 @@ async function search(nodes: readonly Node[], spec: Partial<TaskSpec> = {}, budg
     },
   };
   const market = { nodes: async () => registered, token: async () => token };
-  const found = await findOffers({ market, links: links as never, task: { spec: aSpec(spec), budget } });
+  const found = await findOffers({
+    market,
+    links: links as never,
+    task: { spec: aSpec(spec), budget, choice },
+  });
   return { ...found, asked, wanted };
 }
 
@@ -51,6 +60,29 @@ const offered = (ratePerHour: bigint, workers = 1) => ({ workers, ratePerHour, h
 const cheap = (gpuHour: bigint) => ({ rates: { gpuHour, vCpuHour: 0n } });
 
 describe("findOffers", () => {
+  it("does not believe a stranger's claim of a TEE", async () => {
+    const spec = { resources: { ...aSpec().resources, isolation: "tee" as const } };
+    const nodes = [{ offer: { isolation: "tee" as const }, answer: offered(1n) }];
+    const { declined, asked } = await search(nodes, spec);
+    deepEqual(asked, []);
+    equal(
+      declined[0]?.words,
+      "claims tee isolation, which nothing can check; name it under `only` to believe it",
+    );
+    equal((await search(nodes, spec, undefined, { only: [address(0)] })).offers.length, 1);
+  });
+
+  it("asks only nodes that name a wanted region, as a whole or between commas", async () => {
+    const regions = ["Berlin, DE", "Denver, US", "de", undefined];
+    const nodes = regions.map((region) => ({ offer: { region }, answer: offered(1n) }));
+    const { declined, asked } = await search(nodes, {}, undefined, { region: ["DE", "Paris"] });
+    deepEqual(asked, [0, 2]);
+    deepEqual(
+      declined.map(({ words }) => words),
+      ["is in Denver, US, not in DE or Paris", "is in no named region, not in DE or Paris"],
+    );
+  });
+
   it("says in plain words why nodes do not fit, and does not ask them", async () => {
     const { declined, asked } = await search([{}, { offer: { isolation: "container" } }], {
       resources: { ...aSpec().resources, gpus: 8, isolation: "user-namespace" },

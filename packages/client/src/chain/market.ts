@@ -42,7 +42,7 @@ export interface Market {
   token(): Promise<TokenInfo>;
   /**
    * Returns the nodes to ask for offers, the highest earners first: of those announced in the last two days,
-   * the 200 that earned most and 20 others.
+   * the 200 that earned most and 20 others. In a closed market, those that its network file lists.
    */
   nodes(): Promise<MarketNode[]>;
   /** Returns all details of one node, even if it is silent or retired. Throws `NOT_FOUND` if there is no such node. */

@@ -105,6 +105,11 @@ export class NodeReader implements NodeDirectory {
 
   /** Returns the nodes to ask for offers, the highest earners first. */
   async nodes(): Promise<MarketNode[]> {
+    const { providers } = this.network;
+    if (providers !== undefined)
+      return (await this.details([...new Set(providers)]))
+        .filter(({ isRetired }) => !isRetired)
+        .sort((left, right) => compare(right.paid, left.paid));
     const [rows, head] = await Promise.all([this.rows(), this.client.getBlock()]).catch(
       failedTo("list the nodes", this.network),
     );

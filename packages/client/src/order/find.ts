@@ -17,7 +17,9 @@ import type { Market } from "../chain/market.ts";
 import type { MarketNode } from "../chain/nodes.ts";
 import type { Links } from "../peer/links.ts";
 import { isCut, pause } from "../peer/retries.ts";
+import type { ProviderChoice } from "../task/provider-choice.ts";
 import { type Shape, shapesOf, spreadOver } from "../task/spread.ts";
+import { chosenNodes, type NodeSource } from "./chosen-nodes.ts";
 import { type Limits, payable, rateOfAll, tooDear } from "./limits.ts";
 import type { DeclinedOffer, FoundOffer } from "./offer.ts";
 import { connect, type Way } from "./ways.ts";
@@ -55,9 +57,9 @@ export interface FoundOffers {
 }
 
 interface Search {
-  readonly market: Pick<Market, "nodes" | "token">;
+  readonly market: NodeSource & Pick<Market, "token">;
   readonly links: Pick<Links, "ask" | "isSilent">;
-  readonly task: Limits;
+  readonly task: Limits & { readonly choice?: ProviderChoice | undefined };
   /** Nodes that the run has already. The new ones must reach them. */
   readonly members?: readonly Address[] | undefined;
   /** Nodes to leave out. */
@@ -123,13 +125,16 @@ async function askForOffers(from: Search, shape: Shape): Promise<Pick<FoundOffer
   const { market, links, without = [], signal } = from;
   const task = { ...from.task, spec: spreadOver(from.task.spec, shape.most, shape.each) };
   const envelope = envelopeOf(task.spec);
-  const [nodes, token] = await Promise.all([market.nodes(), market.token()]);
-  signal?.throwIfAborted();
   const { resources } = task.spec;
+  const [chosen, token] = await Promise.all([
+    chosenNodes(market, resources.isolation, task.choice),
+    market.token(),
+  ]);
+  signal?.throwIfAborted();
   const fewest = fewestOf(envelope);
-  const declined: DeclinedOffer[] = [];
+  const declined = chosen.declined.filter(({ node }) => !without.includes(node));
   const candidates: Candidate[] = [];
-  for (const node of nodes) {
+  for (const node of chosen.nodes) {
     if (node.offer === undefined || node.isRetired || without.includes(node.address)) continue;
     const workers = affordable(task, envelope, rateOf(node.offer.rates, resources, 1));
     const candidate = {

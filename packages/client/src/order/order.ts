@@ -40,7 +40,8 @@ export async function startRun(options: StartOptions): Promise<Run> {
     const inputs = tree && files && { root: tree.root, content: tree.content, files };
     const consumer = options.key.account.address;
     const secrets = task.secrets?.length ? { secrets: task.secrets } : {};
-    return { taskId, leases, orders: [taskId], consumer, order, spec, ...(inputs && { inputs }), ...secrets };
+    const more = { ...(inputs && { inputs }), ...secrets, ...(task.choice && { choice: task.choice }) };
+    return { taskId, leases, orders: [taskId], consumer, order, spec, ...more };
   });
   await handOver(
     { ...options, run },

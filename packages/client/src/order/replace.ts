@@ -6,6 +6,7 @@ import type { ResultSink } from "../data/sink.ts";
 import { findSavedWork } from "../resume/find-saved.ts";
 import { guessPlaces } from "../resume/guess-places.ts";
 import type { Run } from "../runs/run.ts";
+import { withChoice } from "../task/provider-choice.ts";
 import { taskOfRun } from "../task/same-work.ts";
 import { type PreparedTask, sealedWork } from "../task/task.ts";
 import { isClockStopped } from "../watch/stop.ts";
@@ -85,7 +86,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const restore = await restoreOf({ ...options, task }, site);
   const hire = async (hasFiles: boolean): Promise<Run> => {
     const work = await sealedWork(key, withRestore(spec, hasFiles), task.prepaid);
-    const next = { ...task, ...work, budget, rateCap, restore };
+    const next = { ...task, ...work, budget, rateCap, restore, choice: withChoice(task.choice, run.choice) };
     const { offers, declined } = await findOffers({ market, links, task: next, members, without, signal });
     const able = offers.filter((offer) => !hasFiles || restoresFiles(offer));
     const [old, others] = split(able, ({ node }) => node === lost.node);

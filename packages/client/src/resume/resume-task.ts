@@ -7,6 +7,7 @@ import { type Restoring, restoresFiles, withRestore } from "../data/restore.ts";
 import { changeTree, type SavedTrees, type TreeEntry } from "../data/saved-tree.ts";
 import { findOffers } from "../order/find.ts";
 import type { Links } from "../peer/links.ts";
+import { withChoice } from "../task/provider-choice.ts";
 import { type PreparedTask, sealedWork } from "../task/task.ts";
 import { changedInputs } from "./changed-inputs.ts";
 import type { SavedWork } from "./find-saved.ts";
@@ -66,6 +67,7 @@ export async function resumeTask(
   const checkpoints = saved.checkpoints.flat();
   const taskWith = async (outputs: SavedTrees) => ({
     ...task,
+    choice: withChoice(options.saved.run.choice, task.choice),
     ...(await sealedWork(key, withRestore({ ...task.spec, after }, outputs.some(Boolean)), task.prepaid)),
     restore: { key: saved.key, checkpoints: saved.checkpoints, outputs },
   });

@@ -10,7 +10,7 @@ import type { HiredLease, Run, RunStore } from "./run.ts";
 
 /** The fields of a run record that are checked. All others pass as they are. */
 export interface RunRecord
-  extends Pick<Run, "taskId" | "orders" | "consumer" | "order" | "spec" | "inputs" | "secrets"> {
+  extends Pick<Run, "taskId" | "orders" | "consumer" | "order" | "spec" | "inputs" | "secrets" | "choice"> {
   readonly leases: readonly (Omit<HiredLease, "ratePerHour"> & { readonly ratePerHour: string })[];
   /** The spec's `needs`. Release 0.1.0 would take a record with this field inside `spec` for no run. */
   readonly specNeeds?: TaskSpec["needs"];
@@ -29,6 +29,7 @@ export const RUN_RECORD: RecordFormat<RunRecord> = {
     specNeeds: "array?",
     inputs: "object?",
     secrets: "array?",
+    choice: "object?",
   },
 };
 

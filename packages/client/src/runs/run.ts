@@ -8,6 +8,7 @@ import {
   workersOfSite,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
+import type { ProviderChoice } from "../task/provider-choice.ts";
 
 /** The contents of a run's input files, so that a later run can tell which have changed. */
 export interface InputDigests {
@@ -66,6 +67,8 @@ export interface Run extends RunRef {
   readonly inputs?: (Pick<SealedTree, "root" | "content"> & { readonly files?: InputDigests }) | undefined;
   /** Names of the variables that nodes mask in the log. */
   readonly secrets?: readonly string[] | undefined;
+  /** Which providers the run may have. It holds for replacements too. */
+  readonly choice?: ProviderChoice | undefined;
 }
 
 /** Where a client keeps its runs: a folder, or a browser's storage. */

@@ -43,6 +43,7 @@ import { parentsOf } from "../data/layout.ts";
 import { type EnvFiles, reviewVariables, variablesOf } from "../env/task-variables.ts";
 import type { InputFacts } from "./input-facts.ts";
 import { type MissingNetwork, missingNetworkOf } from "./missing-network.ts";
+import { choiceOf, type ProviderChoice } from "./provider-choice.ts";
 import { type ReleasedWork, releasedWorkOf } from "./released-work.ts";
 import type { RunInputs } from "./run-inputs.ts";
 import { spreadOf, spreadOver } from "./spread.ts";
@@ -69,6 +70,8 @@ export interface PreparedTask {
   readonly rateCap?: bigint | undefined;
   /** Maximum price of the whole run, in token base units. */
   readonly budget?: bigint | undefined;
+  /** Which providers may run it. Default: all. */
+  readonly choice?: ProviderChoice | undefined;
   /** Time that is paid ahead, seconds. */
   readonly prepaid: number;
   /** Network access that the task seems to need but does not have. Undefined if it has all that it needs. */
@@ -176,6 +179,7 @@ export async function prepareTask(from: {
     asReleased: releasedWorkOf({ file, spec, folder, treeOf }),
     inputs,
     borrowed: from.runInputs?.parts,
+    choice: choiceOf(file),
     ...limitsOf(file, token),
   };
 }

@@ -12,7 +12,7 @@ import { readYaml, type YamlFile } from "./yaml.ts";
 type Keys = readonly PropertyKey[];
 
 /** Fields whose values stay exactly as written, so that `3.10` does not become a number. */
-const TEXTS = ["name", "image", "command", "env", "setup"];
+const TEXTS = ["name", "image", "command", "env", "setup", "only", "never", "region"];
 const GPU = ["resources", "gpu"];
 const TASK = "a task, such as { image: python:3.13, command: python3 train.py, duration: 6h }";
 /** Maximum number of repairs of one value: `inputs: a` becomes a list, and then a list of inputs. */

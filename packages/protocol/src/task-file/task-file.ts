@@ -55,6 +55,13 @@ const amount = z
   .refine((value) => AMOUNT.test(`${value}`.trim()), "expected an amount such as 40 USDC")
   .optional();
 
+const NODE = "expected a node's address: 0x and 40 hex digits";
+const nodes = z
+  .array(z.string(NODE).regex(/^0x[0-9a-fA-F]{40}$/, NODE))
+  .min(1, NODE)
+  .max(256)
+  .optional();
+
 /** A path below /input, with or without that prefix. */
 const place = z
   .string()
@@ -183,6 +190,16 @@ export const taskFileSchema = z
       .optional()
       .describe(
         "Number of providers that share the workers evenly. For a range, as many as are free, each with the same share. For any, as few as have room for all workers. Default: 1.",
+      ),
+    only: nodes.describe("Addresses of the only nodes that may run the task. Default: all of the market."),
+    never: nodes.describe("Addresses of nodes that must not run the task."),
+    region: z
+      .array(z.string().trim().min(1, "expected a region such as DE"))
+      .min(1, "expected a region such as DE")
+      .optional()
+      .meta({ examples: [["DE", "Paris"]] })
+      .describe(
+        "Regions of which a node must name one. DE and Berlin both match `Berlin, DE`. Nothing checks a node's word.",
       ),
     grace: time(MAX_GRACE_SECONDS, "30s")
       .optional()

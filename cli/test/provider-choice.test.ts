@@ -1,0 +1,94 @@
+import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { before, describe, it } from "node:test";
+import { until } from "../../oracle/test/until.ts";
+import { MarketFixture } from "./market-fixture.ts";
+
+interface Plan {
+  readonly offers: readonly { readonly provider: string }[];
+  readonly declined: readonly { readonly provider: string; readonly words: string }[];
+}
+
+describe("the choice of providers", () => {
+  const market = new MarketFixture();
+  market.attach();
+  const nodes = { trusted: "", broken: "", stranger: "" };
+  before(async () => {
+    nodes.trusted = market.node.address;
+    nodes.broken = (await market.addNode("Broken", 20_000n, { isBroken: true })).address;
+    nodes.stranger = (await market.addNode("Stranger", 10_000n)).address;
+  });
+  const plan = async (...args: string[]) => {
+    const { offers, declined } = (await market.run(["plan", ...args, "--json"])).json<Plan>();
+    return [
+      ...offers.map(({ provider }) => provider),
+      ...declined.map((one) => `${one.provider} ${one.words}`),
+    ];
+  };
+
+  it("follows the task file, in which addresses need no quotes, and the flags", async () => {
+    const head = "template: batch\ncommand: true\nresources: { memory: 64Mi, storage: 64Mi, duration: 1m }\n";
+    const only = await market.write("only.yaml", `${head}only: ${nodes.trusted.toLowerCase()}\n`);
+    assert.deepEqual(await plan(only), ["Test GPUs"]);
+    assert.deepEqual(await plan(only, "--only", nodes.stranger), ["Stranger"]);
+    const never = await market.write("never.yaml", `${head}never: [${nodes.stranger}]\n`);
+    assert.deepEqual((await plan(never, "--never", nodes.broken)).sort(), [
+      "Broken is excluded by `never`",
+      "Stranger is excluded by `never`",
+      "Test GPUs",
+    ]);
+  });
+
+  it("shows who gets the data, and repeats the flags in the next command", async () => {
+    const { stdout } = await market.run([
+      "plan",
+      await market.task("shown", "true"),
+      "--only",
+      nodes.trusted,
+    ]);
+    assert.match(stdout, /^data to +Test GPUs, which has earned nothing yet$/m);
+    assert.match(stdout, new RegExp(`^its node +${nodes.trusted}$`, "m"));
+    assert.match(stdout, new RegExp(`dekuper run \\S+ --only ${nodes.trusted}`));
+  });
+
+  it("names an address that is no node, and refuses a name in place of one", async () => {
+    const [file, unknown] = [await market.task("unknown", "true"), `0x${"11".repeat(20)}`];
+    assert.deepEqual(await plan(file, "--only", unknown), [
+      `${unknown} is no node of this market, or has retired`,
+    ]);
+    const named = await market.run(["plan", await market.task("named", "true", { only: ["Test GPUs"] })]);
+    assert.match(named.stderr, /only.+expected a node's address/s);
+  });
+
+  it("leaves out all nodes that a closed market does not list", async () => {
+    const network = JSON.parse(await readFile(join(market.stateDir, "network.json"), "utf8"));
+    const closed = await market.write(
+      "closed.json",
+      JSON.stringify({ ...network, providers: [nodes.trusted] }),
+    );
+    const args = [await market.task("closed", "true"), "--network", closed];
+    assert.deepEqual(await plan(...args), ["Test GPUs"]);
+    assert.deepEqual(await plan(...args, "--only", nodes.stranger), [
+      "Stranger is not among this market's providers",
+    ]);
+  });
+
+  it("holds for the replacement of a lost provider, also in the background", async () => {
+    const file = await market.task("lost", "true", { budget: 1 });
+    const args = [
+      "run",
+      file,
+      "--to",
+      join(market.stateDir, "lost"),
+      "--only",
+      nodes.broken,
+      "--only",
+      nodes.trusted,
+    ];
+    const { log } = (await market.run([...args, "--detach", "--json"])).json<{ log: string }>();
+    const paid = async () => /^paid .+/m.exec(await readFile(log, "utf8"))?.[0];
+    await until(async () => (await paid()) !== undefined);
+    assert.match((await paid()) ?? "", /to Test GPUs$/);
+  });
+});
