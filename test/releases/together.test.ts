@@ -157,7 +157,7 @@ for (const release of releases)
         const task = { ...plain, spec: { ...plain.spec, needs: ["of-a-later-release"] } };
         const { offers, declined } = await until("the answers of both nodes", async () => {
           const found = await findOffers({ market: chain, links, task });
-          return found.declined.every(({ isForNow }) => !isForNow) && found;
+          return found.declined.some(({ isForNow }) => isForNow) ? undefined : found;
         });
         assert.deepEqual(offers, []);
         assert.equal(declined.length, 2);

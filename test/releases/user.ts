@@ -11,8 +11,8 @@ import { until } from "../lib/until.ts";
 import { keysOf } from "./snapshots.ts";
 import type { Version } from "./version.ts";
 
-/** The value of `TOKEN` in every user's shell. */
 const TRIES = 3;
+/** The value of `TOKEN` in every user's shell. */
 export const SECRET = "hf_wJx41QmZpL0aTe7RkVb93s";
 
 /** A person who types commands in a project folder. */
