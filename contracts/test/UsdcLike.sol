@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
+// ERC-2612 has chosen the name DOMAIN_SEPARATOR.
+// solhint-disable func-name-mixedcase
+
 import {ERC20} from "@openzeppelin/contracts/token/ERC20/ERC20.sol";
 import {MessageHashUtils} from "@openzeppelin/contracts/utils/cryptography/MessageHashUtils.sol";
 import {SignatureChecker} from "@openzeppelin/contracts/utils/cryptography/SignatureChecker.sol";
@@ -48,7 +51,6 @@ contract UsdcLike is ERC20, Nonces {
 
     /// @notice Returns the hash of the signatures' domain.
     /// @return The hash by EIP-712.
-    // solhint-disable-next-line func-name-mixedcase
     function DOMAIN_SEPARATOR() public view returns (bytes32) {
         (bytes32 nameHash, bytes32 versionHash) = (keccak256(bytes(name())), keccak256(bytes(version())));
         return keccak256(abi.encode(DOMAIN_TYPEHASH, nameHash, versionHash, block.chainid, address(this)));

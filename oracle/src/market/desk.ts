@@ -71,8 +71,8 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
   }
 
   /** Makes an offer. Does not ask the image's registry, because strangers could make this node send requests to others. */
-  async offer({ envelope }: RequestOf<"offer">, caller: Caller): Promise<AnswerOf<"offer">> {
-    const judged = await this.judge(envelope, caller);
+  async offer({ envelope }: RequestOf<"offer">): Promise<AnswerOf<"offer">> {
+    const judged = await this.judge(envelope);
     if ("refused" in judged) return this.refuse(judged.refused);
     const image = await this.deps.images.find(envelope.image, this.deps.signal);
     if ("refused" in image) return this.refuse(image.refused);
@@ -95,7 +95,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     const known = journal.find(lease);
     if (known?.steps.has("hired") === true)
       return { isReady: true, doing: "hired", ratePerHour: known.quote?.ratePerHour ?? 0n };
-    const judged = await this.judge(whole(envelope), caller);
+    const judged = await this.judge(whole(envelope), caller.consumer);
     if ("refused" in judged) return this.refuse(judged.refused);
     const { ratePerHour } = judged;
     const terms = planTerms(order, envelope, ratePerHour, await this.freeFor({ ...lease, consumer }));
@@ -126,7 +126,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     if (record === undefined || record.consumer !== caller.consumer || record.steps.has("hired"))
       return this.refuse({ reason: "not-prepared" });
     const { order, envelope } = record;
-    const judged = await this.judge(whole(envelope), caller);
+    const judged = await this.judge(whole(envelope), caller.consumer);
     if ("refused" in judged) return this.refuse(judged.refused);
     const { ratePerHour, room } = judged;
     const refused = planTerms(order, envelope, ratePerHour, await this.freeFor(record));
@@ -145,9 +145,9 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
       : this.refuse({ reason: problem });
   }
 
-  private async judge(envelope: Envelope, { consumer }: Caller): Promise<Judged> {
+  /** `consumer` is missing for offers, which are anonymous. */
+  private async judge(envelope: Envelope, consumer?: Address): Promise<Judged> {
     const { capacity, consumers, settings, links, problem, signal } = this.deps;
-    // A client may ask for an offer before it says whose it is. It cannot prepare an order so.
     if (consumer !== undefined && consumers?.includes(consumer) === false)
       return { refused: { reason: "not-served" } };
     this.requireFeatures(envelope);

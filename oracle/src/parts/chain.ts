@@ -1,8 +1,8 @@
 import { checkNetwork } from "../chain/checks.ts";
-import { watchGas } from "../chain/gas-reserve.ts";
 import { ChainReader } from "../chain/reader.ts";
 import { TransactionQueue } from "../chain/transactions.ts";
 import { NodeDirectory } from "../market/directory.ts";
+import { watchGas } from "../market/gas-reserve.ts";
 import { untilReachable } from "../service/start.ts";
 import type { Base, Chain } from "./parts.ts";
 

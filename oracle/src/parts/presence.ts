@@ -40,7 +40,7 @@ export async function openPeer(
   life.onStop(() => parts.stop());
   const sessions = new WorkerSessions(driver, runs);
   const answers: Answers = {
-    offer: (request, caller) => desk.offer(request, caller),
+    offer: (request) => desk.offer(request),
     prepare: (request, caller) => desk.prepare(request, caller),
     quote: (request, caller) => desk.quote(request, caller),
     start: (request, caller) => runs.start(request, caller),

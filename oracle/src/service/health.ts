@@ -1,9 +1,11 @@
 import { isDekuperError } from "@dekuper/protocol";
 import type { Clock } from "../chain/clock.ts";
-import type { GasProblem } from "../chain/gas-reserve.ts";
 
 /** Time after which a full disk is tried again, in milliseconds. */
 const DISK_RETRY_MS = 10_000;
+
+/** Why a node could not pay for its transactions. */
+export type GasProblem = "no-gas" | "gas-too-dear";
 
 /** The health of the node. The leases' loop updates it, and every part can read it. */
 export class Health {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { broadcast } from "../../src/chain/broadcast.ts";
-import { gasProblemOf } from "../../src/chain/gas-reserve.ts";
 import { HireWatch } from "../../src/chain/hires.ts";
+import { gasProblemOf } from "../../src/market/gas-reserve.ts";
 import { aDeployment, readerOf } from "./builders.ts";
 import { FakeChain } from "./fake-chain.ts";
 import { RpcFault } from "./rpc-server.ts";

@@ -95,7 +95,12 @@ describe("the doctor", { concurrency: true }, () => {
     const agentImage = `localhost/missing@sha256:${"cd".repeat(32)}`;
     // The doctor tells how far the pod came in the time that it was given, and a busy machine needs more.
     for (let seconds = 5; ; seconds *= 3) {
-      const report = await runDoctor({ kubeconfig: oracleAccount, agentImage, ...patience, startSeconds: seconds });
+      const report = await runDoctor({
+        kubeconfig: oracleAccount,
+        agentImage,
+        ...patience,
+        startSeconds: seconds,
+      });
       assert.equal(report.isolation, "container");
       const said = failures(report).join("\n");
       if (/ErrImagePull|ImagePullBackOff/.test(said)) return;

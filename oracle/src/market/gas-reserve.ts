@@ -1,11 +1,9 @@
 import { type Address, formatEther } from "viem";
+import type { Clock } from "../chain/clock.ts";
+import { suggestedTip } from "../chain/fees.ts";
+import type { ChainReader } from "../chain/reader.ts";
+import type { GasProblem } from "../service/health.ts";
 import type { OracleLog } from "../service/log.ts";
-import type { Clock } from "./clock.ts";
-import { suggestedTip } from "./fees.ts";
-import type { ChainReader } from "./reader.ts";
-
-/** Why a node could not pay for its transactions: reasons that `refusalWords` knows. */
-export type GasProblem = "no-gas" | "gas-too-dear";
 
 export interface GasFacts {
   /** The operator's coin, in wei. */
