@@ -4,9 +4,9 @@ import { type Entry, REPEATED } from "./run.ts";
 /** Options for a script instead of a task file. */
 const gpu = ["--gpu <gpus>", "for a script: which GPUs it needs, such as H100 or 8x H100"] as const;
 const providers = [
-  ["--only <node>", "hire only this node, by its address", REPEATED],
-  ["--never <node>", "never hire this node", REPEATED],
-  ["--region <name>", "hire only nodes that name this region", REPEATED],
+  ["--only <node>", "hire only this node, by its address; can be repeated", REPEATED],
+  ["--never <node>", "never hire this node; can be repeated", REPEATED],
+  ["--region <name>", "hire only nodes that name this region; can be repeated", REPEATED],
 ] as const;
 const resume = ["--resume", "go on from what this project's last run of this name has saved"] as const;
 const to = ["--to <folder>", "where the result goes (default: ./NAME-ID)"] as const;

@@ -52,6 +52,25 @@ describe("the choice of providers", () => {
     assert.match(stdout, new RegExp(`dekuper run \\S+ --only ${nodes.trusted}`));
   });
 
+  it("shows the addresses of the providers that would step in", async () => {
+    const { stdout } = await market.run(["plan", await market.task("others", "true")]);
+    assert.match(stdout, new RegExp(`^or else +${nodes.broken} Broken\\n +${nodes.trusted} Test GPUs$`, "m"));
+  });
+
+  it("holds for --resume, even if the run has saved nothing", async () => {
+    const file = await market.task("again", "true");
+    const ran = await market.run([
+      "run",
+      file,
+      "--only",
+      nodes.trusted,
+      "--to",
+      join(market.stateDir, "again"),
+    ]);
+    assert.equal(ran.code, 0, ran.stderr);
+    assert.deepEqual(await plan(file, "--resume"), ["Test GPUs"]);
+  });
+
   it("names an address that is no node, and refuses a name in place of one", async () => {
     const [file, unknown] = [await market.task("unknown", "true"), `0x${"11".repeat(20)}`];
     assert.deepEqual(await plan(file, "--only", unknown), [

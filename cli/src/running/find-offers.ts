@@ -109,17 +109,19 @@ export function problemOf(found: Priced): DekuperError | undefined {
         },
       );
     const message =
-      declined.length === 0
-        ? "There is no provider on the market now."
-        : declined.length === 1
-          ? "The only provider on the market cannot run this task."
-          : `None of the ${declined.length} providers can run this task.`;
+      found.task.choice !== undefined && declined.length > 0
+        ? "No provider that you allow can run this task."
+        : declined.length === 0
+          ? "There is no provider on the market now."
+          : declined.length === 1
+            ? "The only provider on the market cannot run this task."
+            : `None of the ${declined.length} providers can run this task.`;
     return new DekuperError("NO_NODE_FITS", message, {
       details: { declined: declined.length },
       hint: declined.some(({ isForNow }) => isForNow)
         ? "`dekuper run --wait FILE` starts it as soon as a provider is free."
         : found.task.choice !== undefined
-          ? "Lower the task's requirements, or change its `only`, `never` or `region`."
+          ? "Change only, never or region, in the flags or the task file, or lower the task's requirements."
           : found.task.budget === undefined && found.task.rateCap === undefined
             ? "Lower the task's requirements, or wait for other providers."
             : "Lower the task's requirements or its `duration`, or raise its `budget` or `rate`.",

@@ -154,6 +154,9 @@ function printOffers(out: Terminal, found: Offers, more: readonly (readonly [str
         ] as const,
         ["its node", node] as const,
       ]),
+      ...offers
+        .slice(found.hires, SHOWN)
+        .map(({ provider, node }, at) => [at === 0 ? "or else" : "", `${node} ${provider}`] as const),
       [
         "cost",
         `${out.bold(formatCost(atMost, token))} at most, with ${saving} to save the result; you pay by the second`,

@@ -1,5 +1,6 @@
 import type { ProviderChoice } from "@dekuper/client";
-import { readAddress } from "../arguments.ts";
+import { DekuperError } from "@dekuper/protocol";
+import { type Address, getAddress, isAddress } from "viem";
 import { quoted } from "../invocation.ts";
 
 /** The flags of `run` and `plan` that choose providers. Each can be repeated. */
@@ -11,9 +12,16 @@ export interface ProviderFlags {
 
 /** Throws `USAGE` for a node that is no address. */
 export function choiceOfFlags({ only, never, region }: ProviderFlags): ProviderChoice {
-  const addresses = (flag: string, texts?: readonly string[]) =>
-    texts?.map((text) => readAddress(text, flag));
+  const addresses = (flag: string, texts?: readonly string[]) => texts?.map((text) => readNode(text, flag));
   return { only: addresses("--only", only), never: addresses("--never", never), region };
+}
+
+function readNode(text: string, flag: string): Address {
+  if (isAddress(text, { strict: false })) return getAddress(text);
+  throw new DekuperError("USAGE", `${flag}: got ${JSON.stringify(text)}, expected a node's address.`, {
+    details: { got: text },
+    hint: "`dekuper plan` without this flag shows the addresses. Repeat the flag for several nodes.",
+  });
 }
 
 /** Returns the flags as a user types them. */

@@ -9,6 +9,7 @@ import {
   type RunRef,
   resumeTask,
   type SavedWork,
+  withChoice,
 } from "@dekuper/client";
 import { readOutputCopy } from "@dekuper/client/node";
 import type { RunStatus, TaskFile } from "@dekuper/protocol";
@@ -27,7 +28,7 @@ export async function resumedTask(
   from: { readonly path: string; readonly file?: TaskFile | undefined; readonly earlier: RunRef | undefined },
 ): Promise<{ readonly task: PreparedTask & Restoring; readonly resume: ResumeFacts }> {
   const { path, file, earlier } = from;
-  const { market, links, key } = await context.session();
+  const { market, links, key, runs } = await context.session();
   context.progress.step("looking for saved files");
   const saved = earlier && (await savedBy(context, earlier));
   if (earlier === undefined || saved === undefined) {
@@ -36,7 +37,9 @@ export async function resumedTask(
         ? "This project has no earlier run of this name."
         : `Run ${idOf(earlier.taskId)} saved nothing, or neither its provider nor this machine has it any more.`;
     const resume = { from: null, checkpointFiles: 0, files: 0, bytes: 0, changedInputs: [], notes: [why] };
-    return { task: await readTask(context, path, { file }), resume };
+    const task = await readTask(context, path, { file });
+    const record = earlier && (await runs.load(earlier.taskId));
+    return { task: { ...task, choice: withChoice(record?.choice, task.choice) }, resume };
   }
   const fresh = await readTask(context, path, { file, salt: saved.salt });
   const { signal } = context;

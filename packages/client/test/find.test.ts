@@ -79,7 +79,7 @@ describe("findOffers", () => {
     deepEqual(asked, [0, 2]);
     deepEqual(
       declined.map(({ words }) => words),
-      ["is in Denver, US, not in DE or Paris", "is in no named region, not in DE or Paris"],
+      ['has the region "Denver, US", not DE or Paris', "has no region, not DE or Paris"],
     );
   });
 

@@ -55,7 +55,7 @@ function objectionTo(
   if (isIn(network?.providers) === false) return "is not among this market's providers";
   if (isIn(never)) return "is excluded by `never`";
   if (region !== undefined && !region.some((wanted) => isRegion(offer?.region ?? "", wanted)))
-    return `is in ${offer?.region || "no named region"}, not in ${region.join(" or ")}`;
+    return `has ${offer?.region ? `the region "${offer.region}"` : "no region"}, not ${region.join(" or ")}`;
   const isListed = only !== undefined || network?.providers !== undefined;
   if (
     UNCHECKED.includes(isolation) &&

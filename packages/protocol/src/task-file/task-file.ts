@@ -55,7 +55,7 @@ const amount = z
   .refine((value) => AMOUNT.test(`${value}`.trim()), "expected an amount such as 40 USDC")
   .optional();
 
-const NODE = "expected a node's address: 0x and 40 hex digits";
+const NODE = "expected a node's address, as `dekuper plan` shows it: 0x and 40 hex digits";
 const nodes = z
   .array(z.string(NODE).regex(/^0x[0-9a-fA-F]{40}$/, NODE))
   .min(1, NODE)
