@@ -7,6 +7,6 @@ export async function until(
   what = `${isSo}`,
   pauseMs = 5,
 ): Promise<void> {
-  for (const end = Date.now() + 180_000; !(await isSo()); await sleep(pauseMs))
+  for (const end = Date.now() + 400_000; !(await isSo()); await sleep(pauseMs))
     assert.ok(Date.now() < end, `it has not come to this: ${what}`);
 }

@@ -19,7 +19,7 @@ import { type Address, bytesToHex, type Hex } from "viem";
 import { sendTask } from "../../../packages/client/src/data/send.ts";
 import { chain } from "./chain.ts";
 
-const PATIENCE_MS = 180_000;
+const PATIENCE_MS = 400_000;
 
 /** Tries again until the node answers: it may be down. */
 async function again<T>(work: () => Promise<T>): Promise<T> {

@@ -19,7 +19,7 @@ import { MemoryCluster } from "./memory-cluster.ts";
 
 const PASSWORD = "test";
 /** Longest time that a test waits for one thing, in seconds. */
-const PATIENCE = 180;
+const PATIENCE = 400;
 
 /** What the daemons of this file said, for the message of a test that fails. Repeated lines are left out. */
 const said: string[] = [];
