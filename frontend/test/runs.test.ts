@@ -196,20 +196,20 @@ describe("runs in a browser, against a node's real peer", () => {
     const stateDir = scratchFolder({
       "network.json": JSON.stringify(market.network),
       "pair.yaml":
-        "template: batch\ncommand: echo begun; sleep 3600\nproviders: 2\nworkers: 4\nduration: 10m\n",
+        "template: batch\ncommand: echo $((6 * 7)) begun; sleep 3600\nproviders: 2\nworkers: 4\nduration: 10m\n",
     });
     const download = page.waitForEvent("download");
     await page.getByRole("button", { name: "Save key as a file" }).click();
     const env = { DEKUPER_KEY: await (await download).path(), DEKUPER_STATE: stateDir };
     const run = start("dekuper", ["run", `${stateDir}/pair.yaml`, "--to", `${stateDir}/to`], env);
     t.after(() => run.child.kill("SIGKILL"));
-    await run.until(/begun/);
+    t.after(() => page.goto(`${dapp.url}/account`));
+    await run.until(/42 begun/); // the command prints the script too, before it orders
     await page.goto(`${dapp.url}/runs`);
-    await page.getByText("pair").click();
+    await page.getByRole("link", { name: "pair" }).press("Enter"); // a click may miss while the page loads
     await page.getByText(/MiB\/s, 50 ms round trip$/).waitFor();
     await page.getByText(/^Last exchange .* ago$/).waitFor();
     await looksRight(page, "map");
-    await openPage(page, dapp.url, "Account");
   });
 
   it("gives the same key at the second sign-in, with the same runs", async () => {
