@@ -10,7 +10,7 @@ const compiler = {
   settings: {
     // Transient storage (the reentrancy guard) needs cancun. Rollups support later versions late.
     evmVersion: "cancun",
-    optimizer: { enabled: true, runs: 200 },
+    optimizer: { enabled: true, runs: 10_000 },
   },
 };
 

@@ -11,6 +11,7 @@ export async function measureGas(): Promise<Report> {
   const rows = [
     ...Object.entries(figures.steps).map(([call, gas]) => [`\`${call}\``, gas] as const),
     ["a life with one claim", figures.life] as const,
+    ["more, once, if its claims name checkpoints", figures.checkpoint] as const,
   ];
   const table = markdownTable(
     ["", "gas"],

@@ -8,7 +8,7 @@ import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
 /// @dev The task registry deploys this contract and is the only one that may record pay. What a node offers is its own
 /// word: clients read it, no contract does.
 contract NodeRegistry {
-    /// @param owner Receives the node's pay and may retire it. It never changes.
+    /// @param owner Receives the node's pay and may retire it. Only its own successor can take its place.
     /// @param isRetired True once the owner has retired the node. It never becomes false again.
     /// @param seenAt Unix time of the node's last announcement.
     /// @param paid Total pay of all its leases, in token base units, fees included.
@@ -33,13 +33,17 @@ contract NodeRegistry {
     }
 
     /// @notice Longest offer, in bytes.
-    uint256 public constant MAX_OFFER = 1024;
+    uint256 public constant MAX_OFFER = 2048;
 
     /// @notice The task registry that pays the nodes.
     address public immutable taskRegistry;
 
     mapping(address node => Node) private _nodes;
     address[] private _list;
+    /// @notice The account that may take over a node from its owner at any time; zero if nobody may.
+    mapping(address node => address) public successorOf;
+    /// @notice Whether an account has owned a node before its current owner.
+    mapping(address node => mapping(address account => bool)) public hasOwned;
 
     /// @notice Emitted once for each node.
     /// @param node The node's chain address.
@@ -53,6 +57,14 @@ contract NodeRegistry {
     /// @notice Emitted when the owner retires a node.
     /// @param node The node's chain address.
     event NodeRetired(address indexed node);
+    /// @notice Emitted when an owner names a successor.
+    /// @param node The node's chain address.
+    /// @param successor May take over; zero if nobody may.
+    event SuccessorNamed(address indexed node, address indexed successor);
+    /// @notice Emitted when the successor takes over.
+    /// @param node The node's chain address.
+    /// @param owner Receives the node's pay from now on.
+    event OwnerChanged(address indexed node, address indexed owner);
 
     /// @notice The node has registered before.
     /// @param node The node's chain address.
@@ -61,6 +73,10 @@ contract NodeRegistry {
     /// @param node The node's chain address.
     /// @param caller The address that called.
     error NotOwner(address node, address caller);
+    /// @notice The node's owner has not named the caller.
+    /// @param node The node's chain address.
+    /// @param caller The address that called.
+    error NotSuccessor(address node, address caller);
     /// @notice Only the task registry may call this function.
     /// @param caller The address that called.
     error NotTaskRegistry(address caller);
@@ -117,6 +133,25 @@ contract NodeRegistry {
         emit NodeRetired(node);
     }
 
+    /// @notice Names who may own a node in the caller's place. Nothing changes until that account takes over.
+    /// @param node The node's chain address. The caller must be its owner.
+    /// @param successor The account; zero takes an earlier naming back.
+    function nameSuccessor(address node, address successor) external {
+        if (msg.sender != _nodes[node].owner) revert NotOwner(node, msg.sender);
+        successorOf[node] = successor;
+        emit SuccessorNamed(node, successor);
+    }
+
+    /// @notice Makes the named successor a node's owner. It gets all further pay, also that of leases that run.
+    /// @param node The node's chain address.
+    function takeOver(address node) external {
+        if (msg.sender != successorOf[node]) revert NotSuccessor(node, msg.sender);
+        delete successorOf[node];
+        hasOwned[node][_nodes[node].owner] = true;
+        _nodes[node].owner = msg.sender;
+        emit OwnerChanged(node, msg.sender);
+    }
+
     /// @notice Adds to a node's total pay. Only the task registry may call this.
     /// @param node The node's chain address.
     /// @param amount The pay, in token base units.
@@ -132,6 +167,13 @@ contract NodeRegistry {
         Node storage found = _find(node);
         if (found.isRetired) revert UnknownNode(node);
         return found.owner;
+    }
+
+    /// @notice Returns a node's owner, also if the node is retired.
+    /// @param node The node's chain address.
+    /// @return The owner; zero for an unknown node.
+    function ownerOf(address node) external view returns (address) {
+        return _nodes[node].owner;
     }
 
     /// @notice Reads nodes in full.

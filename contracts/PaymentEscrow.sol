@@ -4,6 +4,7 @@ pragma solidity 0.8.37;
 import {IERC20Metadata} from "@openzeppelin/contracts/token/ERC20/extensions/IERC20Metadata.sol";
 import {IERC20Permit} from "@openzeppelin/contracts/token/ERC20/extensions/IERC20Permit.sol";
 import {SafeERC20} from "@openzeppelin/contracts/token/ERC20/utils/SafeERC20.sol";
+import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
 import {ReentrancyGuardTransient} from "@openzeppelin/contracts/utils/ReentrancyGuardTransient.sol";
 
 /// @title Payment escrow
@@ -14,6 +15,11 @@ import {ReentrancyGuardTransient} from "@openzeppelin/contracts/utils/Reentrancy
 contract PaymentEscrow is ReentrancyGuardTransient {
     using SafeERC20 for IERC20Metadata;
 
+    struct Account {
+        uint216 balance;
+        uint40 openedAt;
+    }
+
     /// @notice Decimals that the token must have: clients and nodes reckon rates with them.
     uint8 public constant DECIMALS = 6;
 
@@ -22,8 +28,7 @@ contract PaymentEscrow is ReentrancyGuardTransient {
     /// @notice The task registry, which alone may move money between accounts.
     address public immutable taskRegistry;
 
-    /// @notice Free money of each account, in token base units.
-    mapping(address account => uint256) public balanceOf;
+    mapping(address account => Account) private _accounts;
 
     /// @notice Emitted when money arrives.
     /// @param account The account that was credited.
@@ -36,6 +41,8 @@ contract PaymentEscrow is ReentrancyGuardTransient {
     /// @param amount Token base units.
     event Withdrawn(address indexed account, address indexed to, uint256 amount);
 
+    /// @notice The deposit is for the zero address, from which nobody could withdraw it.
+    error AccountMissing();
     /// @notice The account is a contract that does not accept the coin for gas.
     /// @param account The account to credit.
     error CoinRefused(address account);
@@ -105,15 +112,30 @@ contract PaymentEscrow is ReentrancyGuardTransient {
         if (msg.sender != taskRegistry) revert NotTaskRegistry(msg.sender);
         if (from == to) revert ReservedAccount(to);
         _take(from, amount);
-        balanceOf[to] += amount;
+        _give(to, amount);
+    }
+
+    /// @notice Returns an account's free money.
+    /// @param account The account.
+    /// @return Token base units.
+    function balanceOf(address account) external view returns (uint256) {
+        return _accounts[account].balance;
+    }
+
+    /// @notice Tells when an account was first credited. Its statement needs no earlier logs.
+    /// @param account The account.
+    /// @return Unix time; zero if it never was.
+    function openedAt(address account) external view returns (uint256) {
+        return _accounts[account].openedAt;
     }
 
     function _deposit(address account, uint256 amount) private nonReentrant {
+        if (account == address(0)) revert AccountMissing();
         if (account == taskRegistry) revert ReservedAccount(account);
         uint256 before = token.balanceOf(address(this));
         token.safeTransferFrom(msg.sender, address(this), amount);
         uint256 received = token.balanceOf(address(this)) - before;
-        balanceOf[account] += received;
+        _give(account, received);
         emit Deposited(account, msg.sender, received);
         if (msg.value == 0) return;
         // solhint-disable-next-line avoid-low-level-calls
@@ -121,11 +143,18 @@ contract PaymentEscrow is ReentrancyGuardTransient {
         if (!isSent) revert CoinRefused(account);
     }
 
+    function _give(address account, uint256 amount) private {
+        Account storage found = _accounts[account];
+        found.balance += SafeCast.toUint216(amount);
+        // slither-disable-next-line incorrect-equality
+        if (found.openedAt == 0) found.openedAt = uint40(block.timestamp);
+    }
+
     function _take(address account, uint256 amount) private {
-        uint256 balance = balanceOf[account];
+        uint256 balance = _accounts[account].balance;
         if (balance < amount) revert InsufficientBalance(account, balance, amount);
         unchecked {
-            balanceOf[account] = balance - amount;
+            _accounts[account].balance = uint216(balance - amount);
         }
     }
 }

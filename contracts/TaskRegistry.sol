@@ -7,26 +7,17 @@ import {EIP712} from "@openzeppelin/contracts/utils/cryptography/EIP712.sol";
 import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
 import {Multicall} from "@openzeppelin/contracts/utils/Multicall.sol";
 import {NoncesKeyed} from "@openzeppelin/contracts/utils/NoncesKeyed.sol";
+import {MarketFee} from "./MarketFee.sol";
 import {NodeRegistry} from "./NodeRegistry.sol";
 import {PaymentEscrow} from "./PaymentEscrow.sol";
+import {TaskBook} from "./TaskBook.sol";
 
 /// @title Task registry
 /// @notice Rents nodes by the second. The clock of a lease starts with the order, the node's claims pay for time that has
 /// passed, and the consumer can stop the clock at any second.
-/// @dev Invariant: each lease holds `_worth(ratePerHour, paidUntil, fundedUntil)` of the registry's own account in the
-/// escrow, to the base unit. No account can change the rules of a deployment.
-contract TaskRegistry is EIP712, Multicall, NoncesKeyed {
-    /// @param specDigest Salted digest of the task's spec. The salt makes each order unique.
-    /// @param label The run's name, hidden with a key of the consumer's. The contract does not read it.
-    /// @param duration Longest time that the leases can last, in seconds.
-    /// @param prepaid Time that each lease keeps paid ahead, in seconds.
-    struct Order {
-        bytes32 specDigest;
-        bytes32 label;
-        uint32 duration;
-        uint32 prepaid;
-    }
-
+/// @dev Invariant: each lease that is not over holds `_worth(ratePerHour, paidUntil, fundedUntil)` of the registry's own
+/// account in the escrow, to the base unit. No account can change the rules of a deployment.
+contract TaskRegistry is EIP712, MarketFee, Multicall, NoncesKeyed, TaskBook {
     /// @param ratePerHour Price of the whole lease, in token base units per hour.
     /// @param expiry Unix time until which the quote is good.
     /// @param nonce One of the node's slots (upper 192 bits) and the slot's next number (lower 64 bits).
@@ -40,13 +31,15 @@ contract TaskRegistry is EIP712, Multicall, NoncesKeyed {
         bytes32 vs;
     }
 
-    /// @param consumer Created the task and pays for it.
-    /// @param startedAt Unix time of the order.
-    /// @param prepaid Time that each lease keeps paid ahead, in seconds.
-    struct Task {
-        address consumer;
-        uint32 startedAt;
-        uint32 prepaid;
+    /// @param endsAt Unix time at which the lease is to end at the latest.
+    /// @param expiry Unix time until which the node's signature is good.
+    /// @param r First half of the node's signature.
+    /// @param vs Second half of the signature, with the recovery bit (ERC-2098).
+    struct Extension {
+        uint32 endsAt;
+        uint32 expiry;
+        bytes32 r;
+        bytes32 vs;
     }
 
     /// @param node The hired node; zero once the lease is over.
@@ -64,29 +57,24 @@ contract TaskRegistry is EIP712, Multicall, NoncesKeyed {
         uint96 ratePerHour;
     }
 
+    /// @notice Number of this source. The contracts of release 0.1.0 are revision 1, and lack this function.
+    uint256 public constant REVISION = 2;
     /// @notice Most leases of one task.
     uint256 public constant MAX_LEASES = 64;
     /// @notice Shortest time that is paid, in seconds, if the consumer stops a lease or the node delivers a result.
     uint256 public constant MIN_TIME = 1 minutes;
     /// @notice Time that a node has to claim its pay once no more money is locked for it, in seconds.
     uint256 public constant CLAIM_TIME = 1 days;
-    /// @notice Highest fee, in hundredths of a percent.
-    uint256 public constant MAX_FEE_BPS = 500;
 
     bytes32 private constant QUOTE_TYPEHASH =
         keccak256("Quote(bytes32 taskId,uint256 index,uint96 ratePerHour,uint32 expiry,uint256 nonce)");
+    bytes32 private constant EXTENSION_TYPEHASH =
+        keccak256("Extension(bytes32 taskId,uint256 index,uint32 endsAt,uint32 expiry)");
 
     /// @notice Lists the nodes that can be hired.
     NodeRegistry public immutable nodes;
     /// @notice Holds the money.
     PaymentEscrow public immutable escrow;
-    /// @notice Receives the fee.
-    address public immutable feeRecipient;
-    /// @notice Share of each payment that goes to the fee recipient, in hundredths of a percent.
-    uint256 public immutable feeBps;
-
-    mapping(bytes32 taskId => Task) private _tasks;
-    mapping(bytes32 taskId => mapping(uint256 index => Lease)) private _leases;
 
     /// @notice Emitted when a consumer orders a task.
     /// @param taskId The task's id.
@@ -130,12 +118,18 @@ contract TaskRegistry is EIP712, Multicall, NoncesKeyed {
     event LeaseClaimed(
         bytes32 indexed taskId, address indexed node, uint256 index, uint256 fundedUntil, bytes32 checkpoint
     );
-    /// @notice Emitted when a node ends its lease.
+    /// @notice Emitted when a lease is over: its node has ended it, or its consumer has ended an abandoned one.
     /// @param taskId The task's id.
     /// @param node The node that left.
     /// @param index The lease's position in the task.
     /// @param result Digest of the signed result statement; zero if the node left without a result.
     event LeaseCompleted(bytes32 indexed taskId, address indexed node, uint256 index, bytes32 result);
+    /// @notice Emitted when a lease is made longer.
+    /// @param taskId The task's id.
+    /// @param node The node that agreed.
+    /// @param index The lease's position in the task.
+    /// @param endsAt Unix time at which the lease ends at the latest now.
+    event LeaseExtended(bytes32 indexed taskId, address indexed node, uint256 index, uint256 endsAt);
     /// @notice Emitted when the consumer stops the clock of a lease.
     /// @param taskId The task's id.
     /// @param node The node that is not paid any longer.
@@ -143,17 +137,19 @@ contract TaskRegistry is EIP712, Multicall, NoncesKeyed {
     /// @param endsAt Unix time at which the paid time ends.
     event LeaseStopped(bytes32 indexed taskId, address indexed node, uint256 index, uint256 endsAt);
 
-    /// @notice The deployment has a fee, but no address that receives it.
-    error FeeRecipientMissing();
-    /// @notice The deployment's fee is above the maximum.
-    /// @param feeBps The fee, in hundredths of a percent.
-    /// @param maximum Highest fee, in hundredths of a percent.
-    error FeeTooHigh(uint256 feeBps, uint256 maximum);
+    /// @notice The lease is stopped or over, or its money or its time has run out.
+    /// @param taskId The task's id.
+    /// @param index The lease's position in the task.
+    error LeaseNotRunning(bytes32 taskId, uint256 index);
     /// @notice The caller did not create the task.
     /// @param taskId The task's id.
     /// @param caller The address that called.
     error NotConsumer(bytes32 taskId, address caller);
-    /// @notice The caller is not the lease's node, or the lease is over.
+    /// @notice The extension does not end after the lease.
+    /// @param endsAt Unix time at which the extension ends.
+    /// @param current Unix time at which the lease ends.
+    error NotLonger(uint256 endsAt, uint256 current);
+    /// @notice The caller or signer is not the lease's node, or the lease is over.
     /// @param taskId The task's id.
     /// @param index The lease's position in the task.
     /// @param caller The address that called.
@@ -162,7 +158,7 @@ contract TaskRegistry is EIP712, Multicall, NoncesKeyed {
     /// @param duration Longest time that the leases can last, in seconds.
     /// @param prepaid Time that each lease keeps paid ahead, in seconds.
     error NothingPrepaid(uint256 duration, uint256 prepaid);
-    /// @notice A quote of the order has expired.
+    /// @notice A quote or an extension has expired.
     /// @param index The quote's position in the order.
     /// @param expiry Unix time until which the quote was good.
     error QuoteExpired(uint256 index, uint256 expiry);
@@ -178,10 +174,10 @@ contract TaskRegistry is EIP712, Multicall, NoncesKeyed {
     /// @param token The payment token. It must have 6 decimals.
     /// @param feeRecipient_ Receives the fee.
     /// @param feeBps_ Share of each payment that is the fee, in hundredths of a percent, at most MAX_FEE_BPS.
-    constructor(IERC20Metadata token, address feeRecipient_, uint256 feeBps_) EIP712("Dekuper", "1") {
-        if (feeBps_ > MAX_FEE_BPS) revert FeeTooHigh(feeBps_, MAX_FEE_BPS);
-        if (feeBps_ > 0 && feeRecipient_ == address(0)) revert FeeRecipientMissing();
-        (feeRecipient, feeBps) = (feeRecipient_, feeBps_);
+    constructor(IERC20Metadata token, address feeRecipient_, uint256 feeBps_)
+        EIP712("Dekuper", "1")
+        MarketFee(feeRecipient_, feeBps_)
+    {
         nodes = new NodeRegistry();
         escrow = new PaymentEscrow(token);
     }
@@ -195,22 +191,13 @@ contract TaskRegistry is EIP712, Multicall, NoncesKeyed {
         if (_tasks[taskId].consumer != address(0)) revert TaskExists(taskId);
         if (quotes.length == 0 || quotes.length > MAX_LEASES) revert WrongLeaseCount(quotes.length, MAX_LEASES);
         if (order.duration == 0 || order.prepaid == 0) revert NothingPrepaid(order.duration, order.prepaid);
-        uint32 start = uint32(block.timestamp);
-        _tasks[taskId] = Task(msg.sender, start, order.prepaid);
+        uint32 position = uint32(_orders[msg.sender].length);
+        _tasks[taskId] = TaskRecord(msg.sender, uint32(block.timestamp), order.prepaid, position);
+        _orders[msg.sender].push(order);
         emit TaskCreated(taskId, msg.sender, order);
 
-        uint32 fundedUntil = start + uint32(Math.min(order.prepaid, order.duration));
         uint256 prepaid = 0;
-        for (uint256 i = 0; i < quotes.length; ++i) {
-            Quote calldata quote = quotes[i];
-            if (block.timestamp > quote.expiry) revert QuoteExpired(i, quote.expiry);
-            address node = _signerOf(taskId, i, quote);
-            _useCheckedNonce(node, quote.nonce);
-            address payee = nodes.payeeOf(node);
-            _leases[taskId][i] = Lease(node, start, fundedUntil, start + order.duration, payee, quote.ratePerHour);
-            prepaid += _worth(quote.ratePerHour, start, fundedUntil);
-            emit LeaseStarted(taskId, node, payee, i, quote.ratePerHour);
-        }
+        for (uint256 i = 0; i < quotes.length; ++i) prepaid += _start(taskId, i, order, quotes[i]);
         escrow.move(msg.sender, address(this), prepaid);
     }
 
@@ -220,9 +207,10 @@ contract TaskRegistry is EIP712, Multicall, NoncesKeyed {
     /// @param index The lease's position in the task.
     /// @param checkpoint Digest of the newest checkpoint that another machine holds too, or zero.
     function claim(bytes32 taskId, uint256 index, bytes32 checkpoint) external {
-        Lease storage lease = _leaseOf(taskId, index);
+        LeaseRecord storage lease = _leaseOf(taskId, index);
         uint32 time = uint32(block.timestamp);
         uint32 fundedUntil = lease.fundedUntil;
+        if (checkpoint != 0) lease.checkpoint = checkpoint;
         _pay(lease, taskId, index, Math.min(time, fundedUntil));
         // Time without locked money is unpaid for ever: the next paid second is now.
         (lease.paidUntil, lease.fundedUntil) = (time, uint32(Math.max(time, fundedUntil)));
@@ -238,68 +226,100 @@ contract TaskRegistry is EIP712, Multicall, NoncesKeyed {
     /// @param result Digest of the signed result statement, or zero to leave without a result. A result is paid for at
     /// least MIN_TIME.
     function complete(bytes32 taskId, uint256 index, bytes32 result) external {
-        Lease memory lease = _leaseOf(taskId, index);
-        Task memory task = _tasks[taskId];
-        delete _leases[taskId][index];
+        LeaseRecord storage lease = _leaseOf(taskId, index);
+        TaskRecord storage task = _tasks[taskId];
         uint256 minimum = task.startedAt + MIN_TIME;
         // A lease that ends within its first minute was stopped: the minute is paid, with or without a result.
         bool isPaidToTheSecond = result == 0 && lease.endsAt > minimum;
         uint256 time = isPaidToTheSecond ? block.timestamp : Math.max(block.timestamp, minimum);
         uint256 until = Math.min(time, lease.fundedUntil);
+        uint256 rest = _worth(lease.ratePerHour, until, lease.fundedUntil);
+        (lease.stage, lease.endsAt, lease.result) = (Stage.Over, uint32(until), result);
         _pay(lease, taskId, index, until);
         emit LeaseCompleted(taskId, msg.sender, index, result);
-        escrow.move(address(this), task.consumer, _worth(lease.ratePerHour, until, lease.fundedUntil));
+        escrow.move(address(this), task.consumer, rest);
+    }
+
+    /// @notice Lets a running lease last longer, at the same price, and locks the prepaid time again.
+    /// @param taskId The task's id. The caller must have created the task.
+    /// @param index The lease's position in the task.
+    /// @param extension The new end, which the lease's node has signed.
+    function extend(bytes32 taskId, uint256 index, Extension calldata extension) external {
+        TaskRecord storage task = _ownTask(taskId);
+        LeaseRecord storage lease = _leases[taskId][index];
+        if (lease.stage != Stage.Running || block.timestamp >= lease.fundedUntil) revert LeaseNotRunning(taskId, index);
+        if (block.timestamp > extension.expiry) revert QuoteExpired(index, extension.expiry);
+        // So no signature works twice.
+        if (extension.endsAt <= lease.endsAt) revert NotLonger(extension.endsAt, lease.endsAt);
+        bytes32 hash = keccak256(abi.encode(EXTENSION_TYPEHASH, taskId, index, extension.endsAt, extension.expiry));
+        address signer = ECDSA.recover(_hashTypedDataV4(hash), extension.r, extension.vs);
+        if (signer != lease.node) revert NotNode(taskId, index, signer);
+        // slither-disable-next-line unused-return
+        nodes.payeeOf(signer); // Reverts for a retired node.
+        lease.extended += extension.endsAt - lease.endsAt;
+        lease.endsAt = extension.endsAt;
+        emit LeaseExtended(taskId, signer, index, extension.endsAt);
+        _prepay(lease, task);
     }
 
     /// @notice Stops the clock of some leases and frees the money that is locked beyond now. What a node has earned before
-    /// stays locked for CLAIM_TIME; another call frees it afterwards.
+    /// stays locked for CLAIM_TIME; another call frees it afterwards, and ends the lease.
     /// @param taskId The task's id. The caller must have created the task.
     /// @param indexes The positions of the leases. Those that are over already are left out.
     function stop(bytes32 taskId, uint256[] calldata indexes) external {
-        Task memory task = _tasks[taskId];
-        if (msg.sender != task.consumer) revert NotConsumer(taskId, msg.sender);
-        uint256 time = Math.max(block.timestamp, task.startedAt + MIN_TIME);
+        uint256 time = Math.max(block.timestamp, _ownTask(taskId).startedAt + MIN_TIME);
         uint256 released = 0;
         for (uint256 i = 0; i < indexes.length; ++i) {
-            Lease storage lease = _leases[taskId][indexes[i]];
-            if (lease.node == address(0)) continue;
+            LeaseRecord storage lease = _leases[taskId][indexes[i]];
+            if (lease.stage == Stage.Over) continue;
             uint256 fundedUntil = lease.fundedUntil;
             bool isAbandoned = block.timestamp > fundedUntil + CLAIM_TIME;
             uint256 endsAt = isAbandoned ? lease.paidUntil : Math.min(time, fundedUntil);
             released += _worth(lease.ratePerHour, endsAt, fundedUntil);
             (lease.fundedUntil, lease.endsAt) = (uint32(endsAt), uint32(endsAt));
+            lease.stage = isAbandoned ? Stage.Over : Stage.Stopped;
             emit LeaseStopped(taskId, lease.node, indexes[i], endsAt);
+            if (isAbandoned) emit LeaseCompleted(taskId, lease.node, indexes[i], 0);
         }
         escrow.move(address(this), msg.sender, released);
-    }
-
-    /// @notice Reads a task.
-    /// @param taskId The task's id.
-    /// @return The task. Its consumer is zero if there is no such task.
-    function tasks(bytes32 taskId) external view returns (Task memory) {
-        return _tasks[taskId];
     }
 
     /// @notice Reads a lease.
     /// @param taskId The task's id.
     /// @param index The lease's position in the task.
-    /// @return The lease. Its node is zero if the lease is over, or never was.
-    function leases(bytes32 taskId, uint256 index) external view returns (Lease memory) {
-        return _leases[taskId][index];
+    /// @return found The lease. Its node is zero if the lease is over, or never was.
+    function leases(bytes32 taskId, uint256 index) external view returns (Lease memory found) {
+        LeaseRecord storage lease = _leases[taskId][index];
+        if (lease.stage == Stage.Over) return found;
+        address payee = nodes.ownerOf(lease.node);
+        return Lease(lease.node, lease.paidUntil, lease.fundedUntil, lease.endsAt, payee, lease.ratePerHour);
     }
 
-    /// @notice Computes a task's id before the order is sent.
-    /// @param consumer Sends the order.
-    /// @param order The order.
-    /// @return The id, which no other order of this or another deployment has.
-    function taskIdOf(address consumer, Order calldata order) public view returns (bytes32) {
-        return keccak256(abi.encode(block.chainid, address(this), consumer, order));
+    /// @dev Starts a lease, and returns the money to lock for it.
+    function _start(bytes32 taskId, uint256 index, Order calldata order, Quote calldata quote)
+        private
+        returns (uint256)
+    {
+        if (block.timestamp > quote.expiry) revert QuoteExpired(index, quote.expiry);
+        address node = _signerOf(taskId, index, quote);
+        _useCheckedNonce(node, quote.nonce);
+        LeaseRecord storage lease = _leases[taskId][index];
+        uint32 start = uint32(block.timestamp);
+        lease.node = node;
+        lease.paidUntil = start;
+        lease.fundedUntil = start + uint32(Math.min(order.prepaid, order.duration));
+        lease.endsAt = start + order.duration;
+        (lease.ratePerHour, lease.stage) = (quote.ratePerHour, Stage.Running);
+        emit LeaseStarted(taskId, node, nodes.payeeOf(node), index, quote.ratePerHour);
+        return _worth(quote.ratePerHour, start, lease.fundedUntil);
     }
 
-    /// @dev Pays for the time from `lease.paidUntil` to `until`. The caller moves `paidUntil` on.
-    function _pay(Lease memory lease, bytes32 taskId, uint256 index, uint256 until) private {
-        (uint256 from, address payee) = (lease.paidUntil, lease.payee);
+    /// @dev Pays for the time from `lease.paidUntil` to `until`, and moves `paidUntil` there.
+    function _pay(LeaseRecord storage lease, bytes32 taskId, uint256 index, uint256 until) private {
+        (uint256 from, address payee) = (lease.paidUntil, nodes.ownerOf(msg.sender));
         uint256 amount = _worth(lease.ratePerHour, from, until);
+        lease.paid += uint120(amount);
+        lease.paidUntil = uint32(until);
         uint256 fee = (amount * feeBps) / 10_000;
         emit LeasePaid(taskId, msg.sender, payee, index, from, until, amount, fee);
         nodes.recordPay(msg.sender, amount);
@@ -308,20 +328,25 @@ contract TaskRegistry is EIP712, Multicall, NoncesKeyed {
     }
 
     /// @dev Locks the prepaid time from now on, as far as the consumer's free balance goes.
-    function _prepay(Lease storage lease, Task storage task) private {
+    function _prepay(LeaseRecord storage lease, TaskRecord storage task) private {
         uint256 from = lease.fundedUntil;
         uint256 to = Math.min(block.timestamp + task.prepaid, lease.endsAt);
         if (to <= from) return;
         uint256 free = escrow.balanceOf(task.consumer);
         if (_worth(lease.ratePerHour, from, to) > free) to = from + (free * 1 hours) / lease.ratePerHour;
         if (to <= block.timestamp) lease.endsAt = uint32(to);
-        escrow.move(task.consumer, address(this), _worth(lease.ratePerHour, from, to));
         lease.fundedUntil = uint32(to);
+        escrow.move(task.consumer, address(this), _worth(lease.ratePerHour, from, to));
     }
 
-    function _leaseOf(bytes32 taskId, uint256 index) private view returns (Lease storage lease) {
+    function _leaseOf(bytes32 taskId, uint256 index) private view returns (LeaseRecord storage lease) {
         lease = _leases[taskId][index];
-        if (msg.sender != lease.node) revert NotNode(taskId, index, msg.sender);
+        if (msg.sender != lease.node || lease.stage == Stage.Over) revert NotNode(taskId, index, msg.sender);
+    }
+
+    function _ownTask(bytes32 taskId) private view returns (TaskRecord storage task) {
+        task = _tasks[taskId];
+        if (msg.sender != task.consumer) revert NotConsumer(taskId, msg.sender);
     }
 
     function _signerOf(bytes32 taskId, uint256 index, Quote calldata quote) private view returns (address) {

@@ -26,9 +26,9 @@ interface SyntaxNode {
   readonly [field: string]: unknown;
 }
 
-const files = ["contracts/NodeRegistry.sol", "contracts/PaymentEscrow.sol", "contracts/TaskRegistry.sol"];
+const files = globSync("contracts/*.sol", { cwd: root }).sort();
 /** These tests measure the optimized code, or do not deploy what is in memory. */
-const unfitTests = /(gas|deploy)\.test\.ts$|block\.number/;
+const unfitTests = /(gas|deploy|released)\.test\.ts$|block\.number/;
 const sources = readSources(files);
 
 const operators: Readonly<Record<string, readonly string[]>> = {

@@ -16,6 +16,7 @@ const answered = {
   "calls-loop": "An order calls the node registry once for each of its nodes, at most 64 times.",
   "reentrancy-events":
     "The events follow calls to our own contracts, and deposits hold the reentrancy guard.",
+  "reentrancy-no-eth": "A claim pays and then prepays. It calls only our own contracts, which call nobody.",
   "low-level-calls": "Only such a call can pass coin on to any account.",
 };
 

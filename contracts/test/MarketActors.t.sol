@@ -4,6 +4,7 @@ pragma solidity 0.8.37;
 import {MessageHashUtils} from "@openzeppelin/contracts/utils/cryptography/MessageHashUtils.sol";
 import {NodeRegistry} from "../NodeRegistry.sol";
 import {PaymentEscrow} from "../PaymentEscrow.sol";
+import {TaskBook} from "../TaskBook.sol";
 import {TaskRegistry} from "../TaskRegistry.sol";
 import {Cheats} from "./Cheats.t.sol";
 import {DemoDollar} from "./DemoDollar.sol";
@@ -23,6 +24,8 @@ contract MarketActors is Cheats {
     address private constant FEE_RECIPIENT = address(0xFEE);
     bytes32 private constant QUOTE_TYPEHASH =
         keccak256("Quote(bytes32 taskId,uint256 index,uint96 ratePerHour,uint32 expiry,uint256 nonce)");
+    bytes32 private constant EXTENSION_TYPEHASH =
+        keccak256("Extension(bytes32 taskId,uint256 index,uint32 endsAt,uint32 expiry)");
 
     /// @notice The payment token.
     DemoDollar public immutable token;
@@ -36,6 +39,7 @@ contract MarketActors is Cheats {
     /// @notice Tokens that reached the escrow without a deposit.
     uint256 public donated;
 
+    mapping(bytes32 taskId => mapping(uint256 index => bool)) private _isStopped;
     address[3] private _consumers = [address(0xC1), address(0xC2), address(0xC3)];
     address[2] private _owners = [address(0xB1), address(0xB2)];
     /// @dev They belong to the private keys from FIRST_NODE_KEY on. The test runner can sign with a key, but not derive this.
@@ -129,7 +133,7 @@ contract MarketActors is Cheats {
     /// @param terms Draws rate, longest duration and prepaid time.
     /// @param wait Draws the time that passes before.
     function order(uint256 who, uint256 terms, uint256 wait) external later(wait) {
-        TaskRegistry.Order memory wanted = TaskRegistry.Order(
+        TaskBook.Order memory wanted = TaskBook.Order(
             bytes32(++_orders),
             0,
             uint32(bound(terms >> 32, 1, 2 days)),
@@ -183,13 +187,50 @@ contract MarketActors is Cheats {
         (indexes[0], indexes[1]) = (id.index, wait % 4);
         vm.prank(tasks.tasks(id.taskId).consumer);
         tasks.stop(id.taskId, indexes);
+        (_isStopped[id.taskId][indexes[0]], _isStopped[id.taskId][indexes[1]]) = (true, true);
         ++reached[_clock > uint256(lease.fundedUntil) + 1 days ? "stop of an abandoned lease" : "stop"];
+    }
+
+    /// @notice A consumer sends a new end that the lease's node has signed. Only a lease that is paid now takes it.
+    /// @param which Draws the lease.
+    /// @param more Draws the added time.
+    /// @param wait Draws the time that passes before.
+    function extend(uint256 which, uint256 more, uint256 wait) external later(wait) {
+        (LeaseId memory id, TaskRegistry.Lease memory lease) = _pick(which);
+        if (lease.node == address(0)) return;
+        TaskRegistry.Extension memory extension = _extension(id, lease, uint32(bound(more, 1, 1 days)));
+        bool isRunning = !_isStopped[id.taskId][id.index] && _clock < lease.fundedUntil;
+        vm.prank(tasks.tasks(id.taskId).consumer);
+        try tasks.extend(id.taskId, id.index, extension) {
+            assertTrue(isRunning, "an extension of a running lease only");
+            ++reached["extend"];
+        } catch (bytes memory reason) {
+            if (!isRunning) ++reached["extend of a lease that does not run"];
+            else if (bytes4(reason) != NodeRegistry.UnknownNode.selector) revert Unexpected("an extension");
+        }
+    }
+
+    /// @notice A node goes to the other owner, and the fee to that owner or back.
+    /// @param which Draws the node.
+    /// @param wait Draws the time that passes before.
+    function succeed(uint256 which, uint256 wait) external later(wait) {
+        (address node, address next) = (_nodes[which % NODES], _owners[which / NODES % 2]);
+        vm.prank(_registry.ownerOf(node));
+        _registry.nameSuccessor(node, next);
+        vm.prank(next);
+        _registry.takeOver(node);
+        if (wait % 2 == 0) next = FEE_RECIPIENT;
+        vm.prank(tasks.feeRecipient());
+        tasks.nameFeeSuccessor(next);
+        vm.prank(next);
+        tasks.takeOverFee();
+        ++reached["succeed"];
     }
 
     /// @notice An owner retires the last node. The other nodes keep the market going.
     /// @param wait Draws the time that passes before.
     function retire(uint256 wait) external later(wait) {
-        vm.prank(_owners[1]);
+        vm.prank(_registry.ownerOf(_nodes[NODES - 1]));
         _registry.retire(_nodes[NODES - 1]);
         ++reached["retire"];
     }
@@ -208,6 +249,10 @@ contract MarketActors is Cheats {
         _fail(address(escrow), abi.encodeCall(escrow.withdraw, (STRANGER, 1)));
         _fail(address(escrow), abi.encodeCall(escrow.deposit, (address(tasks), 0)));
         _fail(address(_registry), abi.encodeCall(_registry.retire, (_nodes[0])));
+        _fail(address(_registry), abi.encodeCall(_registry.nameSuccessor, (_nodes[0], STRANGER)));
+        _fail(address(_registry), abi.encodeCall(_registry.takeOver, (_nodes[0])));
+        _fail(address(tasks), abi.encodeCall(tasks.nameFeeSuccessor, (STRANGER)));
+        _fail(address(tasks), abi.encodeCall(tasks.takeOverFee, ()));
         token.mint(address(escrow), 1);
         ++donated;
         ++reached["meddle"];
@@ -243,6 +288,18 @@ contract MarketActors is Cheats {
             bytes32 hash = keccak256(abi.encode(QUOTE_TYPEHASH, taskId, i, rate, quote.expiry, quote.nonce));
             (quote.r, quote.vs) = _sign(FIRST_NODE_KEY + node, MessageHashUtils.toTypedDataHash(_domain, hash));
         }
+    }
+
+    function _extension(LeaseId memory id, TaskRegistry.Lease memory lease, uint32 more)
+        private
+        view
+        returns (TaskRegistry.Extension memory extension)
+    {
+        uint256 node = 0;
+        while (_nodes[node] != lease.node) ++node;
+        (extension.endsAt, extension.expiry) = (lease.endsAt + more, uint32(_clock));
+        bytes32 hash = keccak256(abi.encode(EXTENSION_TYPEHASH, id.taskId, id.index, extension.endsAt, extension.expiry));
+        (extension.r, extension.vs) = _sign(FIRST_NODE_KEY + node, MessageHashUtils.toTypedDataHash(_domain, hash));
     }
 
     function _sign(uint256 privateKey, bytes32 digest) private pure returns (bytes32 r, bytes32 vs) {

@@ -4,11 +4,13 @@ pragma solidity 0.8.37;
 // The test runner finds tests by these names.
 // solhint-disable func-name-mixedcase
 
+import {NodeRegistry} from "../NodeRegistry.sol";
+import {TaskBook} from "../TaskBook.sol";
 import {TaskRegistry} from "../TaskRegistry.sol";
 import {Cheats} from "./Cheats.t.sol";
 import {MarketActors} from "./MarketActors.t.sol";
 
-/// @title The two rules of money
+/// @title The rules of money
 /// @notice They hold to the base unit after any sequence of calls by consumers, nodes, owners and strangers.
 contract MoneyTest is Cheats {
     uint256 private constant STEPS = 1500;
@@ -25,6 +27,9 @@ contract MoneyTest is Cheats {
         "complete",
         "stop",
         "stop of an abandoned lease",
+        "extend",
+        "extend of a lease that does not run",
+        "succeed",
         "retire",
         "meddle"
     ];
@@ -61,9 +66,22 @@ contract MoneyTest is Cheats {
         assertEq(sum, _actors.escrow().balanceOf(address(_actors.tasks())));
     }
 
+    /// @notice The leases' records add up to what the nodes were paid.
+    function invariant_RecordedPayIsWhatNodesGot() public view {
+        MarketActors.LeaseId[] memory ids = _actors.leases();
+        (uint256 ofLeases, uint256 ofNodes) = (0, 0);
+        for (uint256 i = 0; i < ids.length; ++i) {
+            (TaskBook.Run memory run,) = _actors.tasks().run(ids[i].taskId);
+            ofLeases += run.leases[ids[i].index].paid;
+        }
+        NodeRegistry.Row[] memory rows = _actors.tasks().nodes().list(0, type(uint8).max);
+        for (uint256 i = 0; i < rows.length; ++i) ofNodes += rows[i].paid;
+        assertEq(ofLeases, ofNodes);
+    }
+
     /// @notice The rules would prove little if the actors' calls did nothing: a random walk takes every path.
     function test_ActorsReachEveryPath() public {
-        bytes4[9] memory calls = [
+        bytes4[11] memory calls = [
             _actors.deposit.selector,
             _actors.withdraw.selector,
             _actors.order.selector,
@@ -71,6 +89,8 @@ contract MoneyTest is Cheats {
             _actors.claim.selector,
             _actors.complete.selector,
             _actors.stop.selector,
+            _actors.extend.selector,
+            _actors.succeed.selector,
             _actors.retire.selector,
             _actors.meddle.selector
         ];

@@ -1,15 +1,16 @@
 import { buildModule } from "@nomicfoundation/hardhat-ignition/modules";
 
 /**
- * Deploys the market for tests, local networks and production. `token` is the address of a payment token with 6 decimals.
- * Without one, the module deploys DemoDollar, whose tokens are worthless.
+ * Deploys the market for tests, local networks and production. `token` is the address of a payment token with 6 decimals, or
+ * `Credits` for a new token that only the deployer issues. Without one, the module deploys DemoDollar, whose tokens are worthless.
  *
  * Parameters: `feeRecipient` (default: the deployer) and `feeBps`, hundredths of a percent (default: 1 %, at most 5 %).
  */
-export const marketModule = (token?: string) =>
+export const marketModule = (token = "DemoDollar") =>
   buildModule("Market", (m) => {
-    const paymentToken =
-      token === undefined ? m.contract("DemoDollar") : m.contractAt("DemoDollar", token, { id: "Token" });
+    const paymentToken = token.startsWith("0x")
+      ? m.contractAt("DemoDollar", token, { id: "Token" })
+      : m.contract(token);
     const taskRegistry = m.contract("TaskRegistry", [
       paymentToken,
       m.getParameter("feeRecipient", m.getAccount(0)),

@@ -35,7 +35,7 @@ describe("Attack:", () => {
     await run.stop({ at: 180, indexes: [1] });
     expect(await market.dollars()).to.include({ consumer: 6220, prepaid: 3780 });
     await run.stop({ at: 181 + DAY, indexes: [1] });
-    expect((await run.lease(1)).fundedUntil).to.equal(0);
+    expect(await market.dollars()).to.include({ consumer: 6400, prepaid: 3600 });
   });
 
   it("a gang member that stops at the worst moment is paid up to that moment, and the others go on", async () => {
@@ -120,7 +120,7 @@ describe("Attack:", () => {
       const { deployedBytecode } = await hre.artifacts.readArtifact(name);
       const opcodes = opcodesOf(ethers.getBytes(deployedBytecode));
       expect(opcodes.has(number), name).to.equal(false);
-      expect(opcodes.has(timestamp), name).to.equal(name !== "PaymentEscrow");
+      expect(opcodes.has(timestamp), name).to.equal(true);
     }
   });
 });

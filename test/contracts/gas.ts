@@ -1,4 +1,4 @@
-import { DOLLAR, HOUR, loadFixture } from "./chain.ts";
+import { DOLLAR, ethers, HOUR, loadFixture } from "./chain.ts";
 import { busyMarket } from "./market.ts";
 
 export interface LifeGas {
@@ -10,6 +10,8 @@ export interface LifeGas {
   };
   /** The total for a lease with one claim: `createTask`, `claim` and `complete`. */
   readonly life: number;
+  /** What a lease costs more, once, if its claims name checkpoints. */
+  readonly checkpoint: number;
 }
 
 /**
@@ -30,5 +32,8 @@ export async function measureLife(): Promise<LifeGas> {
   await live();
   const steps = await live();
   const stop = await used((await market.hire({ ratePerHour: 16n * DOLLAR })).stop({ at: HOUR / 2 }));
-  return { steps: { ...steps, stop }, life: steps.createTask + steps.claim + steps.complete };
+  const saving = await market.hire({ ratePerHour: 16n * DOLLAR });
+  const checkpoint =
+    (await used(saving.claim({ at: HOUR / 2, checkpoint: ethers.id("saved") }))) - steps.claim;
+  return { steps: { ...steps, stop }, life: steps.createTask + steps.claim + steps.complete, checkpoint };
 }

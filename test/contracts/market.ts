@@ -2,10 +2,13 @@
 
 import {
   type Deployment,
+  type Extension,
+  extensionTypedData,
   type Order,
   type Quote,
   quoteTypedData,
   registryPublicKey,
+  signedExtension,
   signedQuote,
   taskIdOf,
 } from "@dekuper/protocol";
@@ -97,6 +100,18 @@ export async function marketOf(tokenAddress?: string) {
     return signedQuote(terms, (await signer.signTypedData(domain, fields, message)) as Hex);
   };
 
+  /** Signs a new end of a lease as `signer`. Times are seconds after the run's start. */
+  const extension = async (
+    { taskId, startedAt }: Run,
+    endsAt: number,
+    { signer = node, index = 0, expiry = 30 * DAY } = {},
+  ): Promise<Extension> => {
+    const terms = { taskId, index, endsAt: startedAt + endsAt, expiry: startedAt + expiry };
+    const { domain, types, message } = extensionTypedData(deployment, terms);
+    const fields = { Extension: [...types.Extension] };
+    return signedExtension(terms, (await signer.signTypedData(domain, fields, message)) as Hex);
+  };
+
   /** An order that is not sent yet, with a quote of each node. */
   const offer = async (terms: Terms = {}): Promise<Offer> => {
     const { nodes: hired = [node], ratePerHour = RATE, consumer: from = consumer } = terms;
@@ -151,7 +166,7 @@ export async function marketOf(tokenAddress?: string) {
   };
 
   const contracts = { deployment, token, tasks, nodes, escrow };
-  return { ...contracts, register, fund, order, quote, offer, send, hire, read, dollars };
+  return { ...contracts, register, fund, order, quote, extension, offer, send, hire, read, dollars };
 }
 
 /** A market without nodes and without money. */

@@ -50,12 +50,12 @@ describe("A node", () => {
       .withArgs(stranger);
   });
 
-  it("offers at most 1,024 bytes", async () => {
+  it("offers at most 2,048 bytes", async () => {
     const { nodes, register } = await loadFixture(openMarket);
-    await register(node, owner.address, ethers.hexlify(new Uint8Array(1024)));
-    await expect(nodes.connect(node).announce(new Uint8Array(1025)))
+    await register(node, owner.address, ethers.hexlify(new Uint8Array(2048)));
+    await expect(nodes.connect(node).announce(new Uint8Array(2049)))
       .to.be.revertedWithCustomError(nodes, "OfferTooLong")
-      .withArgs(1025, 1024);
+      .withArgs(2049, 2048);
   });
 
   it("is retired by its owner only, and its leases go on", async () => {

@@ -1,4 +1,4 @@
-import type { Order, Quote } from "@dekuper/protocol";
+import type { Extension, Order, Quote } from "@dekuper/protocol";
 import type { HDNodeWallet } from "ethers";
 import type { Hex } from "viem";
 import type { TaskRegistry } from "../../types/ethers-contracts/index.ts";
@@ -53,6 +53,11 @@ export class Run {
   async stop({ at, indexes = [0] }: { at: number; indexes?: readonly number[] }) {
     await nextBlockAt(this.startedAt + at);
     return this.tasks.connect(this.offer.consumer).stop(this.taskId, [...indexes]);
+  }
+
+  async extend({ at, index = 0 }: Call, extension: Extension) {
+    await nextBlockAt(this.startedAt + at);
+    return this.tasks.connect(this.offer.consumer).extend(this.taskId, index, extension);
   }
 
   /** The lease's times, in seconds after the start, and its node. */

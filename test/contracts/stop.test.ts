@@ -46,14 +46,17 @@ describe("When the consumer stops a lease", () => {
     expect((await market.dollars()).owner).to.equal(990);
   });
 
-  it("a second stop after a day returns what the node never claimed", async () => {
+  it("a second stop after a day returns what the node never claimed, and ends the lease", async () => {
     const { market, run } = await marketWithRun();
     await run.claim({ at: 400 });
     await run.stop({ at: 1000 });
     await expect(run.stop({ at: 1000 + DAY + 1, indexes: [0, 0] }))
       .to.emit(market.tasks, "LeaseStopped")
-      .withArgs(run.taskId, node, 0, run.startedAt + 400);
-    await run.complete({ at: 1000 + 2 * DAY });
+      .withArgs(run.taskId, node, 0, run.startedAt + 400)
+      .and.to.emit(market.tasks, "LeaseCompleted")
+      .withArgs(run.taskId, node, 0, NO_DIGEST);
+    expect((await run.lease()).node).to.equal(ethers.ZeroAddress);
+    await expect(run.complete({ at: 1000 + 2 * DAY })).to.be.revertedWithCustomError(market.tasks, "NotNode");
     expect(await market.dollars()).to.deep.equal({ consumer: 9600, prepaid: 0, owner: 396, fees: 4 });
   });
 

@@ -1,4 +1,5 @@
 export type { Address, Hex } from "viem";
+export { creditsAbi } from "./abi/credits.ts";
 export { demoDollarAbi } from "./abi/demoDollar.ts";
 export { nodeRegistryAbi } from "./abi/nodeRegistry.ts";
 export { paymentEscrowAbi } from "./abi/paymentEscrow.ts";
@@ -25,6 +26,7 @@ export {
   type Network,
   networkSchema,
 } from "./chain/deployment.ts";
+export type { Extension } from "./chain/extension.ts";
 export { formatCost, formatMoney, type Token } from "./chain/format-money.ts";
 /** @internal */
 export { LogRange } from "./chain/log-range.ts";
@@ -104,6 +106,8 @@ export { inParallel } from "./base/in-parallel.ts";
 /** @internal */
 export { AMOUNT, formatMiB, parseProviders, parseVCpus, parseWorkers, unreadable } from "./base/units.ts";
 /** @internal */
+export { type ExtensionTerms, extensionTypedData, signedExtension } from "./chain/extension.ts";
+/** @internal */
 export { formatNumber } from "./chain/format-money.ts";
 /** @internal */
 export { worth } from "./chain/money.ts";
@@ -122,6 +126,8 @@ export {
 } from "./chain/quote.ts";
 /** @internal */
 export { resultStatementSchema } from "./chain/result.ts";
+/** @internal */
+export { readRevision } from "./chain/revision.ts";
 /** @internal */
 export { domainOf } from "./chain/typed-data.ts";
 /** @internal */

@@ -7,7 +7,7 @@ import { destinationSchema } from "../task/destinations.ts";
 import { isolationClasses, machineSchema } from "../task/resources.ts";
 import { linksOfferSchema } from "../wire/sites.ts";
 
-/** Longest offer that NodeRegistry stores, bytes. */
+/** Longest offer that every revision of NodeRegistry stores, in bytes. Revision 2 stores twice as much. */
 export const MAX_OFFER_BYTES = 1024;
 
 const ratesSchema = z.object({ gpuHour: uint(96), vCpuHour: uint(96) });

@@ -53,10 +53,15 @@ export function quoteTypedData(domain: SigningDomain, { index, ...terms }: Quote
   } as const;
 }
 
-/** The quote with its signature in the form that the contract takes (ERC-2098). */
+/** The quote with its signature. */
 export function signedQuote({ ratePerHour, expiry, nonce }: QuoteTerms, signature: Hex): Quote {
+  return { ratePerHour, expiry, nonce, ...compactSignatureOf(signature) };
+}
+
+/** Converts a signature to the form that the contracts take (ERC-2098). */
+export function compactSignatureOf(signature: Hex): Pick<Quote, "r" | "vs"> {
   const { r, yParityAndS } = signatureToCompactSignature(parseSignature(signature));
-  return { ratePerHour, expiry, nonce, r, vs: yParityAndS };
+  return { r, vs: yParityAndS };
 }
 
 /** Returns the node that signed a quote for this lease, or undefined if the signature is malformed. */
