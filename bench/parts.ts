@@ -18,6 +18,7 @@ export interface Part {
 const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   latency: async ({ runs }) => (await import("./latency.ts")).measureLatency(runs),
   gas: async () => (await import("./gas.ts")).measureGas(),
+  chain: async ({ runs }) => (await import("./chain.ts")).measureChain(runs),
   scale: async () => (await import("./scale.ts")).measureScale(),
   "training/reserved": async ({ rounds }) => (await import("./training/speed.ts")).measureReserved(rounds),
   "training/shared": async ({ rounds }) => (await import("./training/speed.ts")).measureShared(rounds),

@@ -8,6 +8,7 @@ import { dirname } from "node:path";
 import { parseArgs } from "node:util";
 import { abis } from "./generate-abis.ts";
 import { cliPage } from "./generators/cli-page.ts";
+import { currentRevision } from "./generators/current-revision.ts";
 import { errorsPage } from "./generators/errors-page.ts";
 import { type GeneratedFile, pathOf } from "./generators/generated-file.ts";
 import { oracleConfigPage } from "./generators/oracle-config-page.ts";
@@ -15,8 +16,9 @@ import { taskFilePage } from "./generators/task-file-page.ts";
 import { taskSchema } from "./generators/task-schema.ts";
 import { whatATaskFindsPage } from "./generators/what-a-task-finds-page.ts";
 
+const ofContracts = [...abis, currentRevision];
 const files: readonly GeneratedFile[] = [
-  ...abis,
+  ...ofContracts,
   errorsPage,
   cliPage,
   oracleConfigPage,
@@ -37,7 +39,7 @@ if (unknown !== undefined) {
 
 const wanted = files.filter(({ path }) => positionals.length === 0 || positionals.includes(path));
 // The test run has compiled the contracts before it checks.
-if (!values.check && wanted.some((file) => abis.includes(file)))
+if (!values.check && wanted.some((file) => ofContracts.includes(file)))
   execFileSync(pathOf("node_modules/.bin/hardhat"), ["compile"], { cwd: pathOf("."), stdio: "inherit" });
 
 for (const { path, render } of wanted) {

@@ -17,7 +17,7 @@ const frontend: Inputs = [...client, "frontend"];
 const everything: Inputs = ["."];
 
 /** Groups that start clusters. */
-const onCluster = ["integration", "end-to-end", "cases", "releases"];
+const onCluster = ["integration", "end-to-end", "cases", "releases", "chain"];
 
 const check = (group: string, name: string, command: Suite["command"], inputs?: Inputs): Suite => ({
   group,
@@ -89,6 +89,7 @@ const preparations: readonly Suite[] = [
     ["node", "devnet/kubernetes/src/main.ts", "images"],
     onCluster,
   ),
+  preparation("geth", ["node", "devnet/market/src/geth.ts"], ["chain"]),
   preparation("earlier releases", ["node", "test/releases/install.ts"], ["releases"]),
 ];
 
@@ -125,18 +126,28 @@ const tests: readonly Suite[] = [
     ),
     group: "releases",
   },
+  {
+    ...clusterTests(
+      "a market on geth",
+      ["test/chain/*.test.ts"],
+      [...network, "test/chain", "test/packages", "scripts", "docs/guides"],
+    ),
+    group: "chain",
+  },
   clusterTests("embedded Kubernetes", ["devnet/kubernetes/test/integration/*.test.ts"], kubernetes),
-  nodeTests(
-    "units",
-    "oracle with a chain and peers",
-    ["oracle/test/@(life|peer)/*.test.ts"],
-    [...oracle, ...client, ...contracts],
-  ),
-  inOneProcess(
-    "oracle",
-    ["oracle/test/!(integration|life|peer)/*.test.ts"],
-    [...oracle, ...client, ...contracts],
-  ),
+  ...[
+    nodeTests(
+      "units",
+      "oracle with a chain and peers",
+      ["oracle/test/@(life|peer)/*.test.ts"],
+      [...oracle, ...client, ...contracts],
+    ),
+    inOneProcess(
+      "oracle",
+      ["oracle/test/!(integration|life|peer)/*.test.ts"],
+      [...oracle, ...client, ...contracts],
+    ),
+  ].map((suite) => ({ ...suite, isInMemory: true })),
   nodeTests("browser", "dApp", ["frontend/test/*.test.ts"], [...network, ...frontend]),
   // Half of their time is waiting, so two halves run side by side.
   ...["1/2", "2/2"].map((shard) =>

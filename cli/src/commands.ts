@@ -46,6 +46,7 @@ export const consumerCommands: readonly Entry[] = [
   {
     usage: "show [run]",
     about: "show a run: state, workers, loss, money, timeline, result (default: the newest)",
+    options: [["--payments", "read each payment, even if the RPC needs many requests for that"]],
     load: async () => (await import("./consumer/show.ts")).show,
   },
   {
@@ -76,6 +77,12 @@ export const consumerCommands: readonly Entry[] = [
     about: "show what each worker uses: processors, memory, disk, GPUs (default: the newest run)",
     options: [["--worker <number>", "only one worker, from 0 (default: all)"]],
     load: async () => (await import("./consumer/stats.ts")).stats,
+  },
+  {
+    usage: "extend <run> <time>",
+    about: "give a running task more time at the same price: dekuper extend RUN 4h",
+    more: "It asks before the run can cost more than its budget.",
+    load: async () => (await import("./consumer/extend.ts")).extend,
   },
   {
     usage: "stop [run]",
@@ -132,10 +139,12 @@ export const accountCommands: readonly Entry[] = [
   },
   {
     usage: "key",
-    about: "copy your spending key to or from another machine",
+    about: "copy your spending key to or from another machine, or replace it",
     options: [
       ["--export <file>", "write the key to a new file"],
       ["--import <file>", "use the key in a file, such as one saved in the app"],
+      ["--rotate", "make a new key, and move the money to it; the old one still stops and fetches its runs"],
+      ["--collect", "move what former keys still have to the current one"],
     ],
     load: async () => (await import("./account/key.ts")).key,
   },
@@ -203,6 +212,16 @@ export const nodeCommands: readonly Entry[] = [
     usage: "retire <node>",
     about: "remove a node from the market for ever; needs the owner's --key",
     load: async () => (await import("./node/retire.ts")).retire,
+  },
+  {
+    usage: "successor <node> <address>",
+    about: "name who may take over a node, or `none`; needs the owner's --key",
+    load: async () => (await import("./market/successors.ts")).nameNodeSuccessor,
+  },
+  {
+    usage: "take-over <node>",
+    about: "become the owner of a node; needs the successor's --key",
+    load: async () => (await import("./market/successors.ts")).takeOverNode,
   },
 ];
 

@@ -1,7 +1,7 @@
-import type { Market, SpendingKey, TokenInfo } from "@dekuper/client";
+import type { Market, ScanOptions, SpendingKey, TokenInfo } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
 import { invocationOf } from "./invocation.ts";
-import { givenKey, type KeySources, openSpendingKey } from "./keys.ts";
+import { formerKeys, givenKey, type KeySources, openSpendingKey } from "./keys.ts";
 import { type FoundNetwork, findNetwork } from "./network-file.ts";
 import { createProgress, type Progress } from "./output/progress.ts";
 import { confirm } from "./output/prompt.ts";
@@ -28,6 +28,9 @@ export interface GlobalOptions {
   readonly json?: boolean | undefined;
   readonly yes?: boolean | undefined;
 }
+
+/** Number of requests for logs that show no progress. */
+const QUIET_REQUESTS = 3;
 
 /** Services for a command. Each is created when it is first needed, and closed at the end. */
 export class CommandContext {
@@ -63,17 +66,46 @@ export class CommandContext {
   /** The read-only market, without a key. */
   async readMarket(): Promise<Market> {
     const { createMarket } = await import("@dekuper/client");
-    const market = createMarket({ network: (await this.findNetwork()).network });
+    const { logStoreOf } = await import("./session.ts");
+    const { network, stateDir } = await this.findNetwork();
+    const market = createMarket({ network, logStore: logStoreOf(stateDir, network), scan: this.scan });
     await market.check();
     return market;
   }
 
-  /** The market with the key of a node's owner. Throws if the user gave none. */
-  async ownersMarket(): Promise<{ market: Market; owner: SpendingKey }> {
+  /** Shows the progress of a search for logs once it takes long, and lets Ctrl-C end it. */
+  get scan(): ScanOptions {
+    let requests = 0;
+    const onProgress = (done: number, total: number) => {
+      if (++requests > QUIET_REQUESTS && done < total)
+        this.progress.step(
+          "reading the market's logs",
+          `${done.toLocaleString("en")} of ${total.toLocaleString("en")} blocks`,
+        );
+      if (done < total) return;
+      if (requests > QUIET_REQUESTS) this.progress.clear();
+      requests = 0;
+    };
+    return { onProgress, signal: this.signal };
+  }
+
+  /** Tells whether the session pays with this user's spending key, and not with a given or a local market's one. */
+  async usesOwnKey(): Promise<boolean> {
+    const isGiven = (this.options.key ?? (this.env.DEKUPER_KEY || undefined)) !== undefined;
+    return !isGiven && (await this.findNetwork()).burnerKey === undefined;
+  }
+
+  /** Returns the keys that the session's key has replaced. */
+  async formerKeys(): ReturnType<typeof formerKeys> {
+    return (await this.usesOwnKey()) ? formerKeys(this.env) : [];
+  }
+
+  /** The market with the key of a node's owner, or of another `role`. Throws if the user gave none. */
+  async ownersMarket(role = "the node's owner"): Promise<{ market: Market; owner: SpendingKey }> {
     const owner = await givenKey(this.keySources);
     if (owner === undefined) {
-      throw new DekuperError("USAGE", "This command needs the key of the node's owner.", {
-        hint: "Give --key FILE, or set DEKUPER_KEY. Do it on the owner's machine, not on the node's.",
+      throw new DekuperError("USAGE", `This command needs the key of ${role}.`, {
+        hint: "Give --key FILE, or set DEKUPER_KEY. Keep that key off the machines of nodes.",
       });
     }
     const { createMarket, walletClientOf } = await import("@dekuper/client");
@@ -110,12 +142,17 @@ export class CommandContext {
     const found = await this.findNetwork();
     const key = await openSpendingKey(this.keySources, found);
     const { openSession } = await import("./session.ts");
-    const session = await openSession(found.network, key, found.stateDir, (line) => {
+    const warn = (line: string) => {
       this.progress.clear();
       this.out.warn(line);
-    });
+    };
+    const formerAccounts = (await this.formerKeys()).map((former) => former.key.account.address);
+    const session = await openSession(found.network, key, found.stateDir, warn, this.scan);
     this.token = session.token;
-    return session;
+    return {
+      ...session,
+      formerAccounts: formerAccounts.filter((address) => address !== key.account.address),
+    };
   }
 
   private get keySources(): KeySources {

@@ -1,8 +1,8 @@
-import { existsSync } from "node:fs";
+import { existsSync, globSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { SpendingKey } from "@dekuper/client";
-import { DekuperError, type Hex } from "@dekuper/protocol";
+import { type Address, DekuperError, type Hex } from "@dekuper/protocol";
 import { configFolder } from "./folders.ts";
 import type { FoundNetwork } from "./network-file.ts";
 import { askPassword } from "./output/prompt.ts";
@@ -21,6 +21,24 @@ export interface KeySources {
 /** Where this user's spending key lies. */
 export function spendingKeyFile(env: NodeJS.ProcessEnv): string {
   return join(configFolder(env), "spending-key");
+}
+
+/** Where a key lies after it was replaced. It still stops and fetches its runs. */
+export function formerKeyFile(env: NodeJS.ProcessEnv, account: Address): string {
+  return join(configFolder(env), "former-keys", account);
+}
+
+/** Returns the keys that this user has replaced. */
+export function formerKeys(env: NodeJS.ProcessEnv): Promise<{ file: string; key: SpendingKey }[]> {
+  const files = globSync("former-keys/0x*", { cwd: configFolder(env) }).filter(
+    (name) => !name.endsWith(".draft"),
+  );
+  return Promise.all(
+    files.sort().map(async (name) => {
+      const file = join(configFolder(env), name);
+      return { file, key: (await import("@dekuper/client")).readKeyFile(await readText(file)) };
+    }),
+  );
 }
 
 /** The key that `--key` or `DEKUPER_KEY` gives; undefined if neither does. */

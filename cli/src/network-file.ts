@@ -1,9 +1,10 @@
 import { readFile } from "node:fs/promises";
-import { dirname, join, resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { parseNetwork } from "@dekuper/client";
 import { DekuperError, LOCAL_CHAIN_IDS, type Network, newerThanThis, ownRpcUrls } from "@dekuper/protocol";
 import { type Hex, isHex, size } from "viem";
 import { stateFolder } from "./folders.ts";
+import { LOCAL, networkFileOf, usedMarket } from "./market/known-markets.ts";
 
 /** Where a network was found. */
 export interface FoundNetwork {
@@ -14,30 +15,47 @@ export interface FoundNetwork {
   readonly burnerKey?: Hex | undefined;
 }
 
+/** A network file, with the fields that this release does not know. */
+export interface NetworkFile {
+  readonly network: Network;
+  readonly content: Readonly<Record<string, unknown>>;
+}
+
 /**
- * The network of a command: `--network` or `DEKUPER_NETWORK` as a file, or as a name under `networks/` of the state
- * folder; else the local network that runs from the state folder.
+ * The network of a command: `--network` or `DEKUPER_NETWORK` as a file, or as the name of a joined market; else the one that
+ * `dekuper market use` chose; else the local network that runs from the state folder.
  */
 export async function findNetwork(named: string | undefined, env: NodeJS.ProcessEnv): Promise<FoundNetwork> {
-  const wanted = named ?? (env.DEKUPER_NETWORK || undefined);
   const stateDir = stateFolder(env);
+  const wanted = named ?? (env.DEKUPER_NETWORK || usedMarket(stateDir));
   const path =
-    wanted === undefined || wanted === "local"
-      ? join(stateDir, "network.json")
-      : /[/\\]|\.json$/.test(wanted)
-        ? wanted
-        : join(stateDir, "networks", `${wanted}.json`);
-  let text: string;
-  try {
-    text = await readFile(path, "utf8");
-  } catch (cause) {
+    wanted !== undefined && /[/\\]|\.json$/.test(wanted) ? wanted : networkFileOf(stateDir, wanted ?? LOCAL);
+  const text = await readFile(path, "utf8").catch((cause) => {
     const message =
       wanted === undefined
         ? `No network is given and no local one runs (${path} does not exist).`
         : `There is no network ${wanted} (${path} cannot be read).`;
     throw new DekuperError("NETWORK_UNKNOWN", message, { details: { path }, cause });
-  }
-  let content: unknown;
+  });
+  const isHere = resolve(path) === resolve(networkFileOf(stateDir, LOCAL));
+  const { network: found, content } = parseNetworkFile(text, path, isHere);
+  const network = {
+    ...found,
+    rpcUrls: (isHere && found.local ? undefined : ownRpcUrls(env)) ?? found.rpcUrls,
+  };
+  if (!network.local) return { network, stateDir };
+  const { burnerKey } = content;
+  const isKey = isHex(burnerKey) && size(burnerKey) === 32;
+  return { network, stateDir: dirname(resolve(path)), burnerKey: isKey ? burnerKey : undefined };
+}
+
+export async function readNetworkFile(path: string, isOwn = false): Promise<NetworkFile> {
+  return parseNetworkFile(await readFile(path, "utf8"), path, isOwn);
+}
+
+/** `path` is for errors. `isOwn`: `dekuper up` writes the file at this path, with a chain and a key of its own. */
+export function parseNetworkFile(text: string, path: string, isOwn = false): NetworkFile {
+  let content: NetworkFile["content"];
   try {
     content = JSON.parse(text);
   } catch (cause) {
@@ -47,20 +65,13 @@ export async function findNetwork(named: string | undefined, env: NodeJS.Process
       cause,
     });
   }
-  const found = networkOf(content, path);
-  // `dekuper up` has written this one, with a chain and a key of its own.
-  const isOwn = found.local && resolve(path) === resolve(stateDir, "network.json");
-  const network = { ...found, rpcUrls: (isOwn ? undefined : ownRpcUrls(env)) ?? found.rpcUrls };
-  const { burnerKey } = content as { burnerKey?: unknown };
+  const network = networkOf(content, path);
   const { chainId } = network.deployment;
-  if (burnerKey !== undefined && !isOwn && !LOCAL_CHAIN_IDS.has(chainId)) {
-    const message = `${path} brings a key of its own, but chain ${chainId} is no development chain.`;
-    const hint = "Everybody who has the file could take that key's money. Delete `burnerKey` from it.";
-    throw new DekuperError("CONFIG_INVALID", message, { details: { path, key: "burnerKey" }, hint });
-  }
-  if (!network.local) return { network, stateDir };
-  const isKey = isHex(burnerKey) && size(burnerKey) === 32;
-  return { network, stateDir: dirname(resolve(path)), burnerKey: isKey ? burnerKey : undefined };
+  if (content.burnerKey === undefined || (isOwn && network.local) || LOCAL_CHAIN_IDS.has(chainId))
+    return { network, content };
+  const message = `${path} brings a key of its own, but chain ${chainId} is no development chain.`;
+  const hint = "Everybody who has the file could take that key's money. Delete `burnerKey` from it.";
+  throw new DekuperError("CONFIG_INVALID", message, { details: { path, key: "burnerKey" }, hint });
 }
 
 /** A file with the fields of this release counts, whatever else it holds. */

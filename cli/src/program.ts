@@ -1,6 +1,7 @@
 import { Command } from "commander";
 import { accountCommands, consumerCommands, networkCommands, nodeCommands } from "./commands.ts";
 import type { Runtime } from "./context.ts";
+import { marketCommands } from "./market/commands.ts";
 import { type Entry, handle, REPEATED } from "./run.ts";
 
 /** The whole command line. Nothing runs until it is parsed, and each command's module is loaded only when it runs. */
@@ -10,7 +11,7 @@ export function buildProgram(runtime: Runtime): Command {
     .version("0.1.0")
     .option(
       "--network <file|name>",
-      "network file or name (default: DEKUPER_NETWORK, else the local network)",
+      "network file or name (default: DEKUPER_NETWORK, else the market in use)",
     )
     .option("--key <file>", "file of the key to use (default: DEKUPER_KEY, else your spending key)")
     .option("--json", "print results and errors as one JSON value on stdout")
@@ -29,6 +30,10 @@ export function buildProgram(runtime: Runtime): Command {
   addCommands(program, consumerCommands, runtime);
   const account = program.command("account").description("your money and your spending key");
   addCommands(account, accountCommands, runtime);
+  const market = program
+    .command("market")
+    .description("join a market, and choose among those that you have joined");
+  addCommands(market, marketCommands, runtime);
   program.commandsGroup("Rent out a cluster:");
   const node = program.command("node").description("your node: set it up, run it, see what it earns");
   addCommands(node, nodeCommands, runtime);

@@ -1,14 +1,18 @@
+import { join } from "node:path";
 import {
   createMarket,
   type Links,
+  type LogStore,
   type Market,
   type RunStore,
+  type ScanOptions,
   type SpendingKey,
   type TokenInfo,
   walletClientOf,
 } from "@dekuper/client";
-import { createNodeLinks, runFolder } from "@dekuper/client/node";
+import { createNodeLinks, logFolder, runFolder } from "@dekuper/client/node";
 import type { DekuperError, Network } from "@dekuper/protocol";
+import type { Address } from "viem";
 import { runsFolder } from "./folders.ts";
 
 /** Everything that a consumer works with. */
@@ -19,6 +23,9 @@ export interface Session {
   readonly token: TokenInfo;
   readonly links: Links;
   readonly runs: RunStore;
+  readonly logStore?: LogStore | undefined;
+  /** The accounts of keys that this one has replaced. */
+  readonly formerAccounts?: readonly Address[] | undefined;
   /** Holds what this machine keeps of the deployment. */
   readonly folder: string;
   /** Tells the user of a stored record that a command does without. */
@@ -35,8 +42,10 @@ export async function openSession(
   key: SpendingKey,
   stateDir: string,
   warn?: (line: string) => void,
+  scan?: ScanOptions,
 ): Promise<Session> {
-  const market = createMarket({ network, wallet: walletClientOf(network, key.account) });
+  const logStore = logStoreOf(stateDir, network);
+  const market = createMarket({ network, logStore, scan, wallet: walletClientOf(network, key.account) });
   await market.check();
   const token = await market.token();
   const links = createNodeLinks({ network, key, directory: market.directory });
@@ -47,5 +56,10 @@ export async function openSession(
     told.add(message);
   };
   const runs = runFolder(folder, { onUnreadable });
-  return { key, market, token, links, runs, folder, onUnreadable, stop: () => links.stop() };
+  return { key, market, token, links, runs, logStore, folder, onUnreadable, stop: () => links.stop() };
+}
+
+/** Returns the place for the logs that this machine has read of a network. */
+export function logStoreOf(stateDir: string, network: Network): LogStore {
+  return logFolder(join(runsFolder(stateDir, network), "chain-logs"));
 }

@@ -26,13 +26,13 @@ export class MarketFixture {
 
   /**
    * Gives the enclosing `describe` a new market with one node. `slots`: runs that a node takes at once. `deposit`: dollars to
-   * move into escrow.
+   * move into escrow. `isReleased`: the contracts are those of 0.1.0.
    */
-  attach({ slots = 64, deposit = 20 } = {}): void {
+  attach({ slots = 64, deposit = 20, isReleased = false } = {}): void {
     const home = process.cwd();
     before(async () => {
       this.slots = slots;
-      this.chain = await startLocalMarket();
+      this.chain = await startLocalMarket({ isReleased });
       const burnerKey = await this.newAccount(1_000_000_000n);
       this.stateDir = scratchFolder({ "network.json": JSON.stringify({ ...this.chain.network, burnerKey }) });
       process.chdir(this.stateDir);
@@ -59,6 +59,10 @@ export class MarketFixture {
     const node = await startSimulatedNode(attached(this.chain), offer, { slots: this.slots, ...options });
     this.nodes.push(node);
     return node;
+  }
+
+  get market(): LocalMarket {
+    return attached(this.chain);
   }
 
   newAccount(tokens?: bigint) {

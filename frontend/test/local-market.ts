@@ -8,8 +8,8 @@ export type LocalMarket = Awaited<ReturnType<typeof startLocalMarket>>;
  * Starts a chain with the market's contracts, which mines each transaction at once, and a block each second.
  * No node is registered.
  */
-export async function startLocalMarket() {
-  const chain = await startTestChain();
+export async function startLocalMarket({ isReleased = false } = {}) {
+  const chain = await startTestChain(undefined, { isReleased });
   /** Makes an account with coin for gas and with tokens, base units. Returns its key. */
   const newAccount = async (tokens = 0n) =>
     bytesToHex((await chain.account({ wallet: Number(tokens) / 1e6 })).key.reveal());

@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { after, before, describe, it } from "node:test";
+import { deriveSpendingKey, walletClientOf } from "@dekuper/client";
 import type { Browser, BrowserContext, Page } from "playwright-core";
+import { bytesToHex, type Hex } from "viem";
+import { startPublicRpc } from "../../packages/client/test/public-rpc.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { start } from "../../test/lib/command-line.ts";
 import { launchBrowser, looksRight, newProfile } from "./browser.ts";
@@ -67,9 +70,9 @@ describe("runs in a browser, against a node's real peer", () => {
     await looksRight(page, "gpus");
   });
 
-  it("opens three wallet windows for the first run where the wallet takes batches", async () => {
-    await orderRun(page, dapp.url, { name: "three-windows", script: TRAINING, wallet: "Browser wallet" });
-    assert.deepEqual(windows, ["connect", "sign", "batch"]);
+  it("opens four wallet windows for the first run where the wallet takes batches", async () => {
+    await orderRun(page, dapp.url, { name: "four-windows", script: TRAINING, wallet: "Browser wallet" });
+    assert.deepEqual(windows, ["connect", "sign", "sign", "batch"]);
   });
 
   it("goes on with the log after a reload in the middle of the run", async () => {
@@ -160,7 +163,7 @@ describe("runs in a browser, against a node's real peer", () => {
   it("lists all runs with their names and endings", async () => {
     await page.getByRole("link", { name: "My runs" }).click();
     for (const [name, ending] of [
-      ["three-windows", "Done"],
+      ["four-windows", "Done"],
       ["missing-file", "Failed with exit code 1"],
       ["together", "Failed with exit code 3"],
       ["too-slow", "Stopped by you"],
@@ -187,7 +190,7 @@ describe("runs in a browser, against a node's real peer", () => {
     await page.getByLabel("Amount to withdraw").fill("5");
     await page.getByRole("button", { name: "Withdraw", exact: true }).click();
     await page.getByText("Withdrawn.").waitFor();
-    assert.deepEqual(windows, ["connect", "sign", "batch"]);
+    assert.deepEqual(windows, ["connect", "sign", "sign", "batch"]);
   });
 
   it("shows the map of a run at two providers, which the command has ordered with the saved key", async (t) => {
@@ -218,16 +221,82 @@ describe("runs in a browser, against a node's real peer", () => {
     await page.getByRole("dialog").getByRole("button", { name: "Browser wallet" }).click();
     await page.getByRole("button", { name: "Sign out" }).waitFor();
     await page.goto(`${dapp.url}/runs`);
-    await page.getByText("three-windows").waitFor();
+    await page.getByText("four-windows").waitFor();
   });
 
-  it("opens four wallet windows for the first run where the wallet takes no batches", async () => {
+  it("replaces the key, moves the balance, and finds both keys at the next sign-in", async () => {
+    const account = (name: string) => page.getByRole("button", { name, exact: true });
+    await page.goto(`${dapp.url}/account`);
+    await account("Replace key").click();
+    await page.getByRole("button", { name: "Browser wallet" }).last().click();
+    await page.getByText("If somebody may have your key").waitFor({ state: "detached" });
+    await looksRight(page, "former-key");
+    await account("Sign out").click();
+    await page.getByRole("main").getByRole("button", { name: "Sign in" }).click();
+    await page.getByRole("dialog").getByRole("button", { name: "Browser wallet" }).click();
+    await page
+      .getByRole("dialog")
+      .getByRole("button", { name: /^Add 20/ })
+      .waitFor();
+    await page.keyboard.press("Escape");
+    await page.getByText(/^Balance: [1-9]/).waitFor();
+    await account("Use it for its runs").click();
+    await openPage(page, dapp.url, "Runs");
+    await page.getByText("four-windows").waitFor();
+    await account("Back to your key").click();
+    await page.getByText("four-windows").waitFor({ state: "detached" });
+  });
+
+  /** Opens the sign-in dialog in a new browser with a wallet. */
+  async function visitor(key: Hex, isFickle = false, url = dapp.url) {
+    const profile = await newProfile(browser);
+    await injectWallet(profile, { network: market.network, key, batches: true, isFickle });
+    const page = await profile.newPage();
+    await page.goto(`${url}/account`);
+    await page.getByRole("main").getByRole("button", { name: "Sign in" }).click();
+    return { page, dialog: page.getByRole("dialog"), [Symbol.asyncDispose]: () => profile.close() };
+  }
+
+  it("takes no money from a wallet that signs differently each time, until the key is saved", async () => {
+    await using user = await visitor(await market.newAccount(TOKENS), true);
+    await user.dialog.getByRole("button", { name: "Browser wallet" }).click();
+    await user.dialog.getByText("Save the key of your balance as a file before you add money.").waitFor();
+    assert.equal(await user.page.getByRole("button", { name: /^Add 20/ }).count(), 0);
+    await user.dialog.getByRole("button", { name: "Save key as a file" }).click();
+    await user.dialog.getByRole("button", { name: /^Add 20/ }).waitFor();
+  });
+
+  it("opens an account of release 0.1.0, and reads its payments from a chosen day behind a public RPC", async (t) => {
+    const { key, market: payer } = await market.account({ wallet: 7 });
+    const released = await deriveSpendingKey(
+      walletClientOf(market.network, key.account),
+      market.network.deployment,
+    );
+    await payer.deposit(7_000_000n, { to: released.account.address });
+    const rpc = await startPublicRpc(t, market.rpcUrl, { logBlocks: 10 });
+    const site = await serveDapp({ ...market.network, rpcUrls: [rpc.url] });
+    t.after(() => site.stop());
+    await using user = await visitor(bytesToHex(key.reveal()), false, site.url);
+    const { page, dialog } = user;
+    await dialog.getByLabel("My wallet has an account from Dekuper 0.1.0").check();
+    await looksRight(page, "sign-in");
+    await dialog.getByRole("button", { name: "Browser wallet" }).click();
+    await dialog.getByRole("button", { name: /^Add 20/ }).waitFor();
+    await page.keyboard.press("Escape");
+    await page.getByText("Balance: 7.00 dUSD").waitFor();
+    await page.getByLabel("Payments since").fill("2020-01-01");
+    await page.getByRole("button", { name: "Show payments" }).click();
+    await page.getByText("+7.00 dUSD").waitFor();
+    await looksRight(page, "statement-period");
+  });
+
+  it("opens five wallet windows for the first run where the wallet takes no batches", async () => {
     const other = await newProfile(browser, { viewport: { width: 390, height: 844 }, hasTouch: true });
     const key = await market.newAccount(TOKENS);
     const opened = await injectWallet(other, { network: market.network, key, batches: false });
     const visitor = await other.newPage();
     await orderRun(visitor, dapp.url, { wallet: "Browser wallet" });
-    assert.deepEqual(opened, ["connect", "sign", "sign", "transaction"]);
+    assert.deepEqual(opened, ["connect", "sign", "sign", "sign", "transaction"]);
     await other.close();
   });
 

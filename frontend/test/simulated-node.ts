@@ -29,8 +29,8 @@ import { sealDelivery } from "../../oracle/src/result/delivery.ts";
 import { signResult } from "../../oracle/src/result/statement.ts";
 import { createBlobStore } from "../../oracle/src/store/blob-store.ts";
 import { createLogStore } from "../../oracle/src/store/log-store.ts";
+import type { TestChain } from "../../packages/client/test/chain.ts";
 import { anOffer, registerNode } from "../../packages/client/test/operator.ts";
-import type { LocalMarket } from "./local-market.ts";
 import { filesOf, type StartData, storeCheckpoint, storeOutput } from "./simulated-data.ts";
 import { startWorker } from "./simulated-run.ts";
 import { simulatedSessions } from "./simulated-sessions.ts";
@@ -73,7 +73,7 @@ const standardOffer = anOffer({
 
 /** A node with the oracle's real peer, stores and results, whose cluster is child processes. */
 export async function startSimulatedNode(
-  chain: LocalMarket,
+  chain: TestChain,
   offer: Partial<NodeOffer> = {},
   { isBroken = false, isReleased = false, slots = 64, mayStart }: SimulatedOptions = {},
 ) {
@@ -155,6 +155,12 @@ export async function startSimulatedNode(
     },
     measure: async () => ({ bytesPerSecond: 12_500_000, roundTripMs: 50 }),
     kept: async () => ({}),
+    extend: async ({ taskId, index, endsAt }, { consumer }) => {
+      const lease = leaseOf(taskId, consumer);
+      const { startedAt = 0 } = (await market.task(taskId)) ?? {};
+      lease.status = { ...lease.status, extendedSeconds: endsAt - startedAt - lease.order.duration };
+      return { extension: await operator.extension(taskId, endsAt, index) };
+    },
     parts: (_, { consumer }) => parts.access(consumer),
     // Figures of a worker that keeps one and a half processors busy.
     stats: async ({ taskId }, { consumer }) => {

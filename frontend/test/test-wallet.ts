@@ -1,8 +1,9 @@
 import { walletClientOf } from "@dekuper/client";
 import type { Network } from "@dekuper/protocol";
 import type { BrowserContext } from "playwright-core";
-import { type Hex, hexToBigInt, numberToHex } from "viem";
+import { type Hex, hexToBigInt, hexToString, numberToHex } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
+import { parseSiweMessage } from "viem/siwe";
 import { rpc } from "../../devnet/market/src/chain.ts";
 
 /** What a wallet asks its owner in a window of its own. */
@@ -27,11 +28,16 @@ const provider = `window.ethereum = {
 
 /**
  * Injects a wallet whose owner agrees to everything. Returns the windows that it has opened so far.
- * `batches`: it takes several calls in one window (EIP-5792).
+ * `batches`: it takes several calls in one window (EIP-5792). `isFickle`: it signs a message differently each time.
  */
 export async function injectWallet(
   context: BrowserContext,
-  from: { readonly network: Network; readonly key: Hex; readonly batches: boolean },
+  from: {
+    readonly network: Network;
+    readonly key: Hex;
+    readonly batches: boolean;
+    readonly isFickle?: boolean;
+  },
 ): Promise<readonly WalletWindow[]> {
   const { network, batches } = from;
   const [rpcUrl = ""] = network.rpcUrls;
@@ -54,6 +60,13 @@ export async function injectWallet(
       if (!isConnected) windows.push("connect");
       isConnected = true;
       return [account.address];
+    },
+    personal_sign: ([raw]) => {
+      windows.push("sign");
+      const message = hexToString(raw as Hex);
+      if (parseSiweMessage(message).domain !== new URL(context.pages().at(-1)?.url() ?? "").host)
+        throw new Error("The message names another site.");
+      return account.signMessage({ message: from.isFickle ? `${message}${windows.length}` : message });
     },
     eth_signTypedData_v4: ([, text]) => {
       windows.push("sign");

@@ -10,7 +10,7 @@ const folder = join(root, "docs", "guides");
 /** Guides that take minutes. The integration tests run the same trainings, and `test/cases` the same kinds of inputs. */
 export const slowGuides: readonly string[] = ["data.md", "fine-tuning.md", "many-workers.md"];
 export const quickGuides: readonly string[] = readdirSync(folder).filter(
-  (name) => !slowGuides.includes(name),
+  (name) => !slowGuides.includes(name) && name !== "found-a-market.md", // `test/chain` follows that one
 );
 
 /** A fenced block. It may stand in a list, and its first line may name a file: ```yaml count.yaml. */

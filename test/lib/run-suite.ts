@@ -35,6 +35,8 @@ export interface Suite {
   readonly env?: NodeJS.ProcessEnv;
   /** Groups whose suites wait until this one has ended. */
   readonly neededBy?: readonly string[];
+  /** True if its files lie in memory: it waits for the disk at every commit, which takes seconds beside a cluster's start. */
+  readonly isInMemory?: boolean;
   /** Whether it starts clusters: see `CLUSTER_SUITES`. */
   readonly hasClusters?: boolean;
 }
@@ -69,7 +71,7 @@ const CLEAN_UP_MS = 60_000;
  */
 export async function runSuite(suite: Suite, write: Write, signal: AbortSignal): Promise<SuiteResult> {
   const started = performance.now();
-  const folder = await TemporaryFolder.create();
+  const folder = await TemporaryFolder.create(suite.isInMemory);
   const outcomes = `${folder.path}.jsonl`;
   try {
     const { code, output } = await runCommand(suite, { folder, outcomes, write, signal });

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { chmod, glob, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,6 +8,9 @@ import { endAllOf, leftOf } from "./leftovers.ts";
 /** Files that programs cache in the temporary folder on purpose. */
 const CACHES = /\/(node-compile-cache|tsx-\d+|\.org\.chromium\.[^/]*)$/;
 const PREFIX = join(tmpdir(), "dk-");
+/** Linux keeps files here in memory. */
+const MEMORY = "/dev/shm";
+const PREFIX_IN_MEMORY = existsSync(MEMORY) ? join(MEMORY, "dk-") : PREFIX;
 /** Ends the name of the file beside the folder that names the test run's process. */
 const OWNER = ".owner";
 
@@ -18,8 +22,8 @@ export class TemporaryFolder {
     this.path = path;
   }
 
-  static async create(): Promise<TemporaryFolder> {
-    const path = await mkdtemp(PREFIX);
+  static async create(isInMemory = false): Promise<TemporaryFolder> {
+    const path = await mkdtemp(isInMemory ? PREFIX_IN_MEMORY : PREFIX);
     await writeFile(path + OWNER, JSON.stringify(identify(process.pid)));
     // Some tests run as a user without rights.
     await chmod(path, 0o1777);
@@ -29,7 +33,9 @@ export class TemporaryFolder {
   /** Removes the folders of test runs that were killed, and ends what still runs in them. Returns their paths. */
   static async sweep(): Promise<string[]> {
     const swept: string[] = [];
-    for await (const file of glob(`${PREFIX}*${OWNER}`)) {
+    for await (const file of glob(
+      [...new Set([PREFIX, PREFIX_IN_MEMORY])].map((prefix) => `${prefix}*${OWNER}`),
+    )) {
       const owner = JSON.parse(await readFile(file, "utf8").catch(() => "null")) as ProcessIdentity | null;
       if (owner === null || isAlive(owner)) continue;
       const folder = new TemporaryFolder(file.slice(0, -OWNER.length));

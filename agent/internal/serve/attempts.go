@@ -71,6 +71,18 @@ func (s *server) stop(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
+func (s *server) extend(_ http.ResponseWriter, r *http.Request) error {
+	var order struct{ ExtendedSeconds, MostSeconds int }
+	if err := readJSON(r, &order); err != nil {
+		return err
+	}
+	if order.ExtendedSeconds < 1 || order.MostSeconds < 1 {
+		return refuse(http.StatusBadRequest, "`extendedSeconds` and `mostSeconds` must be 1 or more.")
+	}
+	s.Extend(order.ExtendedSeconds, order.MostSeconds)
+	return nil
+}
+
 // readLog sends the log from the first available offset on. It ends at the gap between the log's head and its tail.
 func (s *server) readLog(w http.ResponseWriter, r *http.Request) error {
 	wanted, _ := strconv.ParseInt(r.FormValue("offset"), 10, 64)

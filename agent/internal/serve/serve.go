@@ -88,6 +88,7 @@ func Serve(root paths.Root, peers string) error {
 		"POST /snapshot":    s.snapshot,
 		"POST /start":       s.start,
 		"POST /stop":        s.stop,
+		"POST /extend":      s.extend,
 		"GET /log":          s.readLog,
 		"GET /peer":         s.reachPeer,
 		"GET /alive":        func(http.ResponseWriter, *http.Request) error { return nil },

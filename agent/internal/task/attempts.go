@@ -61,6 +61,7 @@ type Attempts struct {
 	told    string        // Why the command was told to end, "" if it was not.
 	over    chan struct{} // Closes when the newest attempt has ended.
 	writers *writers      // Of the newest attempt.
+	limit   *time.Timer   // Ends the newest attempt at its time limit.
 	cut     sealed.Cut    // What its end has done to its files.
 }
 
@@ -138,7 +139,10 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		return err
 	}
 	over, writing := make(chan struct{}), &writers{look: a.container.Writers, memoryKills: a.container.MemoryKills, kills: kills}
+	var limit *time.Timer
 	a.change(func(state *State) {
+		limit = time.AfterFunc(time.Duration(order.RunSeconds)*time.Second, func() { a.end(TimeLimit) })
+		a.limit = limit
 		a.order, a.command, a.told, a.over, a.writers = order, command, "", over, writing
 		*state = State{Phase: Running, Ready: state.Ready, Attempt: order.Attempt, Workers: present(order.Workers), StartedAt: time.Now().UnixMilli()}
 	})
@@ -148,7 +152,6 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 	}
 	go func() {
 		defer close(over)
-		limit := time.AfterFunc(time.Duration(order.RunSeconds)*time.Second, func() { a.end(TimeLimit) })
 		defer limit.Stop()
 		exitCode, err := command.Wait() // The last output arrives before the news of the end.
 		kills := a.container.MemoryKills() - kills
@@ -204,6 +207,19 @@ func (a *Attempts) orderOf(ctx context.Context, attempt int) (Order, error) {
 			return order, ErrNotStarted
 		}
 	}
+}
+
+// Extend moves the time limit of the running attempt to extendedSeconds after the ordered one, but no further than
+// mostSeconds from now. It does nothing once the command was told to end.
+func (a *Attempts) Extend(extendedSeconds, mostSeconds int) {
+	a.change(func(state *State) {
+		if state.Phase != Running || a.told != "" || !a.limit.Stop() {
+			return
+		}
+		end := time.UnixMilli(state.StartedAt).Add(time.Duration(a.order.RunSeconds+extendedSeconds) * time.Second)
+		a.limit.Reset(min(time.Until(end), time.Duration(mostSeconds)*time.Second))
+		state.ExtendedSeconds = extendedSeconds
+	})
 }
 
 // Stop ends the newest attempt. If one is about to start, it ends that one.

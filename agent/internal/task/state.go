@@ -12,6 +12,8 @@ type State struct {
 	ExitCode  *int   `json:"exitCode,omitempty"` // 128 + the signal's number after a signal.
 	Reason    string `json:"reason,omitempty"`
 	LogBytes  int64  `json:"logBytes"`
+	// ExtendedSeconds is the time by which the attempt's time limit was moved.
+	ExtendedSeconds int `json:"extendedSeconds,omitempty"`
 	// Bytes to and from the Internet.
 	Sent     int64    `json:"sent,omitempty"`
 	Received int64    `json:"received,omitempty"`
@@ -19,7 +21,7 @@ type State struct {
 }
 
 // features are what this agent can do beyond release 0.1.0, by the names in packages/protocol/src/wire/features.ts.
-var features = []string{"restore", "mask-secrets"}
+var features = []string{"restore", "mask-secrets", "extend"}
 
 // Exit codes after a signal, as in a shell.
 const (

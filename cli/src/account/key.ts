@@ -1,18 +1,28 @@
 import { resolve } from "node:path";
 import { writeKeyFile } from "@dekuper/client";
+import { DekuperError } from "@dekuper/protocol";
 import { quoted } from "../invocation.ts";
 import { readKey, spendingKeyFile } from "../keys.ts";
 import { printFields } from "../output/table.ts";
 import type { Handler } from "../run.ts";
 import { refuseToOverwrite, writeWhole } from "../write-whole.ts";
+import { rotate } from "./rotate.ts";
 
 interface Options {
   readonly export?: string;
   readonly import?: string;
+  readonly rotate?: boolean;
+  readonly collect?: boolean;
 }
 
-/** `dekuper account key`: shows whose key it is, writes it to a file, or takes another one. */
+/** `dekuper account key`: shows whose key it is, writes it to a file, takes another one, or replaces it. */
 export const key: Handler<Options> = async (context, _, options) => {
+  if (
+    [options.export, options.import, options.rotate, options.collect].filter(Boolean).length > 1 &&
+    (options.rotate || options.collect)
+  )
+    throw new DekuperError("USAGE", "--rotate and --collect go with no other option.");
+  if (options.rotate || options.collect) return rotate(context, options.rotate === true);
   const own = spendingKeyFile(context.env);
   if (options.import !== undefined) {
     const taken = await readKey(options.import, context);

@@ -4,17 +4,21 @@ import { readAddress } from "../arguments.ts";
 import { formatAmount, formatCoin, formatSeconds } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Handler } from "../run.ts";
+import { reclaim } from "./reclaim.ts";
 
 /** `dekuper account [show] [ADDRESS]` */
 export const show: Handler = async (context, [text = ""]) => {
   const own = text === "" ? await context.session() : undefined;
   const market = own?.market ?? (await context.readMarket());
   const address = own?.key.account.address ?? readAddress(text, "address");
-  const [account, token, ratePerHour] = await Promise.all([
+  if (own !== undefined) await reclaim(context);
+  const [account, token, ratePerHour, former] = await Promise.all([
     market.account(address),
     market.token(),
     runningRate(market, address),
+    Promise.all((own?.formerAccounts ?? []).map((old) => market.funds(old))),
   ]);
+  const atFormerKeys = former.reduce((sum, { free, tokens }) => sum + free + tokens, 0n);
   const { network } = market;
   const lastsSeconds = ratePerHour === 0n ? null : lasts(account, ratePerHour);
   return {
@@ -22,6 +26,7 @@ export const show: Handler = async (context, [text = ""]) => {
       ...account,
       ratePerHour,
       lastsSeconds,
+      atFormerKeys,
       token,
       network: network.name,
       chainId: network.deployment.chainId,
@@ -39,9 +44,11 @@ export const show: Handler = async (context, [text = ""]) => {
             : `${formatSeconds(lastsSeconds)} at ${amount(ratePerHour)} an hour`,
         ],
         ["wallet", `${amount(account.tokens)} not deposited`],
+        ["old keys", atFormerKeys > 0n ? amount(atFormerKeys) : undefined],
         ["gas", `${formatCoin(account.coin)} for transactions`],
       ]);
       if (own === undefined) return;
+      if (atFormerKeys > 0n) return out.next("dekuper account key --collect");
       if (account.free > 0n) return out.next("dekuper run --help");
       if (account.tokens > 0n && account.coin > 0n) return out.next("dekuper account deposit all");
       out.line();

@@ -1,5 +1,5 @@
 import { lineWords, type Period, type Statement, statementCsv, type TokenInfo } from "@dekuper/client";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { readAddress } from "../arguments.ts";
 import { formatAmount, formatTime, shortId } from "../output/format.ts";
@@ -25,7 +25,10 @@ export const statement: Handler<Options> = async (context, [text = ""], { from, 
   const own = text === "" ? await context.session() : undefined;
   const market = own?.market ?? (await context.readMarket());
   const address = own?.key.account.address ?? readAddress(text, "address");
-  const [found, token] = await Promise.all([market.statement(address, period), market.token()]);
+  const [found, token] = await Promise.all([
+    market.statement(address, period, context.scan).catch(withHint),
+    market.token(),
+  ]);
   const names = await providerNames(market, csv || context.out.json ? [] : found.lines);
   return {
     json: { ...found, token },
@@ -82,4 +85,11 @@ function readDay(text: string, flag: string): number {
       details: { got: text },
     },
   );
+}
+
+function withHint(cause: unknown): never {
+  if (!isDekuperError(cause, "RPC_UNAVAILABLE")) throw cause;
+  const hint =
+    "What was read is kept. If the RPC has pruned old logs, give a later --from, or another RPC in DEKUPER_RPC_URL.";
+  throw new DekuperError(cause.code, cause.message, { details: cause.details, hint, cause });
 }

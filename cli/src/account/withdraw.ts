@@ -4,10 +4,13 @@ import { readAddress, readAmount } from "../arguments.ts";
 import type { CommandContext } from "../context.ts";
 import { formatAmount } from "../output/format.ts";
 import type { Answer, Handler } from "../run.ts";
+import { reclaim } from "./reclaim.ts";
 
 /** `dekuper account withdraw AMOUNT` */
 export const withdraw: Handler<{ to?: string }> = async (context, [text = ""], { to }) => {
   const { market, key } = await context.session();
+  // With the contracts of 0.1.0 that needs all logs, for which a withdrawal of a given amount need not wait.
+  if (text === "all" || (await market.revision()) > 1) await reclaim(context);
   return withdrawFrom(context, market, key, text, to);
 };
 

@@ -9,7 +9,13 @@ import { keepingOf } from "../running/keeping.ts";
 /** `dekuper list` */
 export const list: Handler = async (context) => {
   const session = await context.session();
-  const runs = await listRuns(session);
+  const former = (await context.formerKeys()).map(({ key }) => key);
+  const keys = [
+    session.key,
+    ...former.filter(({ account }) => session.formerAccounts?.includes(account.address)),
+  ];
+  const ofKeys = await Promise.all(keys.map((key) => listRuns({ ...session, key })));
+  const runs = ofKeys.flat().sort((one, other) => other.orderedAt - one.orderedAt);
   const now = Date.now() / 1000;
   return {
     json: runs,

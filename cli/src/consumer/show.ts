@@ -33,6 +33,7 @@ import { resumeCommandOf } from "../running/resume-offer.ts";
 import { learnEnd, notesOf } from "../running/run-notes.ts";
 import type { Session } from "../session.ts";
 import { stateOf } from "./list.ts";
+import { paymentsOf } from "./payments.ts";
 
 /** Maximum time to wait for the node's answer, in milliseconds. */
 const ASK_MS = 8_000;
@@ -47,21 +48,20 @@ interface Moment {
 }
 
 /** `dekuper show [RUN]` */
-export const show: Handler = async (context, [text = ""]) => {
+export const show: Handler<{ payments?: boolean }> = async (context, [text = ""], options) => {
   const session = await context.session();
   const { market, token } = session;
   const found = await findRun(session, text);
   const run =
     found.state === "running" && !isRunning(session, found) ? { ...found, state: "stopped" as const } : found;
   context.progress.step("asking chain and provider");
-  const [statuses, names, payments, states] = await Promise.all([
+  const [statuses, names, { lines: payments, isComplete }] = await Promise.all([
     Promise.all(run.leases.map((lease) => askStatus(session, lease, context.signal))),
     Promise.all(run.leases.map(async ({ node }) => (await market.node(node)).offer?.name ?? null)),
-    paymentsOf(session, run),
-    Promise.all(run.leases.map(({ taskId, index }) => market.lease(taskId, index))),
+    paymentsOf(context, run, options.payments === true),
   ]);
   const status = wholeStatus(statuses);
-  const funded = states.flatMap((state) => state?.fundedUntil ?? []);
+  const funded = run.leases.flatMap((lease) => lease.fundedUntil ?? []);
   const fundedUntil = funded.length === 0 ? null : Math.min(...funded);
   const wording = { format: formatCost, names: await providerNames(market, payments) };
   context.progress.clear();
@@ -91,6 +91,7 @@ export const show: Handler = async (context, [text = ""]) => {
       statement: result === undefined ? null : resultTypedData(market.network.deployment, result.statement),
       signature: result?.signature ?? null,
       payments,
+      hasAllPayments: isComplete,
       timeline,
       folder: folder ?? null,
       follower: follower ?? null,
@@ -102,6 +103,7 @@ export const show: Handler = async (context, [text = ""]) => {
     },
     print: (out) => {
       const amount = (value: bigint) => formatCost(value, token);
+      const extended = Math.max(...run.leases.map(({ extendedSeconds = 0 }) => extendedSeconds));
       const restarts = (status?.attempt ?? 1) - 1;
       const prepaid = fundedUntil === null ? "" : `, prepaid until ${formatTime(fundedUntil)}`;
       printFields(out, [
@@ -116,6 +118,7 @@ export const show: Handler = async (context, [text = ""]) => {
           ] as const;
         }),
         ...linkFields(statuses, names),
+        ["extended", extended > 0 ? `by ${formatSeconds(extended)}` : undefined],
         ["restarts", restarts > 0 ? `${restarts}` : undefined],
         ["paid", `${amount(run.paid)} at ${amount(run.ratePerHour)} an hour${prepaid}`],
         ["balance", shortfall && shortfallWords(shortfall, token)],
@@ -132,6 +135,8 @@ export const show: Handler = async (context, [text = ""]) => {
         [{ title: "TIME" }, { title: "WHAT", wraps: true }],
         timeline.map(({ time, words }) => [formatTime(time), words]),
       );
+      if (!isComplete)
+        out.line(out.dim("--payments adds each payment. It reads the chain's logs, which may take long."));
       out.next(...(resume === undefined ? [] : [resume]), ...nextOf(run, name, keeping));
     },
   };
@@ -210,12 +215,6 @@ async function askStatus(
 ): Promise<RunStatus | undefined> {
   const deadline = AbortSignal.any([signal, AbortSignal.timeout(ASK_MS)]);
   return links.ask(node, "status", { taskId, index }, deadline).catch(() => undefined);
-}
-
-async function paymentsOf({ market, runs }: Session, run: NamedRun): Promise<PayLine[]> {
-  const tasks = new Set((await runs.load(run.taskId))?.orders ?? [run.taskId]);
-  const { lines } = await market.statement(run.consumer, { from: run.orderedAt });
-  return lines.filter((line): line is PayLine => line.kind === "spent" && tasks.has(line.taskId));
 }
 
 function timelineOf(run: NamedRun, payments: readonly PayLine[], words: (line: PayLine) => string): Moment[] {

@@ -1,8 +1,11 @@
 import { listRuns, type NamedRun, readableRuns } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import type { CommandContext } from "../context.ts";
 import type { Handler } from "../run.ts";
 import { endRun } from "../running/end-run.ts";
 import { findRun, handleOf, nameOf } from "../running/find-run.ts";
+import { findRunHere } from "../running/find-run-here.ts";
 import { followerOf, keepingOf } from "../running/keeping.ts";
 import { isRunning, runLine, runningUnder } from "../running/namesakes.ts";
 import type { Session } from "../session.ts";
@@ -10,15 +13,21 @@ import type { Session } from "../session.ts";
 /** `dekuper stop [RUN]`: without a name, the only one that runs. */
 export const stop: Handler<{ now?: boolean }> = async (context, [text = ""], { now = false }) => {
   const session = await context.session();
-  const run = text === "" ? await onlyRunning(session) : await findRun(session, text);
+  const stopped = now && (await session.market.revision()) === 1 ? await stopFirst(context, text) : undefined;
+  const run =
+    stopped !== undefined
+      ? await findRun(session, stopped)
+      : text === ""
+        ? await onlyRunning(session)
+        : await findRun(session, text);
   const records = await readableRuns(session.runs);
   const fullName = records.find(({ taskId }) => taskId === run.taskId)?.spec.name ?? run.name;
   const name = nameOf({ ...run, name: fullName });
-  const isOver = run.state === "completed" || run.state === "left";
+  const isOver = stopped === undefined && (run.state === "completed" || run.state === "left");
   const isFollowed = followerOf(keepingOf(session, run.taskId)) !== undefined;
-  if (!isOver)
+  if (!isOver && stopped === undefined)
     context.progress.step(now ? `stopping the clock of ${name}` : `ending ${name} and saving its output`);
-  await endRun(context, run, { reason: "requested", now });
+  if (stopped === undefined) await endRun(context, run, { reason: "requested", now });
   const { state, paid } = await findRun(session, run.taskId);
   const others = (await runningUnder(session, fullName)).filter((other) => other.run.taskId !== run.taskId);
   const handle = await handleOf(session, { ...run, name: fullName });
@@ -32,6 +41,20 @@ export const stop: Handler<{ now?: boolean }> = async (context, [text = ""], { n
     },
   };
 };
+
+/** Stops the clock before any logs are read, if this machine knows the run. Returns its id then. */
+async function stopFirst(context: CommandContext, text: string): Promise<Hex | undefined> {
+  const record = await findRunHere(await context.session(), text);
+  if (record === undefined) return undefined;
+  const { taskId, leases, spec } = record;
+  await endRun(
+    context,
+    { taskId, leases, state: "running", orderedAt: 0 },
+    { reason: "requested", now: true },
+  );
+  context.out.note(`The clock of ${spec.name} is stopped.`);
+  return taskId;
+}
 
 async function onlyRunning(session: Session): Promise<NamedRun> {
   const running = (await listRuns(session)).filter((run) => isRunning(session, run));

@@ -130,7 +130,8 @@ async function begin(
   if (earlier !== undefined) return { ended: Promise.resolve({ ...trial, ...earlier }) };
   const session = await context.session();
   const quiet = context.quietly();
-  const run = found ?? (await hire(quiet, { task, file: path, isPatient: true, isAdded })).run;
+  const run =
+    found ?? (await hire(quiet, { task, file: path, isPatient: true, isAdded, asking: context })).run;
   keepHere(session, run.taskId, trial);
   context.progress.clear();
   context.out.note(`${trial.name}: ${wordsOf(trial.values)} at ${providersOf(run)}`);

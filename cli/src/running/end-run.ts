@@ -1,4 +1,4 @@
-import { type NamedRun, stopRun } from "@dekuper/client";
+import { type NamedRun, type RunRef, stopRun } from "@dekuper/client";
 import type { CommandContext } from "../context.ts";
 import { followerOf, keep, keepingOf } from "./keeping.ts";
 import { isRunning } from "./namesakes.ts";
@@ -8,7 +8,7 @@ import { noteRun, unlessNewer } from "./run-notes.ts";
 /** Stops a run for the user, and records why. A process that follows it still downloads the result, but hires no other provider. */
 export async function endRun(
   context: CommandContext,
-  run: NamedRun,
+  run: RunRef & Pick<NamedRun, "state" | "orderedAt">,
   { reason, now = false }: { readonly reason: "requested" | "replaced"; readonly now?: boolean },
 ): Promise<void> {
   const session = await context.session();

@@ -15,7 +15,8 @@ export async function findRun(session: Session, text: string): Promise<NamedRun>
     const known = (await listRuns(session)).find(({ taskId }) => taskId === wanted);
     if (known !== undefined) return known;
     const run = await session.market.run(wanted as Hex);
-    return { ...run, name: runName(session.key, run.order) };
+    if (!session.formerAccounts?.includes(run.consumer))
+      return { ...run, name: runName(session.key, run.order) };
   }
   const runs = await listRuns(session);
   const byName = text === "" ? runs[0] : await runCalled(session, runs, text);

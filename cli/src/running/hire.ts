@@ -9,6 +9,7 @@ import {
   startRun,
 } from "@dekuper/client";
 import { isDekuperError } from "@dekuper/protocol";
+import { reclaim } from "../account/reclaim.ts";
 import type { CommandContext } from "../context.ts";
 import { formatBytes, formatCost } from "../output/format.ts";
 import type { Session } from "../session.ts";
@@ -19,6 +20,7 @@ import { costWith, hiredOf, type Offers } from "./offers.ts";
 import { originFor } from "./project.ts";
 import type { ResumeFacts } from "./resume.ts";
 import { noteRun } from "./run-notes.ts";
+import { secretsGate } from "./secrets-gate.ts";
 
 /** Time that a provider gets to become free after the replaced run has ended, in milliseconds. */
 const FREEING_MS = 300_000;
@@ -31,6 +33,8 @@ export interface Hiring {
   readonly resume?: ResumeFacts | undefined;
   /** Missing if the caller has told the user all about the task. */
   readonly briefing?: Briefing | undefined;
+  /** Asks about secrets, if the hire itself is quiet. */
+  readonly asking?: CommandContext | undefined;
   /** Waits if all providers are busy or another consumer was faster. */
   readonly isPatient?: boolean | undefined;
   /** True if the user pays for other runs of this name too. */
@@ -43,6 +47,7 @@ export interface Hiring {
 export async function hire(context: CommandContext, hiring: Hiring): Promise<{ run: Run; found: Offers }> {
   const { task, isPatient, replaced } = hiring;
   const until = isPatient ? Number.POSITIVE_INFINITY : replaced ? Date.now() + FREEING_MS : 0;
+  await reclaim(context);
   for (;;) {
     const found = await waitForProvider(context, await askProviders(context, task), until);
     try {
@@ -99,6 +104,7 @@ async function hireFrom(context: CommandContext, found: Offers, hiring: Hiring):
     store: guardedStore(session, hiring),
     task: found.task,
     offers: found.offers,
+    confirmProvider: secretsGate(hiring.asking ?? context, found.task),
     ...(isAsked && { confirmRate }),
   });
 }

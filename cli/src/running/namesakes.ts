@@ -25,7 +25,7 @@ export interface Namesake {
 }
 
 /** Tells whether a run is paid now, or has a follower that looks for another provider. */
-export function isRunning(session: Session, run: NamedRun): boolean {
+export function isRunning(session: Session, run: Pick<NamedRun, "taskId" | "state" | "orderedAt">): boolean {
   // A stopped run is paid for its first minute. After that, only the chain counts.
   const isFirstMinute = Date.now() / 1000 < run.orderedAt + 2 * MIN_SECONDS;
   if (run.state === "running") return !(isFirstMinute && notesOf(session, run.taskId).isStopped);

@@ -2,6 +2,7 @@ import {
   commandWords,
   type InputFacts,
   networkWords,
+  type ProviderRecord,
   shortfallWords,
   type Way,
   warningsOf,
@@ -22,6 +23,7 @@ import { costWith, hiredOf, type Offers, shortfallWith } from "./offers.ts";
 
 /** Maximum number of offers to show on a terminal. */
 const SHOWN = 8;
+const SHOWN_DECLINED = 20;
 
 /** Size of the exchange that `waysWords` takes as an example. */
 const EXAMPLE_BYTES = 1e9;
@@ -86,6 +88,10 @@ export function printPlan(
   }
 }
 
+function recordWords({ runs, failed }: ProviderRecord): string {
+  return `${runs} there, ${failed === 0 ? "each with" : `${failed} without`} a result`;
+}
+
 function printOffers(out: Terminal, found: Offers, more: readonly (readonly [string, string])[]): void {
   const { task, offers, declined, account, token } = found;
   const { spec } = task;
@@ -147,16 +153,25 @@ function printOffers(out: Terminal, found: Offers, more: readonly (readonly [str
     const free = formatMoney(account.free, token);
     const saving = formatSeconds(HAND_OVER_SECONDS);
     printFields(out, [
-      ...hired.chosen.flatMap(({ provider, node, paid }) => [
+      ...hired.chosen.flatMap(({ provider, node, paid, record }) => [
         [
           "data to",
           `${provider}, which has earned ${paid === 0n ? "nothing yet" : formatMoney(paid, token)}`,
         ] as const,
         ["its node", node] as const,
+        ["your runs", record && recordWords(record)] as const,
       ]),
       ...offers
         .slice(found.hires, SHOWN)
         .map(({ provider, node }, at) => [at === 0 ? "or else" : "", `${node} ${provider}`] as const),
+      [
+        "passed over",
+        offers
+          .slice(found.hires)
+          .filter(({ record }) => record?.isPassedOver)
+          .map(({ provider }) => `${provider} gave your last run there no result`)
+          .join("; ") || undefined,
+      ],
       [
         "cost",
         `${out.bold(formatCost(atMost, token))} at most, with ${saving} to save the result; you pay by the second`,
@@ -176,6 +191,9 @@ function printOffers(out: Terminal, found: Offers, more: readonly (readonly [str
   printTable(
     out,
     [{ title: "DECLINED" }, { title: "WHY", wraps: true }],
-    declined.map(({ provider, node, words }) => [provider || shortAddress(node), words]),
+    declined
+      .slice(0, SHOWN_DECLINED)
+      .map(({ provider, node, words }) => [provider || shortAddress(node), words]),
   );
+  if (declined.length > SHOWN_DECLINED) out.line(out.dim(`and ${declined.length - SHOWN_DECLINED} more`));
 }

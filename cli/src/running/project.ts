@@ -44,6 +44,11 @@ export function nearest(session: Session, runs: readonly NamedRun[]): NamedRun[]
   return runs.filter((_, at) => scores[at] === best);
 }
 
+/** Tells whether no run can belong better to the folder in which the user is. */
+export function isOfThisFolder(session: Session, taskId: Hex): boolean {
+  return originOf(session, taskId).project === realFolder(".");
+}
+
 /** Tells whether a run has this name. The chain has only the beginning of a long name; `record` has all of it. */
 export function hasName(run: Pick<NamedRun, "name">, record: Run | undefined, name: string): boolean {
   if (record !== undefined) return record.spec.name === name;

@@ -17,6 +17,7 @@ import { checkpointsOf } from "./follow.ts";
 import { report } from "./hire.ts";
 import { keepingOf } from "./keeping.ts";
 import { outputHere, resumedTask } from "./resume.ts";
+import { secretsGate } from "./secrets-gate.ts";
 
 /** Time limit for finding another provider, in milliseconds. */
 const SEARCH_MS = 600_000;
@@ -69,7 +70,10 @@ export async function goOnElsewhere(
   for (const until = Date.now() + SEARCH_MS; !isStopped(); ) {
     try {
       const replaced = await replaceRun({
-        ...{ market, links, key, store, run, site, checkpoints, output, onProgress, signal },
+        ...{ market, links, key, store, site, checkpoints, output, onProgress, signal },
+        // `dekuper extend` may have raised the budget.
+        run: { ...run, budget: (await store.load(run.taskId))?.budget },
+        confirmProvider: secretsGate(context, same),
         task: same,
       });
       if (isStopped()) await stopRun({ market, links, run: replaced, now: true });

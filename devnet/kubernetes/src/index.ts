@@ -1,4 +1,5 @@
 export { type EnsureBinariesOptions, ensureBinaries } from "./build/binaries.ts";
+export type { BinaryRecipe } from "./build/binary-recipes.ts";
 export { KubernetesError, type KubernetesErrorCode } from "./errors.ts";
 export { buildAgent } from "./images/agent-layer.ts";
 export { ensureImage, type ImageName } from "./images/ensure-image.ts";

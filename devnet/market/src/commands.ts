@@ -7,8 +7,10 @@ import { DekuperError, parseProviders } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { CommandContext } from "../../../cli/src/context.ts";
 import { stateFolder } from "../../../cli/src/folders.ts";
+import { LOCAL, usedMarket } from "../../../cli/src/market/known-markets.ts";
 import { readFigures } from "../../../cli/src/output/figures.ts";
 import { printFields, printTable } from "../../../cli/src/output/table.ts";
+import type { Terminal } from "../../../cli/src/output/terminal.ts";
 import { isAlive } from "../../../cli/src/processes.ts";
 import type { Answer, Handler } from "../../../cli/src/run.ts";
 import { besideDappBuild, startDapp } from "./dapp.ts";
@@ -109,6 +111,7 @@ export const startUntilInterrupted: Handler<PartOptions> = async (context, _, op
   const plan = planOf(context, options, true);
   const { state, progress } = plan;
   const { signal, out } = context;
+  warnOfOtherMarket(out, state);
   await besideDappBuild(plan, () => startNetwork(plan)); // if it finds another network there, that one must keep running
   try {
     const [url, result] = await Promise.all([
@@ -166,10 +169,18 @@ function describe(state: NetworkState): Answer {
         ["chain", network.rpcUrls[0]],
         ["app", dappUrl],
       ]);
+      warnOfOtherMarket(out, state);
       if (isRunning) out.next("dekuper run examples/hello/task.yaml", "dekuper down");
       else out.next("dekuper down");
     },
   };
+}
+
+/** Tasks that the user means for the local market must not cost money elsewhere. */
+function warnOfOtherMarket(out: Terminal, state: NetworkState): void {
+  const used = usedMarket(state.dir) ?? LOCAL;
+  if (used !== LOCAL)
+    out.warn(`Your commands go to the market ${used}. \`dekuper market use local\` changes that.`);
 }
 
 /** Returns the number of providers to start: as many as were asked for, and at least those that the task needs. */

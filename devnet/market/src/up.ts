@@ -1,6 +1,6 @@
 import { mkdirSync } from "node:fs";
 import { createMarket, walletClientOf } from "@dekuper/client";
-import { DekuperError, type Network } from "@dekuper/protocol";
+import { DekuperError, type Deployment, type Network } from "@dekuper/protocol";
 import { createPublicClient, type Hex, http } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import { isAlive } from "../../../cli/src/processes.ts";
@@ -19,6 +19,8 @@ export interface UpOptions extends ClusterOptions {
   /** An existing dev chain instead of a new one, with the key that deploys and funds there. */
   readonly rpcUrl?: string | undefined;
   readonly deployerKey?: Hex | undefined;
+  /** A market on that chain, whose token anybody can mint. Default: a new one. */
+  readonly deployment?: Deployment | undefined;
   /** Changes what a provider runs before its daemon first starts, such as to another release. */
   readonly adaptCluster?: (cluster: ClusterSource) => Promise<ClusterSource>;
   /** Whether to keep finished pods until `down`, for inspection. */
@@ -116,10 +118,11 @@ async function depositFor(state: NetworkState, network: Network, consumer: Hex):
   state.update((record) => ({ ...record, deposit: { hash, gasUsed: gasUsed.toString() } }));
 }
 
-async function openChain({ state, progress, rpcUrl, signal }: UpOptions, deployerKey: Hex) {
+async function openChain(options: UpOptions, deployerKey: Hex) {
+  const { state, progress, rpcUrl, signal } = options;
   const url = rpcUrl === undefined ? await startLocalChain(state, signal) : await requireChain(rpcUrl);
   progress.done(rpcUrl === undefined ? `chain at ${url}` : `using the chain at ${url}`);
-  const deployment = await deployMarket({ rpcUrl: url, deployerKey, signal });
+  const deployment = options.deployment ?? (await deployMarket({ rpcUrl: url, deployerKey, signal }));
   progress.done(`contracts deployed at ${deployment.taskRegistry}`);
   return { rpcUrl: url, deployment };
 }

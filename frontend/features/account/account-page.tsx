@@ -6,14 +6,14 @@ import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Figures } from "../../ui/facts.tsx";
-import { Card, Empty, PageHeader, Section, Skeleton } from "../../ui/page.tsx";
+import { Card, Empty, PageHeader, Skeleton } from "../../ui/page.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { SignInDialog } from "../key/sign-in-dialog.tsx";
-import { useAccountInfo, useStatement, useToken } from "../market/market-queries.ts";
+import { useAccountInfo, useRuns, useToken } from "../market/market-queries.ts";
 import styles from "./account.module.css";
 import { AddMoney } from "./add-money.tsx";
 import { KeyCard } from "./key-card.tsx";
-import { Downloads, StatementLines } from "./statement.tsx";
+import { StatementSection } from "./statement-section.tsx";
 import { Withdraw } from "./withdraw.tsx";
 
 /** Balance, deposits, withdrawals, the spending key, and the statement. */
@@ -45,8 +45,8 @@ export function AccountPage() {
 function Account({ spendingKey }: { spendingKey: SpendingKey }) {
   const token = useToken();
   const { data: account, error, refetch } = useAccountInfo();
-  const statement = useStatement(spendingKey.account.address);
-  const { data } = statement;
+  const { newest = spendingKey } = useKey();
+  const spent = useRuns().data?.reduce((sum, { paid }) => sum + paid, 0n);
   return (
     <>
       {error !== null && <ErrorNotice error={error} onRetry={() => void refetch()} />}
@@ -56,7 +56,7 @@ function Account({ spendingKey }: { spendingKey: SpendingKey }) {
           facts={[
             ["Balance", <Money key="free" amount={account?.free} token={token} />],
             ["Paid ahead for runs", <Money key="prepaid" amount={account?.prepaid} token={token} />],
-            ["Spent", <Money key="spent" amount={data && -data.totals.spent} token={token} />],
+            ["Spent", <Money key="spent" amount={spent} token={token} />],
           ]}
         />
       </Card>
@@ -72,17 +72,8 @@ function Account({ spendingKey }: { spendingKey: SpendingKey }) {
           </Card>
         </div>
       )}
-      <KeyCard address={spendingKey.account.address} />
-      <Section
-        title="Statement"
-        aside={
-          data !== undefined &&
-          token !== undefined &&
-          data.lines.length > 0 && <Downloads statement={data} token={token} />
-        }
-      >
-        <StatementLines query={statement} token={token} />
-      </Section>
+      <KeyCard newest={newest} />
+      <StatementSection account={spendingKey.account.address} token={token} />
     </>
   );
 }

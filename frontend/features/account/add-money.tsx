@@ -9,6 +9,7 @@ import { connect } from "wagmi/actions";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { TextField } from "../../ui/field.tsx";
+import { KeyReminder } from "../key/key-file.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 import { useAccountInfo } from "../market/market-queries.ts";
@@ -33,7 +34,7 @@ export function AddMoney(props: {
   const { token, missing = 0n, onAdded } = props;
   const config = useConfig();
   const market = useMarket();
-  const { key } = useKey();
+  const { key, newest, isSafe } = useKey();
   const { address } = useConnection();
   const { data: wallet } = useAccountInfo(address);
   const [text, setText] = useState(() => suggested(missing, token));
@@ -56,6 +57,7 @@ export function AddMoney(props: {
     event.preventDefault();
     if (amount !== undefined && problem === undefined) adding.mutate(amount);
   };
+  if (!isSafe || key !== newest) return <KeyReminder />;
   if (address === undefined) {
     return (
       <ConnectList

@@ -16,6 +16,7 @@ export function StatementLines(props: { query: ReturnType<typeof useStatement>; 
   const { data, error, refetch } = props.query;
   const token = props.token;
   if (error !== null) return <ErrorNotice error={error} onRetry={() => void refetch()} />;
+  if (data === null) return null;
   if (data === undefined || token === undefined) return <Skeleton height="6rem" />;
   if (data.lines.length === 0) return <Empty title="Nothing yet">Every payment will be listed here.</Empty>;
   return (

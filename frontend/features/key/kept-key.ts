@@ -1,25 +1,26 @@
 import type { RecordFormat } from "@dekuper/client";
 import { type Deployment, tryParseJson } from "@dekuper/protocol";
-import { type Address, type Hex, isHex, size } from "viem";
+import { type Address, type Hex, isAddress, isHex, size } from "viem";
 import { forgetRecord, keepRecord, readKeptRecord } from "../storage/kept-record.ts";
-import { keepText, readText } from "../storage/kept-text.ts";
+import { readText } from "../storage/kept-text.ts";
 
 /** A spending key as this browser keeps it. */
 export interface KeptKey {
   /** 32 secret bytes. A thief can take only what was deposited for this key. */
   readonly secret: Hex;
-  /** True if the key can be restored: a second sign-in gave the same one, or its file was saved. */
+  /** True if the key can be restored: its wallet has given it twice, or its file was saved. */
   readonly isSafe: boolean;
+  /** The secrets of the keys that it has replaced, oldest first. */
+  readonly former?: readonly Hex[];
 }
 
 const KEY: RecordFormat<KeptKey> = {
   name: "record of your key",
   version: 1,
-  fields: { secret: "string", isSafe: "boolean?" },
+  fields: { secret: "string", isSafe: "boolean?", former: "array?" },
 };
 
 const slotOf = ({ chainId, taskRegistry }: Deployment) => `dekuper.key.${chainId}.${taskRegistry}`;
-const signedSlotOf = (deployment: Deployment, wallet: Address) => `${slotOf(deployment)}.${wallet}`;
 
 /**
  * Returns this browser's spending key, or undefined if the user has not signed in. A record of a newer app gives its key
@@ -27,10 +28,17 @@ const signedSlotOf = (deployment: Deployment, wallet: Address) => `${slotOf(depl
  */
 export function readKey(deployment: Deployment): KeptKey | undefined {
   const slot = slotOf(deployment);
-  const { secret, isSafe } =
+  const { secret, isSafe, former } =
     readKeptRecord(KEY, slot) ?? tryParseJson<Partial<KeptKey>>(readText(slot) ?? "") ?? {};
-  return isHex(secret) && size(secret) === 32 ? { secret, isSafe: isSafe === true } : undefined;
+  if (!isSecret(secret)) return undefined;
+  return {
+    secret,
+    isSafe: isSafe === true,
+    ...(Array.isArray(former) && { former: former.filter(isSecret) }),
+  };
 }
+
+const isSecret = (value: unknown): value is Hex => isHex(value) && size(value) === 32;
 
 /** Replaces the key; undefined forgets it. A key that this app cannot read stays. */
 export function keepKey(deployment: Deployment, key: KeptKey | undefined): void {
@@ -39,11 +47,8 @@ export function keepKey(deployment: Deployment, key: KeptKey | undefined): void 
   else if (readKey(deployment) !== undefined) forgetRecord(KEY, slot);
 }
 
-/** Returns the account from a wallet's last sign-in here. If the next one differs, the wallet's signatures are not deterministic. */
-export function readSignedAccount(deployment: Deployment, wallet: Address): string | undefined {
-  return readText(signedSlotOf(deployment, wallet));
-}
-
-export function keepSignedAccount(deployment: Deployment, wallet: Address, account: Address): void {
-  keepText(signedSlotOf(deployment, wallet), account);
+/** Returns the account that a wallet has opened in this browser with release 0.1.0. */
+export function readReleasedAccount(deployment: Deployment, wallet: Address): Address | undefined {
+  const account = readText(`${slotOf(deployment)}.${wallet}`) ?? "";
+  return isAddress(account) ? account : undefined;
 }

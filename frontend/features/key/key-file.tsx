@@ -23,7 +23,7 @@ export function KeyFilePicker() {
   };
   return (
     <div className={styles.picker}>
-      <label htmlFor={id}>Or open a key file</label>
+      <label htmlFor={id}>Or open a key file, also one from another site</label>
       <input id={id} type="file" accept=".txt,.key,text/plain" onChange={choose} />
       {open.error !== null && <ErrorNotice error={open.error} />}
     </div>
@@ -32,13 +32,13 @@ export function KeyFilePicker() {
 
 /** Saves the key as a file, which the command line takes too. */
 export function SaveKeyButton() {
-  const { key, setKey } = useKey();
+  const { newest: key, former, setKey } = useKey();
   if (key === undefined) return null;
   return (
     <Button
       onClick={() => {
         saveAs(`dekuper-key-${key.account.address.slice(0, 10)}.txt`, stringToBytes(writeKeyFile(key)));
-        setKey(key, true);
+        setKey(key, true, former);
       }}
     >
       Save key as a file
@@ -46,15 +46,25 @@ export function SaveKeyButton() {
   );
 }
 
-/** Offers the key as a file until it is known that signing in again gives the same one. */
+/** Says why the key takes no money: it is a former one, or nobody knows that it can be restored. */
 export function KeyReminder() {
-  const { key, isSafe } = useKey();
+  const { key, newest, isSafe, visit } = useKey();
+  if (key !== newest) {
+    return (
+      <Notice tone="warning">
+        <p>You are using a former key, to stop and fetch its runs.</p>
+        <div>
+          <Button onClick={() => visit(undefined)}>Back to your key</Button>
+        </div>
+      </Notice>
+    );
+  }
   if (key === undefined || isSafe) return null;
   return (
     <Notice tone="warning">
       <p>
-        Save the key of your balance as a file. Some wallets sign differently each time, and then signing in
-        again cannot bring it back.
+        Save the key of your balance as a file before you add money. Your wallet has not shown that signing in
+        again would bring it back.
       </p>
       <div>
         <SaveKeyButton />

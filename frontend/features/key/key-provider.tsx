@@ -4,15 +4,21 @@ import { type SpendingKey, spendingKeyOf } from "@dekuper/client";
 import { createContext, type ReactNode, use, useMemo, useState } from "react";
 import { bytesToHex } from "viem";
 import { useNetwork } from "../network/network-provider.tsx";
-import { keepKey, readKey } from "./kept-key.ts";
+import { type KeptKey, keepKey, readKey } from "./kept-key.ts";
 
 interface KeyOfPage {
   /** Orders, reads logs and files, and stops runs without asking a wallet. Undefined before sign-in. */
   readonly key: SpendingKey | undefined;
-  /** True if the key can be restored: a second sign-in gave the same one, or its file was saved. */
+  /** The key that takes new money. It differs from `key` while the user visits a former one. */
+  readonly newest: SpendingKey | undefined;
+  /** The keys that it has replaced, oldest first. */
+  readonly former: readonly SpendingKey[];
+  /** True if the newest key can be restored: its wallet has given it twice, or its file was saved. */
   readonly isSafe: boolean;
   /** Spends with another key from now on; undefined signs out. */
-  setKey(key: SpendingKey | undefined, isSafe?: boolean): void;
+  setKey(key: SpendingKey | undefined, isSafe?: boolean, former?: readonly SpendingKey[]): void;
+  /** Uses a former key until the page is loaded again; undefined returns to the newest. */
+  visit(key: SpendingKey | undefined): void;
 }
 
 const KeyContext = createContext<KeyOfPage | undefined>(undefined);
@@ -23,24 +29,31 @@ export function useKey(): KeyOfPage {
   return key;
 }
 
+const secretOf = (key: SpendingKey) => bytesToHex(key.reveal());
+
 /** The spending key of this browser. It stays over a reload. */
 export function KeyProvider({ children }: { children: ReactNode }) {
   const { deployment } = useNetwork();
   const [kept, setKept] = useState(() => readKey(deployment));
+  const [visited, visit] = useState<SpendingKey>();
   const secret = kept?.secret;
-  const key = useMemo(() => (secret === undefined ? undefined : spendingKeyOf(secret)), [secret]);
-  const isSafe = kept?.isSafe === true;
+  const newest = useMemo(() => (secret === undefined ? undefined : spendingKeyOf(secret)), [secret]);
   const value = useMemo(
     (): KeyOfPage => ({
-      key,
-      isSafe,
-      setKey: (next, isSafe = false) => {
-        const kept = next === undefined ? undefined : { secret: bytesToHex(next.reveal()), isSafe };
-        keepKey(deployment, kept);
-        setKept(kept);
+      key: visited ?? newest,
+      newest,
+      former: (kept?.former ?? []).map(spendingKeyOf),
+      isSafe: kept?.isSafe === true,
+      visit,
+      setKey: (next, isSafe = false, former = []) => {
+        const more = former.length > 0 ? { former: former.map(secretOf) } : {};
+        const record: KeptKey | undefined = next && { secret: secretOf(next), isSafe, ...more };
+        keepKey(deployment, record);
+        setKept(record);
+        visit(undefined);
       },
     }),
-    [key, isSafe, deployment],
+    [visited, newest, kept, deployment],
   );
   return <KeyContext value={value}>{children}</KeyContext>;
 }

@@ -1,5 +1,6 @@
 "use client";
 
+import { useState } from "react";
 import { Dialog } from "../../ui/dialog.tsx";
 import { Skeleton } from "../../ui/page.tsx";
 import { AddMoney } from "../account/add-money.tsx";
@@ -21,14 +22,15 @@ export function SignInDialog(props: {
 }) {
   const { key } = useKey();
   const token = useToken();
-  const signIn = useSignIn();
+  const [isReleased, setIsReleased] = useState(false);
+  const signIn = useSignIn(isReleased);
   return (
     <Dialog open={props.open} title={key === undefined ? "Sign in" : "Add money"} onClose={props.onClose}>
       {key === undefined ? (
         <div className={styles.list}>
           <p className={styles.small}>
-            Your wallet signs one message. It makes a key for this browser, which pays for your runs without
-            asking again. The key can lose only the money that you add.
+            Your wallet signs twice, to make a key for this browser and to check it. The key pays for your
+            runs without asking again, and can lose only the money that you add.
           </p>
           <ConnectList
             busy={signIn.isPending ? signIn.variables : undefined}
@@ -36,6 +38,14 @@ export function SignInDialog(props: {
             onChoose={signIn.mutate}
           />
           <KeyFilePicker />
+          <label className={styles.small}>
+            <input
+              type="checkbox"
+              checked={isReleased}
+              onChange={(event) => setIsReleased(event.target.checked)}
+            />{" "}
+            My wallet has an account from Dekuper 0.1.0
+          </label>
         </div>
       ) : token === undefined ? (
         <Skeleton height="6rem" />

@@ -6,6 +6,7 @@ import type { PublicClient } from "viem";
 import { usePublicClient } from "wagmi";
 import { useKey } from "../key/key-provider.tsx";
 import { useNetwork } from "../network/network-provider.tsx";
+import { browserLogs } from "../storage/browser-logs.ts";
 
 const MarketContext = createContext<Market | undefined>(undefined);
 
@@ -22,7 +23,7 @@ export function MarketProvider({ children }: { children: ReactNode }) {
   const publicClient = usePublicClient() as PublicClient | undefined;
   const market = useMemo(() => {
     const wallet = key === undefined ? undefined : walletClientOf(network, key.account);
-    return createMarket({ network, publicClient, wallet });
+    return createMarket({ network, publicClient, wallet, logStore: browserLogs(network.deployment) });
   }, [network, publicClient, key]);
   return <MarketContext value={market}>{children}</MarketContext>;
 }

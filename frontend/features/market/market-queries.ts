@@ -1,6 +1,6 @@
 "use client";
 
-import { readCommitments } from "@dekuper/client";
+import { readCommitments, type ScanOptions } from "@dekuper/client";
 import type { Token } from "@dekuper/protocol";
 import { type SkipToken, skipToken, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
@@ -14,7 +14,7 @@ import { useMarket } from "./market-provider.tsx";
  */
 function usePolled<T>(
   queryKey: unknown[],
-  queryFn: (() => Promise<T>) | SkipToken,
+  queryFn: ((context: { readonly signal: AbortSignal }) => Promise<T>) | SkipToken,
   localMs: number,
   elsewhereMs: number,
 ) {
@@ -72,8 +72,16 @@ export function useRun(taskId: Hex) {
   return usePolled(["run", taskId], () => market.run(taskId), 1_500, 8_000);
 }
 
-/** Everything that changed an account's money, from the chain alone. */
-export function useStatement(account: Address) {
+/** What has changed an account's money since a Unix time. Without one, the newest changes, or null if even those take long to read. */
+export function useStatement(
+  account: Address,
+  from: number | undefined,
+  onProgress: ScanOptions["onProgress"],
+) {
   const market = useMarket();
-  return usePolled(["statement", account], () => market.statement(account), 3_000, 20_000);
+  const read = async ({ signal }: { readonly signal: AbortSignal }) =>
+    from === undefined
+      ? ((await market.recentStatement(account)) ?? null)
+      : market.statement(account, { from }, { onProgress, signal });
+  return usePolled(["statement", account, from], read, 3_000, 60_000);
 }

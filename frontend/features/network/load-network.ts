@@ -1,5 +1,5 @@
 import { parseNetwork } from "@dekuper/client";
-import { DekuperError, type Network } from "@dekuper/protocol";
+import { DekuperError, LOCAL_CHAIN_IDS, type Network } from "@dekuper/protocol";
 import { type Hex, isHex, size } from "viem";
 
 /** The network file as the page gets it: a local network may name a throw-away key whose funds are worth nothing. */
@@ -7,7 +7,7 @@ export interface SiteNetwork extends Network {
   readonly burnerKey?: Hex | undefined;
 }
 
-/** Fetches `/network.json`. Ignores a burner key if the network is not local. */
+/** Fetches `/network.json`. Ignores a burner key unless the network is local and on a development chain. */
 export async function loadNetwork(signal: AbortSignal): Promise<SiteNetwork> {
   const response = await fetch("/network.json", { signal, cache: "no-store" });
   const content: unknown = await response.json().catch(() => undefined);
@@ -19,5 +19,7 @@ export async function loadNetwork(signal: AbortSignal): Promise<SiteNetwork> {
   const network = parseNetwork(content, "/network.json");
   const { burnerKey } = content as { burnerKey?: unknown };
   const isKey = isHex(burnerKey) && size(burnerKey) === 32;
-  return network.local && isKey ? { ...network, burnerKey } : network;
+  return network.local && LOCAL_CHAIN_IDS.has(network.deployment.chainId) && isKey
+    ? { ...network, burnerKey }
+    : network;
 }

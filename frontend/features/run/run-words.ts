@@ -104,12 +104,17 @@ export function runWords(
 /** Returns the cost of a run so far, in token base units. `now` is Unix time in seconds. */
 export function costSoFar(run: RunSummary, now: number): bigint {
   if (run.state !== "running") return run.paid;
-  const until = Math.min(now, run.orderedAt + run.order.duration);
+  const until = Math.min(now, run.orderedAt + longestOf(run));
   const running = until > run.orderedAt ? worth(run.ratePerHour, run.orderedAt, until) : 0n;
   return running > run.paid ? running : run.paid;
 }
 
 /** When the command is stopped at the latest, Unix time. */
-export function stopsAt({ order, orderedAt }: RunSummary, startedAt: number = orderedAt): number {
-  return startedAt + order.duration - HAND_OVER_SECONDS;
+export function stopsAt(run: RunSummary, startedAt: number = run.orderedAt): number {
+  return startedAt + longestOf(run) - HAND_OVER_SECONDS;
+}
+
+/** Returns how long a run's leases can last with their extensions, in seconds. */
+function longestOf({ order, leases }: RunSummary): number {
+  return order.duration + Math.max(0, ...leases.map(({ extendedSeconds = 0 }) => extendedSeconds));
 }

@@ -42,7 +42,7 @@ export function useRunView(taskId: Hex | undefined): RunView {
   );
 }
 
-/** Follows current runs on every page, so that the app can stop a provider whose command does not run. */
+/** Follows current runs on every page, so that the app can stop a provider whose command does not run. Takes back unclaimed money. */
 export function WatchesProvider({ children }: { children: ReactNode }) {
   const market = useMarket();
   const links = useLinks();
@@ -60,6 +60,7 @@ export function WatchesProvider({ children }: { children: ReactNode }) {
       .runs(key.account.address)
       .then((runs) => {
         for (const { taskId, state } of runs) if (state === "running") watches.follow(taskId);
+        return market.reclaim();
       })
       .catch(() => undefined); // the pages say what is wrong with the chain
     return () => watches.stop();

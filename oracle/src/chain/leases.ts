@@ -23,6 +23,8 @@ export interface HiredLease {
   readonly endsAt: number;
   /** Token base units per hour. */
   readonly ratePerHour: bigint;
+  /** Time that extensions have added. Missing if there were none. */
+  readonly extendedSeconds?: number;
 }
 
 /**
@@ -46,6 +48,7 @@ export async function readLeases(
   { taskRegistry }: Deployment,
   node: Address,
   leases: readonly LeaseRef[],
+  revision = 1,
 ): Promise<readonly ChainLease[]> {
   const batches = Array.from({ length: Math.ceil(leases.length / BATCH) }, (_, index) =>
     leases.slice(index * BATCH, (index + 1) * BATCH),
@@ -53,7 +56,7 @@ export async function readLeases(
   const asked = await Promise.allSettled(
     reader.answers.map(async ({ rpc, head }) => {
       // Read the state at the head that the RPC reported. If the RPC has fallen behind, it fails instead of giving old data.
-      const at = { taskRegistry, node, block: BigInt(head.number), time: head.timestamp };
+      const at = { taskRegistry, revision, node, block: BigInt(head.number), time: head.timestamp };
       return (await Promise.all(batches.map((batch) => readBatch(rpc.client, at, batch)))).flat();
     }),
   );
@@ -75,14 +78,18 @@ export function agreed(answers: readonly ChainLease[]): ChainLease {
 
 async function readBatch(
   client: PublicClient,
-  at: { taskRegistry: Address; node: Address; block: bigint; time: number },
+  at: { taskRegistry: Address; revision: number; node: Address; block: bigint; time: number },
   leases: readonly LeaseRef[],
 ): Promise<ChainLease[]> {
   const abi = taskRegistryAbi;
   const calls = leases.flatMap(({ taskId, index }) => [
     encodeFunctionData({ abi, functionName: "tasks", args: [taskId] }),
     encodeFunctionData({ abi, functionName: "leases", args: [taskId, BigInt(index)] }),
+    ...(at.revision > 1
+      ? [encodeFunctionData({ abi, functionName: "extensionOf", args: [taskId, BigInt(index)] })]
+      : []),
   ]);
+  const each = calls.length / leases.length;
   const { result } = await client.simulateContract({
     address: at.taskRegistry,
     abi,
@@ -91,12 +98,15 @@ async function readBatch(
     blockNumber: at.block,
   });
   return leases.map((_, index): ChainLease => {
-    const [task, lease] = [result[2 * index] ?? "0x", result[2 * index + 1] ?? "0x"];
+    const [task = "0x", lease = "0x", extension] = result.slice(each * index, each * (index + 1));
     const { consumer, startedAt } = decodeFunctionResult({ abi, functionName: "tasks", data: task });
     if (consumer === zeroAddress) return { kind: "absent", at: at.time };
     const state = decodeFunctionResult({ abi, functionName: "leases", data: lease });
     if (!isAddressEqual(state.node, at.node)) return { kind: "over" };
     const { paidUntil, fundedUntil, endsAt, ratePerHour } = state;
-    return { kind: "hired", consumer, startedAt, paidUntil, fundedUntil, endsAt, ratePerHour };
+    const extendedSeconds =
+      extension && decodeFunctionResult({ abi, functionName: "extensionOf", data: extension });
+    const terms = { consumer, startedAt, paidUntil, fundedUntil, endsAt, ratePerHour };
+    return { kind: "hired", ...terms, ...(extendedSeconds ? { extendedSeconds } : {}) };
   });
 }

@@ -85,6 +85,8 @@ export interface LeaseObservation extends LeaseRef {
   readonly message?: string;
   /** A worker exceeded its storage. Its agent has ended the command, or the kubelet has deleted the pod with its files. */
   readonly diskFull?: boolean;
+  /** Seconds by which the time limit of all running commands was moved. */
+  readonly extendedSeconds?: number;
   /** What the daemon can do with these pods, whose agents may be older. Missing until an agent has reported. */
   readonly features?: readonly string[];
   /** Bytes that the workers have exchanged with the Internet. */
@@ -93,6 +95,16 @@ export interface LeaseObservation extends LeaseRef {
   readonly imageDigest?: Hex;
   /** The namespace is being deleted. */
   readonly terminating: boolean;
+}
+
+/** The new time limit of a lease's commands, in seconds. */
+export interface ExtendOrder {
+  /** The time limit that was ordered. */
+  readonly duration: number;
+  /** What all extensions have added. */
+  readonly extendedSeconds: number;
+  /** The most that the commands may run from now on. */
+  readonly mostSeconds: number;
 }
 
 /** Sealed parts on the node's disk. */
@@ -243,6 +255,8 @@ export interface ClusterDriver {
    * `observe` does not return `running`.
    */
   run(key: LeaseRef, order: RunOrder, parts: Parts, signal: AbortSignal): Promise<void>;
+  /** Gives the pods and the running commands more time. Safe to repeat. Needs the feature `extend`. */
+  extend?(key: LeaseRef, order: ExtendOrder, signal: AbortSignal): Promise<void>;
   /** Sends SIGTERM to all processes of the commands, and SIGKILL after the task's grace period. Does not wait for their end. */
   stopMain(key: LeaseRef, signal: AbortSignal): Promise<void>;
   /**

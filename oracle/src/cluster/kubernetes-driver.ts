@@ -31,6 +31,7 @@ import type {
   ClusterDriver,
   ClusterImages,
   EarlyInputs,
+  ExtendOrder,
   GpuLoad,
   LeaderLock,
   LeaseObservation,
@@ -203,10 +204,13 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   stopMain(key: LeaseRef, signal: AbortSignal): Promise<void> {
-    return this.guard("stop the commands", async () => {
-      const stop = { method: "POST", path: "/stop", body: { reason: "stopped" } } as const;
-      const pods = await this.running(key, signal);
-      await Promise.all(pods.map((pod) => this.linkTo(pod, rankOf(pod)).ask(stop, signal)));
+    return this.guard("stop the commands", () => this.tellAll(key, "/stop", { reason: "stopped" }, signal));
+  }
+
+  extend(key: LeaseRef, { duration, ...limit }: ExtendOrder, signal: AbortSignal): Promise<void> {
+    return this.guard("extend the commands", async () => {
+      await this.leases.extend(key, duration + limit.extendedSeconds, signal);
+      await this.tellAll(key, "/extend", limit, signal);
     });
   }
 
@@ -304,6 +308,11 @@ class KubernetesDriver implements ClusterDriver {
     const pods = (await this.leases.pods(key, signal)).filter(hasAgent);
     this.agents.follow(pods, namespaceOf(key));
     return pods;
+  }
+
+  private async tellAll(key: LeaseRef, path: string, body: object, signal: AbortSignal): Promise<void> {
+    const links = (await this.running(key, signal)).map((pod) => this.linkTo(pod, rankOf(pod)));
+    await Promise.all(links.map((link) => link.ask({ method: "POST", path, body }, signal)));
   }
 
   /** Returns a worker's agent. If it is connected, this needs no request to the API server. */

@@ -16,7 +16,7 @@ import type { PodOrder } from "./driver.ts";
 import { renderFences, renderNamespace } from "./objects/fences.ts";
 import { renderGateway, renderGatewayPolicy } from "./objects/gateway.ts";
 import { placeOf } from "./objects/gpus.ts";
-import { renderJob, renderPodGroup } from "./objects/job.ts";
+import { lastsSeconds, renderJob, renderPodGroup } from "./objects/job.ts";
 import { renderLogin } from "./objects/login.ts";
 import { annotations, leaseLabels, names, namespaceOf, ownSelector, siteJobOf } from "./objects/names.ts";
 import type { PodOptions } from "./objects/pod.ts";
@@ -106,6 +106,12 @@ export class LeaseStore {
       }
       await delay(POLL_MS, undefined, { signal });
     }
+  }
+
+  /** Lets Kubernetes keep a lease's pods as long as those of a task with this time limit, in seconds. */
+  async extend(key: LeaseRef, duration: number, signal: AbortSignal): Promise<void> {
+    const spec = { activeDeadlineSeconds: lastsSeconds({ duration }) };
+    for (const job of jobPaths(key)) await this.api.merge(job, { spec }, signal).catch(unlessGone);
   }
 
   /** Ends a lease's pods for good. */

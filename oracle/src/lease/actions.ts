@@ -53,6 +53,8 @@ export class LeaseActions {
         return this.prepare(record, signal);
       case "run":
         return this.run(context, limit);
+      case "extend":
+        return this.extend(context, signal);
       case "stop":
         return this.stop(action.cause, record, signal);
       case "save":
@@ -96,7 +98,7 @@ export class LeaseActions {
 
   private async run({ record, terms, seen }: LeaseContext, limit: SilenceLimit): Promise<void> {
     const { driver, journal, material, downloads, logs, snapshots, blobs, clock, signal } = this.deps;
-    const { key, attempt, order, envelope } = record;
+    const { key, attempt, envelope } = record;
     if (key === undefined || terms === undefined || seen === undefined) return;
     const startedAt = Math.floor(clock.now() / 1000);
     const hasBegun = seen.attempt >= attempt && (seen.stage === "running" || seen.stage === "ended");
@@ -110,7 +112,6 @@ export class LeaseActions {
         const { checkpoint: bundle } = secrets;
         const checkpoint =
           bundle && (await material.treesOf(bundle, secrets)).filter((root) => root !== undefined);
-        const leaseSeconds = terms.endsAt - this.now() - lastSeconds(order.duration);
         const run = {
           attempt,
           spec,
@@ -123,7 +124,7 @@ export class LeaseActions {
           ...(checkpoint === undefined ? {} : { checkpoint }),
           outputs: await this.outputsOf(record, key),
           masked: key.masked,
-          runSeconds: Math.max(1, Math.min(spec.duration, leaseSeconds)),
+          runSeconds: Math.min(spec.duration, this.secondsLeft(record, terms)),
           // The first attempt needs all workers that were sold. Later ones continue with those that are left.
           fewest: attempt === 1 ? envelope.workers : fewestOf(envelope),
           site: record.site,
@@ -137,6 +138,22 @@ export class LeaseActions {
     }
     journal.recordStart(record, startedAt, this.now());
     logs.follow(record, seen.workers, signal); // at once: the consumer waits for the first line
+  }
+
+  private async extend({ record, terms }: LeaseContext, signal: AbortSignal): Promise<void> {
+    if (terms?.extendedSeconds === undefined) return;
+    const { extendedSeconds } = terms;
+    const order = {
+      duration: record.envelope.duration,
+      extendedSeconds,
+      mostSeconds: this.secondsLeft(record, terms),
+    };
+    await this.deps.driver.extend?.(record, order, signal);
+  }
+
+  /** Returns how long commands can run from now on, so that their result is handed over within the lease. */
+  private secondsLeft({ order }: LeaseRecord, { endsAt }: HiredLease): number {
+    return Math.max(1, endsAt - this.now() - lastSeconds(order.duration));
   }
 
   /** Returns the newest output of each rank: that of an earlier attempt, or else the one from the consumer. */

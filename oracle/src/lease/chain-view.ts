@@ -7,6 +7,7 @@ import type { LeaseJournal } from "../journal/leases.ts";
 
 export interface ChainViewDeps {
   readonly deployment: Deployment;
+  readonly revision: number;
   readonly node: Address;
   readonly reader: ChainReader;
   readonly hires: Pick<HireWatch, "look">;
@@ -28,12 +29,18 @@ export class ChainView {
 
   /** Looks at the chain, and reads all leases. */
   async look(): Promise<void> {
-    const { reader, deployment, node, journal } = this.deps;
+    const { reader, deployment, revision, node, journal } = this.deps;
     const wanted = [...journal.live(), ...this.strange.values()];
     const isReadable = await reader.look();
-    const found = isReadable && wanted.length > 0 ? await readLeases(reader, deployment, node, wanted) : [];
+    const found =
+      isReadable && wanted.length > 0 ? await readLeases(reader, deployment, node, wanted, revision) : [];
     this.leases = new Map(wanted.map((lease, index) => [leaseName(lease), found[index] ?? UNKNOWN]));
     for (const [key, lease] of this.leases) if (lease.kind === "hired") this.terms.set(key, lease);
+  }
+
+  /** Tells whether there is no lease to read. */
+  get isEmpty(): boolean {
+    return this.strange.size === 0 && this.deps.journal.live().length === 0;
   }
 
   of(lease: LeaseRef): ChainLease {
@@ -47,11 +54,11 @@ export class ChainView {
 
   /**
    * Returns hires that are missing in the journal: a stolen key signed them, or the state folder was lost.
-   * Throws the errors of the RPCs.
+   * `isSearching`: it also looks for new ones. Throws the errors of the RPCs.
    */
-  async strangers(): Promise<readonly LeaseRef[]> {
+  async strangers(isSearching: boolean): Promise<readonly LeaseRef[]> {
     const { journal, hires } = this.deps;
-    for (const lease of await hires.look())
+    for (const lease of isSearching ? await hires.look() : [])
       if (journal.find(lease) === undefined) this.strange.set(leaseName(lease), lease);
     for (const [key, lease] of this.strange) if (this.of(lease).kind === "over") this.strange.delete(key);
     return [...this.strange.values()].filter((lease) => this.of(lease).kind === "hired");

@@ -33,11 +33,15 @@ const HURRY_MS = 200;
 const PENDING_MS = 1_000;
 /** How long one call of `hurry` lasts, milliseconds. */
 const HURRY_FOR_MS = 15_000;
+/** A node without leases reads the chain only at every so many intervals, and every node looks for unknown hires that seldom. */
+const CALM_POLLS = 6;
+
 /** Reads the chain and the cluster regularly, and lets each lease take its next step. Hints wake it earlier. */
 export class LeaseLoop {
   private readonly deps: LeaseLoopDeps;
   private lookAt = 0;
   private hurryUntil = 0;
+  private calmAt = 0;
   private woken = new AbortController();
   private waiting: Promise<void> | undefined;
 
@@ -75,16 +79,19 @@ export class LeaseLoop {
   }
 
   private async tick(signal: AbortSignal): Promise<void> {
-    const { chain, cluster, queue, steps, journal, clock } = this.deps;
-    const isDue = clock.now() >= this.lookAt;
-    if (isDue) this.lookAt = clock.now() + this.pause();
+    const { chain, cluster, queue, steps, journal, clock, pollMs } = this.deps;
+    const isTime = clock.now() >= this.lookAt;
+    const isCalmTime = isTime && clock.now() >= this.calmAt;
+    if (isTime) this.lookAt = clock.now() + this.pause();
+    if (isCalmTime) this.calmAt = clock.now() + CALM_POLLS * pollMs;
+    const isDue = isCalmTime || (isTime && !this.isIdle());
     await Promise.all([isDue ? chain.look() : undefined, cluster.look(signal)]);
     this.show();
     steps.round(journal.live(), signal);
     this.lookAtWaiting(signal);
     if (!isDue) return;
     await queue.poll();
-    steps.meetStrangers(await chain.strangers());
+    steps.meetStrangers(await chain.strangers(isCalmTime));
   }
 
   /** After the round, because leases that it found hired no longer wait. */
@@ -95,6 +102,11 @@ export class LeaseLoop {
       .finally(() => {
         this.waiting = undefined;
       });
+  }
+
+  private isIdle(): boolean {
+    const { chain, queue, reader } = this.deps;
+    return chain.isEmpty && queue.pending === 0 && reader.answers.length > 0;
   }
 
   private pause(): number {

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import {
+  type AnswerOf,
   DekuperError,
   destinationsOf,
   type EndReason,
@@ -16,6 +17,7 @@ import { type HiredLease, leaseName } from "../chain/leases.ts";
 import type { LeaseObservation } from "../cluster/driver.ts";
 import type { LeaseJournal, LeaseRecord, LeaseSecrets, StoredBundle } from "../journal/leases.ts";
 import type { Answers, Caller } from "../peer/peer.ts";
+import type { Extensions } from "./extensions.ts";
 import type { LogCapture } from "./log-capture.ts";
 import { differenceOf, type Material } from "./material.ts";
 import { workerStatesOf } from "./worker-states.ts";
@@ -33,13 +35,14 @@ export interface RunsDeps {
   readonly linksOf: (lease: LeaseRef) => readonly SiteLink[];
   /** Reads the chain at once, and more often for some seconds, because a consumer is waiting. */
   readonly hurry: () => void;
+  readonly extensions: Pick<Extensions, "sign">;
 }
 
 /** Minimum time to keep the data after `start`, in seconds. Upkeep extends it. */
 const FIRST_HOLD_SECONDS = 3_600;
 
 /** Answers consumers' requests about their runs. */
-export class Runs implements Pick<Answers, "start" | "status" | "stop" | "kept"> {
+export class Runs implements Pick<Answers, "start" | "status" | "stop" | "extend" | "kept"> {
   private readonly deps: RunsDeps;
 
   constructor(deps: RunsDeps) {
@@ -69,7 +72,10 @@ export class Runs implements Pick<Answers, "start" | "status" | "stop" | "kept">
       record;
     const ended = endReasonOf(record);
     const lastLogAt = await this.deps.logs.lastWrite(lease, envelope.workers);
-    const fundedUntil = this.deps.termsOf(lease)?.fundedUntil;
+    const terms = this.deps.termsOf(lease);
+    const fundedUntil = terms?.fundedUntil;
+    // A command that has not started will get the whole extension.
+    const extendedSeconds = (steps.has("started") ? this.deps.seen(lease) : terms)?.extendedSeconds;
     const traffic = (run ?? this.deps.seen(lease))?.traffic;
     return {
       phase: phaseOf(record),
@@ -78,6 +84,7 @@ export class Runs implements Pick<Answers, "start" | "status" | "stop" | "kept">
       ...(startedAt === undefined ? {} : { startedAt }),
       ...(lastLogAt === undefined ? {} : { lastLogAt }),
       ...(fundedUntil === undefined ? {} : { fundedUntil }),
+      ...(extendedSeconds === undefined ? {} : { extendedSeconds }),
       ...(traffic === undefined || destinationsOf(envelope).length === 0 ? {} : { traffic }),
       ...(checkpoint === undefined ? {} : { checkpoint: infoOf(checkpoint) }),
       ...(previousCheckpoint === undefined ? {} : { previousCheckpoint: infoOf(previousCheckpoint) }),
@@ -95,6 +102,13 @@ export class Runs implements Pick<Answers, "start" | "status" | "stop" | "kept">
     if (!record.isClosed && record.result === undefined) this.deps.journal.recordStop(lease, "consumer", why);
     this.deps.hurry();
     return this.status(lease, caller);
+  }
+
+  async extend({ endsAt, ...lease }: RequestOf<"extend">, caller: Caller): Promise<AnswerOf<"extend">> {
+    const { extensions, termsOf, seen, hurry } = this.deps;
+    const facts = { record: this.find(lease, caller), terms: termsOf(lease), seen: seen(lease) };
+    hurry();
+    return extensions.sign(facts, endsAt);
   }
 
   async kept(

@@ -23,7 +23,7 @@ const SILENT_SECONDS = 2 * 86_400;
 const LOOK_MS = 10 * 60_000;
 /** Interval between look-ups of unknown addresses, in milliseconds. */
 const LOOKUP_MS = 10_000;
-/** Interval while the node knows no other one, in milliseconds. In a new market, both may have started at the same time. */
+/** First interval while the node knows no other one, in milliseconds. It doubles, because a newer node finds this one by itself. */
 const ALONE_MS = 3_000;
 
 interface Known extends DirectoryNode {
@@ -71,12 +71,13 @@ export class NodeDirectory implements PeerDirectory {
 
   /** Keeps the directory up to date until `signal` fires. */
   async run(signal: AbortSignal): Promise<void> {
-    let lookAt = 0;
+    let [lookAt, aloneMs] = [0, ALONE_MS];
     while (!signal.aborted) {
       try {
         if (this.deps.clock.now() >= lookAt) {
           await this.look();
-          lookAt = this.isAlone ? 0 : this.deps.clock.now() + LOOK_MS;
+          lookAt = this.deps.clock.now() + (this.isAlone ? aloneMs : LOOK_MS);
+          aloneMs = Math.min(2 * aloneMs, LOOK_MS);
         }
         await this.lookUpAsked();
       } catch (error) {

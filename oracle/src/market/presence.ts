@@ -18,6 +18,8 @@ import { type OfferSettings, offerOf } from "./offer.ts";
 
 export interface PresenceDeps {
   readonly deployment: Deployment;
+  /** The revision of the contracts. Default: 1. */
+  readonly revision?: number;
   readonly account: Pick<PrivateKeyAccount, "address" | "publicKey">;
   readonly reader: Pick<ChainReader, "read" | "now">;
   readonly queue: Pick<TransactionQueue, "submit">;
@@ -57,7 +59,7 @@ export class Presence {
 
   /**
    * Registers the node at its first start, and later announces changes. Waits for RPC, cluster and gas.
-   * Throws `CONFIG_INVALID` for an invalid offer, or if the owner differs from the registered one.
+   * Throws `CONFIG_INVALID` for an invalid offer, or if the configured owner has never owned the node.
    */
   async start(signal: AbortSignal): Promise<void> {
     for (;;) {
@@ -103,12 +105,7 @@ export class Presence {
       log.info({ node: account.address, owner: settings.owner }, "node-registered");
       return;
     }
-    if (!isAddressEqual(node.owner, settings.owner))
-      throw new DekuperError(
-        "CONFIG_INVALID",
-        `owner: got ${settings.owner}, but the node was registered for ${node.owner}, which never changes.`,
-        { details: { key: "owner" }, hint: "Correct the owner, or start a new node with a new key." },
-      );
+    if (!isAddressEqual(node.owner, settings.owner)) await this.requireSuccession(node.owner);
     this.deps.onPaid?.(node.paid);
     if (node.isRetired) {
       this.deps.onRetired?.();
@@ -119,6 +116,20 @@ export class Presence {
     if (age < (isNew ? changeSeconds : ANNOUNCE_SECONDS)) return;
     await queue.submit({ name: "announce", args: [isNew ? offer : "0x"] }, signal);
     log.info({ node: account.address, isNew }, "node-announced");
+  }
+
+  /** Lets the node go on if the configured owner has handed it over, so that its leases lose nothing. */
+  private async requireSuccession(owner: Address): Promise<void> {
+    const { reader, deployment, revision = 1, account, settings, log } = this.deps;
+    const registry = { address: deployment.nodeRegistry, abi: nodeRegistryAbi } as const;
+    const call = { ...registry, functionName: "hasOwned", args: [account.address, settings.owner] } as const;
+    if (revision > 1 && (await reader.read((client) => client.readContract(call))))
+      return log.warn({ owner, hint: "Set owner to this address." }, "owner-changed");
+    throw new DekuperError(
+      "CONFIG_INVALID",
+      `owner: got ${settings.owner}, but the node was registered for ${owner}.`,
+      { details: { key: "owner" }, hint: "Correct the owner, or start a new node with a new key." },
+    );
   }
 
   private async readNode() {

@@ -1,3 +1,4 @@
+import { readRevision } from "@dekuper/protocol";
 import { checkNetwork } from "../chain/checks.ts";
 import { ChainReader } from "../chain/reader.ts";
 import { TransactionQueue } from "../chain/transactions.ts";
@@ -13,6 +14,11 @@ export async function connectChain(base: Base): Promise<Chain> {
   const reader = new ChainReader({ rpcUrls: config.rpcUrls ?? network.rpcUrls, clock });
   await untilReachable(() => checkNetwork(reader, deployment), log, life);
   await reader.look();
+  const revision = await untilReachable(
+    () => reader.read((client) => readRevision(client, deployment)),
+    log,
+    life,
+  );
   const maxFeePerGas = BigInt(config.gas.maxFeePerGas);
   const queue = new TransactionQueue({
     deployment,
@@ -29,5 +35,5 @@ export async function connectChain(base: Base): Promise<Chain> {
   });
   const gas = { maxFeePerGas, leases: () => state.leases.live().length, pollMs: config.pollInterval };
   life.run(watchGas({ ...base, ...gas, reader }, life.signal));
-  return { reader, queue, directory: new NodeDirectory({ reader, deployment, clock, log }) };
+  return { reader, revision, queue, directory: new NodeDirectory({ reader, deployment, clock, log }) };
 }

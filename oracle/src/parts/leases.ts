@@ -1,6 +1,7 @@
 import { HireWatch } from "../chain/hires.ts";
 import { LeaseActions } from "../lease/actions.ts";
 import { ChainView } from "../lease/chain-view.ts";
+import { Extensions } from "../lease/extensions.ts";
 import { LogCapture } from "../lease/log-capture.ts";
 import { LeaseLoop } from "../lease/loop.ts";
 import { Material } from "../lease/material.ts";
@@ -56,6 +57,7 @@ export function runLeases(
     ...shared,
     material,
     logs,
+    extensions: new Extensions({ ...shared, settings: config }),
     termsOf: (lease) => leases.termsOf(lease),
     seen: (lease) => view.find(lease),
     linksOf: (lease) => nodeLinks?.links.statusOf(lease) ?? [],

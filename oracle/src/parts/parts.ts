@@ -32,6 +32,8 @@ export interface Base {
 
 export interface Chain {
   readonly reader: ChainReader;
+  /** The revision of the contracts. */
+  readonly revision: number;
   readonly queue: TransactionQueue;
   /** The other nodes of the market. */
   readonly directory: NodeDirectory;

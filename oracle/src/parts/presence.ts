@@ -1,4 +1,4 @@
-import { DekuperError, TOKEN_DECIMALS } from "@dekuper/protocol";
+import { DekuperError, MAX_ALIVE, TOKEN_DECIMALS } from "@dekuper/protocol";
 import { formatUnits, type Hex } from "viem";
 import type { Runs } from "../lease/runs.ts";
 import { WorkerSessions } from "../lease/sessions.ts";
@@ -40,12 +40,16 @@ export async function openPeer(
   life.onStop(() => parts.stop());
   const sessions = new WorkerSessions(driver, runs);
   const answers: Answers = {
-    offer: (request) => desk.offer(request),
+    offer: async (request) => {
+      const alive = [...peer.presence().keys()].slice(0, MAX_ALIVE);
+      return { ...(await desk.offer(request)), ...(alive.length > 0 && { alive }) };
+    },
     prepare: (request, caller) => desk.prepare(request, caller),
     quote: (request, caller) => desk.quote(request, caller),
     start: (request, caller) => runs.start(request, caller),
     status: (request, caller) => runs.status(request, caller),
     stop: (request, caller) => runs.stop(request, caller),
+    extend: (request, caller) => runs.extend(request, caller),
     kept: (request, caller) => runs.kept(request, caller),
     parts: ({ tree }, { consumer }) => parts.access(consumer, tree),
     copy: async ({ parts: names, from: { node, ...access }, ...lease }, { consumer, signal }) => {
@@ -105,7 +109,7 @@ export async function openPeer(
 /** Registers the node if it is new, then keeps it announced. */
 export async function keepPresent(
   base: Base,
-  { reader, queue }: Chain,
+  { reader, revision, queue }: Chain,
   { capacity }: Market,
   peer: PeerNode,
   links: NodeLinks | undefined,
@@ -113,6 +117,7 @@ export async function keepPresent(
   const { config, network, state, clock, log, life, metrics, health } = base;
   const presence = new Presence({
     deployment: network.deployment,
+    revision,
     account: state.account,
     reader,
     queue,

@@ -42,7 +42,7 @@ export type RecordFacts = Pick<
 /** The workers of a lease, as the cluster shows them. */
 export type SeenLease = Pick<
   LeaseObservation,
-  "stage" | "attempt" | "workers" | "end" | "reason" | "diskFull" | "terminating"
+  "stage" | "attempt" | "workers" | "end" | "reason" | "diskFull" | "terminating" | "extendedSeconds"
 >;
 
 /**

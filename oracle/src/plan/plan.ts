@@ -5,6 +5,7 @@ import type { StopCause } from "../journal/leases.ts";
  * What to do about one lease. Every action is safe to repeat.
  * - `prepare`: make the workers' pods, in which agents wait
  * - `run`: open the inputs at all workers, and start the attempt
+ * - `extend`: move the commands' time limit, as the chain has moved the lease's end
  * - `stop`: end the commands
  * - `save`: take a last checkpoint of commands that did not succeed
  * - `restart`: count another attempt, which goes on from the last checkpoint
@@ -15,7 +16,16 @@ import type { StopCause } from "../journal/leases.ts";
  */
 export type LeaseAction =
   | {
-      readonly kind: "prepare" | "run" | "save" | "restart" | "seal" | "complete" | "release" | "tearDown";
+      readonly kind:
+        | "prepare"
+        | "run"
+        | "extend"
+        | "save"
+        | "restart"
+        | "seal"
+        | "complete"
+        | "release"
+        | "tearDown";
     }
   | { readonly kind: "stop"; readonly cause: StopCause }
   | { readonly kind: "leave"; readonly left: Refusal };

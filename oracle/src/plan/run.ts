@@ -56,7 +56,11 @@ export function planRun(facts: LeaseFacts, now: Seconds): Plan {
   if (stage === "ready" && cause !== undefined && !lease.terminating)
     return planStopped(facts, lease, cause, now);
   if (stage !== "running" || lease.terminating) return planLost(record, lease);
-  if (cause === undefined) return planRunning(record, lease, pendingFor);
+  if (cause === undefined) {
+    const plan = planRunning(record, lease, pendingFor);
+    const isExtended = (facts.terms?.extendedSeconds ?? 0) > (lease.extendedSeconds ?? 0);
+    return plan.kind === "wait" && isExtended ? act("extend") : plan;
+  }
   return now < (record.stopSentAt ?? 0) + STOP_SECONDS ? wait("workers") : stop(cause);
 }
 
@@ -136,8 +140,8 @@ function stopCauseOf(
   { order, hiredAt = terms.startedAt }: RecordFacts,
   now: Seconds,
 ): StopCause | undefined {
-  const { endsAt, paidUntil } = terms;
-  const isStopped = endsAt < hiredAt + order.duration;
+  const { endsAt, paidUntil, extendedSeconds = 0 } = terms;
+  const isStopped = endsAt < hiredAt + order.duration + extendedSeconds;
   // If a claim finds no money, the lease ends at the time of the claim. After a consumer's `stop` it ends at another time.
   if (isStopped && now >= endsAt) return endsAt === paidUntil ? "money" : "consumer";
   if (!isStopped && now >= endsAt - Math.floor(lastSeconds(order.duration) / 2)) return "time";

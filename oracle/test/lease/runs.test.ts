@@ -31,6 +31,7 @@ async function start(t: TestContext, spec: TaskSpec = aTaskSpec(), announced: Ta
   const cluster: { seen?: LeaseObservation } = {};
   const hurry = t.mock.fn();
   const runs = new Runs({
+    extensions: { sign: async () => ({ refused: { reason: "not-ready" } }) },
     journal,
     material,
     logs: { lastWrite: async () => 7 },

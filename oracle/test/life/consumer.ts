@@ -13,7 +13,7 @@ import {
   type RunInputs,
   taskKeyOf,
 } from "@dekuper/client";
-import { envelopeOf, type RunStatus, type TaskFile, taskIdOf } from "@dekuper/protocol";
+import { type DekuperError, envelopeOf, type RunStatus, type TaskFile, taskIdOf } from "@dekuper/protocol";
 import { tcp } from "@libp2p/tcp";
 import { type Address, bytesToHex, type Hex } from "viem";
 import { sendTask } from "../../../packages/client/src/data/send.ts";
@@ -62,29 +62,31 @@ export async function startConsumer(t: Pick<TestContext, "after">) {
       inputs: { files: [bytesFile("seed.txt", new TextEncoder().encode("17\n"))] },
     });
 
-  /** Has the node make the pods and gives it the data; returns when it is ready. */
+  /** Has the node make the pods and gives it the data; returns when it is ready. A node forgets both if the test stalls. */
   const prepare = async (node: Address, { order, spec, ...data }: PreparedTask): Promise<void> => {
     const envelope = envelopeOf(spec);
-    const ask = () => again(() => links.ask(node, "prepare", { order, index: 0, envelope }));
-    assert.ok(!("refused" in (await ask())));
-    const taskId = taskIdOf(network.deployment, address, order);
-    await again(() => sendTask(links, node, { taskId, index: 0 }, data));
-    for (const end = Date.now() + PATIENCE_MS; ; ) {
-      const answer = await ask();
+    const lease = { taskId: taskIdOf(network.deployment, address, order), index: 0 };
+    for (const end = Date.now() + PATIENCE_MS; ; await sleep(50)) {
+      const answer = await again(() => links.ask(node, "prepare", { order, index: 0, envelope }));
       assert.ok(!("refused" in answer) && Date.now() < end, inspect(answer));
       if (answer.isReady) return;
-      await sleep(50);
+      if (answer.lacksData) await sendTask(links, node, lease, data).catch(() => undefined);
     }
   };
 
-  /** Prepares, asks for a quote, and orders. */
+  /** Prepares, asks for a quote, and orders. Begins again if the node has forgotten the order, or its quote has expired. */
   const hire = async (node: Address, prepared: PreparedTask): Promise<Hex> => {
-    await prepare(node, prepared);
     const taskId = taskIdOf(network.deployment, address, prepared.order);
-    const answer = await again(() => links.ask(node, "quote", { taskId, index: 0 }));
-    assert.ok("quote" in answer, inspect(answer));
-    await market.createTask(prepared.order, [answer.quote]);
-    return taskId;
+    for (;;) {
+      await prepare(node, prepared);
+      const answer = await again(() => links.ask(node, "quote", { taskId, index: 0 }));
+      if ("refused" in answer && answer.refused.reason === "not-prepared") continue;
+      assert.ok("quote" in answer, inspect(answer));
+      const sent = await market.createTask(prepared.order, [answer.quote]).catch((error: DekuperError) => {
+        if (error.details?.error !== "QuoteExpired") throw error;
+      });
+      if (sent !== undefined) return taskId;
+    }
   };
 
   /** Hands over the task's key, again and again until the node answers. */

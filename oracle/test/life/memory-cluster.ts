@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
-import { DekuperError, type Digest, type LeaseRef, TaskKey } from "@dekuper/protocol";
+import { DekuperError, type Digest, FEATURES, type LeaseRef, TaskKey } from "@dekuper/protocol";
 import { hexToBytes } from "viem";
 import { leaseName } from "../../src/chain/leases.ts";
 import type {
   ClusterCapacity,
   ClusterDriver,
   EarlyInputs,
+  ExtendOrder,
   LeaseObservation,
   LeaseStage,
   LogWish,
@@ -33,6 +34,7 @@ interface Lease extends LeaseRef {
   key?: TaskKey;
   reason?: string;
   finishedAt?: number;
+  extendedSeconds?: number;
 }
 
 const seconds = () => Math.floor(Date.now() / 1000);
@@ -142,6 +144,8 @@ export class MemoryCluster implements ClusterDriver {
           ...(attempt === 0 || worker.isOut ? {} : { place: crew.indexOf(worker) }),
         })),
         terminating: false,
+        features: FEATURES,
+        ...(lease.extendedSeconds === undefined ? {} : { extendedSeconds: lease.extendedSeconds }),
         ...(this.diskFull ? { diskFull: true } : {}),
         imageDigest: `0x${"ef".repeat(32)}` as const,
         ...(stage === "ended" ? { end } : {}),
@@ -194,13 +198,18 @@ export class MemoryCluster implements ClusterDriver {
     for (const root of checkpoint) await open("checkpoint", root);
     this.received.set(leaseName(key), files);
     this.started.push(leaseName(key));
-    Object.assign(lease, { attempt, key: taskKey });
+    Object.assign(lease, { attempt, key: taskKey, extendedSeconds: undefined });
     for (const worker of lease.workers) {
       worker.isOut = worker.state === "lost";
       if (worker.isOut) continue;
       worker.state = "running";
       worker.log += this.log;
     }
+    this.hint();
+  }
+
+  async extend(key: LeaseRef, { extendedSeconds }: ExtendOrder): Promise<void> {
+    Object.assign(this.leases.get(leaseName(key)) ?? {}, { extendedSeconds });
     this.hint();
   }
 

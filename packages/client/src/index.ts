@@ -15,10 +15,14 @@ export {
   type SpendingKey,
   spendingKeyOf,
 } from "./account/keys.ts";
+export { type MovedBalance, moveBalance } from "./account/move-balance.ts";
+export { rotateKey, type SignedIn, type SignInPlace, signIn } from "./account/sign-in.ts";
 export type { AccountInfo, Funds, TokenInfo } from "./chain/account.ts";
 export type { DepositOptions } from "./chain/deposit.ts";
+export type { MarketFacts } from "./chain/inspect.ts";
+export type { LogStore, ScanOptions } from "./chain/kept-logs.ts";
 export type { LeaseState, TaskState } from "./chain/leases.ts";
-export { createMarket, type Market } from "./chain/market.ts";
+export { createMarket, type Market, type MarketOptions } from "./chain/market.ts";
 export {
   chainOf,
   type MarketWallet,
@@ -27,6 +31,7 @@ export {
   walletClientOf,
 } from "./chain/network-client.ts";
 export type { MarketNode, NodeDirectory } from "./chain/nodes.ts";
+export type { Reclaimed } from "./chain/reclaim.ts";
 export type { LeaseSummary, RunState, RunSummary } from "./chain/runs.ts";
 export type { SentTransaction } from "./chain/send.ts";
 export type { CheckpointStore, Checkpoints, HeldCheckpoint } from "./data/checkpoint.ts";
@@ -46,6 +51,7 @@ export { type FoundOffers, findOffers } from "./order/find.ts";
 export { rateOfAll } from "./order/limits.ts";
 export type { DeclinedOffer, FoundOffer } from "./order/offer.ts";
 export { findRun, startRun } from "./order/order.ts";
+export type { ProviderRecord } from "./order/provider-records.ts";
 export { type ReplaceOptions, replaceRun } from "./order/replace.ts";
 export type { StartOptions, StartProgress } from "./order/start-options.ts";
 export type { Way } from "./order/ways.ts";
@@ -62,6 +68,7 @@ export { fetchCheckpoint } from "./results/fetch-checkpoint.ts";
 export { fetchLastOutput } from "./results/fetch-last-output.ts";
 export { findSavedWork, type SavedWork, type SavedWorkOptions } from "./resume/find-saved.ts";
 export { type ResumeFacts, type ResumeOptions, resumeTask } from "./resume/resume-task.ts";
+export { type ExtendedRun, type ExtendOptions, type ExtensionCost, extendRun } from "./runs/extend.ts";
 export { listRuns, type NamedRun } from "./runs/list-runs.ts";
 export {
   type HiredLease,

@@ -18,6 +18,7 @@ import { type PrivateKeyAccount, privateKeyToAccount } from "viem/accounts";
 import { anvil, DEV_DEPLOYER, rpc } from "../../../devnet/market/src/chain.ts";
 import { freePort } from "../../../devnet/market/src/processes.ts";
 import { aNetwork } from "./builders.ts";
+import released from "./fixtures/contracts-0.1.0.json" with { type: "json" };
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..", "..", "..");
 const DEPLOYER = DEV_DEPLOYER.privateKey;
@@ -32,10 +33,10 @@ export interface TestAccount {
 }
 
 /** A chain of a test's own, with the market on it. The deployer receives the fees. */
-export type TestChain = Awaited<ReturnType<typeof startTestChain>>;
+export type TestChain = ReturnType<typeof testChainAt>;
 
 /** Starts anvil. It needs the compiled contracts. `token`: its source under `contracts/`. */
-export async function startTestChain(token = "test/DemoDollar") {
+export async function startTestChain(token = "test/DemoDollar", { isReleased = false } = {}) {
   const port = await freePort();
   const rpcUrl = `http://127.0.0.1:${port}`;
   const { file, args } = anvil(port);
@@ -50,34 +51,38 @@ export async function startTestChain(token = "test/DemoDollar") {
   };
   try {
     await answers(rpcUrl, child);
-    const network = await deployMarket(rpcUrl, token);
-    const control: TestClient = createTestClient({ mode: "anvil", transport: http(rpcUrl) });
-    const deployer = accountOf(network, spendingKeyOf(DEPLOYER));
-    return {
-      network,
-      rpcUrl,
-      control,
-      deployer,
-      stop,
-      /** Makes an account. `wallet`: demo dollars that it holds. `balance`: demo dollars that it has in the market. */
-      account: async ({ wallet = 0, balance = 0 } = {}): Promise<TestAccount> => {
-        const account = accountOf(network, newSpendingKey());
-        if (wallet > 0) await mint(network, account.address, wallet);
-        if (balance > 0) await mint(network, deployer.address, balance);
-        const coin = parseEther("1");
-        await deployer.market.deposit(BigInt(balance) * 1_000_000n, { to: account.address, coin });
-        return account;
-      },
-      /** Mines a block so many seconds later. */
-      pass: async (seconds: number) => {
-        await control.increaseTime({ seconds });
-        await control.mine({ blocks: 1 });
-      },
-    };
+    return { ...testChainAt(await deployMarket(rpcUrl, token, { isReleased })), stop };
   } catch (error) {
     await stop();
     throw error;
   }
+}
+
+/** `control` and `pass` need anvil. */
+export function testChainAt(network: Network) {
+  const [rpcUrl = ""] = network.rpcUrls;
+  const control: TestClient = createTestClient({ mode: "anvil", transport: http(rpcUrl) });
+  const deployer = accountOf(network, spendingKeyOf(DEPLOYER));
+  return {
+    network,
+    rpcUrl,
+    control,
+    deployer,
+    /** Makes an account. `wallet`: demo dollars that it holds. `balance`: demo dollars that it has in the market. */
+    account: async ({ wallet = 0, balance = 0 } = {}): Promise<TestAccount> => {
+      const account = accountOf(network, newSpendingKey());
+      if (wallet > 0) await mint(network, account.address, wallet);
+      if (balance > 0) await mint(network, deployer.address, balance);
+      const coin = parseEther("1");
+      await deployer.market.deposit(BigInt(balance) * 1_000_000n, { to: account.address, coin });
+      return account;
+    },
+    /** Mines a block so many seconds later. */
+    pass: async (seconds: number) => {
+      await control.increaseTime({ seconds });
+      await control.mine({ blocks: 1 });
+    },
+  };
 }
 
 function accountOf(network: Network, key: SpendingKey): TestAccount {
@@ -99,19 +104,28 @@ export async function mint(network: Network, to: Address, dollars: number): Prom
 export async function sendAs(network: Network, account: PrivateKeyAccount, call: object): Promise<void> {
   const wallet = walletClientOf(network, account);
   // Enough for any call: an estimate of the last block can be too low for the next one.
-  const hash = await wallet.writeContract({ ...call, gas: 2_000_000n } as never);
+  const hash = await wallet.writeContract({ gas: 2_000_000n, ...call } as never);
   const { status } = await publicClientOf(network).waitForTransactionReceipt({ hash });
   if (status !== "success") throw new Error("The transaction reverted.");
 }
 
-async function deployMarket(rpcUrl: string, tokenSource: string): Promise<Network> {
-  const network = aNetwork({ rpcUrls: [rpcUrl] });
+/** Deploys a market as the deployer. `isReleased`: with the contracts of release 0.1.0. */
+export async function deployMarket(
+  rpcUrl: string,
+  tokenSource: string,
+  { isReleased = false } = {},
+): Promise<Network> {
+  const chainId = Number(await rpc(rpcUrl, "eth_chainId", []));
+  const network = aNetwork({ rpcUrls: [rpcUrl], deployment: { ...aNetwork().deployment, chainId } });
   const wallet = walletClientOf(network, privateKeyToAccount(DEPLOYER));
   const client = publicClientOf(network);
   const deploy = async (source: string, args: readonly unknown[]) => {
     const name = source.split("/").at(-1);
     const file = join(root, "artifacts", "contracts", `${source}.sol`, `${name}.json`);
-    const { abi, bytecode } = JSON.parse(await readFile(file, "utf8"));
+    const { abi, bytecode } =
+      isReleased && name === "TaskRegistry"
+        ? released.TaskRegistry
+        : JSON.parse(await readFile(file, "utf8"));
     const receipt = await client.waitForTransactionReceipt({
       hash: await wallet.deployContract({ abi, bytecode, args, chain: wallet.chain }),
     });
@@ -126,7 +140,7 @@ async function deployMarket(rpcUrl: string, tokenSource: string): Promise<Networ
     client.readContract({ ...registry, functionName: "escrow" }),
   ]);
   const deployment = {
-    chainId: 31337,
+    chainId,
     nodeRegistry,
     taskRegistry: tasks.address,
     paymentEscrow,

@@ -1,9 +1,11 @@
 import {
   encodeNodeOffer,
+  extensionTypedData,
   type NodeOffer,
   nodeRegistryAbi,
   quoteTypedData,
   registryPublicKey,
+  signedExtension,
   signedQuote,
   taskRegistryAbi,
 } from "@dekuper/protocol";
@@ -47,6 +49,10 @@ export async function registerNode(chain: TestChain, owner: Address, offer: Node
       const expiry = change.expiry ?? Number(next.timestamp) + 60;
       const terms = { taskId, index: change.index ?? 0, ratePerHour, expiry, nonce: slot++ << 64n };
       return signedQuote(terms, await signer.signTypedData(quoteTypedData(deployment, terms)));
+    },
+    extension: async (taskId: Hex, endsAt: number, index = 0) => {
+      const terms = { taskId, index, endsAt, expiry: endsAt };
+      return signedExtension(terms, await signer.signTypedData(extensionTypedData(deployment, terms)));
     },
     claim: (taskId: Hex, checkpoint: Hex = zeroHash) => call(tasks, "claim", [taskId, 0n, checkpoint]),
     complete: (taskId: Hex, result: Hex = zeroHash, index = 0) =>

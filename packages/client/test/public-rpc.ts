@@ -4,6 +4,7 @@ import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 import { toHex } from "viem";
+import { type Age, BLOCK_AT, type Call, withAge } from "./chain-age.ts";
 
 /** What public RPCs refuse. A test may change it at any time. */
 export interface Limits {
@@ -13,28 +14,17 @@ export interface Limits {
   isLimited?: (method: string, count: number) => boolean;
   /** Blocks and logs below this number are pruned. */
   prunedBelow?: number;
+  /** State is pruned but for this number of newest blocks. */
+  stateBlocks?: number;
+  /** The chain seems older by blocks that lie after a real one. `prunedBelow` counts them too. */
+  age?: Age;
   /** After each new block, head and state stay behind for so many calls. Receipts do not. */
   lagCalls?: number;
   /** Tells whether to cut the connection after the chain has taken a call. */
   losesAnswer?: (method: string) => boolean;
 }
 
-interface Call {
-  readonly id: number;
-  readonly method: string;
-  readonly params?: readonly unknown[];
-}
-
 const BATCH = 10;
-/** Where the calls that read state name their block. */
-const BLOCK_AT: Readonly<Record<string, number>> = {
-  eth_getBlockByNumber: 0,
-  eth_call: 1,
-  eth_estimateGas: 1,
-  eth_getBalance: 1,
-  eth_getCode: 1,
-  eth_getTransactionCount: 1,
-};
 
 const refusal = (id: number | null, code: number, message: string) => ({
   jsonrpc: "2.0",
@@ -47,7 +37,9 @@ export async function startPublicRpc(t: Pick<TestContext, "after">, upstream: st
   const asked: string[] = [];
   const view = { head: Number.POSITIVE_INFINITY, lagged: 0 };
 
-  async function pass(call: Call): Promise<{ result?: unknown }> {
+  const pass = (call: Call) => (limits.age === undefined ? passOn(call) : withAge(limits.age, call, passOn));
+
+  async function passOn(call: Call): Promise<{ result?: unknown }> {
     const sent = send(upstream, { method: "POST", headers: { "content-type": "application/json" } });
     const [answer] = await once(sent.end(JSON.stringify({ jsonrpc: "2.0", ...call })), "response");
     return (await json(answer)) as object;
@@ -79,10 +71,15 @@ export async function startPublicRpc(t: Pick<TestContext, "after">, upstream: st
     const block = Number.isNaN(Number(params[at])) ? head : Number(params[at]);
     if (block > head) return refusal(id, -32_000, "header not found");
     if (block < prunedBelow) return refusal(id, 4444, "pruned history unavailable");
+    if (method !== "eth_getBlockByNumber" && block <= head - (limits.stateBlocks ?? Number.POSITIVE_INFINITY))
+      return refusal(id, -32_000, "historical state is not available");
     return pass({ ...call, params: Object.assign([...params], { [at]: toHex(block) }) });
   }
 
   const http = createServer(async (request, response) => {
+    // Pages of any site may call a public RPC.
+    response.setHeader("access-control-allow-origin", "*").setHeader("access-control-allow-headers", "*");
+    if (request.method === "OPTIONS") return void response.end();
     try {
       const body = (await json(request)) as Call | Call[];
       const calls = [body].flat();

@@ -249,6 +249,7 @@ export { channelName, channelNames, whoMustUpgrade } from "./wire/channel-names.
 export {
   channels,
   isAbsent,
+  MAX_ALIVE,
   MAX_HEADER_BYTES,
   MAX_SECRETS,
   PREPARED_SECONDS,

@@ -27,6 +27,8 @@ export const agentStateSchema = z.object({
   reason: z.string().optional(),
   /** Bytes that the command wrote to stdout and stderr. */
   logBytes: z.number().int().min(0),
+  /** Seconds by which the attempt's time limit was moved. */
+  extendedSeconds: time.optional(),
   /** Bytes to and from the Internet. */
   sent: z.number().int().min(0).optional(),
   received: z.number().int().min(0).optional(),
@@ -36,7 +38,7 @@ export const agentStateSchema = z.object({
 export type AgentState = z.output<typeof agentStateSchema>;
 
 /** The features that need the agent's help. */
-const AGENT_FEATURES: readonly Feature[] = ["restore", "mask-secrets"];
+const AGENT_FEATURES: readonly Feature[] = ["restore", "mask-secrets", "extend"];
 
 /** Returns what the daemon can do with these agents, or undefined if none has reported. */
 export function featuresWith(states: readonly (AgentState | undefined)[]): readonly Feature[] | undefined {

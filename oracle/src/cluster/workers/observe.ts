@@ -53,6 +53,7 @@ export function observationOf(lease: LeaseObjects, stateOf: StateOf): LeaseObser
     end: stage === "ended" ? endOf(crew) : undefined,
     ...(gone ?? (isClosed ? reasonPending(gateway) : isShort ? missing(workers, seen) : {})),
     ...(crew.some(({ state }) => state?.reason === "disk-full") ? { diskFull: true } : {}),
+    extendedSeconds: extensionOf(crew),
     features: featuresWith(workers.map(({ state }) => state)),
     traffic: trafficOf(workers.map(({ state }) => state)),
     imageDigest: lease.pods.map(imageOf).find((digest) => digest !== undefined),
@@ -126,6 +127,12 @@ function endOf(workers: readonly Worker[]): LeaseEnd {
     timeLimit: late !== undefined && !hasFailedBefore,
     rank: first?.rank ?? 0,
   };
+}
+
+/** Returns the time that all running commands have got beyond their order, or undefined if that is none. */
+function extensionOf(crew: readonly Worker[]): number | undefined {
+  const times = crew.flatMap(({ state }) => (state?.phase === "running" ? (state.extendedSeconds ?? 0) : []));
+  return (times.length > 0 && Math.min(...times)) || undefined;
 }
 
 const endedAt = ({ state }: { readonly state: AgentState }): number => state.endedAt ?? 0;

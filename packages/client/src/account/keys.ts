@@ -55,14 +55,15 @@ function spendingKeyTypedData(deployment: Deployment, owner: Address) {
 }
 
 /**
- * Derives the spending key from one signature of a wallet, so that the same wallet gives the same key on another machine.
- * Some wallets give a different signature each time. This shows only at the next sign-in, when the caller
- * compares `account.address` with the remembered address. Until then it offers the key as a file
- * (`writeKeyFile`).
+ * Derives the spending key as release 0.1.0 does, to open its accounts. Any site can ask a wallet for this signature, so new
+ * accounts use `signIn`.
  */
 export async function deriveSpendingKey(wallet: MarketWallet, deployment: Deployment): Promise<SpendingKey> {
-  const message = spendingKeyTypedData(deployment, wallet.account.address);
-  const signature = hexToBytes(await wallet.signTypedData(message));
+  return keyOfSignature(await wallet.signTypedData(spendingKeyTypedData(deployment, wallet.account.address)));
+}
+
+export function keyOfSignature(signed: Hex): SpendingKey {
+  const signature = hexToBytes(signed);
   // Wallets write the recovery bit as 0/1 or as 27/28: only r and s are the same in all of them.
   const secret = signature.length === 65 ? signature.subarray(0, 64) : signature;
   return spendingKeyOf(hkdf(sha256, secret, undefined, text.encode("dekuper spending key 1"), KEY_BYTES));

@@ -32,7 +32,8 @@ export async function readToken(client: PublicClient, network: Network): Promise
     client.readContract({ ...contract, functionName: "symbol" }),
     client.readContract({ ...contract, functionName: "decimals" }),
   ]).catch(failedTo("read the payment token", network));
-  return { address: network.deployment.token, symbol, decimals };
+  // A stranger's token chooses this text, and terminals print it.
+  return { address: network.deployment.token, symbol: symbol.replace(/\p{C}/gu, "").slice(0, 32), decimals };
 }
 
 export async function readFunds(client: PublicClient, network: Network, address: Address): Promise<Funds> {

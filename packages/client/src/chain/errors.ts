@@ -1,4 +1,5 @@
 import {
+  creditsAbi,
   DekuperError,
   demoDollarAbi,
   type ErrorCode,
@@ -24,7 +25,7 @@ import {
 } from "viem";
 
 /** Holds the errors of the market's contracts and its token. The registry's ABI includes those of the other two contracts. */
-const abi: Abi = [...taskRegistryAbi, ...demoDollarAbi];
+const abi: Abi = [...taskRegistryAbi, ...demoDollarAbi, ...creditsAbi];
 
 type Say = (values: ErrorDetails) => string;
 
@@ -47,6 +48,13 @@ const sentences: Readonly<Record<string, readonly [ErrorCode, Say]>> = {
     "INSUFFICIENT_FUNDS",
     (v) => `the market may take ${amount(v.allowance)} of the token, ${amount(v.needed)} are needed`,
   ],
+  AccountMissing: ["USAGE", () => "nobody could withdraw from the zero address"],
+  LeaseNotRunning: ["WRONG_STATE", () => "it is stopped, or its time or its money has run out"],
+  NotFeeRecipient: ["NOT_ALLOWED", (v) => `${v.caller} does not receive the market's fee`],
+  NotFeeSuccessor: ["NOT_ALLOWED", (v) => `the fee's recipient has not named ${v.caller} as its successor`],
+  NotIssuer: ["NOT_ALLOWED", (v) => `${v.caller} is not the founder, who alone issues them`],
+  NotLonger: ["WRONG_STATE", (v) => `it was extended meanwhile, until ${time(v.current)}`],
+  NotSuccessor: ["NOT_ALLOWED", (v) => `the owner of ${v.node} has not named ${v.caller} as its successor`],
   NotConsumer: ["NOT_ALLOWED", (v) => `${v.caller} did not order task ${v.taskId}`],
   NotOwner: ["NOT_ALLOWED", (v) => `${v.caller} does not own node ${v.node}`],
   UnknownNode: ["NOT_FOUND", (v) => `node ${v.node} is not registered, or its owner has retired it`],

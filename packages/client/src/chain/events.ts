@@ -1,14 +1,14 @@
-import { type Network, paymentEscrowAbi, taskRegistryAbi } from "@dekuper/protocol";
+import { paymentEscrowAbi, taskRegistryAbi } from "@dekuper/protocol";
 import {
+  type Address,
   type ContractEventName,
   decodeEventLog,
   type GetEventArgs,
   type Hex,
-  type PublicClient,
-  type RpcLog,
+  pad,
   toEventSelector,
 } from "viem";
-import { failedTo } from "./errors.ts";
+import type { DatedLog } from "./logs.ts";
 
 /** Position of an event on the chain. */
 export interface Place {
@@ -34,7 +34,8 @@ export type LeaseEvent = EventOf<
   "LeaseStarted" | "LeasePaid" | "LeaseClaimed" | "LeaseCompleted" | "LeaseStopped"
 >;
 export type MoneyEvent = EventOf<typeof paymentEscrowAbi, "Deposited" | "Withdrawn">;
-export type MarketEvent = TaskCreated | LeaseEvent | MoneyEvent;
+type FeeRecipientChanged = EventOf<typeof taskRegistryAbi, "FeeRecipientChanged">;
+export type MarketEvent = TaskCreated | LeaseEvent | MoneyEvent | FeeRecipientChanged;
 
 const abi = [...taskRegistryAbi, ...paymentEscrowAbi] as const;
 
@@ -44,38 +45,17 @@ export function topicOf(name: MarketEvent["name"]): Hex {
   return toEventSelector(item as never);
 }
 
-/** Decodes the market's logs and adds their times. Ignores other logs. */
-export async function decodeEvents(
-  client: PublicClient,
-  network: Network,
-  logs: readonly RpcLog[],
-): Promise<MarketEvent[]> {
-  const timeOf = await blockTimes(client, logs).catch(failedTo("read the blocks of events", network));
-  return logs.flatMap((log) => {
-    const decoded = decode(log);
-    if (decoded === undefined) return [];
-    const block = BigInt(log.blockNumber ?? 0);
-    const place = { block, time: timeOf(log), transaction: log.transactionHash };
-    return { ...place, name: decoded.eventName, args: decoded.args } as unknown as MarketEvent;
-  });
-}
+/** The topic by which a log names an account. */
+export const topicFor = (account: Address): Hex => pad(account.toLowerCase() as Hex);
 
-function decode({ data, topics }: RpcLog) {
-  try {
-    return decodeEventLog({ abi, data, topics: topics as [Hex, ...Hex[]] });
-  } catch {
-    return undefined;
-  }
-}
-
-/** Returns the times of logs. If the RPC does not include them, it reads each block once. */
-async function blockTimes(client: PublicClient, logs: readonly RpcLog[]): Promise<(log: RpcLog) => number> {
-  const dateOf = (log: RpcLog) => (log as { readonly blockTimestamp?: Hex | null }).blockTimestamp;
-  const undated = new Set(logs.filter((log) => !dateOf(log)).map(({ blockNumber }) => blockNumber));
-  const read = [...undated].map(async (number) => {
-    const block = await client.getBlock({ blockNumber: BigInt(number ?? 0) });
-    return [number, Number(block.timestamp)] as const;
+/** Decodes the market's logs. Ignores other logs. */
+export function decodeEvents(logs: readonly DatedLog[]): MarketEvent[] {
+  return logs.flatMap(({ block, time, transaction, data, topics }) => {
+    try {
+      const { eventName: name, args } = decodeEventLog({ abi, data, topics: topics as [Hex, ...Hex[]] });
+      return { block: BigInt(block), time, transaction, name, args } as unknown as MarketEvent;
+    } catch {
+      return [];
+    }
   });
-  const times = new Map(await Promise.all(read));
-  return (log) => times.get(log.blockNumber) ?? Number(dateOf(log) ?? 0);
 }

@@ -1,5 +1,14 @@
-import { MAX_LEASES, type Order, type Quote, taskIdOf, taskRegistryAbi, worth } from "@dekuper/protocol";
-import type { Address, Hex } from "viem";
+import {
+  type Extension,
+  type LeaseRef,
+  MAX_LEASES,
+  type Order,
+  type Quote,
+  taskIdOf,
+  taskRegistryAbi,
+  worth,
+} from "@dekuper/protocol";
+import { type Address, encodeFunctionData, type Hex } from "viem";
 import { failedTo } from "./errors.ts";
 import { requireWallet, type Sender, type SentTransaction, send } from "./send.ts";
 
@@ -48,7 +57,11 @@ export async function readTask(from: Reader, taskId: Hex): Promise<TaskState | u
 }
 
 /** Returns the money that is locked for a lease, in token base units. */
-export function lockedFor({ ratePerHour, paidUntil, fundedUntil }: LeaseState): bigint {
+export function lockedFor({
+  ratePerHour,
+  paidUntil,
+  fundedUntil,
+}: Pick<LeaseState, "ratePerHour" | "paidUntil" | "fundedUntil">): bigint {
   return worth(ratePerHour, paidUntil, fundedUntil);
 }
 
@@ -74,6 +87,21 @@ export async function stopLeases(
 ): Promise<SentTransaction> {
   const args = [taskId, indexes.slice(0, MAX_LEASES).map(BigInt)] as const;
   return send(sender, "stop the run", { ...registryOf(sender), functionName: "stop", args });
+}
+
+/** Extends all these leases with one transaction, or none. */
+export function extendLeases(
+  sender: Sender,
+  leases: readonly (LeaseRef & { readonly extension: Extension })[],
+): Promise<SentTransaction> {
+  const calls = leases.map(({ taskId, index, extension }) =>
+    encodeFunctionData({
+      abi: taskRegistryAbi,
+      functionName: "extend",
+      args: [taskId, BigInt(index), extension],
+    }),
+  );
+  return send(sender, "extend the run", { ...registryOf(sender), functionName: "multicall", args: [calls] });
 }
 
 /** Gas of one order, and of one `stop`, rounded up. */

@@ -1,71 +1,126 @@
 import { LogRange, type Network } from "@dekuper/protocol";
-import { type Address, type Hex, type PublicClient, type RpcLog, toHex } from "viem";
+import { type Hex, type PublicClient, type RpcLog, toHex } from "viem";
 import { isRefusal, rpcFailure } from "./errors.ts";
 
 /** Topics of `eth_getLogs`: undefined matches anything, and a list matches each of its items. */
 export type TopicFilter = readonly (Hex | readonly Hex[] | undefined)[];
 
+/** The first and the last block of a range. */
+export type Blocks = readonly [from: number, to: number];
+
+/** A log of the market's contracts, with the Unix time of its block. */
+export interface DatedLog {
+  readonly block: number;
+  readonly index: number;
+  readonly time: number;
+  readonly transaction: Hex;
+  readonly topics: readonly Hex[];
+  readonly data: Hex;
+}
+
+export interface ChainAccess {
+  readonly client: PublicClient;
+  readonly network: Network;
+}
+
 /** What each client has learnt about its RPC. */
 const ranges = new WeakMap<PublicClient, LogRange>();
 
-/** Reads all logs of these contracts that match any of the filters, oldest first. Splits the range if the RPC refuses it. */
-export async function getLogsInRanges(
-  client: PublicClient,
-  network: Network,
-  query: {
-    readonly address: readonly Address[];
-    readonly filters: readonly TopicFilter[];
-    readonly fromBlock: bigint;
-    readonly toBlock: bigint;
-  },
+/** Reads the logs that match any of the filters, with one request for each filter. Throws viem's errors. */
+export async function getLogs(
+  { client, network }: ChainAccess,
+  filters: readonly TopicFilter[],
+  [from, to]: Blocks,
 ): Promise<RpcLog[]> {
-  const found: RpcLog[] = [];
-  const range = ranges.get(client) ?? new LogRange();
-  ranges.set(client, range);
-  let from = query.fromBlock;
-  while (from <= query.toBlock) {
-    const blocks = Math.min(range.blocks, Number(query.toBlock - from) + 1);
-    const to = from + BigInt(blocks - 1);
-    try {
-      const within = { address: [...query.address], fromBlock: toHex(from), toBlock: toHex(to) };
-      const pages = await Promise.all(
-        query.filters.map((filter) => {
-          const topics = filter.map((topic) => (typeof topic === "object" ? [...topic] : (topic ?? null)));
-          return client.request({ method: "eth_getLogs", params: [{ ...within, topics }] });
-        }),
-      );
-      for (const logs of pages) found.push(...logs);
-      from = to + 1n;
-      range.served(blocks);
-    } catch (cause) {
-      if (blocks === 1 || !isRefusal(cause)) throw rpcFailure(cause, network);
-      range.refused(blocks);
-    }
-  }
-  const unique = new Map(found.map((log) => [`${log.blockHash}:${log.logIndex}`, log]));
-  return [...unique.values()].sort(byPosition);
-}
-
-function byPosition(left: RpcLog, right: RpcLog): number {
-  return (
-    Number(left.blockNumber ?? 0) - Number(right.blockNumber ?? 0) ||
-    Number(left.logIndex ?? 0) - Number(right.logIndex ?? 0)
+  const { taskRegistry, paymentEscrow } = network.deployment;
+  const within = { address: [taskRegistry, paymentEscrow], fromBlock: toHex(from), toBlock: toHex(to) };
+  const pages = await Promise.all(
+    filters.map((filter) => {
+      const topics = filter.map((topic) => (typeof topic === "object" ? [...topic] : (topic ?? null)));
+      return client.request({ method: "eth_getLogs", params: [{ ...within, topics }] });
+    }),
   );
+  return pages.flat();
 }
 
-/** Finds the last block before a time, by binary search. */
-export async function blockBefore(
-  client: PublicClient,
-  bounds: { readonly from: bigint; readonly to: bigint },
-  timestamp: bigint,
-): Promise<bigint> {
-  let low = bounds.from;
-  let high = bounds.to;
-  while (low < high) {
-    const middle = (low + high + 1n) / 2n;
-    const block = await client.getBlock({ blockNumber: middle });
-    if (block.timestamp < timestamp) low = middle;
-    else high = middle - 1n;
+/** Reads the logs of any number of blocks, in ranges that the RPC serves. Yields each range's last block and logs. */
+export async function* scanLogs(
+  access: ChainAccess,
+  filters: readonly TopicFilter[],
+  [first, last]: Blocks,
+): AsyncGenerator<{ readonly to: number; readonly logs: readonly RpcLog[] }, void, void> {
+  const range = ranges.get(access.client) ?? new LogRange();
+  ranges.set(access.client, range);
+  for (let from = first; from <= last; ) {
+    const blocks = Math.min(range.blocks, last - from + 1);
+    const to = from + blocks - 1;
+    const logs = await getLogs(access, filters, [from, to]).catch((cause) => {
+      if (blocks === 1 || !isRefusal(cause)) throw rpcFailure(cause, access.network);
+      range.refused(blocks);
+    });
+    if (logs === undefined) continue;
+    range.served(blocks);
+    yield { to, logs };
+    from = to + 1;
   }
+}
+
+/** Adds their times to logs. If the RPC does not include them, it reads each block once. */
+export async function dated({ client, network }: ChainAccess, logs: readonly RpcLog[]): Promise<DatedLog[]> {
+  const dateOf = (log: RpcLog) => (log as { readonly blockTimestamp?: Hex | null }).blockTimestamp;
+  const undated = new Set(logs.filter((log) => !dateOf(log)).map(({ blockNumber }) => blockNumber));
+  const read = [...undated].map(async (number) => {
+    const block = await client.getBlock({ blockNumber: BigInt(number ?? 0) }).catch((cause) => {
+      throw rpcFailure(cause, network);
+    });
+    return [number, Number(block.timestamp)] as const;
+  });
+  const times = new Map(await Promise.all(read));
+  return logs.map((log) => ({
+    block: Number(log.blockNumber),
+    index: Number(log.logIndex),
+    time: times.get(log.blockNumber) ?? Number(dateOf(log)),
+    transaction: log.transactionHash ?? "0x",
+    topics: log.topics,
+    data: log.data,
+  }));
+}
+
+/** Sorts logs, oldest first, and leaves out repeated ones. */
+export function inOrder(logs: readonly DatedLog[]): DatedLog[] {
+  const unique = new Map(logs.map((log) => [`${log.block}:${log.index}`, log]));
+  return [...unique.values()].sort((left, right) => left.block - right.block || left.index - right.index);
+}
+
+/**
+ * Finds the last block before a Unix time, or else the first one. It searches back from the last block, so its cost depends on
+ * how long ago the time is, and not on the first block. Throws `RPC_UNAVAILABLE` if the RPC has pruned that block.
+ */
+export async function blockBefore(
+  { client, network }: ChainAccess,
+  [first, last]: Blocks,
+  time: number,
+): Promise<number> {
+  let pruned: unknown;
+  const isBefore = async (number: number): Promise<boolean> => {
+    try {
+      const isEarlier = (await client.getBlock({ blockNumber: BigInt(number) })).timestamp < time;
+      if (isEarlier) pruned = undefined;
+      return isEarlier;
+    } catch (cause) {
+      if (!isRefusal(cause)) throw rpcFailure(cause, network);
+      pruned = cause;
+      return true;
+    }
+  };
+  let [low, high] = [last, last + 1];
+  for (let step = 8; low > first && !(await isBefore(low)); step *= 8)
+    [low, high] = [Math.max(first, low - step), low];
+  while (high - low > 1) {
+    const middle = Math.floor((low + high) / 2);
+    if (await isBefore(middle)) low = middle;
+    else high = middle;
+  }
+  if (pruned !== undefined) throw rpcFailure(pruned, network);
   return low;
 }

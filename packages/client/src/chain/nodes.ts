@@ -45,20 +45,30 @@ export interface NodeRow {
 /** Clients ignore nodes without an announcement for this long, in seconds. Nodes announce themselves daily. */
 const ALIVE_SECONDS = 2 * 86_400;
 /** Number of offers to read from the nodes that earned most, and from others, so that new ones get a chance. */
-const BEST_PAID = 200;
-const OTHERS = 20;
+interface Sample {
+  readonly bestPaid: number;
+  readonly others: number;
+}
+const SHOWN: Sample = { bestPaid: 200, others: 20 };
+const SEARCHED: Sample = { bestPaid: 1_000, others: 4_000 };
+/** Number of nodes to read in full with one call. With the longest offers, they take 36 million gas. */
+const DETAILS = 250;
 /** Number of rows in one call. */
 const PAGE = 5_000;
 const SMALLEST_PAGE = 100;
 
-/** Selects the nodes whose offers to read, the highest earners first. `now` in Unix seconds; `random` as `Math.random`. */
-export function worthReading(rows: readonly NodeRow[], now: number, random = Math.random): NodeRow[] {
+/** Selects the nodes whose offers to read, the highest earners first. `now` in Unix seconds. */
+export function worthReading(
+  rows: readonly NodeRow[],
+  now: number,
+  { bestPaid, others: most } = SHOWN,
+): NodeRow[] {
   const alive = rows
     .filter(({ seenAt }) => seenAt > now - ALIVE_SECONDS)
     .sort((left, right) => compare(right.paid, left.paid) || right.seenAt - left.seenAt);
-  const others = alive.slice(BEST_PAID).map((row) => ({ row, order: random() }));
+  const others = alive.slice(bestPaid).map((row) => ({ row, order: Math.random() }));
   others.sort((left, right) => left.order - right.order);
-  return [...alive.slice(0, BEST_PAID), ...others.slice(0, OTHERS).map(({ row }) => row)];
+  return [...alive.slice(0, bestPaid), ...others.slice(0, most).map(({ row }) => row)];
 }
 
 /** Decodes rows of three words each. Viem's decoder would spend a second on the checksums of 10,000 addresses. */
@@ -103,8 +113,12 @@ export class NodeReader implements NodeDirectory {
     return this.find(node);
   }
 
-  /** Returns the nodes to ask for offers, the highest earners first. */
-  async nodes(): Promise<MarketNode[]> {
+  allNodes(): Promise<MarketNode[]> {
+    return this.nodes(SEARCHED);
+  }
+
+  /** Returns nodes that have announced themselves lately, the highest earners first. */
+  async nodes(sample = SHOWN): Promise<MarketNode[]> {
     const { providers } = this.network;
     if (providers !== undefined)
       return (await this.details([...new Set(providers)]))
@@ -113,8 +127,11 @@ export class NodeReader implements NodeDirectory {
     const [rows, head] = await Promise.all([this.rows(), this.client.getBlock()]).catch(
       failedTo("list the nodes", this.network),
     );
-    const nodes = worthReading(rows, Number(head.timestamp)).map(({ node }) => getAddress(node));
-    return nodes.length === 0 ? [] : this.details(nodes);
+    const nodes = worthReading(rows, Number(head.timestamp), sample).map(({ node }) => getAddress(node));
+    const pages = Array.from({ length: Math.ceil(nodes.length / DETAILS) }, (_, page) =>
+      this.details(nodes.slice(page * DETAILS, (page + 1) * DETAILS)),
+    );
+    return (await Promise.all(pages)).flat();
   }
 
   /** `NOT_FOUND` if there is no such node. */

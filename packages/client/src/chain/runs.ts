@@ -1,15 +1,13 @@
-import type { Digest, Order } from "@dekuper/protocol";
+import { costOf, type Digest, type Order } from "@dekuper/protocol";
 import { type Address, zeroHash } from "viem";
 import type { LeaseAt, RunRef } from "../runs/run.ts";
-import type { LeaseEvent } from "./events.ts";
-import type { TaskHistory } from "./history.ts";
-import type { LeaseState } from "./leases.ts";
+import { type LeaseState, lockedFor } from "./leases.ts";
 
 /**
  * - `running`: the clock runs
  * - `stopped`: the clock has stopped, and the node has not handed over yet
  * - `completed`: the node has delivered a result
- * - `left`: the node ended the lease without a result
+ * - `left`: the lease is over without a result
  */
 export type RunState = "running" | "stopped" | "completed" | "left";
 
@@ -25,6 +23,11 @@ export interface LeaseSummary extends LeaseAt {
   readonly result?: Digest | undefined;
   /** Digest of the newest checkpoint that another machine holds. */
   readonly checkpoint?: Digest | undefined;
+  /** Time that extensions have added, in seconds. Missing if there were none. */
+  readonly extendedSeconds?: number | undefined;
+  /** The money that is locked for the node, and the time up to which it pays. Missing once the lease is over. */
+  readonly locked?: bigint | undefined;
+  readonly fundedUntil?: number | undefined;
 }
 
 /** A run as the chain shows it, with all its providers. */
@@ -44,30 +47,6 @@ export interface RunSummary extends RunRef {
   readonly paid: bigint;
 }
 
-/** Sums up a task. `leases`: as the contract has them now, by position; `now` is the chain's time. */
-export function summaryOf(
-  { created, events }: TaskHistory,
-  leases: readonly (LeaseState | undefined)[],
-  now: number,
-): RunSummary | undefined {
-  const { taskId, consumer, order } = created.args;
-  const summaries = startsOf(events).map((started) => {
-    const index = Number(started.args.index);
-    const own = events.filter(({ args }) => Number(args.index) === index);
-    const stop = own.findLast((event) => event.name === "LeaseStopped");
-    const latest = created.time + order.duration;
-    return leaseSummary(started, own, Number(leases[index]?.endsAt ?? stop?.args.endsAt ?? latest), now);
-  });
-  if (summaries.length === 0) return undefined;
-  return { ...totalOf(summaries), taskId, consumer, order, orderedAt: created.time };
-}
-
-/** The starts of a task's leases, in the order of their positions. */
-export const startsOf = (events: readonly LeaseEvent[]) =>
-  events
-    .filter((event) => event.name === "LeaseStarted")
-    .sort((one, other) => Number(one.args.index - other.args.index));
-
 /** Adds up the leases of a run. */
 export function totalOf(
   leases: readonly LeaseSummary[],
@@ -83,27 +62,32 @@ export function totalOf(
   };
 }
 
-function leaseSummary(
-  started: ReturnType<typeof startsOf>[number],
-  events: readonly LeaseEvent[],
-  until: number,
+/** Describes a lease that is over. */
+export function endOf(endedAt: number, result: Digest): Pick<LeaseSummary, "state" | "endedAt" | "result"> {
+  return result === zeroHash ? { state: "left", endedAt } : { state: "completed", endedAt, result };
+}
+
+/** Describes a lease that is not over. `now` is the chain's time. */
+export function clockOf(
+  lease: Omit<LeaseState, "node" | "payee">,
   now: number,
-): LeaseSummary {
-  const { taskId, index, node, ratePerHour } = started.args;
-  const payments = events.filter((event) => event.name === "LeasePaid");
-  const end = events.find((event) => event.name === "LeaseCompleted");
-  const claims = events.filter((event) => event.name === "LeaseClaimed");
-  const checkpoint = claims.findLast(({ args }) => args.checkpoint !== zeroHash)?.args.checkpoint;
-  const summary = {
-    ...{ taskId, index: Number(index), node, ratePerHour, checkpoint },
-    paid: payments.reduce((sum, { args }) => sum + args.amount, 0n),
-  };
-  if (end !== undefined) {
-    const endedAt = Number(payments.at(-1)?.args.until ?? end.time);
-    const { result } = end.args;
-    return result === zeroHash
-      ? { ...summary, state: "left", endedAt }
-      : { ...summary, state: "completed", endedAt, result };
-  }
-  return until <= now ? { ...summary, state: "stopped", endedAt: until } : { ...summary, state: "running" };
+): Pick<LeaseSummary, "state" | "endedAt" | "locked" | "fundedUntil"> {
+  const money = { locked: lockedFor(lease), fundedUntil: lease.fundedUntil };
+  return lease.endsAt <= now
+    ? { state: "stopped", endedAt: lease.endsAt, ...money }
+    : { state: "running", ...money };
+}
+
+/** Returns the money that is locked for some runs, in token base units. */
+export function lockedIn(runs: readonly RunSummary[]): bigint {
+  return runs.flatMap(({ leases }) => leases).reduce((sum, { locked = 0n }) => sum + locked, 0n);
+}
+
+/** Returns what the providers of an order have got and may still claim, in token base units. */
+export function mostCostOf({ leases, orderedAt, order }: RunSummary): bigint {
+  const costs = leases.map(({ state, paid, ratePerHour, endedAt, extendedSeconds = 0 }) => {
+    const seconds = endedAt === undefined ? order.duration + extendedSeconds : endedAt - orderedAt;
+    return state === "completed" || state === "left" ? paid : costOf(ratePerHour, seconds);
+  });
+  return costs.reduce((sum, cost) => sum + cost, 0n);
 }

@@ -3,6 +3,7 @@ export { checkpointFolder } from "./checkpoint-folder.ts";
 export { type FolderSink, folderSink } from "./folder-sink.ts";
 export { type ForwardOptions, type ForwardState, forwardPort, type PortForward } from "./forward.ts";
 export { createNodeLinks } from "./links.ts";
+export { logFolder } from "./log-folder.ts";
 export { readOutputCopy } from "./output-copy.ts";
 export { copyResult } from "./results.ts";
 export { runFolder } from "./run-folder.ts";

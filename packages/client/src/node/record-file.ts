@@ -42,7 +42,6 @@ export function tryReadRecord<Value>(
 export function writeRecord<Value>(format: RecordFormat<Value>, path: string, value: Value): void {
   const stored = readStored(format, path);
   const { text, backup } = encodeRecord(format, value, stored?.toString(), path);
-  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   if (stored !== undefined && backup !== undefined) replaceFile(`${path}.${backup}.backup`, stored);
   replaceFile(path, text);
 }
@@ -57,7 +56,9 @@ function readStored<Value>(format: RecordFormat<Value>, path: string): Buffer | 
   }
 }
 
-function replaceFile(path: string, content: string | Uint8Array): void {
+/** Writes a file that only this user can read, whole or not at all, and makes its folder. */
+export function replaceFile(path: string, content: string | Uint8Array): void {
+  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   const draft = `${path}.${randomUUID()}.part`;
   try {
     writeFileSync(draft, content, { flag: "wx", mode: 0o600, flush: true });

@@ -27,7 +27,15 @@ export interface Agreed {
 export interface AgreeOptions
   extends Pick<
     StartOptions,
-    "market" | "links" | "key" | "task" | "offers" | "onProgress" | "confirmRate" | "signal"
+    | "market"
+    | "links"
+    | "key"
+    | "task"
+    | "offers"
+    | "onProgress"
+    | "confirmRate"
+    | "confirmProvider"
+    | "signal"
   > {
   /** Nodes that the run has already. */
   readonly members?: readonly Address[] | undefined;
@@ -77,6 +85,7 @@ export async function agree(options: AgreeOptions): Promise<Run> {
       if (rate !== undefined && rate < ratePerHour && !before.some((one) => one.node === node))
         accepted.set(node, rate);
     }
+    for (const offer of seats) if (!before.includes(offer)) await options.confirmProvider?.(offer);
     const task = await fitted(key, options.task, seats.length, each);
     try {
       const agreed = await quotesOf({ ...options, task }, seats, accepted);

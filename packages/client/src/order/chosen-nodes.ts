@@ -6,7 +6,7 @@ import type { ProviderChoice } from "../task/provider-choice.ts";
 import type { DeclinedOffer } from "./offer.ts";
 
 /** The market, as far as a search reads nodes. Without `node`, it finds those of `only` among the usual ones. */
-export type NodeSource = Pick<Market, "nodes"> & Partial<Pick<Market, "node" | "network">>;
+export type NodeSource = Pick<Market, "nodes"> & Partial<Pick<Market, "allNodes" | "node" | "network">>;
 
 /** Every node can claim these classes, and no client can check them. */
 const UNCHECKED: readonly Isolation[] = ["sandbox", "tee"];
@@ -18,7 +18,8 @@ export async function chosenNodes(
   choice: ProviderChoice = {},
 ): Promise<{ readonly nodes: readonly MarketNode[]; readonly declined: readonly DeclinedOffer[] }> {
   const only = choice.only && [...new Set(choice.only.map((node) => getAddress(node)))];
-  const read = only === undefined ? await market.nodes() : await readEach(market, only);
+  const read =
+    only === undefined ? await (market.allNodes?.() ?? market.nodes()) : await readEach(market, only);
   const declined: DeclinedOffer[] = [];
   const decline = (node: Address, provider: string, words: string) =>
     declined.push({ node, provider, words, isForNow: false });

@@ -14,35 +14,29 @@ import {
 } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { Market } from "../chain/market.ts";
-import type { MarketNode } from "../chain/nodes.ts";
 import type { Links } from "../peer/links.ts";
-import { isCut, pause } from "../peer/retries.ts";
+import { isCut } from "../peer/retries.ts";
 import type { ProviderChoice } from "../task/provider-choice.ts";
 import { type Shape, shapesOf, spreadOver } from "../task/spread.ts";
+import { type Candidate as Asked, askInWaves, askingOrder } from "./asking.ts";
 import { chosenNodes, type NodeSource } from "./chosen-nodes.ts";
 import { type Limits, payable, rateOfAll, tooDear } from "./limits.ts";
 import type { DeclinedOffer, FoundOffer } from "./offer.ts";
+import { readProviderRecords } from "./provider-records.ts";
 import { connect, type Way } from "./ways.ts";
 
-/** Number of nodes to ask first. */
-const FIRST_WAVE = 8;
 /** Ask more nodes if there are fewer offers than this. */
 const ENOUGH = 3;
-/** One in this many asked nodes has not earned anything yet, so that new providers get a chance. */
-const NEWCOMER_EACH = 4;
-/** How long to wait for the first nodes before asking the next, in milliseconds. Later answers still count. */
-const PATIENCE_MS = 400;
 /** How long to wait for more offers after the first one, in milliseconds. It passes in ticks, so that a stall of this process does not use it up. */
 const GRACE_MS = 800;
 const TICK_MS = 20;
-/** How long to search without any offer, in milliseconds. */
-const SEARCH_MS = 12_000;
+/** How long a node may take to answer, in milliseconds. */
+const ANSWER_MS = 12_000;
 
-interface Candidate extends MarketNode {
+interface Candidate extends Asked {
   readonly provider: string;
   /** Maximum number of workers that the task can pay for at this node. */
   readonly workers: number;
-  readonly announcedRate: bigint;
 }
 
 /** The market's answer to a task. */
@@ -57,7 +51,7 @@ export interface FoundOffers {
 }
 
 interface Search {
-  readonly market: NodeSource & Pick<Market, "token">;
+  readonly market: NodeSource & Pick<Market, "token"> & Parameters<typeof readProviderRecords>[0];
   readonly links: Pick<Links, "ask" | "isSilent">;
   readonly task: Limits & { readonly choice?: ProviderChoice | undefined };
   /** Nodes that the run has already. The new ones must reach them. */
@@ -68,9 +62,9 @@ interface Search {
 }
 
 /**
- * Asks the most suitable nodes for their price. Returns the offer with the cheapest workers first. The nodes
- * reserve nothing, and slow or dead ones do not delay the others. If a task needs several providers, they
- * measure the connections between each other.
+ * Asks the most suitable nodes for their price. Returns the offer with the cheapest workers first, and nodes that have
+ * just failed this consumer last. The nodes reserve nothing, and slow or dead ones do not delay the others. If a task needs
+ * several providers, they measure the connections between each other.
  */
 export async function findOffers(from: Search): Promise<FoundOffers> {
   let found: FoundOffers = { offers: [], hires: 0, ways: [], declined: [] };
@@ -126,9 +120,10 @@ async function askForOffers(from: Search, shape: Shape): Promise<Pick<FoundOffer
   const task = { ...from.task, spec: spreadOver(from.task.spec, shape.most, shape.each) };
   const envelope = envelopeOf(task.spec);
   const { resources } = task.spec;
-  const [chosen, token] = await Promise.all([
+  const [chosen, token, records] = await Promise.all([
     chosenNodes(market, resources.isolation, task.choice),
     market.token(),
+    readProviderRecords(market).catch(() => undefined), // the order reports an RPC that fails
   ]);
   signal?.throwIfAborted();
   const fewest = fewestOf(envelope);
@@ -153,17 +148,24 @@ async function askForOffers(from: Search, shape: Shape): Promise<Pick<FoundOffer
   type No = Pick<DeclinedOffer, "words" | "isForNow" | "mustUpgrade">;
   const answers = new Map<Candidate, FoundOffer | No>();
   const isOffer = (answer: FoundOffer | No): answer is FoundOffer => !("words" in answer);
-  const countOffers = () => [...answers.values()].filter(isOffer).length;
+  const countOffers = () =>
+    [...answers.values()].filter((answer) => isOffer(answer) && !isPassedOver(answer)).length;
   const search = new AbortController();
-  const until = AbortSignal.any([search.signal, AbortSignal.timeout(SEARCH_MS), ...(signal ? [signal] : [])]);
+  const until = AbortSignal.any([search.signal, ...(signal ? [signal] : [])]);
   let grace: ReturnType<typeof setInterval> | undefined;
   let ticks = 0;
   const tick = () => ++ticks * TICK_MS >= GRACE_MS && search.abort();
-  const askOne = async (candidate: Candidate): Promise<void> => {
+  const askOne = async (candidate: Candidate): Promise<readonly Address[] | undefined> => {
     const { address, provider, offer, paid, workers } = candidate;
     answers.set(candidate, { words: "did not answer in time", isForNow: true });
     try {
-      const answer = await links.ask(address, "offer", { envelope: { ...envelope, workers } }, until);
+      const inTime = AbortSignal.any([until, AbortSignal.timeout(ANSWER_MS)]);
+      const { alive, ...answer } = await links.ask(
+        address,
+        "offer",
+        { envelope: { ...envelope, workers } },
+        inTime,
+      );
       const words =
         "refused" in answer
           ? refusalWords(answer.refused)
@@ -172,21 +174,34 @@ async function askForOffers(from: Search, shape: Shape): Promise<Pick<FoundOffer
             : answer.ratePerHour === 0n
               ? "names no price"
               : tooDear(task, answer.ratePerHour, token);
-      const found = { ...answer, node: address, provider, region: offer?.region, paid } as FoundOffer;
+      const record = records?.get(address);
+      const found = {
+        ...answer,
+        node: address,
+        provider,
+        region: offer?.region,
+        paid,
+        ...(record && { record }),
+      } as FoundOffer;
       const isForNow = "refused" in answer && isPassing(answer.refused);
       answers.set(candidate, words === undefined ? found : { words, isForNow });
       if (countOffers() >= shape.fewest && !until.aborted) grace ??= setInterval(tick, TICK_MS);
+      return alive;
     } catch (error) {
       if (isDekuperError(error, "VERSION_UNSUPPORTED"))
         answers.set(candidate, { words: error.message, isForNow: false, mustUpgrade: true });
       else if (error instanceof DekuperError)
         answers.set(candidate, { words: isCut(error) ? "cannot be reached" : error.message, isForNow: true });
+      return undefined;
     }
   };
   // Nodes that could not be reached recently come last.
   const isEnough = (next: Candidate) =>
     countOffers() >= (links.isSilent(next.address) ? shape.fewest : shape.most - 1 + ENOUGH);
-  await askInWaves(askingOrder(candidates, links), askOne, isEnough, until);
+  const onHint = () => {
+    ticks = 0;
+  };
+  await askInWaves(askingOrder(candidates, links), { ask: askOne, isEnough, onHint, until });
   clearInterval(grace);
   search.abort();
   signal?.throwIfAborted();
@@ -194,45 +209,6 @@ async function askForOffers(from: Search, shape: Shape): Promise<Pick<FoundOffer
   for (const [{ address: node, provider }, answer] of answers)
     if (!isOffer(answer)) declined.push({ node, provider, ...answer });
   return { offers, declined };
-}
-
-/**
- * Asks some nodes at the same time, and then twice as many if there are too few offers. Returns when all have
- * answered, or at `until`.
- */
-async function askInWaves<Item>(
-  items: readonly Item[],
-  ask: (item: Item) => Promise<void>,
-  isEnough: (next: Item) => boolean,
-  until: AbortSignal,
-): Promise<void> {
-  const answers: Promise<void>[] = [];
-  for (let size = FIRST_WAVE; !until.aborted; size *= 2) {
-    const next = items[answers.length];
-    if (next === undefined || isEnough(next)) break;
-    const wave = items.slice(answers.length, answers.length + size).map(ask);
-    answers.push(...wave);
-    await Promise.race([Promise.all(wave), pause(PATIENCE_MS, until).catch(() => undefined)]);
-  }
-  const aborted = new Promise<void>((resolve) => {
-    if (until.aborted) resolve();
-    else until.addEventListener("abort", () => resolve(), { once: true });
-  });
-  await Promise.race([Promise.all(answers), aborted]);
-}
-
-/** Sorts nodes: the cheapest first, with some newcomers among them, and nodes that could not be reached recently last. */
-function askingOrder(candidates: readonly Candidate[], links: Pick<Links, "isSilent">): Candidate[] {
-  const sorted = candidates.toSorted((left, right) => compare(left.announcedRate, right.announcedRate));
-  const [silent, present] = split(sorted, ({ address }) => links.isSilent(address));
-  const [known, newcomers] = split(present, ({ paid }) => paid > 0n);
-  const ordered: Candidate[] = [];
-  while (known.length + newcomers.length > 0) {
-    const isNewcomer = ordered.length % NEWCOMER_EACH === NEWCOMER_EACH - 1;
-    const [first, second] = isNewcomer ? [newcomers, known] : [known, newcomers];
-    ordered.push(...(first.length > 0 ? first : second).splice(0, 1));
-  }
-  return [...ordered, ...silent];
 }
 
 /** Returns how many workers a task can pay for at this hourly price. Never fewer than the task needs. */
@@ -243,13 +219,10 @@ function affordable({ spec, rateCap, budget }: Limits, envelope: Envelope, rateO
 }
 
 const compare = (left: bigint, right: bigint) => (left < right ? -1 : left > right ? 1 : 0);
+const isPassedOver = ({ record }: FoundOffer) => record?.isPassedOver === true;
 /** Sorts offers by the price of one worker, then by the number of workers. */
 const byRate = (left: FoundOffer, right: FoundOffer) =>
+  Number(isPassedOver(left)) - Number(isPassedOver(right)) ||
   compare(left.ratePerHour * BigInt(right.workers), right.ratePerHour * BigInt(left.workers)) ||
   right.workers - left.workers ||
   Number(right.hasImage) - Number(left.hasImage);
-
-/** Splits items into those that match and the others. */
-export function split<Item>(items: readonly Item[], belongs: (item: Item) => boolean): [Item[], Item[]] {
-  return [items.filter(belongs), items.filter((item) => !belongs(item))];
-}

@@ -1,4 +1,5 @@
 import type { Address } from "viem";
+import type { ProviderRecord } from "./provider-records.ts";
 
 /** An offer of a node that can run the task now. */
 export interface FoundOffer {
@@ -14,6 +15,8 @@ export interface FoundOffer {
   readonly hasImage: boolean;
   /** What the node has earned so far, in token base units. */
   readonly paid: bigint;
+  /** How this consumer's own runs have ended there. Missing if none has. */
+  readonly record?: ProviderRecord | undefined;
   /** What the node can do: see `featureWords`. Missing if it runs release 0.1.0. */
   readonly features?: readonly string[] | undefined;
 }

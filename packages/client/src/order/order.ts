@@ -40,7 +40,13 @@ export async function startRun(options: StartOptions): Promise<Run> {
     const inputs = tree && files && { root: tree.root, content: tree.content, files };
     const consumer = options.key.account.address;
     const secrets = task.secrets?.length ? { secrets: task.secrets } : {};
-    const more = { ...(inputs && { inputs }), ...secrets, ...(task.choice && { choice: task.choice }) };
+    const { choice, budget } = task;
+    const more = {
+      ...(inputs && { inputs }),
+      ...secrets,
+      ...(choice && { choice }),
+      ...(budget && { budget }),
+    };
     return { taskId, leases, orders: [taskId], consumer, order, spec, ...more };
   });
   await handOver(
@@ -59,6 +65,7 @@ export async function orderLeases(
   const { deployment } = market.network;
   const { most = 1 } = shapesOf(task.spec).find(({ each }) => each === offers[0]?.workers) ?? {};
   const hires = payable(task, offers.slice(0, most), await market.token());
+  await market.reclaim().catch(() => undefined); // the next order tries again
   await requireFunds(market, key.account.address, task, rateOfAll(hires));
   // A warning must not fail the order.
   const commitments = await readCommitments(market, key.account.address).catch(() => undefined);

@@ -1,5 +1,12 @@
-import { costOf, DekuperError, isDekuperError, needsLinks, ranksOfSite } from "@dekuper/protocol";
-import type { RunSummary } from "../chain/runs.ts";
+import {
+  costOf,
+  DekuperError,
+  isDekuperError,
+  MAX_RUN_SECONDS,
+  needsLinks,
+  ranksOfSite,
+} from "@dekuper/protocol";
+import { mostCostOf } from "../chain/runs.ts";
 import type { Checkpoints } from "../data/checkpoint.ts";
 import { type Restore, type Restoring, restoresFiles, withRestore } from "../data/restore.ts";
 import type { ResultSink } from "../data/sink.ts";
@@ -10,7 +17,8 @@ import { withChoice } from "../task/provider-choice.ts";
 import { taskOfRun } from "../task/same-work.ts";
 import { type PreparedTask, sealedWork } from "../task/task.ts";
 import { isClockStopped } from "../watch/stop.ts";
-import { findOffers, split } from "./find.ts";
+import { split } from "./asking.ts";
+import { findOffers } from "./find.ts";
 import { handOver } from "./hand-over.ts";
 import { rateOfAll } from "./limits.ts";
 import { orderLeases } from "./order.ts";
@@ -20,6 +28,8 @@ import type { StartOptions } from "./start-options.ts";
 const LEAST_SECONDS = 60;
 /** Nobody is asked about a replacement. Without `rate` and `budget`, it may raise the hourly price by this factor. */
 const MOST_RISE = 2n;
+/** Maximum number of declined offers in an error. */
+const SHOWN = 8;
 
 export interface ReplaceOptions extends Omit<StartOptions, "offers"> {
   readonly run: Run;
@@ -54,18 +64,25 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const checkpoints = options.checkpoints?.(site);
   const [checkpoint, before] = await Promise.all([checkpoints?.newest(), market.task(lost.taskId)]);
   const done = checkpoint && before ? Math.max(0, checkpoint.takenAt - before.startedAt) : 0;
-  const duration = Math.max(Math.min(LEAST_SECONDS, lost.duration), lost.duration - done);
+  // A run is saved before each order, which may never have been mined.
+  const mined = await Promise.all(run.orders.map(async (id) => (await market.task(id)) && market.run(id)));
+  const orders = mined.filter((order) => order !== undefined);
+  const { state, extendedSeconds = 0 } =
+    orders.find(({ taskId }) => taskId === lost.taskId)?.leases[lost.index] ?? {};
+  const duration = Math.min(
+    MAX_RUN_SECONDS,
+    Math.max(Math.min(LEAST_SECONDS, lost.duration), lost.duration + extendedSeconds - done),
+  );
   const { minProviders: _, ...same } = run.spec;
   const spec = {
     ...(run.leases.length > 1 ? { ...run.spec, site } : { ...same, workers: task.spec.workers }),
     duration,
     after: lost.taskId,
   };
-  // A run is saved before each order, which may never have been mined.
-  const mined = await Promise.all(run.orders.map(async (id) => (await market.task(id)) && market.run(id)));
-  const orders = mined.filter((order) => order !== undefined);
   const firstRate = rateOfAll(orders.slice(0, 1));
-  const planned = costOf(firstRate, run.order.duration - 1);
+  const leases = orders.flatMap((order) => order.leases);
+  const extensions = sum(leases.map((lease) => costOf(lease.ratePerHour, lease.extendedSeconds ?? 0)));
+  const planned = costOf(firstRate, run.order.duration - 1) + extensions;
   if (task.budget === undefined && sum(orders.map(({ paid }) => paid)) >= planned)
     throw new DekuperError(
       "WRONG_STATE",
@@ -76,12 +93,11 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   // Others may be lost too. The new provider must reach only those that go on.
   const ended = await Promise.all(rest.map((lease) => isClockStopped(market, lease)));
   const members = without.filter((_, at) => !ended[at]);
-  const budget = restOf(task.budget, sum(orders.map(mostCostOf)));
+  const budget = restOf(largerOf(task.budget, run.budget), sum(orders.map(mostCostOf)));
   const mostRate = task.rateCap ?? (task.budget === undefined ? MOST_RISE * firstRate : undefined);
   const rateCap = restOf(mostRate, rateOfAll(rest.filter((_, at) => !ended[at])));
   // The old provider may have lost only one machine, and still have room for a run with fewer workers.
   // One that has delivered a result was only cut off from the others.
-  const state = orders.find(({ taskId }) => taskId === lost.taskId)?.leases[lost.index]?.state;
   const mayStay = spec.minWorkers !== undefined || state === "completed" || before === undefined;
   const restore = await restoreOf({ ...options, task }, site);
   const hire = async (hasFiles: boolean): Promise<Run> => {
@@ -92,7 +108,10 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
     const [old, others] = split(able, ({ node }) => node === lost.node);
     if (mayStay) others.push(...old);
     if (others.length === 0) {
-      const why = declined.map(({ provider, words }) => `${provider}: ${words}`).join("; ");
+      const why = declined
+        .slice(0, SHOWN)
+        .map(({ provider, words }) => `${provider}: ${words}`)
+        .join("; ");
       throw new DekuperError("NO_NODE_FITS", `No other provider can go on with the run. ${why}`.trim(), {
         details: { taskId: run.taskId },
         hint: "A higher `rate` or `budget` admits dearer providers. `dekuper run --resume` then goes on.",
@@ -132,13 +151,7 @@ async function restoreOf(options: ReplaceOptions, site: number): Promise<Restore
 const listingsOf = ({ spec }: Pick<Run, "spec">): readonly string[] =>
   (spec.remoteInputs ?? []).filter(needsLinks).map(({ from }) => from);
 
-/** Returns what the providers of an order have got and may still claim, in token base units. */
-function mostCostOf({ leases, orderedAt, order }: RunSummary): bigint {
-  const costs = leases.map(({ state, paid, ratePerHour, endedAt = orderedAt + order.duration }) =>
-    state === "completed" || state === "left" ? paid : costOf(ratePerHour, endedAt - orderedAt),
-  );
-  return sum(costs);
-}
-
 const sum = (amounts: readonly bigint[]) => amounts.reduce((all, amount) => all + amount, 0n);
+/** An extension may have raised the run's budget above the task's. */
+const largerOf = (budget: bigint | undefined, raised = 0n) => budget && (raised > budget ? raised : budget);
 const restOf = (limit: bigint | undefined, used: bigint) => limit && (limit > used ? limit - used : 0n);

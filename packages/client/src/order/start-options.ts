@@ -48,5 +48,7 @@ export interface StartOptions {
    * accept. Default: accept each node's own offer, and no more. The task's `rate` and `budget` always hold.
    */
   readonly confirmRate?: ((offer: FoundOffer, ratePerHour: bigint) => Promise<boolean>) | undefined;
+  /** Called once before a node gets any data, also one that takes the place of another. An error ends the start. */
+  readonly confirmProvider?: ((offer: FoundOffer) => Promise<void>) | undefined;
   readonly signal?: AbortSignal | undefined;
 }

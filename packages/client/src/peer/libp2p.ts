@@ -25,7 +25,8 @@ export async function createClientLibp2p(
     streamMuxers: [yamux(YAMUX_OPTIONS)],
     // In browsers, libp2p refuses ws:// and private addresses by default, but nodes of a local network have no others.
     connectionGater: { denyDialMultiaddr: () => false },
-    connectionManager: { reconnectRetries: 0, maxConnections: 64 },
+    // A search may dial hundreds of registrations at which nobody answers.
+    connectionManager: { reconnectRetries: 0, maxConnections: 64, maxParallelDials: 512 },
     services: {
       identify: identify(),
       ping: ping(),

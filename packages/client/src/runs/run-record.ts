@@ -12,6 +12,7 @@ import type { HiredLease, Run, RunStore } from "./run.ts";
 export interface RunRecord
   extends Pick<Run, "taskId" | "orders" | "consumer" | "order" | "spec" | "inputs" | "secrets" | "choice"> {
   readonly leases: readonly (Omit<HiredLease, "ratePerHour"> & { readonly ratePerHour: string })[];
+  readonly budget?: string | undefined;
   /** The spec's `needs`. Release 0.1.0 would take a record with this field inside `spec` for no run. */
   readonly specNeeds?: TaskSpec["needs"];
 }
@@ -30,6 +31,7 @@ export const RUN_RECORD: RecordFormat<RunRecord> = {
     inputs: "object?",
     secrets: "array?",
     choice: "object?",
+    budget: "string?",
   },
 };
 
@@ -64,17 +66,18 @@ export function readableRuns(store: Pick<RunStore, "all"> & Partial<ListableRuns
   return store.readable?.() ?? store.all();
 }
 
-export function recordOf({ spec: { needs, ...spec }, leases, ...run }: Run): RunRecord {
+export function recordOf({ spec: { needs, ...spec }, leases, budget, ...run }: Run): RunRecord {
   return {
     ...run,
     leases: leases.map((lease) => ({ ...lease, ratePerHour: lease.ratePerHour.toString() })),
     spec,
+    ...(budget !== undefined && { budget: budget.toString() }),
     ...(needs && { specNeeds: needs }),
   };
 }
 
 /** @throws `VERSION_UNSUPPORTED`, `STATE_DAMAGED` */
-export function runOf({ specNeeds, ...record }: RunRecord, path?: string): Run {
+export function runOf({ specNeeds, budget, ...record }: RunRecord, path?: string): Run {
   const spec = specNeeds === undefined ? record.spec : { ...record.spec, needs: specNeeds };
   // The schemas only check: their output would lack the fields that they do not know.
   for (const [name, { error }] of [
@@ -93,7 +96,9 @@ export function runOf({ specNeeds, ...record }: RunRecord, path?: string): Run {
   if (record.leases.length === 0 || !record.leases.every(isLease))
     throw damagedRecord(RUN_RECORD, path, "leases is not valid");
   const leases = record.leases.map((lease) => ({ ...lease, ratePerHour: BigInt(lease.ratePerHour) }));
-  return { ...record, spec, leases };
+  if (budget === undefined) return { ...record, spec, leases };
+  if (!/^\d+$/.test(budget)) throw damagedRecord(RUN_RECORD, path, "budget is not valid");
+  return { ...record, spec, leases, budget: BigInt(budget) };
 }
 
 function isPresent(value: unknown, path: readonly PropertyKey[]): boolean {

@@ -69,6 +69,8 @@ export interface Run extends RunRef {
   readonly secrets?: readonly string[] | undefined;
   /** Which providers the run may have. It holds for replacements too. */
   readonly choice?: ProviderChoice | undefined;
+  /** The task's `budget`, in token base units. */
+  readonly budget?: bigint | undefined;
 }
 
 /** Where a client keeps its runs: a folder, or a browser's storage. */

@@ -1,5 +1,6 @@
 import { type Address, type Hex, isAddressEqual } from "viem";
 import type { MarketEvent } from "../chain/events.ts";
+import type { RunSummary } from "../chain/runs.ts";
 
 /** Unix times; from `from` on, before `until`. Left out: from the beginning, until now. */
 export interface Period {
@@ -59,21 +60,30 @@ export interface Statement {
 
 type Entry = Omit<PayLine, "balance"> | Omit<TransferLine, "balance">;
 
+/** Whose statement it is, and what its events do not tell. */
+export interface StatementFacts {
+  readonly account: Address;
+  /** Who receives the fee after the last event. */
+  readonly feeRecipient: Address;
+  readonly period?: Period | undefined;
+  /** The account's money after the last event. Without it, the events must begin with the account. */
+  readonly balance?: bigint | undefined;
+  /** The runs whose orders are not among the events. */
+  readonly runs?: readonly RunSummary[] | undefined;
+}
+
 /**
- * Creates an account's statement from the market's events, oldest first. It needs all events of the account
- * since the first block, and the orders and starts of the leases in them. Locked money does not appear,
- * because it belongs to the account until a node is paid.
+ * Creates an account's statement from its events, oldest first. Locked money does not appear, because it belongs to the
+ * account until a node is paid.
  */
-export function makeStatement(
-  events: readonly MarketEvent[],
-  of: { readonly account: Address; readonly feeRecipient: Address; readonly period?: Period | undefined },
-): Statement {
+export function makeStatement(events: readonly MarketEvent[], of: StatementFacts): Statement {
   const { account, period = {} } = of;
+  const entries = [...entriesOf(events, of)];
   const totals = { deposited: 0n, withdrawn: 0n, spent: 0n, earned: 0n, fee: 0n };
   const lines: StatementLine[] = [];
-  let balance = 0n;
-  let opening = 0n;
-  for (const entry of entriesOf(events, account, of.feeRecipient)) {
+  let balance = of.balance === undefined ? 0n : entries.reduce((sum, { change }) => sum - change, of.balance);
+  let opening = balance;
+  for (const entry of entries) {
     if (entry.time >= (period.until ?? Number.POSITIVE_INFINITY)) break;
     balance += entry.change;
     if (entry.time < (period.from ?? 0)) {
@@ -88,11 +98,12 @@ export function makeStatement(
 
 function* entriesOf(
   events: readonly MarketEvent[],
-  account: Address,
-  feeRecipient: Address,
+  { account, feeRecipient: lastRecipient, runs = [] }: StatementFacts,
 ): Generator<Entry, void, void> {
-  const consumers = new Map<Hex, Address>();
-  const rates = new Map<string, bigint>();
+  const consumers = new Map(runs.map(({ taskId, consumer }) => [taskId, consumer]));
+  const leases = runs.flatMap((run) => run.leases);
+  const rates = new Map(leases.map(({ taskId, index, ratePerHour }) => [`${taskId}/${index}`, ratePerHour]));
+  let feeRecipient = events.find((event) => event.name === "FeeRecipientChanged")?.args.from ?? lastRecipient;
   for (const { name, args } of events) {
     if (name === "TaskCreated") consumers.set(args.taskId, args.consumer);
     if (name === "LeaseStarted") rates.set(`${args.taskId}/${args.index}`, args.ratePerHour);
@@ -101,6 +112,7 @@ function* entriesOf(
   for (const event of events) {
     const { time, block, transaction } = event;
     const place = { time, block, transaction };
+    if (event.name === "FeeRecipientChanged") feeRecipient = event.args.to;
     // A deposit may have contained only coin for gas.
     if ("amount" in event.args && event.args.amount === 0n) continue;
     if (event.name === "Deposited" && isOwn(event.args.account))

@@ -31,7 +31,7 @@ export class Money {
     ]);
     const live = states.filter((state) => state !== undefined);
     if (live.length === 0 || task === undefined) return undefined;
-    // The other runs need the market's history. Without it, the run's own needs still give a warning.
+    // If the other runs cannot be read, the run's own needs still give a warning.
     const account = await readCommitments(market, task.consumer).catch(async () => ({
       free: (await market.funds(task.consumer)).free,
       leases: [],

@@ -63,22 +63,7 @@ describe("a client behind a public RPC", () => {
     await market.check();
     await market.withdraw(DOLLAR);
     equal((await funds()).tokens, DOLLAR);
-    await rejects(market.runs(address), {
-      code: "RPC_UNAVAILABLE",
-      message: /Refused by .+: pruned history/,
-    });
-  });
-
-  it("learns the range of logs once", async (t) => {
-    await chain.control.mine({ blocks: 200 });
-    const { rpc, market, address } = await behind(t, { logBlocks: 10 });
-    const blocks = Number((await market.head()).number) - chain.network.deployment.deploymentBlock + 1;
-    await market.runs(address);
-    equal(
-      rpc.count("eth_getLogs"),
-      Math.ceil(blocks / 10) + 3,
-      "the three refused are all, 100 and 50 blocks",
-    );
+    deepEqual(await market.runs(address), []);
   });
 
   it("falls over to the next RPC, and asks that one first from then on", async (t) => {

@@ -52,7 +52,7 @@ export const catalogue = {
   // Chain
   NETWORK_UNKNOWN: entry(
     "No network is configured",
-    "Give --network FILE, or run `npm start` in Dekuper's repository: the command finds that market by itself.",
+    "`dekuper market join URL` joins a market. Or give --network FILE, or run `npm start` in Dekuper's repository: the command finds that market by itself.",
   ),
   NETWORK_MISMATCH: entry(
     "The RPC serves another chain",

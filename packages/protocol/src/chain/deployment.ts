@@ -20,7 +20,7 @@ export type Deployment = z.infer<typeof deploymentSchema>;
 /** A network file (`--network`): a deployment, how to reach it, and which image names it knows. Written by `dekuper up`. */
 export const networkSchema = z.object({
   name: z.string().min(1).max(63),
-  /** True only for a network that `dekuper up` made: burner accounts and `localhost/` images are allowed there. */
+  /** True only for a network on a development chain: burner accounts and `localhost/` images are allowed there. */
   local: z.boolean(),
   rpcUrls: z.array(z.url()).min(1),
   deployment: deploymentSchema,

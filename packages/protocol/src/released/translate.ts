@@ -2,10 +2,13 @@
  * Translates messages for peers of release 0.1.0, whose readers are strict. No other file knows their formats.
  * All functions take and return JSON values.
  */
+import type { ChannelKind } from "../wire/channels.ts";
 import { lacksFeatures, neededBy } from "../wire/features.ts";
 import { releasedChannels, releasedErrorCodes, releasedHeartbeat, type Shape } from "./shapes.ts";
 
-type ReleasedKind = keyof typeof releasedChannels;
+/** A channel that 0.1.0 lacks has no reader of that release. */
+const shapes: Partial<Record<ChannelKind, { readonly request: Shape; readonly answer: Shape }>> =
+  releasedChannels;
 
 /** Tells whether the peer of a stream is of release 0.1.0, which knows only version 1 of each channel. */
 export function isReleasedPeer({ protocol }: { readonly protocol: string | undefined }): boolean {
@@ -13,15 +16,15 @@ export function isReleasedPeer({ protocol }: { readonly protocol: string | undef
 }
 
 /** Leaves out the fields that a node of 0.1.0 would refuse. Throws `VERSION_UNSUPPORTED` if the task needs one of them. */
-export function toReleasedRequest(kind: ReleasedKind, request: unknown): unknown {
+export function toReleasedRequest(kind: ChannelKind, request: unknown): unknown {
   const needs = neededBy(request);
   if (needs.length > 0) throw lacksFeatures("node", needs);
-  return only(releasedChannels[kind].request, request);
+  return only(shapes[kind]?.request ?? true, request);
 }
 
 /** Leaves out the fields that a client of 0.1.0 would refuse. */
-export function toReleasedAnswer(kind: ReleasedKind, answer: unknown): unknown {
-  return only(releasedChannels[kind].answer, answer);
+export function toReleasedAnswer(kind: ChannelKind, answer: unknown): unknown {
+  return only(shapes[kind]?.answer ?? true, answer);
 }
 
 /** Replaces a newer error code, because a client of 0.1.0 would take it for a node that cannot be reached. */

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { address, count, hex32, hexOf, openEnum, printable, uint, unixSeconds } from "../base/codecs.ts";
 import { MAX_WORKERS } from "../base/units.ts";
+import { extensionSchema } from "../chain/extension.ts";
 import { MAX_LEASES, orderSchema } from "../chain/order.ts";
 import { quoteSchema } from "../chain/quote.ts";
 import { resultStatementSchema } from "../chain/result.ts";
@@ -35,6 +36,11 @@ const refusal = z.object({
 });
 export type Refusal = z.output<typeof refusal>;
 const refused = z.object({ refused: refusal });
+
+/** Maximum number of nodes that an answer to `offer` calls alive. */
+export const MAX_ALIVE = 200;
+/** Nodes whose heartbeats the node hears. A search asks them before mere registrations. */
+const alive = z.array(address).max(MAX_ALIVE).optional();
 
 /**
  * Why a run ended, where its outcome does not say it, such as `idle` or `task-disk-full`. `by` names who ended it,
@@ -79,6 +85,8 @@ const runStatus = z.object({
   lastLogAt: unixSeconds.optional(),
   /** Unix time up to which the node is paid in advance. */
   fundedUntil: unixSeconds.optional(),
+  /** Time by which the node has moved the command's time limit, in seconds. Missing without an extension. */
+  extendedSeconds: unixSeconds.optional(),
   /** The newest checkpoint that the node has taken. */
   checkpoint: bundle.optional(),
   /** The checkpoint before `checkpoint`. */
@@ -160,8 +168,9 @@ export const channels = {
         links: linksOfferSchema.optional(),
         /** What the node can do. */
         features: featuresSchema.optional(),
+        alive,
       }),
-      refused,
+      refused.extend({ alive }),
     ]),
   },
   /**
@@ -240,6 +249,12 @@ export const channels = {
     caller: "consumer",
     request: z.object({ ...lease.shape, why: endReason.optional() }),
     answer: runStatus,
+  },
+  /** Asks the node to sign a later end of a running lease. `endsAt` is Unix time. */
+  extend: {
+    caller: "consumer",
+    request: z.object({ ...lease.shape, endsAt: unixSeconds }),
+    answer: z.union([z.object({ extension: extensionSchema }), refused]),
   },
   /** Confirms that the client has a copy of a checkpoint, so the node can name it on the chain. */
   kept: {

@@ -14,6 +14,8 @@ export const featureWords = {
   "end-reason": "recording why a run ended",
   /** `status.previousCheckpoint`. */
   "previous-checkpoint": "keeping the checkpoint before the last",
+  /** The channel `extend` and `status.extendedSeconds`. */
+  extend: "extending a run",
 } as const;
 export type Feature = keyof typeof featureWords;
 

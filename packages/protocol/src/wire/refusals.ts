@@ -32,6 +32,11 @@ const words: Readonly<Record<string, string>> = {
   "no-links": "the node does not connect its workers to those of other providers",
   "busy-measuring": "the node has too many connections to measure",
   "no-direct-way": "the node cannot connect to {needs}: {has}",
+  // An extension
+  "not-ready": "the run's pods are not ready yet",
+  "not-running": "the run has ended, or is about to",
+  "price-risen": "its price has risen since the order",
+  "too-long": "the run would go on for {needs}, and {has} is the most",
   // The node
   "another-daemon": "the node signs nothing: another daemon uses its key",
   "chain-unreadable": "the node cannot read the chain",

@@ -1,0 +1,64 @@
+import {
+  createMarket,
+  type MovedBalance,
+  moveBalance,
+  newSpendingKey,
+  walletClientOf,
+  writeKeyFile,
+} from "@dekuper/client";
+import { DekuperError } from "@dekuper/protocol";
+import type { CommandContext } from "../context.ts";
+import { formerKeyFile, formerKeys, spendingKeyFile } from "../keys.ts";
+import { formatAmount } from "../output/format.ts";
+import type { Answer } from "../run.ts";
+import { writeWhole } from "../write-whole.ts";
+
+/** `dekuper account key --rotate`, and with `isNew` false `--collect`. */
+export async function rotate(context: CommandContext, isNew: boolean): Promise<Answer> {
+  const { env, progress } = context;
+  const { key: before, market, token, logStore } = await context.session();
+  if (!(await context.usesOwnKey()))
+    throw new DekuperError("USAGE", "Only this machine's own spending key can be replaced.", {
+      hint: "Leave out --key and DEKUPER_KEY. A local market has a key of its own.",
+    });
+  const file = spendingKeyFile(env);
+  const key = isNew ? newSpendingKey() : before;
+  if (isNew) {
+    await context.confirm(`Replace the key of ${before.account.address}, and move its money?`);
+    writeWhole(formerKeyFile(env, before.account.address), writeKeyFile(before));
+    writeWhole(file, writeKeyFile(key));
+  }
+  const { address } = key.account;
+  const { network } = market;
+  const moves: MovedBalance[] = [];
+  for (const { key: old } of (await formerKeys(env)).filter(
+    (former) => former.key.account.address !== address,
+  )) {
+    progress.step(`moving the money of ${old.account.address}`);
+    const from = createMarket({ network, logStore, wallet: walletClientOf(network, old.account) });
+    moves.push(await moveBalance(from, address).catch(notMoved));
+  }
+  const sum = (of: keyof MovedBalance) => moves.reduce((all, move) => all + move[of], 0n);
+  const [amount, coin, kept] = [sum("amount"), sum("coin"), sum("kept")];
+  return {
+    json: { account: address, file, amount, coin, kept },
+    print: (out) => {
+      out.paragraph(`Moved ${formatAmount(amount, token)} to your ${isNew ? "new " : ""}account ${address}.`);
+      if (kept > 0n)
+        out.paragraph(
+          `${formatAmount(kept, token)} stay for running tasks; --collect moves what they leave.`,
+        );
+      if (!isNew) return;
+      out.paragraph(
+        "You can still stop and fetch your earlier runs. In other markets, --collect moves your money.",
+      );
+      out.next("dekuper account key --export spending-key");
+    },
+  };
+}
+
+function notMoved(cause: unknown): never {
+  if (!(cause instanceof DekuperError)) throw cause;
+  const hint = `${cause.hint} Nothing is lost: \`dekuper account key --collect\` moves the money later.`;
+  throw new DekuperError(cause.code, cause.message, { details: cause.details, hint, cause });
+}

@@ -1,0 +1,59 @@
+import { DekuperError } from "@dekuper/protocol";
+import { stateFolder } from "../folders.ts";
+import { readNetworkFile } from "../network-file.ts";
+import { printTable } from "../output/table.ts";
+import type { Handler } from "../run.ts";
+import { knownMarkets, LOCAL, networkFileOf, usedMarket, useMarket } from "./known-markets.ts";
+
+/** `dekuper market list` */
+export const list: Handler = async ({ env }) => {
+  const stateDir = stateFolder(env);
+  const used = env.DEKUPER_NETWORK || (usedMarket(stateDir) ?? LOCAL);
+  const markets = await Promise.all(
+    knownMarkets(stateDir).map(async (name) => {
+      const file = networkFileOf(stateDir, name);
+      const { network } = await readNetworkFile(file, name === LOCAL).catch(() => ({ network: undefined }));
+      const [chainId, providers] = [network?.deployment.chainId ?? null, network?.providers ?? null];
+      return { name, file, isUsed: name === used, chainId, providers };
+    }),
+  );
+  return {
+    json: markets,
+    print: (out) => {
+      if (markets.length === 0) {
+        out.line("You have joined no market.");
+        return out.next("dekuper market join --help");
+      }
+      printTable(
+        out,
+        [{ title: "MARKET" }, { title: "CHAIN" }, { title: "PROVIDERS" }, { title: "IN USE" }],
+        markets.map(({ name, chainId, providers, isUsed }) => [
+          name,
+          `${chainId ?? "its file is damaged"}`,
+          providers === null ? "anybody" : `${providers.length} listed`,
+          isUsed ? "yes" : "",
+        ]),
+      );
+    },
+  };
+};
+
+/** `dekuper market use NAME` */
+export const use: Handler = async ({ env }, [name = ""]) => {
+  const stateDir = stateFolder(env);
+  const known = knownMarkets(stateDir);
+  if (name !== LOCAL && !known.includes(name)) {
+    throw new DekuperError("NETWORK_UNKNOWN", `You have joined no market called ${name}.`, {
+      hint: known.length > 0 ? `There is ${known.join(", ")}.` : "`dekuper market join URL` joins one.",
+    });
+  }
+  useMarket(stateDir, name);
+  return {
+    json: { name },
+    print: (out) => {
+      out.line(`Commands now use the market ${out.bold(name)}.`);
+      if (env.DEKUPER_NETWORK) out.warn("DEKUPER_NETWORK is set, and takes precedence.");
+      out.next("dekuper account");
+    },
+  };
+};

@@ -1,0 +1,129 @@
+import { existsSync } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { createMarket, type MarketFacts } from "@dekuper/client";
+import { DekuperError, LOCAL_CHAIN_IDS, type Network, ownRpcUrls } from "@dekuper/protocol";
+import { stateFolder } from "../folders.ts";
+import { parseNetworkFile, readNetworkFile } from "../network-file.ts";
+import { plural } from "../output/format.ts";
+import { printFields } from "../output/table.ts";
+import type { Terminal } from "../output/terminal.ts";
+import type { Handler } from "../run.ts";
+import { writeWhole } from "../write-whole.ts";
+import { knownMarkets, LOCAL, networkFileOf, usedMarket, useMarket } from "./known-markets.ts";
+
+/** Maximum size of a network file, in bytes. */
+const MOST_BYTES = 2 ** 20;
+const FETCH_MS = 30_000;
+
+/** `dekuper market join URL|FILE` */
+export const join: Handler<{ name?: string }> = async (context, [source = ""], options) => {
+  const stateDir = stateFolder(context.env);
+  context.progress.step("reading the network file");
+  const { network, content } = parseNetworkFile(await textOf(source, context.signal), source);
+  const name = checkedName(options.name ?? network.name);
+  const { chainId } = network.deployment;
+  if (network.local && !LOCAL_CHAIN_IDS.has(chainId))
+    throw invalid(`${source} calls itself local, but chain ${chainId} is no development chain.`, source);
+  const file = networkFileOf(stateDir, name);
+  await requireSameMarket(file, name, network);
+  context.progress.step("checking it against the chain");
+  const own = ownRpcUrls(context.env);
+  const rpcUrls = own ?? network.rpcUrls;
+  const facts = await createMarket({ network: { ...network, rpcUrls } }).inspect();
+  const isFirst = usedMarket(stateDir) === undefined && !knownMarkets(stateDir).includes(LOCAL);
+  writeWhole(file, `${JSON.stringify({ ...content, name }, null, 2)}\n`);
+  if (isFirst) useMarket(stateDir, name);
+  const isUsed = usedMarket(stateDir) === name;
+  return {
+    json: { name, file, isUsed, chainId, providers: network.providers ?? null, ...facts },
+    print: (out) => {
+      printMarket(out, { ...network, name }, facts);
+      out.line();
+      const [rpc = ""] = rpcUrls;
+      const advice = own === undefined ? " The file chose it; DEKUPER_RPC_URL names one that you trust." : "";
+      out.paragraph(`The contracts are Dekuper's own, says ${new URL(rpc).origin}.${advice}`);
+      out.next(isUsed ? "dekuper account" : `dekuper market use ${name}`);
+    },
+  };
+};
+
+/** Prints what a member should know before a deposit. */
+export function printMarket(out: Terminal, network: Network, facts: MarketFacts): void {
+  const { token, issuer, feeBps, feeRecipient, revision, isCreationChecked } = facts;
+  const { providers, deployment } = network;
+  printFields(out, [
+    ["market", `${out.bold(network.name)} on chain ${deployment.chainId}`],
+    ["pays in", `${token.symbol}, the token ${token.address}`],
+    ["issued by", issuer],
+    ["fee", feeBps === 0 ? "none" : `${feeBps / 100} %, to ${feeRecipient}`],
+    ["providers", providers === undefined ? "anybody" : `only ${plural(providers.length, "listed node")}`],
+  ]);
+  const warnings = [
+    revision === 1 &&
+      "Its contracts are those of release 0.1.0: runs cannot be extended, and commands need its old logs.",
+    !isCreationChecked &&
+      "The RPC has pruned the block that made the contracts, so nothing shows that they began without balances.",
+  ];
+  for (const warning of warnings) if (warning) out.paragraph(warning, "yellow");
+}
+
+/** Throws `USAGE` for a name that cannot be that of a file, or that `--network` would take for something else. */
+export function checkedName(name: string): string {
+  if (/^[a-z0-9][\w.-]{0,62}$/i.test(name) && name !== LOCAL && !name.endsWith(".json")) return name;
+  throw new DekuperError("USAGE", `A market cannot be called ${JSON.stringify(name)} here.`, {
+    hint: "Give --name with letters, digits and hyphens, other than `local`.",
+  });
+}
+
+/** A file may bring news of a known market, but must not send its members' deposits elsewhere. */
+async function requireSameMarket(file: string, name: string, { deployment }: Network): Promise<void> {
+  const known = existsSync(file) ? await readNetworkFile(file).catch(() => undefined) : undefined;
+  const { chainId, taskRegistry } = known?.network.deployment ?? deployment;
+  if (chainId === deployment.chainId && taskRegistry === deployment.taskRegistry) return;
+  throw new DekuperError("USAGE", `You have joined another market called ${name}.`, {
+    details: { path: file },
+    hint: "Give this one another name with --name.",
+  });
+}
+
+async function textOf(source: string, signal: AbortSignal): Promise<string> {
+  const unreadable = (why: string, cause?: unknown) =>
+    new DekuperError("NETWORK_UNKNOWN", `${source} cannot be read: ${why}.`, {
+      hint: "Give the path or the https address of the network file that the market's founder has published.",
+      cause,
+    });
+  if (!/^https?:\/\//i.test(source))
+    return readFile(source, "utf8").catch((cause) => {
+      throw unreadable(cause.code === "ENOENT" ? "there is no such file" : cause.code, cause);
+    });
+  if (!isSecure(source)) throw unreadable("anybody on the way could change a file that comes without https");
+  try {
+    const response = await fetch(source, {
+      signal: AbortSignal.any([signal, AbortSignal.timeout(FETCH_MS)]),
+    });
+    if (!response.ok) throw new Error(`the server answers ${response.status}`);
+    if (!isSecure(response.url)) throw new Error("it leads to an address without https");
+    const chunks: Uint8Array[] = [];
+    let bytes = 0;
+    for await (const chunk of response.body ?? []) {
+      chunks.push(chunk);
+      bytes += chunk.length;
+      if (bytes > MOST_BYTES) throw new Error("it is larger than any network file");
+    }
+    return Buffer.concat(chunks).toString();
+  } catch (error) {
+    const { cause = error } = error as Error;
+    throw unreadable((cause as Error).message, error);
+  }
+}
+
+function isSecure(url: string): boolean {
+  const { protocol, hostname } = URL.parse(url) ?? {};
+  return protocol === "https:" || ["localhost", "127.0.0.1", "[::1]"].includes(hostname ?? "");
+}
+
+const invalid = (message: string, path: string) =>
+  new DekuperError("CONFIG_INVALID", message, {
+    details: { path, key: "local" },
+    hint: "Ask the founder for the right file.",
+  });

@@ -1,0 +1,82 @@
+"use client";
+
+import {
+  createMarket,
+  type Market,
+  moveBalance,
+  rotateKey,
+  type SpendingKey,
+  walletClientOf,
+} from "@dekuper/client";
+import { formatMoney } from "@dekuper/protocol";
+import { type Connector, useConfig } from "wagmi";
+import { connect, getConnection } from "wagmi/actions";
+import { HexText } from "../../ui/address.tsx";
+import { Button } from "../../ui/button.tsx";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { useKey } from "../key/key-provider.tsx";
+import { useMarket } from "../market/market-provider.tsx";
+import { useAccountInfo, useToken } from "../market/market-queries.ts";
+import { useAction } from "../market/use-action.ts";
+import { ConnectList } from "../wallet/connect-list.tsx";
+import { walletOn } from "../wallet/wallet-on.ts";
+import styles from "./account.module.css";
+
+function move({ network, publicClient }: Market, from: SpendingKey, to: SpendingKey): Promise<unknown> {
+  const market = createMarket({ network, publicClient, wallet: walletClientOf(network, from.account) });
+  return moveBalance(market, to.account.address);
+}
+
+/** Derives the next key from a wallet, and moves the balance there once that key can be restored. */
+export function ReplaceKey({ current, onDone }: { current: SpendingKey; onDone: () => void }) {
+  const config = useConfig();
+  const market = useMarket();
+  const { former, setKey } = useKey();
+  const replacing = useAction(async (connector: Connector) => {
+    const { chainId } = market.network.deployment;
+    if (getConnection(config).connector?.uid !== connector.uid) await connect(config, { connector, chainId });
+    const place = { market, wallet: await walletOn(config, chainId), origin: location.origin };
+    const { key, isRecoverable } = await rotateKey(place, current);
+    setKey(key, isRecoverable, [...former, current]);
+    if (isRecoverable) await move(market, current, key);
+  }, onDone);
+  return (
+    <div className={styles.formHead}>
+      <p>
+        If somebody may have your key, your wallet makes a new one, and your balance moves to it. The old key
+        keeps what running tasks need, and still stops and fetches its runs.
+      </p>
+      <ConnectList
+        busy={replacing.isPending ? replacing.variables : undefined}
+        error={replacing.error}
+        onChoose={replacing.mutate}
+      />
+    </div>
+  );
+}
+
+/** A key that was replaced: a way to its runs, and to the money that it still has. */
+export function FormerKey({ former }: { former: SpendingKey }) {
+  const market = useMarket();
+  const token = useToken();
+  const { key, newest, isSafe, visit } = useKey();
+  const { address } = former.account;
+  const { free = 0n, tokens = 0n } = useAccountInfo(address).data ?? {};
+  const moving = useAction(async () => newest && move(market, former, newest));
+  return (
+    <div className={styles.buttons}>
+      <span>
+        Former key <HexText value={address} label="former account address" />
+      </span>
+      <Button size="small" disabled={key?.account.address === address} onClick={() => visit(former)}>
+        Use it for its runs
+      </Button>
+      {free + tokens > 0n && token !== undefined && (
+        <Button size="small" busy={moving.isPending} disabled={!isSafe} onClick={() => moving.mutate()}>
+          Move {formatMoney(free + tokens, token)} to your key
+        </Button>
+      )}
+      {moving.error !== null && <ErrorNotice error={moving.error} />}
+    </div>
+  );
+}

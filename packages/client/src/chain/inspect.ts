@@ -1,0 +1,114 @@
+import {
+  creditsAbi,
+  DekuperError,
+  nodeRegistryAbi,
+  paymentEscrowAbi,
+  TOKEN_DECIMALS,
+  taskRegistryAbi,
+} from "@dekuper/protocol";
+import { type Address, BlockNotFoundError, getContractAddress, type Hex, isAddressEqual } from "viem";
+import { readToken, type TokenInfo } from "./account.ts";
+import { checkNetwork } from "./check.ts";
+import { currentRevision } from "./current-revision.ts";
+import { failedTo, isRefusal } from "./errors.ts";
+import { hashOfCode, type KnownRevision } from "./fingerprint.ts";
+import type { ChainAccess } from "./logs.ts";
+import { releasedRevisions } from "./released-revisions.ts";
+
+/** What the chain says about a market. */
+export interface MarketFacts {
+  readonly revision: number;
+  readonly token: TokenInfo;
+  /** Who can create the token, if it says so as Dekuper's credits do. */
+  readonly issuer: Address | undefined;
+  /** Share of each payment, in hundredths of a percent. */
+  readonly feeBps: number;
+  readonly feeRecipient: Address;
+  /** False if the RPC does not show the transaction that made the contracts. Another one could have given them balances. */
+  readonly isCreationChecked: boolean;
+}
+
+const CONTRACTS = ["taskRegistry", "nodeRegistry", "paymentEscrow"] as const;
+/** The three arguments of TaskRegistry's constructor, in hex digits. */
+const ARGUMENTS = 3 * 64;
+
+/**
+ * Checks that a network file names Dekuper's own contracts, which belong together and hold the named token. It believes the
+ * RPC. Throws as `Market.check` does, and `NETWORK_MISMATCH` for other code or links.
+ */
+export async function inspectMarket(access: ChainAccess): Promise<MarketFacts> {
+  const { client, network } = access;
+  await checkNetwork(client, network);
+  const known = await revisionOf(access).catch(failedTo("read the contracts", network));
+  await checkLinks(access).catch(failedTo("read the contracts", network));
+  const tasks = { address: network.deployment.taskRegistry, abi: taskRegistryAbi } as const;
+  const credits = { address: network.deployment.token, abi: creditsAbi } as const;
+  const [token, issuer, feeBps, feeRecipient, isCreationChecked] = await Promise.all([
+    readToken(client, network),
+    client.readContract({ ...credits, functionName: "issuer" }).catch(() => undefined),
+    client.readContract({ ...tasks, functionName: "feeBps" }),
+    client.readContract({ ...tasks, functionName: "feeRecipient" }),
+    checkCreation(access, known),
+  ]).catch(failedTo("read the contracts", network));
+  if (token.decimals !== TOKEN_DECIMALS) throw mismatch(`its token has ${token.decimals} decimals`, "token");
+  return { revision: known.revision, token, issuer, feeBps: Number(feeBps), feeRecipient, isCreationChecked };
+}
+
+async function revisionOf({ client, network }: ChainAccess): Promise<KnownRevision> {
+  const codes = await Promise.all(
+    CONTRACTS.map((name) => client.getCode({ address: network.deployment[name] })),
+  );
+  const strangerIn = (known: KnownRevision) =>
+    CONTRACTS.find((name, at) => hashOfCode(codes[at] ?? "0x", known[name].immutables) !== known[name].hash);
+  const revisions = [currentRevision, ...releasedRevisions];
+  const found = revisions.find((known) => strangerIn(known) === undefined);
+  if (found !== undefined) return found;
+  const name = revisions.map(strangerIn).find((one) => one !== "taskRegistry") ?? "taskRegistry";
+  throw mismatch(`the code at ${network.deployment[name]} is no ${name} that this release knows`, name);
+}
+
+async function checkLinks({ client, network: { deployment } }: ChainAccess): Promise<void> {
+  const tasks = { address: deployment.taskRegistry, abi: taskRegistryAbi } as const;
+  const nodes = { address: deployment.nodeRegistry, abi: nodeRegistryAbi } as const;
+  const escrow = { address: deployment.paymentEscrow, abi: paymentEscrowAbi } as const;
+  const links = [
+    ["taskRegistry", "nodeRegistry", client.readContract({ ...tasks, functionName: "nodes" })],
+    ["taskRegistry", "paymentEscrow", client.readContract({ ...tasks, functionName: "escrow" })],
+    ["nodeRegistry", "taskRegistry", client.readContract({ ...nodes, functionName: "taskRegistry" })],
+    ["paymentEscrow", "taskRegistry", client.readContract({ ...escrow, functionName: "taskRegistry" })],
+    ["paymentEscrow", "token", client.readContract({ ...escrow, functionName: "token" })],
+  ] as const;
+  const found = await Promise.all(links.map(([, , read]) => read));
+  for (const [at, [from, to]] of links.entries())
+    if (!isAddressEqual(found[at] ?? "0x", deployment[to]))
+      throw mismatch(`its ${from} has the ${to} ${found[at]}, and the file names ${deployment[to]}`, to);
+}
+
+/** Returns false if the RPC has pruned the deployment's block. */
+async function checkCreation(
+  { client, network: { deployment } }: ChainAccess,
+  known: KnownRevision,
+): Promise<boolean> {
+  const block = await client
+    .getBlock({ blockNumber: BigInt(deployment.deploymentBlock), includeTransactions: true })
+    .catch((cause) => {
+      if (!(isRefusal(cause) || cause instanceof BlockNotFoundError)) throw cause;
+    });
+  if (block === undefined) return false;
+  const creation = block.transactions.find(
+    ({ to, from, nonce }) =>
+      !to && isAddressEqual(getContractAddress({ from, nonce: BigInt(nonce) }), deployment.taskRegistry),
+  );
+  if (creation && hashOfCode(creation.input.slice(0, -ARGUMENTS) as Hex) === known.creation) return true;
+  throw mismatch(
+    `Dekuper's own code did not create its contracts in block ${block.number}`,
+    "deploymentBlock",
+  );
+}
+
+function mismatch(words: string, key: string): DekuperError {
+  return new DekuperError("NETWORK_MISMATCH", `The network file does not match the chain: ${words}.`, {
+    details: { key },
+    hint: "Deposit nothing there. Ask the founder for the right file, or upgrade Dekuper if the market is newer.",
+  });
+}

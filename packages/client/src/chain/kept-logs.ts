@@ -1,0 +1,147 @@
+import { tryParseJson } from "@dekuper/protocol";
+import type { RpcLog } from "viem";
+import {
+  type Blocks,
+  blockBefore,
+  type ChainAccess,
+  type DatedLog,
+  dated,
+  inOrder,
+  scanLogs,
+  type TopicFilter,
+} from "./logs.ts";
+
+/** Keeps the logs that a client has read of one deployment. It is a cache: what it lacks is read again. */
+export interface LogStore {
+  load(name: string): Promise<string | undefined>;
+  save(name: string, text: string): Promise<void>;
+}
+
+/** Options of a read that may take long. */
+export interface ScanOptions {
+  /** Blocks whose logs were read so far, and that are needed in all. */
+  readonly onProgress?: ((done: number, total: number) => void) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Which logs to keep under a name. */
+export interface LogQuery {
+  readonly name: string;
+  readonly filters: readonly TopicFilter[];
+  /** Chooses among the logs of a range. `earlier`: those that were chosen before. Default: all. */
+  readonly choose?: (logs: readonly RpcLog[], earlier: readonly DatedLog[]) => readonly RpcLog[];
+}
+
+interface Kept {
+  readonly version: 1;
+  /** The ranges that were read, in order and apart from each other. */
+  read: Blocks[];
+  logs: DatedLog[];
+  /** The last block before some Unix times. An RPC may prune those blocks later. */
+  readonly blocksBefore: Record<number, number>;
+}
+
+/** Number of newest blocks that are read again each time, because a reorg may replace them. */
+const UNSETTLED_BLOCKS = 64;
+/** Interval at which a long read saves what it has, in milliseconds. */
+const SAVE_MS = 5_000;
+
+/** Reads logs, and asks the RPC only for blocks that it has not read before. An interrupted read goes on where it ended. */
+export class KeptLogs {
+  private readonly access: ChainAccess;
+  private readonly store: LogStore | undefined;
+  private readonly held = new Map<string, Promise<Kept>>();
+  private turn: Promise<unknown> = Promise.resolve();
+
+  constructor(access: ChainAccess, store?: LogStore) {
+    this.access = access;
+    this.store = store;
+  }
+
+  /** Returns the logs of some blocks, oldest first. `head`: the chain's newest block. */
+  read(query: LogQuery, blocks: Blocks, head: number, options: ScanOptions = {}): Promise<DatedLog[]> {
+    const read = this.turn.then(() => this.readNow(query, blocks, head - UNSETTLED_BLOCKS, options));
+    this.turn = read.catch(() => undefined); // only this caller gets the error
+    return read;
+  }
+
+  /** Finds the last block before a Unix time. The next `read` under this name saves the answer. */
+  async blockBefore(name: string, time: number, head: number): Promise<number> {
+    const { blocksBefore } = await this.open(name);
+    const { deploymentBlock } = this.access.network.deployment;
+    const block = blocksBefore[time] ?? (await blockBefore(this.access, [deploymentBlock, head], time));
+    if (block < head - UNSETTLED_BLOCKS) blocksBefore[time] = block;
+    return block;
+  }
+
+  private async readNow(
+    { name, filters, choose = (logs) => logs }: LogQuery,
+    [first, last]: Blocks,
+    settled: number,
+    { onProgress, signal }: ScanOptions,
+  ): Promise<DatedLog[]> {
+    const kept = await this.open(name);
+    const gaps = gapsIn(kept.read, [first, last]);
+    const total = gaps.reduce((sum, [from, to]) => sum + to - from + 1, 0);
+    const found = kept.logs.filter(({ block }) => block >= first && block <= last);
+    let [done, savedAt, isSaved] = [0, Date.now(), true];
+    try {
+      for (const [from, end] of gaps) {
+        for await (const { to, logs } of scanLogs(this.access, filters, [from, end])) {
+          const chosen = await dated(this.access, logs.length === 0 ? [] : choose(logs, found));
+          for (const log of chosen) found.push(log);
+          if (from <= settled) {
+            kept.logs = kept.logs.concat(chosen.filter(({ block }) => block <= settled));
+            kept.read = joined(kept.read, [from, Math.min(to, settled)]);
+            isSaved = false;
+          }
+          if (Date.now() - savedAt > SAVE_MS) savedAt = await this.save(name, kept).then(Date.now);
+          onProgress?.(done + to - from + 1, total);
+          signal?.throwIfAborted();
+        }
+        done += end - from + 1;
+      }
+    } finally {
+      if (!isSaved) await this.save(name, kept);
+    }
+    return inOrder(found);
+  }
+
+  private open(name: string): Promise<Kept> {
+    const kept = this.held.get(name) ?? this.load(name);
+    this.held.set(name, kept);
+    return kept;
+  }
+
+  private async load(name: string): Promise<Kept> {
+    const stored = tryParseJson<Kept>((await this.store?.load(name).catch(() => undefined)) ?? "");
+    const isWhole = Array.isArray(stored?.read) && Array.isArray(stored.logs) && stored.blocksBefore;
+    return isWhole && stored.version === 1 ? stored : { version: 1, read: [], logs: [], blocksBefore: {} };
+  }
+
+  /** A full disk costs only the next read's time. */
+  private async save(name: string, kept: Kept): Promise<void> {
+    await this.store?.save(name, JSON.stringify(kept)).catch(() => undefined);
+  }
+}
+
+/** Returns the parts of a range that no other range covers. */
+function gapsIn(read: readonly Blocks[], [first, last]: Blocks): Blocks[] {
+  const gaps: Blocks[] = [];
+  let next = first;
+  for (const [from, to] of read) {
+    gaps.push([next, Math.min(last, from - 1)]);
+    next = Math.max(next, to + 1);
+  }
+  return [...gaps, [next, last] as const].filter(([from, to]) => from <= to);
+}
+
+/** Adds a range, and merges it with those that it touches. */
+function joined(read: readonly Blocks[], [from, to]: Blocks): Blocks[] {
+  const [before, after] = [
+    read.filter(([, end]) => end < from - 1),
+    read.filter(([start]) => start > to + 1),
+  ];
+  const touched = [from, to, ...read.slice(before.length, read.length - after.length).flat()];
+  return [...before, [Math.min(...touched), Math.max(...touched)], ...after];
+}

@@ -1,0 +1,127 @@
+import { taskRegistryAbi } from "@dekuper/protocol";
+import { type Address, type Hex, isAddressEqual, zeroHash } from "viem";
+import { makeStatement, type Period, type Statement } from "../statement/statement.ts";
+import { failedTo } from "./errors.ts";
+import { decodeEvents, type LeaseEvent, type MarketEvent, type TaskCreated, topicFor } from "./events.ts";
+import { readHead } from "./head.ts";
+import type { History } from "./history.ts";
+import type { KeptLogs, LogQuery, ScanOptions } from "./kept-logs.ts";
+import { type LeaseState, readLease, readTask } from "./leases.ts";
+import type { ChainAccess } from "./logs.ts";
+import { clockOf, endOf, type LeaseSummary, type RunSummary, totalOf } from "./runs.ts";
+
+/** The history of a deployment of release 0.1.0, whose contracts forget ended leases. It needs all logs since the deployment, once. */
+export class LogHistory implements History {
+  private readonly access: ChainAccess;
+  private readonly logs: KeptLogs;
+  private readonly scan: ScanOptions;
+  private recipient: Address | undefined;
+
+  /** `scan` is for reads that have no options of their own. */
+  constructor(access: ChainAccess, logs: KeptLogs, scan: ScanOptions) {
+    this.access = access;
+    this.logs = logs;
+    this.scan = scan;
+  }
+
+  runs(consumer: Address): Promise<RunSummary[]> {
+    return this.summaries(consumer, ({ args }) => isAddressEqual(args.consumer, consumer));
+  }
+
+  async run(taskId: Hex): Promise<RunSummary | undefined> {
+    const task = await readTask(this.access, taskId);
+    return task && (await this.summaries(task.consumer, ({ args }) => args.taskId === taskId))[0];
+  }
+
+  async statement(account: Address, period: Period, options: ScanOptions): Promise<Statement> {
+    const { events } = await this.eventsOf(account, { ...this.scan, ...options });
+    return makeStatement(events, { account, feeRecipient: await this.feeRecipient(), period });
+  }
+
+  recentStatement(account: Address): Promise<Statement> {
+    return this.statement(account, {}, {});
+  }
+
+  private async summaries(of: Address, isWanted: (order: TaskCreated) => boolean): Promise<RunSummary[]> {
+    const { events, now } = await this.eventsOf(of, this.scan);
+    const ofTask = Map.groupBy(events.filter(isLeaseEvent), ({ args }) => args.taskId);
+    const summarize = async ({ args: { taskId, consumer, order }, time }: TaskCreated) => {
+      const ofLease = Map.groupBy(ofTask.get(taskId) ?? [], ({ args }) => Number(args.index));
+      const leases = [...ofLease].map(async ([index, own]) => {
+        const isOver = own.some(({ name }) => name === "LeaseCompleted");
+        const state = isOver ? undefined : await readLease(this.access, taskId, index);
+        return leaseSummary(own, state, time + order.duration, now);
+      });
+      return { ...totalOf((await Promise.all(leases)).flat()), taskId, consumer, order, orderedAt: time };
+    };
+    const orders = events.filter((event) => event.name === "TaskCreated");
+    return Promise.all(orders.filter(isWanted).map(summarize));
+  }
+
+  private async eventsOf(account: Address, options: ScanOptions) {
+    const [head, recipient] = await Promise.all([readHead(this.access), this.feeRecipient()]);
+    const last = Number(head.number);
+    // One request without a filter costs less than one for each way in which an account can appear.
+    const query = { name: `${account.toLowerCase()}-all`, filters: [[]] };
+    const chosen = isAddressEqual(recipient, account) ? query : { ...query, choose: concerning(account) };
+    const logs = await this.logs.read(
+      chosen,
+      [this.access.network.deployment.deploymentBlock, last],
+      last,
+      options,
+    );
+    return { events: decodeEvents(logs), now: Number(head.timestamp) };
+  }
+
+  private async feeRecipient(): Promise<Address> {
+    const { client, network } = this.access;
+    this.recipient ??= await client
+      .readContract({
+        address: network.deployment.taskRegistry,
+        abi: taskRegistryAbi,
+        functionName: "feeRecipient",
+      })
+      .catch(failedTo("read the fee's recipient", network));
+    return this.recipient;
+  }
+}
+
+/** Chooses the logs that name an account, and all others about the same tasks. A task's id is the first topic after the event's. */
+function concerning(account: Address): NonNullable<LogQuery["choose"]> {
+  const own = topicFor(account);
+  return (logs, earlier) => {
+    const naming = [...earlier, ...logs].filter(({ topics }) => (topics as readonly Hex[]).includes(own));
+    const subjects = new Set(naming.map(({ topics }) => topics[1]));
+    return logs.filter(({ topics }) => subjects.has(topics[1]));
+  };
+}
+
+const isLeaseEvent = (event: MarketEvent): event is LeaseEvent => event.name.startsWith("Lease");
+
+/** Sums up a lease. `state`: as the contract has it now. `latest`: its planned end. Times are Unix times. */
+function leaseSummary(
+  events: readonly LeaseEvent[],
+  state: LeaseState | undefined,
+  latest: number,
+  now: number,
+): LeaseSummary[] {
+  const started = events.find((event) => event.name === "LeaseStarted");
+  if (started === undefined) return [];
+  const { taskId, index, node, ratePerHour } = started.args;
+  const payments = events.filter((event) => event.name === "LeasePaid");
+  const claims = events.filter((event) => event.name === "LeaseClaimed");
+  const end = events.find((event) => event.name === "LeaseCompleted");
+  const stop = events.findLast((event) => event.name === "LeaseStopped");
+  const summary = {
+    ...{ taskId, index: Number(index), node, ratePerHour },
+    checkpoint: claims.findLast(({ args }) => args.checkpoint !== zeroHash)?.args.checkpoint,
+    paid: payments.reduce((sum, { args }) => sum + args.amount, 0n),
+  };
+  if (end !== undefined)
+    return [{ ...summary, ...endOf(Number(payments.at(-1)?.args.until ?? end.time), end.args.result) }];
+  // Without a state, the lease has ended since the logs were read.
+  const endsAt = Number(stop?.args.endsAt ?? latest);
+  return [
+    { ...summary, ...clockOf(state ?? { ratePerHour, paidUntil: now, fundedUntil: now, endsAt }, now) },
+  ];
+}

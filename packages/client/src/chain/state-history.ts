@@ -1,0 +1,148 @@
+import { paymentEscrowAbi, rpcFaultOf, taskRegistryAbi } from "@dekuper/protocol";
+import { type Address, type Hex, isAddressEqual } from "viem";
+import { makeStatement, type Period, type Statement } from "../statement/statement.ts";
+import { failedTo, isRefusal } from "./errors.ts";
+import { decodeEvents, topicFor, topicOf } from "./events.ts";
+import { readHead } from "./head.ts";
+import type { History } from "./history.ts";
+import type { KeptLogs, LogQuery, ScanOptions } from "./kept-logs.ts";
+import { type ChainAccess, type DatedLog, dated, getLogs, inOrder, type TopicFilter } from "./logs.ts";
+import { lockedIn, type RunSummary } from "./runs.ts";
+import { readRuns, readRunsOf } from "./task-book.ts";
+
+/** Maximum number of task ids in one filter. */
+const IDS = 500;
+/** Number of blocks that `recentStatement` asks for at once. */
+const RECENT_BLOCKS = 1_000_000;
+
+/** An account after a block. A statement reckons back from here. */
+interface Anchor {
+  readonly block: number;
+  readonly runs: readonly RunSummary[];
+  /** Free and prepaid money, in token base units. */
+  readonly balance: bigint;
+  readonly feeRecipient: Address;
+}
+
+/** The history of a deployment whose contracts keep all runs. Only statements read logs, and only those of their period. */
+export class StateHistory implements History {
+  private readonly access: ChainAccess;
+  private readonly logs: KeptLogs;
+
+  constructor(access: ChainAccess, logs: KeptLogs) {
+    this.access = access;
+    this.logs = logs;
+  }
+
+  runs(consumer: Address): Promise<RunSummary[]> {
+    return readRunsOf(this.access, consumer).catch(failedTo("read the runs", this.access.network));
+  }
+
+  async run(taskId: Hex): Promise<RunSummary | undefined> {
+    return (await readRuns(this.access, [taskId]))[0];
+  }
+
+  async statement(account: Address, period: Period, options: ScanOptions): Promise<Statement> {
+    const { logs } = this;
+    const failed = failedTo("read the account", this.access.network);
+    const [newest, openedAt] = await Promise.all([
+      readHead(this.access),
+      this.openedAt(account).catch(failed),
+    ]);
+    const { from = 0, until = Number.POSITIVE_INFINITY } = period;
+    if (openedAt === 0 || until <= openedAt)
+      return makeStatement([], { account, feeRecipient: account, period });
+    const [name, head] = [account.toLowerCase(), Number(newest.number)];
+    const last = until > newest.timestamp ? head : await logs.blockBefore(name, until, head);
+    const first = await logs.blockBefore(name, Math.min(until, Math.max(from, openedAt)), head);
+    const anchor = await this.anchorAt(account, last)
+      .catch((cause) => {
+        if (last === head || !isRefusal(cause)) throw cause;
+        return this.anchorAt(account, head); // the RPC keeps no old state
+      })
+      .catch(failed);
+    return this.statementOf(account, period, anchor, (query) =>
+      logs.read(query, [first, anchor.block], head, options),
+    );
+  }
+
+  async recentStatement(account: Address): Promise<Statement | undefined> {
+    const { access } = this;
+    const { deploymentBlock } = access.network.deployment;
+    const head = Number((await readHead(access)).number);
+    const first = Math.max(deploymentBlock, head - RECENT_BLOCKS);
+    const read = async ({ filters }: Pick<LogQuery, "filters">) =>
+      dated(access, await getLogs(access, filters, [first, head]));
+    try {
+      const runs = await readRunsOf(access, account, BigInt(head));
+      const own = await read({ filters: filtersOf(account, runs) });
+      const [anchor, from] = await Promise.all([
+        this.anchorAt(account, head, runs),
+        first === deploymentBlock ? undefined : this.timeAfter(account, first),
+      ]);
+      return await this.statementOf(account, from === undefined ? {} : { from }, anchor, read, own);
+    } catch (error) {
+      if (rpcFaultOf(error) === undefined) throw error;
+      return undefined;
+    }
+  }
+
+  private async statementOf(
+    account: Address,
+    period: Period,
+    { runs, balance, feeRecipient }: Anchor,
+    read: (query: LogQuery) => Promise<DatedLog[]>,
+    known?: readonly DatedLog[],
+  ): Promise<Statement> {
+    const own = known ?? (await read({ name: account.toLowerCase(), filters: filtersOf(account, runs) }));
+    const changed = topicOf("FeeRecipientChanged");
+    const hadFees = isAddressEqual(feeRecipient, account) || own.some(({ topics }) => topics[0] === changed);
+    const all = hadFees ? await read({ name: "payments", filters: [[[topicOf("LeasePaid"), changed]]] }) : [];
+    const events = decodeEvents(inOrder([...own, ...all]));
+    const unknown = new Set(events.flatMap((event) => (event.name === "LeasePaid" ? event.args.taskId : [])));
+    for (const { taskId } of runs) unknown.delete(taskId);
+    const others = await readRuns(this.access, [...unknown]);
+    return makeStatement(events, { account, feeRecipient, period, balance, runs: [...runs, ...others] });
+  }
+
+  private async anchorAt(account: Address, block: number, known?: readonly RunSummary[]): Promise<Anchor> {
+    const { client, network } = this.access;
+    const blockNumber = BigInt(block);
+    const registry = { address: network.deployment.taskRegistry, abi: taskRegistryAbi, blockNumber } as const;
+    const [free, feeRecipient] = await Promise.all([
+      client.readContract({ ...this.escrow, functionName: "balanceOf", args: [account], blockNumber }),
+      client.readContract({ ...registry, functionName: "feeRecipient" }),
+    ]);
+    const runs = known ?? (await readRunsOf(this.access, account, blockNumber));
+    return { block, runs, balance: free + lockedIn(runs), feeRecipient };
+  }
+
+  /** Returns the first second that lies wholly after a block's start, or undefined if the account was opened then or later. */
+  private async timeAfter(account: Address, block: number): Promise<number | undefined> {
+    const [{ timestamp }, openedAt] = await Promise.all([
+      this.access.client.getBlock({ blockNumber: BigInt(block) }),
+      this.openedAt(account),
+    ]);
+    return openedAt > timestamp ? undefined : Number(timestamp) + 1;
+  }
+
+  private async openedAt(account: Address): Promise<number> {
+    const call = { ...this.escrow, functionName: "openedAt", args: [account] } as const;
+    return Number(await this.access.client.readContract(call));
+  }
+
+  private get escrow() {
+    return { address: this.access.network.deployment.paymentEscrow, abi: paymentEscrowAbi } as const;
+  }
+}
+
+/** Matches what an account has deposited, withdrawn, spent and earned, and when it gave up the fee. */
+function filtersOf(account: Address, runs: readonly RunSummary[]): TopicFilter[] {
+  const own = topicFor(account);
+  const kinds = (["Deposited", "Withdrawn", "LeasePaid", "FeeRecipientChanged"] as const).map(topicOf);
+  const subjects = [own, ...runs.map(({ taskId }) => taskId)];
+  const groups = Array.from({ length: Math.ceil(subjects.length / IDS) }, (_, at) =>
+    subjects.slice(at * IDS, (at + 1) * IDS),
+  );
+  return [[topicOf("LeasePaid"), undefined, undefined, own], ...groups.map((group) => [kinds, group])];
+}

@@ -1,0 +1,24 @@
+import { nodeRegistryAbi, taskRegistryAbi } from "@dekuper/protocol";
+import type { Address } from "viem";
+import { type Sender, type SentTransaction, send } from "./send.ts";
+
+/** What can pass to a successor: a node by its address, or the market's fee. */
+export type Office = Address | "fee";
+
+export function nameSuccessor(sender: Sender, of: Office, successor: Address): Promise<SentTransaction> {
+  const what = "name the successor";
+  return of === "fee"
+    ? send(sender, what, { ...tasksOf(sender), functionName: "nameFeeSuccessor", args: [successor] })
+    : send(sender, what, { ...nodesOf(sender), functionName: "nameSuccessor", args: [of, successor] });
+}
+
+export function takeOver(sender: Sender, of: Office): Promise<SentTransaction> {
+  return of === "fee"
+    ? send(sender, "hand over the fee", { ...tasksOf(sender), functionName: "takeOverFee", args: [] })
+    : send(sender, "hand over the node", { ...nodesOf(sender), functionName: "takeOver", args: [of] });
+}
+
+const tasksOf = ({ network }: Sender) =>
+  ({ address: network.deployment.taskRegistry, abi: taskRegistryAbi }) as const;
+const nodesOf = ({ network }: Sender) =>
+  ({ address: network.deployment.nodeRegistry, abi: nodeRegistryAbi }) as const;

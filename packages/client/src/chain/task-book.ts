@@ -1,0 +1,83 @@
+import { taskRegistryAbi } from "@dekuper/protocol";
+import {
+  type Address,
+  type ContractFunctionReturnType,
+  decodeFunctionResult,
+  encodeFunctionData,
+  type Hex,
+  zeroAddress,
+  zeroHash,
+} from "viem";
+import { failedTo, isRefusal } from "./errors.ts";
+import type { ChainAccess } from "./logs.ts";
+import { clockOf, endOf, type LeaseSummary, type RunSummary, totalOf } from "./runs.ts";
+
+const abi = taskRegistryAbi;
+type BookRun = ContractFunctionReturnType<typeof abi, "view", "run">[0];
+
+/** TaskBook's `Stage` of a lease that is over. */
+const OVER = 0;
+/** Number of runs in one call. A run of one lease takes about 25,000 gas to read. */
+const PAGE = 256;
+
+/** Reads a consumer's runs from the contracts' state, oldest first. Throws viem's errors. */
+export async function readRunsOf(
+  { client, network }: ChainAccess,
+  consumer: Address,
+  blockNumber?: bigint,
+): Promise<RunSummary[]> {
+  const book = {
+    address: network.deployment.taskRegistry,
+    abi,
+    functionName: "runsOf",
+    blockNumber,
+  } as const;
+  const runs: RunSummary[] = [];
+  for (let page = PAGE; ; ) {
+    try {
+      const args = [consumer, BigInt(runs.length), BigInt(page)] as const;
+      const [found, time] = await client.readContract({ ...book, args });
+      runs.push(...found.map((run) => summaryOf(run, Number(time))));
+      if (found.length < page) return runs;
+    } catch (cause) {
+      // Runs with many leases may exceed the gas that an RPC spends on a call.
+      if (page === 1 || !isRefusal(cause)) throw cause;
+      page /= 4;
+    }
+  }
+}
+
+/** Reads runs by their ids. Leaves out those that nobody has ordered. */
+export async function readRuns({ client, network }: ChainAccess, ids: readonly Hex[]): Promise<RunSummary[]> {
+  const runs: RunSummary[] = [];
+  for (let at = 0; at < ids.length; at += PAGE) {
+    const calls = ids
+      .slice(at, at + PAGE)
+      .map((id) => encodeFunctionData({ abi, functionName: "run", args: [id] }));
+    const { result } = await client
+      .simulateContract({
+        address: network.deployment.taskRegistry,
+        abi,
+        functionName: "multicall",
+        args: [calls],
+      })
+      .catch(failedTo("read the run", network));
+    for (const data of result) {
+      const [run, time] = decodeFunctionResult({ abi, functionName: "run", data });
+      if (run.consumer !== zeroAddress) runs.push(summaryOf(run, Number(time)));
+    }
+  }
+  return runs;
+}
+
+function summaryOf({ taskId, consumer, startedAt, order, leases }: BookRun, now: number): RunSummary {
+  const summaries = leases.map(
+    (lease, index): LeaseSummary => ({
+      ...{ taskId, index, node: lease.node, ratePerHour: lease.ratePerHour, paid: lease.paid },
+      checkpoint: lease.checkpoint === zeroHash ? undefined : lease.checkpoint,
+      ...(lease.extended > 0 && { extendedSeconds: lease.extended }),
+      ...(lease.stage === OVER ? endOf(lease.endsAt, lease.result) : clockOf(lease, now)),
+    }),
+  );
+  return { ...totalOf(summaries), taskId, consumer, order, orderedAt: startedAt };
+}

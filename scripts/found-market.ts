@@ -1,0 +1,159 @@
+/** `npm run deploy`: founds a market. `--help` lists the options, and docs/guides/found-a-market.md leads through it. */
+import { existsSync } from "node:fs";
+import { mkdir, writeFile } from "node:fs/promises";
+import { join, relative } from "node:path";
+import { fileURLToPath } from "node:url";
+import { chainError, createMarket, type MarketFacts, type SpendingKey } from "@dekuper/client";
+import {
+  DekuperError,
+  type Deployment,
+  LOCAL_CHAIN_IDS,
+  type Network,
+  ownRpcUrls,
+  rpcTransport,
+} from "@dekuper/protocol";
+import { createHardhatRuntimeEnvironment } from "hardhat/hre";
+import type { HardhatRuntimeEnvironment } from "hardhat/types/hre";
+import { bytesToHex, createPublicClient } from "viem";
+import { quoted } from "../cli/src/invocation.ts";
+import { givenKey } from "../cli/src/keys.ts";
+import { printMarket } from "../cli/src/market/join.ts";
+import { readNetworkFile } from "../cli/src/network-file.ts";
+import { exitCodeOf, printError, toDekuperError } from "../cli/src/output/errors.ts";
+import { printFields } from "../cli/src/output/table.ts";
+import { Terminal } from "../cli/src/output/terminal.ts";
+import config from "../hardhat.config.ts";
+import { ignite, type MarketTerms } from "./founding/ignite.ts";
+import { type Founding, readFounding, usage } from "./founding/options.ts";
+import { writeVerification } from "./founding/verification.ts";
+
+/** The images that the templates name: busybox 1.36.1, and PyTorch 2.7.1 with CUDA 12.8. */
+const DEFAULT_IMAGES = {
+  busybox:
+    "docker.io/library/busybox@sha256:73aaf090f3d85aa34ee199857f03fa3a95c8ede2ffd4cc2cdb5b94e566b11662",
+  torch: "docker.io/pytorch/pytorch@sha256:c16f4c749e2d9e96878875cdf6cc45cddda1d1a36fddd371dd6f2360f1b6e2a2",
+};
+
+const { env } = process;
+const cwd = env.INIT_CWD ?? process.cwd();
+const out = new Terminal(process, false);
+try {
+  await found(readFounding(process.argv.slice(2), cwd));
+} catch (thrown) {
+  const error = toDekuperError(thrown);
+  printError(out, error, env.DEKUPER_DEBUG === "1");
+  process.exitCode = exitCodeOf(error);
+}
+
+async function found(wish: Founding): Promise<void> {
+  const { name, folder } = wish;
+  const file = join(folder, "network.json");
+  const before = existsSync(file) ? await readNetworkFile(file) : undefined;
+  const rpcUrls = wish.rpcUrls.length > 0 ? [...wish.rpcUrls] : (before?.network.rpcUrls ?? []);
+  if (rpcUrls.length === 0) throw usage("--rpc-url is missing.");
+  const own = ownRpcUrls(env) ?? rpcUrls;
+  const { deployment, hre } = before ? { ...before.network, hre: undefined } : await deploy(wish, own);
+  const providers = [...new Set([...(before?.network.providers ?? []), ...wish.providers])];
+  const images = { ...(before?.network.images ?? DEFAULT_IMAGES), ...wish.images };
+  const network: Network = {
+    name,
+    local: before?.network.local ?? wish.isLocal,
+    rpcUrls,
+    deployment,
+    images,
+    ...(providers.length > 0 && { providers }),
+  };
+  const facts = await createMarket({ network: { ...network, rpcUrls: own } }).inspect();
+  requireTerms(wish, facts);
+  if (hre !== undefined) await writeVerification(hre, join(folder, "verification"), deployment, facts);
+  await mkdir(folder, { recursive: true });
+  await writeFile(file, `${JSON.stringify({ ...before?.content, ...network }, null, 2)}\n`);
+  const typed = (path: string) => relative(cwd, path);
+  printMarket(out, network, facts);
+  printFields(out, [
+    ["its file", typed(file)],
+    ["sources", typed(join(folder, "verification"))],
+  ]);
+  if (!("agent" in images))
+    out.warn("The file has no pod agent, so each provider must name one. --image agent=… adds it.");
+  out.line();
+  out.line("Give the file to all members. Each of them runs:");
+  out.line(`  dekuper market join ${quoted(typed(file))}`);
+}
+
+async function deploy(
+  wish: Founding,
+  rpcUrls: readonly string[],
+): Promise<{ readonly deployment: Deployment; readonly hre: HardhatRuntimeEnvironment }> {
+  const { token, feeBps = token === "Credits" ? 0 : 100 } = wish.terms;
+  if (token === undefined)
+    throw usage("Give --token ADDRESS of the payment token, or --credits for a new one.");
+  const key = await keyOf(wish);
+  const { address } = key.account;
+  const transport = rpcTransport(rpcUrls.slice(0, 1), { timeoutMs: 15_000, patienceMs: 30_000, tries: 2 });
+  const client = createPublicClient({ transport });
+  const [chainId, coin] = await Promise.all([client.getChainId(), client.getBalance({ address })]).catch(
+    (cause) => {
+      throw chainError(cause, "read the chain");
+    },
+  );
+  if (wish.isLocal && !LOCAL_CHAIN_IDS.has(chainId))
+    throw usage(`--local needs a development chain, not chain ${chainId}.`);
+  if (coin === 0n)
+    throw new DekuperError("INSUFFICIENT_GAS", `The founder ${address} has no coin on chain ${chainId}.`, {
+      hint: "A market takes about 7 million gas.",
+    });
+  const external = {
+    type: "http",
+    chainType: "l1",
+    url: rpcUrls[0] ?? "",
+    accounts: [bytesToHex(key.reveal())] as string[],
+  } as const;
+  const hre = await createHardhatRuntimeEnvironment(
+    { ...config, paths: { ...config.paths, ignition: wish.folder }, networks: { external } },
+    { network: "external" },
+    fileURLToPath(new URL("..", import.meta.url)),
+  );
+  out.note(`Deploying on chain ${chainId} as ${address}.`);
+  const run = {
+    deploymentId: `chain-${chainId}`,
+    isQuiet: LOCAL_CHAIN_IDS.has(chainId),
+    tokenSetting: "--token",
+  };
+  const deployment = await ignite(hre, { ...wish.terms, feeBps, ...run }).catch((cause: Error) => {
+    if (cause instanceof DekuperError) throw cause;
+    throw new DekuperError("COMPONENT_FAILED", `The deployment stopped: ${cause.message}`, {
+      hint: "The same command goes on where it stopped. For other terms, give another --name.",
+      cause,
+    });
+  });
+  return { deployment, hre };
+}
+
+async function keyOf({ keyFile }: Founding): Promise<SpendingKey> {
+  const sources = { file: keyFile, env: { ...env, DEKUPER_KEY: env.DEKUPER_DEPLOYER_KEY }, out };
+  const key = await givenKey({ ...sources, signal: new AbortController().signal });
+  if (key !== undefined) return key;
+  throw usage("Give --key FILE, or set DEKUPER_DEPLOYER_KEY.");
+}
+
+/** Throws if the folder has a market with other terms. */
+function requireTerms(
+  { terms, folder }: Founding,
+  { token, issuer, feeBps, feeRecipient }: MarketFacts,
+): void {
+  const has: MarketTerms = {
+    token: terms.token === "Credits" && issuer ? "Credits" : token.address,
+    feeBps,
+    feeRecipient,
+  };
+  const keys = ["token", "feeBps", "feeRecipient"] as const;
+  if (keys.every((key) => terms[key] === undefined || terms[key] === has[key])) return;
+  throw new DekuperError(
+    "USAGE",
+    `${folder} has a market with another token or fee, and contracts never change.`,
+    {
+      hint: "Give another --name to found a new market.",
+    },
+  );
+}

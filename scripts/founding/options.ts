@@ -1,0 +1,89 @@
+import { join, resolve } from "node:path";
+import { DekuperError, isImageByDigest } from "@dekuper/protocol";
+import { Command } from "commander";
+import type { Address } from "viem";
+import { readAddress } from "../../cli/src/arguments.ts";
+import { checkedName } from "../../cli/src/market/join.ts";
+import type { MarketTerms } from "./ignite.ts";
+
+/** What the founder asks for. */
+export interface Founding {
+  readonly name: string;
+  readonly isLocal: boolean;
+  /** Holds the journal and all that is written. */
+  readonly folder: string;
+  /** The RPCs of the network file. Empty if none is given. */
+  readonly rpcUrls: readonly string[];
+  readonly keyFile: string | undefined;
+  readonly terms: MarketTerms;
+  readonly images: Readonly<Record<string, string>>;
+  readonly providers: readonly Address[];
+}
+
+/** The contracts' `MAX_FEE_BPS`. */
+const MOST_BPS = 500;
+
+const collect = (value: string, before: readonly string[] = []) => [...before, value];
+
+/** Parses the command line. Paths count from the folder in which the user ran npm. */
+export function readFounding(args: readonly string[], cwd: string): Founding {
+  const options = new Command("npm run deploy --")
+    .description(
+      "Founds a market, and writes its network file. The same command goes on after a failure. Later it deploys nothing, and only adds providers and images to the file.",
+    )
+    .requiredOption("--name <name>", "the market's name")
+    .option("--rpc-url <url>", "RPC for the network file, which all members see; can be repeated", collect)
+    .option("--key <file>", "key of the founder, with coin for gas (default: DEKUPER_DEPLOYER_KEY)")
+    .option("--token <address>", "the payment token, such as USDC; it needs 6 decimals")
+    .option("--credits", "make a new token, which only the founder issues")
+    .option("--fee <percent>", "share of each payment, at most 5 (default: 1, and 0 with --credits)")
+    .option("--fee-recipient <address>", "who receives it (default: the founder)")
+    .option(
+      "--image <name=reference>",
+      "an image by digest, such as agent=HOST/NAME@sha256:…; can be repeated",
+      collect,
+    )
+    .option("--provider <node>", "close the market to all but these nodes; can be repeated", collect)
+    .option("--local", "a trial on a development chain, with images named localhost/ and private addresses")
+    .option("--to <folder>", "where the files go (default: markets/NAME)")
+    .addHelpText(
+      "after",
+      "\nDEKUPER_RPC_URL names an RPC for the deployment alone, which the file does not show.",
+    )
+    .parse(args, { from: "user" })
+    .opts();
+  const name = checkedName(options.name);
+  if (options.credits && options.token) throw usage("--token and --credits exclude each other.");
+  const token = options.credits ? "Credits" : options.token && readAddress(options.token, "--token");
+  const feeRecipient = options.feeRecipient && readAddress(options.feeRecipient, "--fee-recipient");
+  return {
+    name,
+    isLocal: options.local === true,
+    folder: resolve(cwd, options.to ?? join("markets", name)),
+    rpcUrls: (options.rpcUrl ?? []).map(readUrl),
+    keyFile: options.key && resolve(cwd, options.key),
+    terms: { token, feeRecipient, feeBps: options.fee === undefined ? undefined : readFee(options.fee) },
+    images: Object.fromEntries((options.image ?? []).map(readImage)),
+    providers: (options.provider ?? []).map((text: string) => readAddress(text, "--provider")),
+  };
+}
+
+function readFee(text: string): number {
+  const bps = /^\d(\.\d\d?)? ?%?$/.test(text) ? Math.round(100 * Number.parseFloat(text)) : Number.NaN;
+  if (bps <= MOST_BPS) return bps;
+  throw usage(`--fee: got ${text}, expected a percentage from 0 to ${MOST_BPS / 100}, such as 1.5.`);
+}
+
+function readUrl(text: string): string {
+  if (/^https?:\/\//.test(text) && URL.canParse(text)) return text;
+  throw usage("--rpc-url must begin with https:// or http://.");
+}
+
+function readImage(text: string): readonly [string, string] {
+  const [, name, reference = ""] = /^([\w.-]+)=(.*)$/.exec(text) ?? [];
+  if (name !== undefined && isImageByDigest(reference)) return [name, reference];
+  throw usage(`--image: got ${text}, expected NAME=HOST/IMAGE@sha256:DIGEST.`);
+}
+
+export const usage = (message: string): DekuperError =>
+  new DekuperError("USAGE", message, { hint: "`npm run deploy -- --help` lists the options." });

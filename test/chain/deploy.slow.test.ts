@@ -1,0 +1,129 @@
+/** `npm run deploy` on geth. */
+import assert from "node:assert/strict";
+import { existsSync, readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { after, describe, it } from "node:test";
+import { createMarket, parseNetwork } from "@dekuper/client";
+import { getContractAddress, parseEther } from "viem";
+import { freshAccount } from "../../devnet/market/src/state.ts";
+import { deployMarket } from "../../packages/client/test/chain.ts";
+import { startPublicRpc } from "../../packages/client/test/public-rpc.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import type { Verification } from "../../scripts/founding/verification.ts";
+import { startProgram } from "../lib/command-line.ts";
+import { startChain } from "./public-chain.ts";
+
+const geth = await startChain({ after });
+
+async function aFounder() {
+  const { address, privateKey } = freshAccount();
+  await geth.fund(address, parseEther("1"));
+  const folder = scratchFolder();
+  const deploy = async (args: readonly string[], env = {}) => {
+    const run = startProgram(
+      process.execPath,
+      ["scripts/found-market.ts", "--name", "labs", "--to", folder, ...args],
+      {
+        env: { DEKUPER_DEPLOYER_KEY: privateKey, ...env },
+      },
+    );
+    return { code: await run.ended, said: run.stdout() + run.stderr() };
+  };
+  const read = (name: string) => readFileSync(join(folder, name), "utf8");
+  return { address, folder, deploy, read, network: () => parseNetwork(JSON.parse(read("network.json"))) };
+}
+
+describe("npm run deploy", { concurrency: 2 }, () => {
+  for (const [words, spoil] of [
+    [
+      "refuses the second transaction",
+      (sends: () => number) => ({
+        isLimited: (method: string) => method === "eth_sendRawTransaction" && sends() > 1,
+      }),
+    ],
+    [
+      "loses the answer to the second transaction",
+      (sends: () => number) => ({ losesAnswer: () => sends() > 1 }),
+    ],
+  ] as const)
+    it(`goes on with the same token after the RPC ${words}`, async (t) => {
+      const { address, folder, deploy, read, network } = await aFounder();
+      const own = await startPublicRpc(t, geth.rpcUrl);
+      Object.assign(
+        own.limits,
+        spoil(() => own.count("eth_sendRawTransaction")),
+      );
+      const args = ["--rpc-url", geth.rpcUrl, "--credits"];
+      const failed = await deploy(args, { DEKUPER_RPC_URL: `${own.url}/secret` });
+      assert.equal(failed.code, 1, failed.said);
+      assert.match(failed.said, /The same command goes on/);
+      assert.ok(!failed.said.includes("secret") && !existsSync(join(folder, "network.json")));
+      const again = await deploy(args);
+      assert.equal(again.code, 0, again.said);
+      const market = createMarket({ network: network() });
+      assert.equal(network().deployment.token, getContractAddress({ from: address, nonce: 0n }));
+      assert.equal(await market.publicClient.getTransactionCount({ address }), 2);
+      assert.partialDeepStrictEqual(await market.inspect(), {
+        issuer: address,
+        feeBps: 0,
+        isCreationChecked: true,
+      });
+      assert.ok(!read("network.json").includes("secret"));
+    });
+
+  it("founds a market with a given token, whose sources compile to what it has sent, and keeps its terms", async () => {
+    const { deploy, read, network } = await aFounder();
+    const { token } = (await deployMarket(geth.rpcUrl, "test/UsdcLike")).deployment;
+    const recipient = freshAccount().address;
+    const founded = await deploy([
+      "--rpc-url",
+      geth.rpcUrl,
+      "--token",
+      token,
+      "--fee",
+      "2.5",
+      "--fee-recipient",
+      recipient,
+    ]);
+    assert.match(founded.said, new RegExp(`2.5 %, to ${recipient}`));
+    assert.deepEqual(Object.keys(network().images), ["busybox", "torch"]);
+
+    const [tasks, ...others] = JSON.parse(read("verification/contracts.json")) as Verification[];
+    assert.equal(others.length, 2);
+    const solc = createRequire(import.meta.url)("solc");
+    assert.ok(tasks && `v${solc.version()}`.startsWith(tasks.compiler));
+    const [source = "", name = ""] = tasks.contract.split(":");
+    const { object } = JSON.parse(solc.compile(read(`verification/${tasks.input}`))).contracts[source][name]
+      .evm.bytecode;
+    const { transactions } = await createMarket({ network: network() }).publicClient.getBlock({
+      blockNumber: BigInt(network().deployment.deploymentBlock),
+      includeTransactions: true,
+    });
+    assert.ok(
+      transactions.some(({ input }) => input === `0x${object}${tasks.constructorArguments.slice(2)}`),
+    );
+
+    const changed = await deploy(["--fee", "1"]);
+    assert.equal(changed.code, 2);
+    assert.match(changed.said, /another token or fee, and contracts never change/);
+  });
+
+  it("names what is wrong before it sends anything", async () => {
+    const { deploy } = await aFounder();
+    const rpc = ["--rpc-url", geth.rpcUrl];
+    for (const [args, words, env] of [
+      [["--credits"], /--rpc-url is missing/],
+      [rpc, /Give --token ADDRESS/],
+      [[...rpc, "--token", freshAccount().address], /is not a token/],
+      [[...rpc, "--credits", "--fee", "6"], /from 0 to 5/],
+      [[...rpc, "--credits", "--image", "torch=pytorch:latest"], /expected NAME=HOST/],
+      [
+        [...rpc, "--credits"],
+        /has no coin on chain 1337/,
+        { DEKUPER_DEPLOYER_KEY: freshAccount().privateKey },
+      ],
+    ] as const)
+      assert.match((await deploy(args, env)).said, words);
+  });
+});
