@@ -21,6 +21,7 @@ export async function registerNodes(
   rpcUrl: string,
   { deployment }: Network,
   count: number,
+  addressOf: (index: number) => string = () => "/ip4/127.0.0.1/tcp/9",
 ): Promise<RegisteredNode[]> {
   const nodes = Array.from({ length: count }, () => {
     const key = generatePrivateKey();
@@ -32,7 +33,7 @@ export async function registerNodes(
     await rpc(rpcUrl, "anvil_setNextBlockBaseFeePerGas", ["0x0"]);
     await sendAll(
       rpcUrl,
-      nodes.slice(first, first + PER_BLOCK).map(({ account }) => ({
+      nodes.slice(first, first + PER_BLOCK).map(({ account }, at) => ({
         from: account.address,
         to: deployment.nodeRegistry,
         gas: toHex(GAS),
@@ -40,7 +41,7 @@ export async function registerNodes(
         data: encodeFunctionData({
           abi: nodeRegistryAbi,
           functionName: "register",
-          args: [registryPublicKey(account.publicKey), DEV_DEPLOYER.address, offer],
+          args: [registryPublicKey(account.publicKey), DEV_DEPLOYER.address, offerAt(addressOf(first + at))],
         }),
       })),
     );
@@ -50,22 +51,23 @@ export async function registerNodes(
   return nodes;
 }
 
-const offer = encodeNodeOffer({
-  name: "nobody",
-  addresses: ["/ip4/127.0.0.1/tcp/9"],
-  isolation: "user-namespace",
-  machines: [
-    {
-      gpus: 8,
-      gpuModel: "NVIDIA-H100-80GB-HBM3",
-      vCpus: 64,
-      memoryMiB: 524_288,
-      storageMiB: 1_048_576,
-      count: 1,
-    },
-  ],
-  rates: { gpuHour: 1_000_000n, vCpuHour: 10_000n },
-});
+const offerAt = (address: string) =>
+  encodeNodeOffer({
+    name: "nobody",
+    addresses: [address],
+    isolation: "user-namespace",
+    machines: [
+      {
+        gpus: 8,
+        gpuModel: "NVIDIA-H100-80GB-HBM3",
+        vCpus: 64,
+        memoryMiB: 524_288,
+        storageMiB: 1_048_576,
+        count: 1,
+      },
+    ],
+    rates: { gpuHour: 1_000_000n, vCpuHour: 10_000n },
+  });
 
 /** Sends transactions in one request. */
 async function sendAll(rpcUrl: string, transactions: readonly object[]): Promise<void> {

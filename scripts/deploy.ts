@@ -8,18 +8,28 @@
  * without it the script deploys a worthless demo token. DEKUPER_FEE_RECIPIENT (default: the deployer) receives the fee, and
  * DEKUPER_FEE_BPS (default: 100) is the fee in hundredths of a percent.
  */
-import { randomUUID } from "node:crypto";
-import { rm } from "node:fs/promises";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import hre from "hardhat";
-import { ignite, journalOf } from "./founding/ignite.ts";
+import { ignite } from "./founding/ignite.ts";
 
 const { DEKUPER_TOKEN: token, DEKUPER_FEE_RECIPIENT: feeRecipient, DEKUPER_FEE_BPS: fee } = process.env;
-const deploymentId = `market-${randomUUID()}`;
-const terms = { token, feeRecipient, feeBps: fee ? Number(fee) : undefined };
+const { provider } = await hre.network.create();
+const [founder = ""] = (await provider.request({ method: "eth_accounts" })) as string[];
+const folder = await mkdtemp(join(tmpdir(), "dekuper-deploy-"));
 try {
+  const terms = { token, feeRecipient, feeBps: fee ? Number(fee) : undefined };
   // A chain with a demo token is a test chain.
-  const wish = { ...terms, deploymentId, isQuiet: token === undefined, tokenSetting: "DEKUPER_TOKEN" };
-  process.stdout.write(`${JSON.stringify(await ignite(hre, wish))}\n`);
+  const wish = {
+    ...terms,
+    provider,
+    founder,
+    folder,
+    isQuiet: token === undefined,
+    tokenSetting: "DEKUPER_TOKEN",
+  };
+  process.stdout.write(`${JSON.stringify(await ignite(wish))}\n`);
 } finally {
-  await rm(journalOf(hre, deploymentId), { recursive: true, force: true });
+  await rm(folder, { recursive: true, force: true });
 }

@@ -2,7 +2,6 @@
 import { existsSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join, relative } from "node:path";
-import { fileURLToPath } from "node:url";
 import { chainError, createMarket, type MarketFacts, type SpendingKey } from "@dekuper/client";
 import {
   DekuperError,
@@ -11,10 +10,9 @@ import {
   type Network,
   ownRpcUrls,
   rpcTransport,
+  rpcWordsOf,
 } from "@dekuper/protocol";
-import { createHardhatRuntimeEnvironment } from "hardhat/hre";
-import type { HardhatRuntimeEnvironment } from "hardhat/types/hre";
-import { bytesToHex, createPublicClient } from "viem";
+import { BaseError, createPublicClient } from "viem";
 import { quoted } from "../cli/src/invocation.ts";
 import { givenKey } from "../cli/src/keys.ts";
 import { printMarket } from "../cli/src/market/join.ts";
@@ -22,9 +20,9 @@ import { readNetworkFile } from "../cli/src/network-file.ts";
 import { exitCodeOf, printError, toDekuperError } from "../cli/src/output/errors.ts";
 import { printFields } from "../cli/src/output/table.ts";
 import { Terminal } from "../cli/src/output/terminal.ts";
-import config from "../hardhat.config.ts";
 import { ignite, type MarketTerms } from "./founding/ignite.ts";
 import { type Founding, readFounding, usage } from "./founding/options.ts";
+import { Signer } from "./founding/signer.ts";
 import { writeVerification } from "./founding/verification.ts";
 
 /** The images that the templates name: busybox 1.36.1, and PyTorch 2.7.1 with CUDA 12.8. */
@@ -52,7 +50,7 @@ async function found(wish: Founding): Promise<void> {
   const rpcUrls = wish.rpcUrls.length > 0 ? [...wish.rpcUrls] : (before?.network.rpcUrls ?? []);
   if (rpcUrls.length === 0) throw usage("--rpc-url is missing.");
   const own = ownRpcUrls(env) ?? rpcUrls;
-  const { deployment, hre } = before ? { ...before.network, hre: undefined } : await deploy(wish, own);
+  const deployment = before?.network.deployment ?? (await deploy(wish, own));
   const providers = [...new Set([...(before?.network.providers ?? []), ...wish.providers])];
   const images = { ...(before?.network.images ?? DEFAULT_IMAGES), ...wish.images };
   const network: Network = {
@@ -65,7 +63,7 @@ async function found(wish: Founding): Promise<void> {
   };
   const facts = await createMarket({ network: { ...network, rpcUrls: own } }).inspect();
   requireTerms(wish, facts);
-  if (hre !== undefined) await writeVerification(hre, join(folder, "verification"), deployment, facts);
+  if (before === undefined) await writeVerification(join(folder, "verification"), deployment, facts);
   await mkdir(folder, { recursive: true });
   await writeFile(file, `${JSON.stringify({ ...before?.content, ...network }, null, 2)}\n`);
   const typed = (path: string) => relative(cwd, path);
@@ -81,16 +79,13 @@ async function found(wish: Founding): Promise<void> {
   out.line(`  dekuper market join ${quoted(typed(file))}`);
 }
 
-async function deploy(
-  wish: Founding,
-  rpcUrls: readonly string[],
-): Promise<{ readonly deployment: Deployment; readonly hre: HardhatRuntimeEnvironment }> {
+async function deploy(wish: Founding, rpcUrls: readonly string[]): Promise<Deployment> {
   const { token, feeBps = token === "Credits" ? 0 : 100 } = wish.terms;
   if (token === undefined)
     throw usage("Give --token ADDRESS of the payment token, or --credits for a new one.");
   const key = await keyOf(wish);
   const { address } = key.account;
-  const transport = rpcTransport(rpcUrls.slice(0, 1), { timeoutMs: 15_000, patienceMs: 30_000, tries: 2 });
+  const transport = rpcTransport(rpcUrls, { timeoutMs: 15_000, patienceMs: 30_000, tries: 2 });
   const client = createPublicClient({ transport });
   const [chainId, coin] = await Promise.all([client.getChainId(), client.getBalance({ address })]).catch(
     (cause) => {
@@ -103,31 +98,27 @@ async function deploy(
     throw new DekuperError("INSUFFICIENT_GAS", `The founder ${address} has no coin on chain ${chainId}.`, {
       hint: "A market takes about 7 million gas.",
     });
-  const external = {
-    type: "http",
-    chainType: "l1",
-    url: rpcUrls[0] ?? "",
-    accounts: [bytesToHex(key.reveal())] as string[],
-  } as const;
-  const hre = await createHardhatRuntimeEnvironment(
-    { ...config, paths: { ...config.paths, ignition: wish.folder }, networks: { external } },
-    { network: "external" },
-    fileURLToPath(new URL("..", import.meta.url)),
-  );
   out.note(`Deploying on chain ${chainId} as ${address}.`);
+  const folder = join(wish.folder, "deployments", `chain-${chainId}`);
+  const provider = new Signer(client, key.account, folder);
   const run = {
-    deploymentId: `chain-${chainId}`,
+    provider,
+    founder: address,
+    folder,
     isQuiet: LOCAL_CHAIN_IDS.has(chainId),
     tokenSetting: "--token",
   };
-  const deployment = await ignite(hre, { ...wish.terms, feeBps, ...run }).catch((cause: Error) => {
+  try {
+    await provider.recover();
+    return await ignite({ ...wish.terms, feeBps, ...run });
+  } catch (cause) {
     if (cause instanceof DekuperError) throw cause;
-    throw new DekuperError("COMPONENT_FAILED", `The deployment stopped: ${cause.message}`, {
+    const words = cause instanceof BaseError ? rpcWordsOf(cause) : (cause as Error).message;
+    throw new DekuperError("COMPONENT_FAILED", `The deployment stopped: ${words}`, {
       hint: "The same command goes on where it stopped. For other terms, give another --name.",
       cause,
     });
-  });
-  return { deployment, hre };
+  }
 }
 
 async function keyOf({ keyFile }: Founding): Promise<SpendingKey> {

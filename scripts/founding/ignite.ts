@@ -1,11 +1,27 @@
-import { join } from "node:path";
-import { DekuperError, type Deployment, deploymentSchema, TOKEN_DECIMALS } from "@dekuper/protocol";
-import { listTransactions } from "@nomicfoundation/ignition-core";
-import type { HardhatRuntimeEnvironment } from "hardhat/types/hre";
+import {
+  DekuperError,
+  type Deployment,
+  demoDollarAbi,
+  deploymentSchema,
+  rpcFaultOf,
+  TOKEN_DECIMALS,
+} from "@dekuper/protocol";
+import {
+  errorDeploymentResultToExceptionMessage,
+  HardhatArtifactResolver,
+} from "@nomicfoundation/hardhat-ignition/helpers";
+import {
+  DeploymentResultType,
+  deploy,
+  type EIP1193Provider,
+  listTransactions,
+} from "@nomicfoundation/ignition-core";
+import hre from "hardhat";
+import { type Address, createPublicClient, custom, type Hex, type PublicClient } from "viem";
 import { areContractsCompiled } from "../../devnet/market/src/artifacts.ts";
 import { marketModule } from "../../ignition/modules/Market.ts";
 
-/** What a market is made of. It never changes afterwards. */
+/** What a market is made of. Only the fee's recipient can change afterwards. */
 export interface MarketTerms {
   /** As `marketModule` takes it. */
   readonly token?: string | undefined;
@@ -15,61 +31,74 @@ export interface MarketTerms {
 }
 
 export interface Ignition extends MarketTerms {
-  /** Names the journal. A second deployment with the same id goes on where the first one ended. */
-  readonly deploymentId: string;
+  /** Signs for `founder`. */
+  readonly provider: EIP1193Provider;
+  readonly founder: string;
+  /** Holds the journal. A second deployment in the same folder goes on where the first one ended. */
+  readonly folder: string;
   /** True for a chain that may mine no block without a transaction. */
   readonly isQuiet: boolean;
   /** What the user calls the token's setting, for errors. */
   readonly tokenSetting: string;
 }
 
-/** Returns the folder of a deployment's journal. */
-export const journalOf = (hre: HardhatRuntimeEnvironment, deploymentId: string): string =>
-  join(hre.config.paths.ignition, "deployments", deploymentId);
-
-/** Deploys a market with the Ignition module, on the environment's network. */
-export async function ignite(hre: HardhatRuntimeEnvironment, wish: Ignition): Promise<Deployment> {
-  const { token, feeRecipient, feeBps, deploymentId } = wish;
-  await build(hre);
-  const { ethers, ignition } = await hre.network.create();
-  if (token?.startsWith("0x")) {
-    const decimals = await (await ethers.getContractAt("DemoDollar", token))
-      .decimals()
-      .catch(() => undefined);
-    const found = decimals === undefined ? "is not a token" : `has ${decimals}`;
-    if (decimals !== BigInt(TOKEN_DECIMALS))
-      throw new DekuperError(
-        "USAGE",
-        `${wish.tokenSetting} must be a token with ${TOKEN_DECIMALS} decimals, but ${token} ${found}.`,
-      );
-  }
-  const contracts = await ignition.deploy(marketModule(token), {
-    deploymentId,
-    parameters: {
+/** Deploys a market with the Ignition module. */
+export async function ignite(wish: Ignition): Promise<Deployment> {
+  const { token, feeRecipient, feeBps, provider, folder } = wish;
+  const client = createPublicClient({ transport: custom(provider, { retryCount: 0 }) });
+  if (token?.startsWith("0x")) await checkToken(client, token as Address, wish.tokenSetting);
+  await build();
+  const artifactResolver = new HardhatArtifactResolver(hre.artifacts);
+  const result = await deploy({
+    ...{ provider, artifactResolver, accounts: [wish.founder], deploymentDir: folder },
+    ignitionModule: marketModule(token),
+    deploymentParameters: {
       Market: { ...(feeRecipient && { feeRecipient }), ...(feeBps !== undefined && { feeBps }) },
     },
     config: wish.isQuiet ? { requiredConfirmations: 1, blockPollingInterval: 50 } : {},
   });
-  const taskRegistry = await contracts.taskRegistry.getAddress();
-  const transactions = await listTransactions(journalOf(hre, deploymentId), undefined as never);
+  if (result.type !== DeploymentResultType.SUCCESSFUL_DEPLOYMENT)
+    throw new Error(errorDeploymentResultToExceptionMessage(result));
+  const addressOf = (name: string) => result.contracts[`Market#${name}`]?.address;
+  const taskRegistry = addressOf("TaskRegistry");
+  const transactions = await listTransactions(folder, artifactResolver);
   // After a higher fee, there are several transactions for the same contract. One is mined.
-  const hashes = transactions.filter(({ address }) => address === taskRegistry).map(({ txHash }) => txHash);
+  const hashes = transactions
+    .filter(({ address }) => address === taskRegistry)
+    .map(({ txHash }) => txHash as Hex);
   // Only the receipt surely has the rollup's own block number.
-  const receipts = await Promise.all(hashes.map((hash) => ethers.provider.getTransactionReceipt(hash)));
+  const receipts = await Promise.all(
+    hashes.map((hash) => client.request({ method: "eth_getTransactionReceipt", params: [hash] })),
+  );
   const receipt = receipts.find((found) => found !== null);
   return deploymentSchema.parse({
-    chainId: Number((await ethers.provider.getNetwork()).chainId),
-    nodeRegistry: await contracts.nodeRegistry.getAddress(),
+    chainId: await client.getChainId(),
+    nodeRegistry: addressOf("NodeRegistry"),
     taskRegistry,
-    paymentEscrow: await contracts.paymentEscrow.getAddress(),
-    token: await contracts.token.getAddress(),
-    deploymentBlock: receipt?.blockNumber,
+    paymentEscrow: addressOf("PaymentEscrow"),
+    token: addressOf("Token") ?? addressOf(token ?? "DemoDollar"),
+    deploymentBlock: Number(receipt?.blockNumber),
     deploymentBlockHash: receipt?.blockHash,
   });
 }
 
+/** Fails with a clear error, where the contracts would only revert. */
+async function checkToken(client: PublicClient, address: Address, setting: string): Promise<void> {
+  const decimals = await client
+    .readContract({ address, abi: demoDollarAbi, functionName: "decimals" })
+    .catch((error) => {
+      if ((rpcFaultOf(error) ?? "reverted") !== "reverted") throw error;
+    });
+  if (decimals === TOKEN_DECIMALS) return;
+  const found = decimals === undefined ? "is not a token" : `has ${decimals}`;
+  throw new DekuperError(
+    "USAGE",
+    `${setting} must be a token with ${TOKEN_DECIMALS} decimals, but ${address} ${found}.`,
+  );
+}
+
 /** Compiles if a source is newer than its artifact. Several deployments at a time must not all write the compiler's cache. */
-export async function build(hre: HardhatRuntimeEnvironment): Promise<void> {
+async function build(): Promise<void> {
   if (areContractsCompiled(hre.config.paths.root)) return;
   const log = console.log;
   // The compiler's messages go to stderr: stdout is for the result.

@@ -2,7 +2,7 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { MarketFacts } from "@dekuper/client";
 import type { Deployment } from "@dekuper/protocol";
-import type { HardhatRuntimeEnvironment } from "hardhat/types/hre";
+import hre from "hardhat";
 import { type Address, encodeAbiParameters, type Hex, parseAbiParameters } from "viem";
 
 /** What a block explorer asks for, to verify one contract. */
@@ -18,7 +18,6 @@ export interface Verification {
 
 /** Writes the sources and `contracts.json` into a folder. The fee's recipient must still be the first one. */
 export async function writeVerification(
-  hre: HardhatRuntimeEnvironment,
   folder: string,
   { taskRegistry, nodeRegistry, paymentEscrow, token }: Deployment,
   { feeRecipient, feeBps, issuer }: MarketFacts,

@@ -14,7 +14,7 @@ import type { Verification } from "../../scripts/founding/verification.ts";
 import { startProgram } from "../lib/command-line.ts";
 import { startChain } from "./public-chain.ts";
 
-const geth = await startChain({ after });
+const geth = await startChain({ after } as never);
 
 async function aFounder() {
   const { address, privateKey } = freshAccount();
@@ -44,7 +44,9 @@ describe("npm run deploy", { concurrency: 2 }, () => {
     ],
     [
       "loses the answer to the second transaction",
-      (sends: () => number) => ({ losesAnswer: () => sends() > 1 }),
+      (sends: () => number) => ({
+        losesAnswer: (method: string) => method === "eth_sendRawTransaction" && sends() > 1,
+      }),
     ],
   ] as const)
     it(`goes on with the same token after the RPC ${words}`, async (t) => {

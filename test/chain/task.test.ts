@@ -102,7 +102,7 @@ describe("a market that is a year old", { timeout: 1_800_000 }, () => {
     assert.partialDeepStrictEqual(await dekuper("extend", "long", "48h"), { seconds: 172_800 });
     const { taskId } = await until("the agent's new time limit", async () => {
       const shown = await dekuper<Shown>("show", "long");
-      return shown.status?.extendedSeconds === 172_800 && shown;
+      return shown.status?.extendedSeconds === 172_800 ? shown : undefined;
     });
     assert.ok((await deadlineOf(taskId)) > 172_800 + 1_800);
     await runHere(["shell", "long", "--", "touch", "/tmp/end"], { stateDir });

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"dekuper.io/agent/internal/task"
 	"time"
 )
 
@@ -70,6 +72,17 @@ func TestTimeLimitEndsTheCommand(t *testing.T) {
 	p := startPod(t)
 	p.start(1, "exec sleep 60", fields{"runSeconds": 1})
 	equal(t, "reason", p.end().Reason, "time-limit")
+}
+
+func TestAnExtensionMovesTheTimeLimitWithinTheLease(t *testing.T) {
+	p := startPod(t)
+	p.start(1, "exec sleep 600", fields{"runSeconds": 500})
+	p.call("POST", "/extend", fields{"extendedSeconds": 100, "mostSeconds": 3600})
+	equal(t, "phase", p.waitFor(func(state task.State) bool { return state.ExtendedSeconds == 100 }).Phase, "running")
+	p.call("POST", "/extend", fields{"extendedSeconds": 200, "mostSeconds": 1})
+	equal(t, "reason", p.end().Reason, "time-limit")
+	p.call("POST", "/extend", fields{"extendedSeconds": 300, "mostSeconds": 3600})
+	equal(t, "extension after the end", p.end().ExtendedSeconds, 200)
 }
 
 func TestBackgroundProgramsLiveUntilThePodEnds(t *testing.T) {

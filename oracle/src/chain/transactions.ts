@@ -1,5 +1,5 @@
 import { EventEmitter, once } from "node:events";
-import { DekuperError, type Deployment, isDekuperError } from "@dekuper/protocol";
+import { DekuperError, type Deployment, gasLimitOf, isDekuperError } from "@dekuper/protocol";
 import { type Hex, keccak256 } from "viem";
 import type { PrivateKeyAccount } from "viem/accounts";
 import type {
@@ -173,7 +173,7 @@ export class TransactionQueue {
           account: account.address, // with only the address, viem requests the estimate and nothing else
         } as Parameters<typeof client.estimateContractGas>[0]),
       );
-      return (gas * 5n) / 4n;
+      return gasLimitOf(gas);
     } catch (error) {
       const revert = revertOf(error);
       if (revert === undefined) throw error;

@@ -140,7 +140,7 @@ describe("a node's presence on chain", () => {
     assert.deepEqual(await keepPresent({ vCpuHour: 2_000_000n }), ["announce"]);
   });
 
-  it("never changes its owner", async () => {
+  it("is refused if the configured owner has never owned it", async () => {
     await assert.rejects(keepPresent({ owner: account.address }), {
       code: "CONFIG_INVALID",
       message: /owner/,

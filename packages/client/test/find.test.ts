@@ -19,7 +19,7 @@ interface Node {
   readonly offer?: Partial<NodeOffer>;
   readonly paid?: bigint;
   /** If undefined, the node never answers. */
-  readonly answer?: AnswerOf<"offer"> | Error;
+  readonly answer?: AnswerOf<"offer"> | Error | undefined;
 }
 
 /** Searches among these nodes. A node's address follows from its index. */
@@ -121,6 +121,46 @@ describe("findOffers", () => {
     equal(offers.length, 1);
     equal(declined.find(({ provider }) => provider === "p200")?.words, "cannot be reached");
     equal(declined.find(({ provider }) => provider === "p0")?.words, "did not answer in time");
+  });
+
+  const refusing = new DekuperError("PEER_UNREACHABLE", "refused");
+  /** Cheap registrations that fit, each with its own address, at which nobody answers. */
+  const registrations = (answer?: Error) =>
+    Array.from({ length: 2_000 }, (_, at) => ({
+      offer: { ...cheap(1n), addresses: [`/ip4/127.0.0.1/tcp/${at + 1}`] },
+      paid: 0n,
+      answer,
+    }));
+
+  it("asks all of 2,000 registrations until it has found a new node that lives", async () => {
+    const { offers } = await search([
+      ...registrations(refusing),
+      { offer: cheap(9n), paid: 0n, answer: offered(9n) },
+    ]);
+    deepEqual(
+      offers.map(({ node }) => node),
+      [address(2_000)],
+    );
+  });
+
+  it("finds a new node among them at once if another node hears it, or if they share an address", async () => {
+    const newcomer = { offer: cheap(5n), paid: 0n, answer: offered(5n) };
+    const earner = (alive?: Address[]) => ({ offer: cheap(9n), answer: { ...offered(9n), alive } });
+    const shared = registrations().map((node) => ({
+      ...node,
+      offer: { ...node.offer, addresses: ["/ip4/127.0.0.1/tcp/2"] },
+    }));
+    for (const nodes of [
+      [...registrations(), newcomer, earner([address(2_000)])],
+      [...shared, newcomer, earner()],
+    ]) {
+      const { offers, asked } = await search(nodes);
+      deepEqual(
+        offers.map(({ node }) => node),
+        [address(2_000), address(2_001)],
+      );
+      equal(asked.indexOf(2_000) <= 8, true);
+    }
   });
 
   it("prefers the cheapest worker, then more of them, for a task that takes as many as are free", async () => {

@@ -110,6 +110,8 @@ export { type ExtensionTerms, extensionTypedData, signedExtension } from "./chai
 /** @internal */
 export { formatNumber } from "./chain/format-money.ts";
 /** @internal */
+export { gasLimitOf } from "./chain/gas-limit.ts";
+/** @internal */
 export { worth } from "./chain/money.ts";
 /** @internal */
 export { encodeNodeOffer, MAX_OFFER_BYTES, nodeOfferSchema } from "./chain/offer.ts";

@@ -105,7 +105,7 @@ export function extendLeases(
 }
 
 /** Gas of one order, and of one `stop`, rounded up. */
-const ORDER_GAS = 330_000n;
+const ORDER_GAS = 400_000n;
 const STOP_GAS = 100_000n;
 
 /**

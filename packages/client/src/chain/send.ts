@@ -1,4 +1,4 @@
-import { DekuperError, type Network } from "@dekuper/protocol";
+import { DekuperError, gasLimitOf, type Network } from "@dekuper/protocol";
 import {
   type Abi,
   type Address,
@@ -70,8 +70,7 @@ export async function send<
       to: call.address,
       data: encodeFunctionData(call as never),
       value: call.value,
-      // A storage slot that does not change in the estimated block may change in the next, which costs more.
-      gas: (estimated * 5n) / 4n + uniqueGas(),
+      gas: gasLimitOf(estimated) + uniqueGas(),
       account,
       chain: chainOf(network),
     };
