@@ -27,7 +27,7 @@ type Calls = Record<"run" | "list" | "show" | "stop" | "withdraw" | "daemonStart
 
 const EARLIER_RUNS = 100;
 /** Orders in one transaction. */
-const AT_ONCE = 50;
+const AT_ONCE = 10;
 const IDLE_MINUTES = 3;
 /** Alchemy's compute units for each method, and those of its free plan in a month. */
 const UNITS: Readonly<Record<string, number>> = {

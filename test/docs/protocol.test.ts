@@ -52,7 +52,7 @@ describe("docs/protocol.md", () => {
       "Prepaid time, unless the task is shorter": inWords(protocol.PREPAID_SECONDS),
       "Minimum charge after a `stop` or a result": inWords(protocol.MIN_SECONDS),
       "Time to claim after the money or the clock has ended": inWords(protocol.CLAIM_SECONDS),
-      "Highest fee that a market can have": `${constantIn("contracts/TaskRegistry.sol", "MAX_FEE_BPS") / 100} %`,
+      "Highest fee that a market can have": `${constantIn("contracts/MarketFee.sol", "MAX_FEE_BPS") / 100} %`,
       "A signed price is valid for": inWords(protocol.QUOTE_SECONDS),
       "A node deletes a prepared container if its client is silent for": inWords(protocol.PREPARED_SECONDS),
       "A hired node gives up without the task's key after": inWords(START_SECONDS),
