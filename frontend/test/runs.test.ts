@@ -224,27 +224,33 @@ describe("runs in a browser, against a node's real peer", () => {
     await page.getByText("four-windows").waitFor();
   });
 
-  it("replaces the key, moves the balance, and finds both keys at the next sign-in", async () => {
-    const account = (name: string) => page.getByRole("button", { name, exact: true });
-    await page.goto(`${dapp.url}/account`);
-    await account("Replace key").click();
+  it("replaces the key, which still stops its run, and finds both keys at the next sign-in", async () => {
+    const button = (name: string) => page.getByRole("button", { name, exact: true });
+    const move = page.getByRole("button", { name: /^Move .* to your key$/ });
+    await openPage(page, dapp.url, "Account");
+    await button("Replace key").click();
     await page.getByRole("button", { name: "Browser wallet" }).last().click();
     await page.getByText("If somebody may have your key").waitFor({ state: "detached" });
+    await move.click(); // `by-keyboard` needs the whole balance
+    await page.getByText(/^It keeps .* for its running tasks/).waitFor();
     await looksRight(page, "former-key");
-    await account("Sign out").click();
+
+    await button("Use it for its runs").click();
+    await openPage(page, dapp.url, "My runs");
+    await page.getByText("You are using a former key").waitFor();
+    await page.getByRole("link", { name: "by-keyboard" }).press("Enter");
+    await button("Stop").click();
+    assert.equal(await endOfRun(page), "Stopped by you");
+    await openPage(page, dapp.url, "Account");
+    await button("Back to your key").click();
+    await move.click();
+    await page.getByText(/^Balance: [1-9]/).waitFor();
+
+    await button("Sign out").click();
     await page.getByRole("main").getByRole("button", { name: "Sign in" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Browser wallet" }).click();
-    await page
-      .getByRole("dialog")
-      .getByRole("button", { name: /^Add 20/ })
-      .waitFor();
-    await page.keyboard.press("Escape");
     await page.getByText(/^Balance: [1-9]/).waitFor();
-    await account("Use it for its runs").click();
-    await openPage(page, dapp.url, "Runs");
-    await page.getByText("four-windows").waitFor();
-    await account("Back to your key").click();
-    await page.getByText("four-windows").waitFor({ state: "detached" });
+    await page.getByText(/^Former key/).waitFor();
   });
 
   /** Opens the sign-in dialog in a new browser with a wallet. */

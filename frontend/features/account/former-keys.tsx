@@ -3,6 +3,7 @@
 import {
   createMarket,
   type Market,
+  type MovedBalance,
   moveBalance,
   rotateKey,
   type SpendingKey,
@@ -22,7 +23,7 @@ import { ConnectList } from "../wallet/connect-list.tsx";
 import { walletOn } from "../wallet/wallet-on.ts";
 import styles from "./account.module.css";
 
-function move({ network, publicClient }: Market, from: SpendingKey, to: SpendingKey): Promise<unknown> {
+function move({ network, publicClient }: Market, from: SpendingKey, to: SpendingKey): Promise<MovedBalance> {
   const market = createMarket({ network, publicClient, wallet: walletClientOf(network, from.account) });
   return moveBalance(market, to.account.address);
 }
@@ -63,6 +64,7 @@ export function FormerKey({ former }: { former: SpendingKey }) {
   const { address } = former.account;
   const { free = 0n, tokens = 0n } = useAccountInfo(address).data ?? {};
   const moving = useAction(async () => newest && move(market, former, newest));
+  const kept = moving.data?.kept ?? 0n;
   return (
     <div className={styles.buttons}>
       <span>
@@ -75,6 +77,11 @@ export function FormerKey({ former }: { former: SpendingKey }) {
         <Button size="small" busy={moving.isPending} disabled={!isSafe} onClick={() => moving.mutate()}>
           Move {formatMoney(free + tokens, token)} to your key
         </Button>
+      )}
+      {kept > 0n && token !== undefined && (
+        <span role="status">
+          It keeps {formatMoney(kept, token)} for its running tasks. Stop them to move it.
+        </span>
       )}
       {moving.error !== null && <ErrorNotice error={moving.error} />}
     </div>

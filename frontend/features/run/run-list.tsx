@@ -23,12 +23,12 @@ import { useProviderNames } from "./use-provider-names.ts";
 
 /** All runs of this browser's key, newest first. */
 export function RunList() {
-  const { key, isSafe } = useKey();
+  const { key, newest, isSafe } = useKey();
   const [open, setOpen] = useState(false);
   return (
     <>
       <PageHeader title="My runs" action={<NewRun />} />
-      {key !== undefined && !isSafe && (
+      {key !== undefined && (!isSafe || key !== newest) && (
         <div className={styles.reminder}>
           <KeyReminder />
         </div>
