@@ -79,7 +79,7 @@ module.exports = {
       severity: "error",
       from: {
         path: "^(packages/protocol/src|packages/client/src|frontend)/",
-        pathNot: "^packages/[^/]+/src/node/",
+        pathNot: "^(packages/[^/]+/src/node|frontend/test)/",
       },
       to: { path: "^packages/[^/]+/src/node/" },
     },
