@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { before, describe, it } from "node:test";
+import { afterEach, before, describe, it } from "node:test";
 import { until } from "../../oracle/test/until.ts";
 import { MarketFixture } from "./market-fixture.ts";
 
@@ -14,6 +14,7 @@ const codeOf = async (file: string) =>
 
 describe("a run between two providers", () => {
   market.attach();
+  afterEach(() => market.newConsumer());
   before(() => market.addNode("Cheap GPUs", 10_000n, { isBroken: true }));
 
   it("refuses a changed task while the run's follower looks for another provider", async () => {

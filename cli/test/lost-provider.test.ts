@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { globSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { before, describe, it } from "node:test";
+import { afterEach, before, describe, it } from "node:test";
 import { until } from "../../oracle/test/until.ts";
 import { MarketFixture } from "./market-fixture.ts";
 import { askHere } from "./run-command.ts";
@@ -11,6 +11,7 @@ const market = new MarketFixture();
 
 describe("dekuper run, when a provider is lost", () => {
   market.attach();
+  afterEach(() => market.newConsumer());
   before(() => market.addNode("Cheap GPUs", 10_000n, { isBroken: true }));
 
   it("goes on at another one, and brings the result into the same folder", async () => {

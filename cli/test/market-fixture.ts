@@ -33,10 +33,7 @@ export class MarketFixture {
     before(async () => {
       this.slots = slots;
       this.chain = await startLocalMarket({ isReleased });
-      const burnerKey = await this.newAccount(1_000_000_000n);
-      this.stateDir = scratchFolder({ "network.json": JSON.stringify({ ...this.chain.network, burnerKey }) });
-      process.chdir(this.stateDir);
-      if (deposit > 0) await this.run(["account", "deposit", `${deposit}`, "--yes"]);
+      await this.newConsumer(deposit);
       await this.addNode("Test GPUs", 50_000n);
     });
     after(async () => {
@@ -46,6 +43,14 @@ export class MarketFixture {
       this.chain = undefined;
       process.chdir(home);
     });
+  }
+
+  /** Goes on as a consumer with an empty state folder, whom no provider has failed. `deposit` is in dollars. */
+  async newConsumer(deposit = 20): Promise<void> {
+    const burnerKey = await this.newAccount(1_000_000_000n);
+    this.stateDir = scratchFolder({ "network.json": JSON.stringify({ ...this.market.network, burnerKey }) });
+    process.chdir(this.stateDir);
+    if (deposit > 0) await this.run(["account", "deposit", `${deposit}`, "--yes"]);
   }
 
   /** The first node, "Test GPUs". */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { before, describe, it } from "node:test";
+import { afterEach, before, describe, it } from "node:test";
 import type { SimulatedNode } from "../../frontend/test/simulated-node.ts";
 import { until } from "../../oracle/test/until.ts";
 import { MarketFixture } from "./market-fixture.ts";
@@ -23,6 +23,7 @@ async function runAndLose(name: string, limits: object) {
 
 describe("the files of a lost provider", () => {
   market.attach();
+  afterEach(() => market.newConsumer());
   let broken: SimulatedNode;
   before(async () => {
     broken = await market.addNode("Cheap GPUs", 10_000n, { isBroken: true });

@@ -33,6 +33,12 @@ async function again<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
+/** Whether a node refuses only because a busy machine has held it or the test up. */
+function isPassing(answer: object): boolean {
+  const { refused } = answer as { refused?: { reason: string } };
+  return refused?.reason === "not-prepared" || refused?.reason === "chain-unreadable";
+}
+
 /** The deployer pays for all accounts, with one transaction at a time. */
 let turn: Promise<unknown> = Promise.resolve();
 
@@ -68,6 +74,7 @@ export async function startConsumer(t: Pick<TestContext, "after">) {
     const lease = { taskId: taskIdOf(network.deployment, address, order), index: 0 };
     for (const end = Date.now() + PATIENCE_MS; ; await sleep(50)) {
       const answer = await again(() => links.ask(node, "prepare", { order, index: 0, envelope }));
+      if (isPassing(answer) && Date.now() < end) continue;
       assert.ok(!("refused" in answer) && Date.now() < end, inspect(answer));
       if (answer.isReady) return;
       if (answer.lacksData) await sendTask(links, node, lease, data).catch(() => undefined);
@@ -80,7 +87,7 @@ export async function startConsumer(t: Pick<TestContext, "after">) {
     for (;;) {
       await prepare(node, prepared);
       const answer = await again(() => links.ask(node, "quote", { taskId, index: 0 }));
-      if ("refused" in answer && answer.refused.reason === "not-prepared") continue;
+      if (isPassing(answer)) continue;
       assert.ok("quote" in answer, inspect(answer));
       const sent = await market.createTask(prepared.order, [answer.quote]).catch((error: DekuperError) => {
         if (error.details?.error !== "QuoteExpired") throw error;

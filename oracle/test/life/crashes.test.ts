@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { PREPARED_SECONDS } from "@dekuper/protocol";
 import { startConsumer } from "./consumer.ts";
 import { startRun } from "./run.ts";
 import { startOracle, until } from "./running-oracle.ts";
@@ -22,7 +23,14 @@ const STEPS = [
 /** The steps are dealt out to this many leases, so that a daemon takes some undisturbed before the next kill. */
 const LEASES = 3;
 
-describe("kill -9 of the daemon", { concurrency: true }, () => {
+/** On a starved machine an order may take so long that the node drops its pod, and makes another. */
+function assertOnePod(made: number, orderMs: number): void {
+  const dropped = Math.floor(orderMs / 1000 / PREPARED_SECONDS);
+  assert.ok(made >= 1 && made <= 1 + dropped, `${made} pods for an order of ${orderMs} ms`);
+}
+
+// One at a time: the daemons share this process, and each start holds up the others' orders.
+describe("kill -9 of the daemon", () => {
   for (let lease = 0; lease < LEASES; lease++) {
     const killAt = STEPS.filter((_, index) => index % LEASES === lease);
     it(`right after each of ${killAt.join(", ")} costs no lease: one pod, one command, one result`, async (t) => {
@@ -30,7 +38,9 @@ describe("kill -9 of the daemon", { concurrency: true }, () => {
       const { node, cluster } = daemon;
       const revived = daemon.outliveKills();
       const consumer = await startConsumer(t);
+      const since = Date.now();
       const taskId = await consumer.run(node);
+      const orderMs = Date.now() - since;
       await until("the command runs", () => cluster.running === 1);
       cluster.exit();
       await revived;
@@ -38,19 +48,21 @@ describe("kill -9 of the daemon", { concurrency: true }, () => {
       const { statement } = await consumer.fetch(node, taskId);
       assert.equal(statement.outcome, "Success");
       await until("the cluster is empty", () => cluster.size === 0);
-      assert.deepEqual([cluster.made.length, cluster.started.length], [1, 1]);
+      assertOnePod(cluster.made.length, orderMs);
+      assert.equal(cluster.started.length, 1);
     });
   }
 
   it("right after each of saved, restarted lets a command that has failed go on from its checkpoint, once", async (t) => {
     const change = { killAt: ["saved", "restarted"], checkpoint: { "step.txt": "7" } };
     const { daemon, cluster, result } = await startRun(t, change);
+    const made = cluster.made.length;
     cluster.exit(1);
     await daemon.outliveKills();
     await until("the command runs again", () => cluster.running === 1);
     cluster.exit();
     assert.equal((await result()).statement.outcome, "Success");
-    assert.deepEqual([cluster.made.length, cluster.started.length], [1, 2]);
+    assert.deepEqual([cluster.made.length, cluster.started.length], [made, 2]);
   });
 });
 

@@ -26,7 +26,11 @@ const offer: Hex = encodeNodeOffer({
 /** A registry with these nodes, that counts what is asked of it. */
 function aDirectory(rows: Row[], onSleep: (ms: number) => void = () => undefined) {
   const calls: string[] = [];
-  const clock = { ms: 0, now: () => clock.ms, sleep: async (ms: number) => onSleep(ms) };
+  const sleep = async (ms: number) => {
+    clock.ms += ms;
+    onSleep(ms);
+  };
+  const clock = { ms: 0, now: (): number => clock.ms, sleep };
   const client = {
     readContract: async ({ functionName, args }: { functionName: string; args: readonly unknown[] }) => {
       calls.push(functionName);
@@ -87,6 +91,17 @@ describe("the directory of nodes", () => {
     rows[0] = row(0, 0);
     await directory.look();
     assert.deepEqual(directory.all(), []);
+  });
+
+  it("looks ever more rarely while it stays alone", async () => {
+    const stop = new AbortController();
+    let ms = 0;
+    const { directory, calls } = aDirectory([row(0)], (slept) => {
+      ms += slept;
+      if (ms >= 600_000) stop.abort();
+    });
+    await directory.run(stop.signal);
+    assert.equal(calls.filter((call) => call === "list").length, 8);
   });
 
   it("looks again after seconds while it knows no other node, and rarely afterwards", async () => {

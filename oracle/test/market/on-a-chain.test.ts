@@ -188,7 +188,7 @@ describe("an order that comes", () => {
     assert.deepEqual(await node.desk.offer({ envelope }), offer);
     const { order, first, answer } = await prepare(alice, envelope);
     assert.equal("isReady" in first && first.isReady, false);
-    assert.deepEqual(answer, { isReady: true, doing: "ready", ratePerHour: 8_000_000n });
+    assert.deepEqual(answer, { isReady: true, doing: "ready", ratePerHour: 8_000_000n, features: FEATURES });
     const { taskId } = await alice.market.createTask(order, [await quote(alice, order)]);
     assert.equal(journal.find({ taskId, index: 0 })?.quote?.ratePerHour, 8_000_000n);
   });

@@ -21,6 +21,7 @@ import {
 import { createNodeLinks } from "@dekuper/client/node";
 import { DekuperError, type LeaseRef, parseTaskFile, type RunStatus } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
+import { PASSED_OVER_SECONDS } from "../../src/order/provider-records.ts";
 import { startTestChain } from "../chain.ts";
 import { connectTo, startProvider } from "../fake-provider.ts";
 import { memoryCheckpoints, memoryRuns } from "../memory-stores.ts";
@@ -251,6 +252,7 @@ describe("a run at several providers", () => {
   });
 
   it("ends the workers everywhere if the command fails at one provider", async () => {
+    await chain.pass(PASSED_OVER_SECONDS); // Bea has failed
     const run = await start("workers: 4\nproviders: 2\n");
     for (const { node } of providers) node.log.isEnded = true;
     ada.status = { ...running, phase: "over", left: { reason: "data-unusable" } };
@@ -268,6 +270,7 @@ describe("a run at several providers", () => {
 
   it("fetches what the others have delivered once a silent provider is stopped", async () => {
     ada.started.length = 0;
+    await chain.pass(PASSED_OVER_SECONDS);
     const run = await start("workers: 4\nproviders: 2\n");
     await ada.finish(run.taskId, { answer: "1" });
     bea.node.answers.status = () => Promise.reject(new Error("away"));
@@ -280,6 +283,7 @@ describe("a run at several providers", () => {
   });
 
   it("hires no replacement for a run without a budget that has cost all that was planned", async () => {
+    await chain.pass(PASSED_OVER_SECONDS);
     const run = await start("prepaid: 2h\n");
     await chain.pass(run.order.duration);
     await ada.operator.complete(run.taskId);
