@@ -85,7 +85,8 @@ describe("gossip between two peers whose connection is lost at a bad moment", as
     });
   }
 
-  it("goes on after one that ended while its stream was opened", async () => {
+  it("goes on after one that ended while its stream was opened", async (t) => {
+    const kept = t.mock.method(outboundOf(listening), "set");
     const isKept = Promise.withResolvers<void>();
     const endWithItsStream = ({ detail: connection }: { detail: Connection }) => {
       const open = connection.newStream.bind(connection);
@@ -102,7 +103,7 @@ describe("gossip between two peers whose connection is lost at a bad moment", as
     await dialling.dial(listening.getMultiaddrs());
     await isKept.promise;
     assert.equal(listening.getConnections().length, 0);
-    assert.equal(outboundOf(listening).size, 1, "what this is about: gossipsub keeps the dead stream");
+    assert.equal(kept.mock.callCount(), 1, "what this is about: gossipsub keeps the dead stream");
     await eventually("the other has lost it too", () => dialling.getConnections().length === 0);
 
     await dial();
