@@ -12,7 +12,7 @@ import {
   rpcTransport,
   rpcWordsOf,
 } from "@dekuper/protocol";
-import { BaseError, createPublicClient } from "viem";
+import { BaseError, createPublicClient, formatEther } from "viem";
 import { quoted } from "../cli/src/invocation.ts";
 import { givenKey } from "../cli/src/keys.ts";
 import { printMarket } from "../cli/src/market/join.ts";
@@ -31,6 +31,9 @@ const DEFAULT_IMAGES = {
     "docker.io/library/busybox@sha256:73aaf090f3d85aa34ee199857f03fa3a95c8ede2ffd4cc2cdb5b94e566b11662",
   torch: "docker.io/pytorch/pytorch@sha256:c16f4c749e2d9e96878875cdf6cc45cddda1d1a36fddd371dd6f2360f1b6e2a2",
 };
+
+/** The gas of a market with its own token, rounded up. */
+const MARKET_GAS = 7_000_000n;
 
 const { env } = process;
 const cwd = env.INIT_CWD ?? process.cwd();
@@ -67,7 +70,9 @@ async function found(wish: Founding): Promise<void> {
   await mkdir(folder, { recursive: true });
   await writeFile(file, `${JSON.stringify({ ...before?.content, ...network }, null, 2)}\n`);
   const typed = (path: string) => relative(cwd, path);
+  if (before !== undefined) out.note("The market exists, so nothing was deployed.");
   printMarket(out, network, facts);
+  out.line();
   printFields(out, [
     ["its file", typed(file)],
     ["sources", typed(join(folder, "verification"))],
@@ -87,17 +92,23 @@ async function deploy(wish: Founding, rpcUrls: readonly string[]): Promise<Deplo
   const { address } = key.account;
   const transport = rpcTransport(rpcUrls, { timeoutMs: 15_000, patienceMs: 30_000, tries: 2 });
   const client = createPublicClient({ transport });
-  const [chainId, coin] = await Promise.all([client.getChainId(), client.getBalance({ address })]).catch(
-    (cause) => {
-      throw chainError(cause, "read the chain");
-    },
-  );
+  const [chainId, coin, gasPrice] = await Promise.all([
+    client.getChainId(),
+    client.getBalance({ address }),
+    client.getGasPrice(),
+  ]).catch((cause) => {
+    throw chainError(cause, "read the chain");
+  });
   if (wish.isLocal && !LOCAL_CHAIN_IDS.has(chainId))
     throw usage(`--local needs a development chain, not chain ${chainId}.`);
-  if (coin === 0n)
-    throw new DekuperError("INSUFFICIENT_GAS", `The founder ${address} has no coin on chain ${chainId}.`, {
-      hint: "A market takes about 7 million gas.",
+  const cost = Number(formatEther(MARKET_GAS * gasPrice)).toLocaleString("en-US", {
+    maximumSignificantDigits: 2,
+  });
+  const lacksCoin = (has: string) =>
+    new DekuperError("INSUFFICIENT_GAS", `The founder ${address} has ${has} on chain ${chainId}.`, {
+      hint: `A market takes about ${cost} ETH now. Send twice that, and run the same command again.`,
     });
+  if (coin === 0n) throw lacksCoin("no coin");
   out.note(`Deploying on chain ${chainId} as ${address}.`);
   const folder = join(wish.folder, "deployments", `chain-${chainId}`);
   const provider = new Signer(client, key.account, folder);
@@ -114,7 +125,9 @@ async function deploy(wish: Founding, rpcUrls: readonly string[]): Promise<Deplo
   } catch (cause) {
     if (cause instanceof DekuperError) throw cause;
     const words = cause instanceof BaseError ? rpcWordsOf(cause) : (cause as Error).message;
-    throw new DekuperError("COMPONENT_FAILED", `The deployment stopped: ${words}`, {
+    if (/insufficient funds|exceeds allowance/i.test(words)) throw lacksCoin("too little coin");
+    const short = words.replace(/0x[0-9a-f]{200,}/gi, "0x…"); // a contract's code
+    throw new DekuperError("COMPONENT_FAILED", `The deployment stopped: ${short}`, {
       hint: "The same command goes on where it stopped. For other terms, give another --name.",
       cause,
     });

@@ -83,7 +83,12 @@ export async function readKey(
   const { readKeyFile, spendingKeyOf } = await import("@dekuper/client");
   const raw = await rawKey(text);
   if (raw !== undefined) return raw;
-  if (!text.trimStart().startsWith("{")) return readKeyFile(text);
+  const isKeystore = text.trimStart().startsWith("{");
+  if (!isKeystore && !/^(key|account|version):/im.test(text))
+    throw new DekuperError("KEYSTORE_INVALID", `${path} holds no key.`, {
+      hint: "Give a file with 64 hex digits, a spending key's file, or an encrypted keystore.",
+    });
+  if (!isKeystore) return readKeyFile(text);
   const { readKeystore, Secret } = await import("@dekuper/protocol/node");
   const passwordFile = env.DEKUPER_PASSWORD_FILE || undefined;
   const password =

@@ -42,7 +42,7 @@ describe("dekuper extend", () => {
     assert.equal((await answering("n\n")).code, 1);
     assert.equal(await extended("capped"), 7_200);
     assert.equal((await answering("y\n")).code, 0);
-    assert.match((await market.run(["show", "capped"])).stdout, /^extended +by 6h$/m);
+    assert.match((await market.run(["show", "capped"])).stdout, /^time limit +\S.*\nextended +by 6h$/m);
   });
 
   it("asks on another machine, which does not know the budget", async () => {

@@ -51,6 +51,7 @@ describe("dekuper market", () => {
     assert.match((await joinWith({ deployment })).stderr, /You have joined another market called labs/);
     await joinWith({ deployment }, "--name", "barter");
     await joinWith({ providers: [fixture.node.address] });
+    assert.match((await joinWith({})).stderr, /labs is a closed market, and this file lets anybody/);
     assert.match(
       (await run(["market", "list"])).stdout,
       /^barter +31337 +anybody *\nlabs +31337 +1 listed +yes$/m,
@@ -89,6 +90,9 @@ describe("dekuper market", () => {
     const { address } = (await run(["account", "--json"])).json<{ address: string }>();
     const issue = ["market", "issue", "12.5", address, "--coin", "0.5", "--yes"];
     assert.match((await run(issue, await fixture.market.account())).stderr, /is not the founder/);
+    const mistyped = "0x8715024D00fDbE842cEB6C975036883B0eE5337f";
+    assert.match((await run(issue.with(3, mistyped), deployer)).stderr, /wrong checksum/);
+    assert.match((await run(issue.with(5, "9999999999"), deployer)).stderr, /The founder 0x\w+ has only/);
     await run(issue, deployer);
     assert.partialDeepStrictEqual((await run(["account", "--json"])).json(), {
       free: "12500000",

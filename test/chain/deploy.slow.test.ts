@@ -114,7 +114,14 @@ describe("npm run deploy", { concurrency: 2 }, () => {
   it("names what is wrong before it sends anything", async () => {
     const { deploy } = await aFounder();
     const rpc = ["--rpc-url", geth.rpcUrl];
+    const poor = freshAccount();
+    await geth.fund(poor.address, 1_000n);
     for (const [args, words, env] of [
+      [
+        [...rpc, "--credits"],
+        /^.{0,200}has too little coin.{0,200}$/s,
+        { DEKUPER_DEPLOYER_KEY: poor.privateKey },
+      ],
       [["--credits"], /--rpc-url is missing/],
       [rpc, /Give --token ADDRESS/],
       [[...rpc, "--token", freshAccount().address], /is not a token/],

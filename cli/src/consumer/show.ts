@@ -118,6 +118,10 @@ export const show: Handler<{ payments?: boolean }> = async (context, [text = ""]
           ] as const;
         }),
         ...linkFields(statuses, names),
+        [
+          "time limit",
+          run.state === "running" ? formatTime(run.orderedAt + run.order.duration + extended) : undefined,
+        ],
         ["extended", extended > 0 ? `by ${formatSeconds(extended)}` : undefined],
         ["restarts", restarts > 0 ? `${restarts}` : undefined],
         ["paid", `${amount(run.paid)} at ${amount(run.ratePerHour)} an hour${prepaid}`],

@@ -25,11 +25,16 @@ export const join: Handler<{ name?: string }> = async (context, [source = ""], o
   if (network.local && !LOCAL_CHAIN_IDS.has(chainId))
     throw invalid(`${source} calls itself local, but chain ${chainId} is no development chain.`, source);
   const file = networkFileOf(stateDir, name);
-  await requireSameMarket(file, name, network);
+  const known = existsSync(file) ? await readNetworkFile(file).catch(() => undefined) : undefined;
+  if (known !== undefined) requireSameMarket(known.network, network, file, name);
   context.progress.step("checking it against the chain");
   const own = ownRpcUrls(context.env);
   const rpcUrls = own ?? network.rpcUrls;
   const facts = await createMarket({ network: { ...network, rpcUrls } }).inspect();
+  if (known?.network.providers !== undefined && network.providers === undefined) {
+    context.out.warn(`${name} is a closed market, and this file lets anybody get your data.`);
+    await context.confirm("Take this file?");
+  }
   const isFirst = usedMarket(stateDir) === undefined && !knownMarkets(stateDir).includes(LOCAL);
   writeWhole(file, `${JSON.stringify({ ...content, name }, null, 2)}\n`);
   if (isFirst) useMarket(stateDir, name);
@@ -76,9 +81,8 @@ export function checkedName(name: string): string {
 }
 
 /** A file may bring news of a known market, but must not send its members' deposits elsewhere. */
-async function requireSameMarket(file: string, name: string, { deployment }: Network): Promise<void> {
-  const known = existsSync(file) ? await readNetworkFile(file).catch(() => undefined) : undefined;
-  const { chainId, taskRegistry } = known?.network.deployment ?? deployment;
+function requireSameMarket(known: Network, { deployment }: Network, file: string, name: string): void {
+  const { chainId, taskRegistry } = known.deployment;
   if (chainId === deployment.chainId && taskRegistry === deployment.taskRegistry) return;
   throw new DekuperError("USAGE", `You have joined another market called ${name}.`, {
     details: { path: file },

@@ -1,6 +1,7 @@
 import type { ProviderChoice } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
-import { type Address, getAddress, isAddress } from "viem";
+import { type Address, isAddress } from "viem";
+import { checksummed } from "../arguments.ts";
 import { quoted } from "../invocation.ts";
 
 /** The flags of `run` and `plan` that choose providers. Each can be repeated. */
@@ -17,7 +18,7 @@ export function choiceOfFlags({ only, never, region }: ProviderFlags): ProviderC
 }
 
 function readNode(text: string, flag: string): Address {
-  if (isAddress(text, { strict: false })) return getAddress(text);
+  if (isAddress(text, { strict: false })) return checksummed(text, flag);
   throw new DekuperError("USAGE", `${flag}: got ${JSON.stringify(text)}, expected a node's address.`, {
     details: { got: text },
     hint: "`dekuper plan` without this flag shows the addresses. Repeat the flag for several nodes.",

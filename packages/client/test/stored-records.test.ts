@@ -161,7 +161,7 @@ describe("a run record", () => {
 /** A file for each release: the files that its code wrote, by path. The keys are made up. */
 const FIXTURES = join(import.meta.dirname, "fixtures");
 
-for (const fixture of readdirSync(FIXTURES)) {
+for (const fixture of readdirSync(FIXTURES).filter((name) => /^\d/.test(name))) {
   describe(`the files of release ${fixture.replace(".json", "")}`, () => {
     const released = () => scratchFolder(jsonOf(FIXTURES, fixture));
 

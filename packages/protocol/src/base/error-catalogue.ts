@@ -92,7 +92,10 @@ export const catalogue = {
     "There is no such task, lease or node",
     "`dekuper list` shows your runs, `dekuper node status all` the nodes.",
   ),
-  NOT_ALLOWED: entry("This account may not do that", "Use the account that owns the task or node."),
+  NOT_ALLOWED: entry(
+    "This account may not do that",
+    "Use the key of the account that the message names, or of the owner.",
+  ),
   WRONG_STATE: entry(
     "The task is not in a state that allows this",
     "`dekuper show` shows the state of a run.",
