@@ -25,11 +25,13 @@ export async function readProviderRecords(
   return providerRecordsOf(runs, Number(head?.timestamp ?? 0));
 }
 
-/** `now` is the chain's Unix time. */
+/** `runs` come newest first. `now` is the chain's Unix time. */
 export function providerRecordsOf(runs: readonly RunSummary[], now: number): Map<Address, ProviderRecord> {
   const hasEnded = ({ state, endedAt = now }: LeaseSummary) =>
     state === "stopped" ? now > endedAt + HAND_OVER_SECONDS : state !== "running";
+  // Of two leases that ended in the same second, the newer run counts.
   const ended = runs
+    .toReversed()
     .flatMap(({ leases }) => leases.filter(hasEnded))
     .sort((one, other) => (one.endedAt ?? 0) - (other.endedAt ?? 0));
   const records = new Map<Address, ProviderRecord>();

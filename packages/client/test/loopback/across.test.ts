@@ -19,7 +19,7 @@ import {
   watchRun,
 } from "@dekuper/client";
 import { createNodeLinks } from "@dekuper/client/node";
-import { DekuperError, type LeaseRef, parseTaskFile, type RunStatus } from "@dekuper/protocol";
+import { DekuperError, type LeaseRef, MIN_SECONDS, parseTaskFile, type RunStatus } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
 import { PASSED_OVER_SECONDS } from "../../src/order/provider-records.ts";
 import { startTestChain } from "../chain.ts";
@@ -27,6 +27,8 @@ import { connectTo, startProvider } from "../fake-provider.ts";
 import { memoryCheckpoints, memoryRuns } from "../memory-stores.ts";
 
 const running: RunStatus = { phase: "running", attempt: 1, workers: ["running", "running"] };
+/** The shortest lease can end after now. */
+const FORGIVEN_SECONDS = MIN_SECONDS + PASSED_OVER_SECONDS;
 
 const chain = await startTestChain();
 after(() => chain.stop());
@@ -252,7 +254,7 @@ describe("a run at several providers", () => {
   });
 
   it("ends the workers everywhere if the command fails at one provider", async () => {
-    await chain.pass(PASSED_OVER_SECONDS); // Bea has failed
+    await chain.pass(FORGIVEN_SECONDS); // Bea has failed
     const run = await start("workers: 4\nproviders: 2\n");
     for (const { node } of providers) node.log.isEnded = true;
     ada.status = { ...running, phase: "over", left: { reason: "data-unusable" } };
@@ -270,7 +272,7 @@ describe("a run at several providers", () => {
 
   it("fetches what the others have delivered once a silent provider is stopped", async () => {
     ada.started.length = 0;
-    await chain.pass(PASSED_OVER_SECONDS);
+    await chain.pass(FORGIVEN_SECONDS);
     const run = await start("workers: 4\nproviders: 2\n");
     await ada.finish(run.taskId, { answer: "1" });
     bea.node.answers.status = () => Promise.reject(new Error("away"));
@@ -283,7 +285,7 @@ describe("a run at several providers", () => {
   });
 
   it("hires no replacement for a run without a budget that has cost all that was planned", async () => {
-    await chain.pass(PASSED_OVER_SECONDS);
+    await chain.pass(FORGIVEN_SECONDS);
     const run = await start("prepaid: 2h\n");
     await chain.pass(run.order.duration);
     await ada.operator.complete(run.taskId);
