@@ -8,7 +8,7 @@ const SLOWEST = 15;
 const secondsOf = ({ seconds }: { readonly seconds: number }): string =>
   `${seconds.toFixed(0).padStart(5)} s`;
 
-/** What a test run prints at its end: slow and skipped tests, failures, each suite, `notes`, and the totals as the last line. */
+/** What a test run prints at its end: slow and skipped tests, each suite, failures, `notes`, and the totals as the last line. */
 export function summaryOf(results: readonly SuiteResult[], notes: readonly string[]): string {
   const tests = results.flatMap((result) => result.tests);
   const slowest = tests.toSorted((a, b) => b.seconds - a.seconds).slice(0, SLOWEST);
@@ -24,8 +24,8 @@ export function summaryOf(results: readonly SuiteResult[], notes: readonly strin
       "Skipped",
       skipped.map(({ name }) => `  ${name}`),
     ),
-    ...failures.map(({ suite, report }) => `${styleText("red", `FAIL ${suite.name}`)}\n${report}`),
     results.map(lineOf).join("\n"),
+    ...failures.map(({ suite, report }) => `${styleText("red", `FAIL ${suite.name}`)}\n${report}`),
     ...notes,
     `${sum("passed")} passed, ${sum("failed")} failed, ${sum("skipped")} skipped`,
   ]
