@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"strconv"
 
 	"dekuper.io/agent/internal/container"
 	"dekuper.io/agent/internal/paths"
@@ -56,6 +57,9 @@ func run(root paths.Root, peers string, words []string) (exitCode int, err error
 		return userland.StartShell()
 	case command == "stats": // `serve` calls it where the task's devices are.
 		return 0, stats.Write(os.Stdout)
+	case command == "gpus" && len(words) == 1: // The same.
+		wanted, _ := strconv.Atoi(words[0])
+		return 0, stats.CheckGPUs(string(root), wanted)
 	}
 	return 2, errors.New(usage)
 }

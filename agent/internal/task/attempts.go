@@ -71,7 +71,7 @@ func NewAttempts(root paths.Root, main *container.Container, mask *Mask, log *Lo
 	go func() {
 		select {
 		case <-main.Ready:
-			a.change(func(state *State) { state.Ready = true })
+			a.becomeReady()
 		case <-main.Gone:
 		}
 		<-main.Gone

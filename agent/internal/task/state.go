@@ -18,6 +18,8 @@ type State struct {
 	Sent     int64    `json:"sent,omitempty"`
 	Received int64    `json:"received,omitempty"`
 	Features []string `json:"features"`
+	// GPUProblem says why the container is not ready although it runs.
+	GPUProblem string `json:"gpuProblem,omitempty"`
 }
 
 // features are what this agent can do beyond release 0.1.0, by the names in packages/protocol/src/wire/features.ts.

@@ -1,0 +1,52 @@
+package stats
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+const twoGPUs = `GPU 0: NVIDIA H100 80GB HBM3 (UUID: GPU-a)\nGPU 1: NVIDIA H100 80GB HBM3 (UUID: GPU-b)\n`
+
+func TestGPUsAreCountedAndTheirHealthIsChecked(t *testing.T) {
+	answers := func(list, faults string) string {
+		return fmt.Sprintf(`if [ "$1" = -L ]; then printf '%s'; else printf '%s'; fi`, list, faults)
+	}
+	for name, given := range map[string]struct {
+		script  string
+		devices int
+		problem string
+	}{
+		"healthy":         {script: answers(twoGPUs, `0\n[N/A]\n`), problem: "<nil>"},
+		"one is missing":  {script: answers(`GPU 0: T4 (UUID: GPU-a)\n`, `0\n`), devices: 2, problem: "it sees 1 of 2 GPUs"},
+		"two slices":      {script: answers(`GPU 0: A100 (UUID: GPU-a)\n  MIG 1g.5gb Device 0: (UUID: MIG-a)\n  MIG 1g.5gb Device 1: (UUID: MIG-b)\n`, `0\n`), problem: "<nil>"},
+		"memory errors":   {script: answers(twoGPUs, `0\n3\n`), problem: "GPU 1 has 3 uncorrected memory errors"},
+		"needs a reset":   {script: answers(twoGPUs, `[GPU requires reset]\n0\n`), problem: "GPU 0 reports [GPU requires reset]"},
+		"driver refuses":  {script: `echo 'Failed to initialize NVML: Unknown Error'; exit 255`, problem: "nvidia-smi says: Failed to initialize NVML: Unknown Error"},
+		"only devices":    {devices: 2, problem: "<nil>"},
+		"nothing at all":  {problem: "it sees 0 of 2 GPUs"},
+		"lacks a library": {script: "exit 127", devices: 2, problem: "<nil>"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			root := t.TempDir()
+			t.Setenv("PATH", root)
+			files := map[string]string{"dev/nvidiactl": ""}
+			for at := range given.devices {
+				files[fmt.Sprint("dev/nvidia", at)] = ""
+			}
+			if given.script != "" {
+				files["nvidia-smi"] = "#!/bin/sh\n" + given.script
+			}
+			os.Mkdir(filepath.Join(root, "dev"), 0o755)
+			for path, text := range files {
+				if err := os.WriteFile(filepath.Join(root, path), []byte(text), 0o755); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if problem := fmt.Sprint(CheckGPUs(root, 2)); problem != given.problem {
+				t.Errorf("got %q, wanted %q", problem, given.problem)
+			}
+		})
+	}
+}
