@@ -1,5 +1,6 @@
 export { type EnsureBinariesOptions, ensureBinaries } from "./build/binaries.ts";
 export type { BinaryRecipe } from "./build/binary-recipes.ts";
+export { findRealGpus } from "./devices/gpus.ts";
 export { KubernetesError, type KubernetesErrorCode } from "./errors.ts";
 export { buildAgent } from "./images/agent-layer.ts";
 export { ensureImage, type ImageName } from "./images/ensure-image.ts";
@@ -7,7 +8,7 @@ export { clusterLayout, defaultCacheDir } from "./layout.ts";
 export { acquireLock } from "./machine/file-lock.ts";
 export { type PrepareOptions, prepareCluster } from "./prepare.ts";
 export { type Progress, printProgress } from "./progress.ts";
-export type { ClusterImage, Distribution, SimulatedGpus } from "./settings.ts";
+export type { ClusterImage, Distribution, Gpus, MachineSettings } from "./settings.ts";
 export { type RunningCluster, type StartOptions, startCluster } from "./start.ts";
 export { type ClusterStatus, clusterStatus } from "./status.ts";
 export { type StopOptions, stopCluster } from "./stop.ts";

@@ -20,7 +20,7 @@ const USAGE = `node devnet/kubernetes/src/main.ts COMMAND [options]
   down    --state DIR        stop the cluster and leave nothing behind
 
   --name NAME     cluster's and node's name [dekuper]
-  --gpus N        simulated GPUs to advertise [0]
+  --gpus N        simulated GPUs [0]
   --gang          have the PodGroup API: pods start together or not at all
   --torch         have the torch image too
   --remove        with down: delete the state folder

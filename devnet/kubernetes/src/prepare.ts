@@ -1,4 +1,5 @@
 import { ensureBinaries } from "./build/binaries.ts";
+import { GPU_RECIPE } from "./build/binary-recipes.ts";
 import { chooseDistribution, type DistributionWish } from "./build/distribution.ts";
 import type { CacheOptions } from "./build/make-once.ts";
 import { ensureImage, type ImageName } from "./images/ensure-image.ts";
@@ -12,7 +13,10 @@ export interface PrepareOptions extends CacheOptions, DistributionWish {
 }
 
 /** What a cluster takes from the cache. */
-export type Prepared = Pick<ClusterSettings, "distribution" | "binDir" | "images" | "imageStore">;
+export type Prepared = Pick<
+  ClusterSettings,
+  "distribution" | "binDir" | "gpuBinDir" | "images" | "imageStore"
+>;
 
 /** Makes the programs and images of a cluster side by side, or finds them in the cache. The first failure ends all steps. */
 export async function prepareCluster(options: PrepareOptions): Promise<Prepared> {
@@ -32,6 +36,7 @@ export async function prepareCluster(options: PrepareOptions): Promise<Prepared>
   const binDir = step((cache) => ensureBinaries({ ...cache, distribution }));
   // Go builds take turns. The agent's comes last, because the image store waits only for containerd.
   const agent = step((cache) => binDir.then(() => ensureImage("agent", cache)));
+  const gpuBinDir = step((cache) => agent.then(() => ensureBinaries({ ...cache, recipes: [GPU_RECIPE] })));
   // The agent is imported into each cluster when it starts: a change of its source leaves the store as it is.
   const imageStore = step(async (cache) => {
     const [programs, ...images] = await Promise.all([binDir, pause, ...others]);
@@ -40,5 +45,11 @@ export async function prepareCluster(options: PrepareOptions): Promise<Prepared>
   await Promise.all(steps);
   signal.throwIfAborted();
   const images = await Promise.all([pause, agent, ...others]);
-  return { distribution, images, binDir: await binDir, imageStore: await imageStore };
+  return {
+    distribution,
+    images,
+    binDir: await binDir,
+    gpuBinDir: await gpuBinDir,
+    imageStore: await imageStore,
+  };
 }

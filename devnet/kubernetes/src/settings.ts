@@ -5,12 +5,27 @@ import type { ClusterAddresses } from "./network/addresses.ts";
 /** Where Kubernetes comes from: stock packages of conda-forge, or the newest version built from source. */
 export type Distribution = "conda" | "source";
 
-/** GPUs that the node advertises without having them. */
-export interface SimulatedGpus {
+/** The GPUs of a machine. They are simulated unless they are `real`. */
+export interface Gpus {
   count: number;
   /** As NVIDIA's feature discovery writes it, such as `NVIDIA-H100-80GB-HBM3`. */
   product: string;
   memoryMiB: number;
+  /** The newest CUDA that their driver runs. Default: 12.8. */
+  cuda?: string;
+  /** The folder of NVIDIA's CDI file, and their names in it. */
+  real?: { cdiDir: string; ids: readonly string[] };
+}
+
+/** One machine of a cluster. */
+export interface MachineSettings {
+  /** A DNS label. */
+  name: string;
+  /** A machine with GPUs has NVIDIA's taint. Default: none. */
+  gpus?: Gpus | undefined;
+  labels?: Readonly<Record<string, string>> | undefined;
+  /** Whether it has a simulated InfiniBand device, the resource `rdma/simulated`. Default: false. */
+  hasRdma?: boolean | undefined;
 }
 
 /** An image as the cluster knows it. */
@@ -24,11 +39,11 @@ export interface ClusterImage {
 }
 
 /** What `startCluster` hands to the supervisor, through the state folder. */
-export interface ClusterSettings {
-  name: string;
+export interface ClusterSettings extends MachineSettings {
+  /** Machines beside the first, which has the cluster's name. */
+  moreMachines?: readonly MachineSettings[] | undefined;
   id: string;
   addresses: ClusterAddresses;
-  gpus: SimulatedGpus | undefined;
   /** Whether the cluster has the PodGroup API. */
   gang: boolean;
   /** Whether pods that may leave the cluster reach the Internet, as this machine does. */
@@ -36,6 +51,8 @@ export interface ClusterSettings {
   images: ClusterImage[];
   distribution: Distribution;
   binDir: string;
+  /** Has the runtime `nvidia`, and `nvidia-smi` for simulated GPUs. */
+  gpuBinDir: string;
   /** A containerd root that has the images already; see image-store.ts. */
   imageStore: string;
 }

@@ -15,21 +15,19 @@ import { type Prepared, type PrepareOptions, prepareCluster } from "./prepare.ts
 import {
   type ClusterImage,
   type ClusterSettings,
+  type MachineSettings,
   readJson,
-  type SimulatedGpus,
   type SupervisorStatus,
   writeJson,
 } from "./settings.ts";
 import { stopLocked, TURN_MS } from "./stop.ts";
 import { sweepCluster } from "./sweep.ts";
 
-export interface StartOptions extends PrepareOptions {
-  /** The cluster's and its one node's name: a DNS label. */
-  name: string;
+/** The cluster has the name of its first machine. */
+export interface StartOptions extends PrepareOptions, MachineSettings {
+  moreMachines?: readonly MachineSettings[];
   /** Folder for all data of this cluster. Each cluster needs its own. */
   stateDir: string;
-  /** GPUs to advertise. Default: none. */
-  gpus?: SimulatedGpus;
   /** Whether pods that may leave the cluster reach the Internet, if this machine does. Default: false. */
   internet?: boolean;
 }
@@ -117,7 +115,7 @@ async function startLocked(
 
 async function makeKernelObjects(
   layout: ClusterLayout,
-  { name, gpus, gang = false, internet = false }: StartOptions,
+  { name, gpus, labels, hasRdma, moreMachines, gang = false, internet = false }: StartOptions,
   built: Prepared,
 ): Promise<ClusterSettings> {
   const earlier = readJson<ClusterSettings>(layout.clusterFile);
@@ -131,7 +129,7 @@ async function makeKernelObjects(
     name,
     id: layout.id,
     addresses,
-    gpus,
+    ...{ gpus, labels, hasRdma, moreMachines },
     gang,
     internet: internet && (await hasDefaultRoute()),
     ...built,

@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { planComponents, STOP_ORDER } from "../src/control-plane/components.ts";
 import { cniConfig, containerdConfig, corefile, kubeletConfig } from "../src/control-plane/configuration.ts";
 import { COMPILED_IN_FOLDERS, clusterLayout } from "../src/layout.ts";
+import { machinesOf } from "../src/machines.ts";
 import { clusterAddresses } from "../src/network/addresses.ts";
 import type { ClusterSettings } from "../src/settings.ts";
 import { phaseOf } from "../src/status.ts";
@@ -19,9 +20,12 @@ function settingsOf(stateDir: string, index: number): ClusterSettings {
     images: [],
     distribution: "source",
     binDir: "/cache/bin",
+    gpuBinDir: "/cache/gpus",
     imageStore: "/cache/store",
   };
 }
+
+const firstOf = (...cluster: Parameters<typeof machinesOf>) => machinesOf(...cluster)[0] ?? assert.fail();
 
 const layout = clusterLayout("/state/a");
 const settings = settingsOf("/state/a", 0);
@@ -65,9 +69,9 @@ describe("two clusters on one machine", () => {
     for (const value of Object.values(layout).filter((path) => !isBound(path)))
       assert.ok(!paths.includes(value), value);
     const written = [
-      containerdConfig(other, "/cache/bin"),
-      cniConfig(other, otherSettings),
-      kubeletConfig(other, otherSettings),
+      containerdConfig(other, otherSettings),
+      cniConfig(firstOf(other, otherSettings), otherSettings),
+      kubeletConfig(firstOf(other, otherSettings), otherSettings),
       corefile(other, otherSettings),
       JSON.stringify(planComponents(other, otherSettings)),
     ].join("\n");

@@ -5,6 +5,8 @@ import {
   clusterLayout,
   type Distribution,
   defaultCacheDir,
+  findRealGpus,
+  type Gpus,
   prepareCluster,
   startCluster,
 } from "@dekuper/kubernetes";
@@ -37,6 +39,8 @@ export interface ClusterSource {
   readonly kubeconfig: string;
   /** The embedded cluster's state folder. */
   readonly clusterDir?: string;
+  /** True for an embedded cluster without real GPUs. */
+  readonly isSimulated?: boolean;
   /** By digest. */
   readonly agentImage: string;
   /** Program on this machine that connects workers of different providers. */
@@ -49,7 +53,7 @@ export interface ClusterSource {
   readonly images: Readonly<Record<string, string>>;
 }
 
-/** Simulated GPUs of the local network's providers. */
+/** Simulated GPUs of the local network's providers. The first one gets this machine's real GPUs instead, if there are any. */
 const SIMULATED = [
   { count: 8, product: "NVIDIA-H100-80GB-HBM3", memoryMiB: 81_559 },
   { count: 4, product: "NVIDIA-L40S", memoryMiB: 46_068 },
@@ -91,10 +95,12 @@ async function startEmbedded(
   await prepareCluster({ ...shared, onProgress: progress.activity });
   const linksProgram = join(await buildAgent(shared.cacheDir, progress.activity), "internet");
   state.update((record) => ({ ...record, clusterDirs: [...record.clusterDirs, ...dirs] }));
+  const real = await findRealGpus();
   const settled = await Promise.allSettled(
     names.map(async (name, index): Promise<ClusterSource> => {
       const stateDir = dirs[index] ?? state.path(name);
-      const gpus = SIMULATED[index % SIMULATED.length] ?? SIMULATED[0];
+      const gpus: Gpus =
+        (index === 0 ? real : undefined) ?? SIMULATED[index % SIMULATED.length] ?? SIMULATED[0];
       const cluster = await startCluster({
         name: clusterName(state, name),
         stateDir,
@@ -103,7 +109,9 @@ async function startEmbedded(
         onProgress: (line) => progress.activity(`${name}: ${line}`),
         ...shared,
       });
-      progress.done(`${name}: Kubernetes ready with ${gpus.count}x ${gpus.product} (simulated)`);
+      progress.done(
+        `${name}: Kubernetes ready with ${gpus.count}x ${gpus.product}${gpus.real ? "" : " (simulated)"}`,
+      );
       const { pause: _, ...references } = Object.fromEntries(
         cluster.images.map((it) => [it.name, it.reference]),
       );
@@ -112,6 +120,7 @@ async function startEmbedded(
         kubeconfig: cluster.kubeconfigPath,
         clusterDir: stateDir,
         internet: cluster.internet,
+        isSimulated: gpus.real === undefined,
         linksProgram,
         images: references,
         agentImage: references.agent ?? "",

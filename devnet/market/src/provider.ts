@@ -41,6 +41,7 @@ export async function startProvider(options: {
     nodeDir,
     statusUrl: `http://127.0.0.1:${http}`,
     ...(clusterDir === undefined ? {} : { clusterDir }),
+    ...(cluster.isSimulated === true && { isSimulated: true }),
   };
   await writeKeys(provider);
   writeConfig(provider, {
@@ -80,7 +81,7 @@ interface DaemonOptions {
 /** Starts a provider's daemon, for the first time or again, and waits until its node can be hired. */
 export async function startDaemon(
   state: NetworkState,
-  { name, nodeDir, statusUrl, operator }: LocalProvider,
+  { name, nodeDir, statusUrl, operator, isSimulated = false }: LocalProvider,
   { signal, env = {}, command = join(repositoryRoot, "cli/bin/dekuper.mjs") }: DaemonOptions = {},
 ): Promise<void> {
   signal?.throwIfAborted();
@@ -93,7 +94,8 @@ export async function startDaemon(
       ...["node", "start", "--yes", "--config", join(nodeDir, "node.yaml")],
     ],
     logFile: join(nodeDir, "daemon.log"),
-    env,
+    // Not in node.yaml, which a daemon of release 0.1.0 would refuse.
+    env: { DEKUPER_ORACLE_SELF_TEST: String(!isSimulated), ...env },
   });
   state.update((record) => ({
     ...record,

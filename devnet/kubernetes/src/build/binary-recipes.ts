@@ -41,6 +41,19 @@ export const CONTAINERD_RECIPE: BinaryRecipe = {
   links: [],
 };
 
+/** What stands in for NVIDIA's programs. */
+export const GPU_RECIPE: BinaryRecipe = {
+  name: "gpus",
+  moduleDir: join(BINARIES, "gpus"),
+  packages: ["./cmd/nvidia-runtime", "./cmd/nvidia-smi"],
+  tags: "",
+  compilesFast: true,
+  variables: [],
+  cgo: false,
+  programs: ["nvidia-runtime", "nvidia-smi"],
+  links: [],
+};
+
 /** The recipes of the distribution `source`, the slowest first. Each go.mod pins the versions; the two constants only report them. */
 export const BINARY_RECIPES: readonly BinaryRecipe[] = [
   {

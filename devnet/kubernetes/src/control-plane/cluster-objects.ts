@@ -22,13 +22,22 @@ const DNS_BINDING = {
   subjects: [{ apiGroup: "rbac.authorization.k8s.io", kind: "User", name: "dekuper:dns" }],
 };
 
+/** As on k3s, NVIDIA's runtime is not the default one. */
+const GPU_RUNTIME = {
+  apiVersion: "node.k8s.io/v1",
+  kind: "RuntimeClass",
+  metadata: { name: "nvidia" },
+  handler: "nvidia",
+};
+
 /** Applies the few objects that the cluster's own parts need. */
 export async function applyClusterObjects(api: ApiClient): Promise<void> {
   const contentType = "application/apply-patch+yaml";
   const apply = (path: string, body: unknown): Promise<unknown> =>
-    api.call(`${RBAC}/${path}?${FIELD_MANAGER}`, { method: "PATCH", contentType, body });
+    api.call(`${path}?${FIELD_MANAGER}`, { method: "PATCH", contentType, body });
   await Promise.all([
-    apply("clusterroles/dekuper:dns", DNS_ROLE),
-    apply("clusterrolebindings/dekuper:dns", DNS_BINDING),
+    apply("/apis/node.k8s.io/v1/runtimeclasses/nvidia", GPU_RUNTIME),
+    apply(`${RBAC}/clusterroles/dekuper:dns`, DNS_ROLE),
+    apply(`${RBAC}/clusterrolebindings/dekuper:dns`, DNS_BINDING),
   ]);
 }

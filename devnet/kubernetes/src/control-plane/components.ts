@@ -1,8 +1,10 @@
 import { join } from "node:path";
+import { GPU_RESOURCE } from "../devices/gpus.ts";
 import type { ClusterLayout } from "../layout.ts";
-import { PUBLIC_RESOLVER } from "../network/addresses.ts";
+import { KUBELET_HOME, machinesOf, type PlannedMachine } from "../machines.ts";
+import { API_PORT, PUBLIC_RESOLVER } from "../network/addresses.ts";
 import { WAN_LINK } from "../network/ruleset.ts";
-import type { ClusterSettings, SimulatedGpus } from "../settings.ts";
+import type { ClusterSettings } from "../settings.ts";
 import { SERVICE_CIDR } from "./pki.ts";
 
 /** One process of the cluster. */
@@ -17,11 +19,9 @@ export interface Component {
   needs: "nothing" | "api" | "api-and-runtime";
 }
 
-/** Kubernetes listens here on every cluster's own address. */
-export const API_PORT = 6443;
 const SYSTEM_PATH = "/usr/sbin:/usr/bin:/sbin:/bin";
 
-/** The enabled controllers: all except those for persistent volumes, certificate requests, autoscaling and clouds. */
+/** The enabled controllers: all except those for attached volumes, certificate requests, autoscaling and clouds. */
 export const CONTROLLERS = [
   "clusterrole-aggregation-controller",
   "cronjob-controller",
@@ -31,6 +31,7 @@ export const CONTROLLERS = [
   "job-controller",
   "namespace-controller",
   "node-lifecycle-controller",
+  "persistentvolume-binder-controller",
   "pod-garbage-collector-controller",
   "replicaset-controller",
   "resourcequota-controller",
@@ -50,16 +51,6 @@ const ROOT_IN_USER_NAMESPACES = ["--feature-gates=UserNamespacesPodSecurityStand
 
 export function apiServerUrl(settings: ClusterSettings): string {
   return `https://${settings.addresses.node}:${API_PORT}`;
-}
-
-/** The labels that NVIDIA's GPU feature discovery sets. */
-export function gpuLabels(gpus: SimulatedGpus): Record<string, string> {
-  return {
-    "nvidia.com/gpu.present": "true",
-    "nvidia.com/gpu.count": String(gpus.count),
-    "nvidia.com/gpu.memory": String(gpus.memoryMiB),
-    "nvidia.com/gpu.product": gpus.product,
-  };
 }
 
 /** Every process of a cluster, in the order of their start; they are stopped in `STOP_ORDER`. */
@@ -128,17 +119,24 @@ export function planComponents(layout: ClusterLayout, settings: ClusterSettings)
       ],
       { GOMEMLIMIT: "300MiB" },
     ),
-    part("containerd", "nothing", [`--config=${config("containerd.toml")}`, "--log-level=info"], {
-      TMPDIR: layout.containerdTmpDir,
+    ...machinesOf(layout, settings).flatMap((machine) => {
+      const { layout: own, suffix, gpus } = machine;
+      const containerd = part(
+        "containerd",
+        "nothing",
+        [`--config=${join(own.configDir, "containerd.toml")}`, "--log-level=info"],
+        { TMPDIR: own.containerdTmpDir, CDI_DIR: gpus?.real?.cdiDir ?? machine.devicesDir },
+      );
+      const kubelet = part("kubelet", "api-and-runtime", [
+        `--config=${join(own.configDir, "kubelet.json")}`,
+        `--kubeconfig=${config(`kubelet${suffix}.kubeconfig`)}`,
+        `--root-dir=${own.kubeletDir}`,
+        `--hostname-override=${machine.name}`,
+        `--node-ip=${node}`,
+        ...(gpus ? [`--register-with-taints=${GPU_RESOURCE}=present:NoSchedule`] : []),
+      ]);
+      return [containerd, inOwnHome(kubelet, machine)].map((one) => ({ ...one, name: one.name + suffix }));
     }),
-    part("kubelet", "api-and-runtime", [
-      `--config=${config("kubelet.json")}`,
-      `--kubeconfig=${config("kubelet.kubeconfig")}`,
-      `--root-dir=${layout.kubeletDir}`,
-      `--hostname-override=${settings.name}`,
-      `--node-ip=${node}`,
-      ...(settings.gpus ? [`--node-labels=${formatLabels(gpuLabels(settings.gpus))}`] : []),
-    ]),
     part("kube-controller-manager", "api", [
       `--kubeconfig=${config("controller-manager.kubeconfig")}`,
       `--controllers=${[...CONTROLLERS, ...(settings.gang ? ["podgroup-protection-controller"] : [])].join(",")}`,
@@ -163,6 +161,14 @@ export function planComponents(layout: ClusterLayout, settings: ClusterSettings)
     ...(settings.internet ? [internetLink(layout)] : []),
     part("coredns", "api", [`-conf=${config("Corefile")}`]),
   ];
+}
+
+/** Gives a further kubelet its own folder for device plugins. Its other mounts still reach containerd. */
+function inOwnHome(kubelet: Component, { kubeletHome }: PlannedMachine): Component {
+  if (kubeletHome === KUBELET_HOME) return kubelet;
+  const script = `mount --make-private ${KUBELET_HOME} && mount --bind ${kubeletHome} ${KUBELET_HOME} && exec "$@"`;
+  const unshare = ["unshare", "--mount", "--propagation", "unchanged"];
+  return { ...kubelet, command: [...unshare, "sh", "-c", script, "sh", ...kubelet.command] };
 }
 
 /** Forwards connections and DNS requests like those of any program on this machine. */
@@ -196,9 +202,3 @@ export const STOP_ORDER = [
   ["kube-apiserver"],
   ["etcd", "containerd"],
 ] as const;
-
-function formatLabels(labels: Record<string, string>): string {
-  return Object.entries(labels)
-    .map(([key, value]) => `${key}=${value}`)
-    .join(",");
-}

@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ClusterLayout } from "../layout.ts";
+import type { PlannedMachine } from "../machines.ts";
 import { PUBLIC_RESOLVER } from "../network/addresses.ts";
 import type { ClusterSettings } from "../settings.ts";
 
@@ -10,11 +11,20 @@ const PAUSE_TAG = "localhost/pause:1";
 /** Maximum number of processes in a pod, to contain fork bombs. */
 const POD_PIDS_LIMIT = 1024;
 
+/** Addresses for pods, which the machines share. */
+const POD_ADDRESSES = 253;
+
 /** Quotes a string for TOML, which writes our paths like JSON. */
 const text = (value: string): string => JSON.stringify(value);
 
-export function containerdConfig(layout: ClusterLayout, binDir: string): string {
+export function containerdConfig(layout: ClusterLayout, { binDir, gpuBinDir }: ClusterSettings): string {
   const runtime = "plugins.'io.containerd.cri.v1.runtime'";
+  const handler = (name: string, program: string) => `[${runtime}.containerd.runtimes.${name}]
+  runtime_type = "io.containerd.runc.v2"
+[${runtime}.containerd.runtimes.${name}.options]
+  BinaryName = ${text(program)}
+  Root = ${text(layout.runcDir)}
+  SystemdCgroup = false`;
   return `version = 3
 root = ${text(layout.containerdDir)}
 state = ${text(layout.containerdRunDir)}
@@ -46,12 +56,8 @@ disabled_plugins = [
   max_container_log_line_size = 16384
 [${runtime}.containerd]
   default_runtime_name = "runc"
-[${runtime}.containerd.runtimes.runc]
-  runtime_type = "io.containerd.runc.v2"
-[${runtime}.containerd.runtimes.runc.options]
-  BinaryName = ${text(join(binDir, "runc"))}
-  Root = ${text(layout.runcDir)}
-  SystemdCgroup = false
+${handler("runc", join(binDir, "runc"))}
+${handler("nvidia", join(gpuBinDir, "nvidia-runtime"))}
 [${runtime}.cni]
   bin_dirs = [${text(binDir)}]
   conf_dir = ${text(layout.cniConfigDir)}
@@ -63,10 +69,17 @@ disabled_plugins = [
  * Pods are attached by routed veths: `ptp` gives each pod its own veth and a route, so that every packet
  * passes the inet hooks of nftables. With a bridge, packets between pods of one cluster would bypass them.
  */
-export function cniConfig(layout: ClusterLayout, { id, addresses }: ClusterSettings): string {
+export function cniConfig(
+  { layout, index }: PlannedMachine,
+  { id, addresses, moreMachines = [] }: ClusterSettings,
+): string {
+  const each = Math.floor(POD_ADDRESSES / (moreMachines.length + 1));
+  const [rangeStart, rangeEnd] = [index * each, (index + 1) * each - 1].map((at) =>
+    addresses.podGateway.replace(/\d+$/, String(at + 2)),
+  );
   const ipam = {
     type: "host-local",
-    ranges: [[{ subnet: addresses.podCidr, gateway: addresses.podGateway }]],
+    ranges: [[{ subnet: addresses.podCidr, gateway: addresses.podGateway, rangeStart, rangeEnd }]],
     routes: [{ dst: "0.0.0.0/0" }],
     dataDir: layout.cniDataDir,
   };
@@ -75,13 +88,16 @@ export function cniConfig(layout: ClusterLayout, { id, addresses }: ClusterSetti
 }
 
 /** KubeletConfiguration v1beta1, as JSON, which is YAML too. */
-export function kubeletConfig(layout: ClusterLayout, { addresses, distribution }: ClusterSettings): string {
+export function kubeletConfig(
+  { layout, index, suffix }: PlannedMachine,
+  { addresses, distribution }: ClusterSettings,
+): string {
   return JSON.stringify(
     {
       apiVersion: "kubelet.config.k8s.io/v1beta1",
       kind: "KubeletConfiguration",
       address: addresses.node,
-      port: 10250,
+      port: 10250 + 10 * index,
       readOnlyPort: 0,
       healthzPort: 0,
       authentication: {
@@ -90,8 +106,8 @@ export function kubeletConfig(layout: ClusterLayout, { addresses, distribution }
         x509: { clientCAFile: join(layout.pkiDir, "ca.crt") },
       },
       authorization: { mode: "Webhook" },
-      tlsCertFile: join(layout.pkiDir, "kubelet.crt"),
-      tlsPrivateKeyFile: join(layout.pkiDir, "kubelet.key"),
+      tlsCertFile: join(layout.pkiDir, `kubelet${suffix}.crt`),
+      tlsPrivateKeyFile: join(layout.pkiDir, `kubelet${suffix}.key`),
       containerRuntimeEndpoint: `unix://${layout.containerdSocket}`,
       cgroupDriver: "cgroupfs",
       cgroupRoot: `/${layout.cgroup}`,
@@ -148,11 +164,11 @@ export function corefile(layout: ClusterLayout, { addresses }: ClusterSettings):
 `;
 }
 
-export function writeConfiguration(layout: ClusterLayout, settings: ClusterSettings): void {
-  mkdirSync(layout.cniConfigDir, { recursive: true });
-  writeFileSync(join(layout.configDir, "containerd.toml"), containerdConfig(layout, settings.binDir));
-  writeFileSync(join(layout.cniConfigDir, "10-dekuper.conflist"), cniConfig(layout, settings));
-  writeFileSync(join(layout.configDir, "kubelet.json"), kubeletConfig(layout, settings));
+export function writeMachineConfiguration(machine: PlannedMachine, settings: ClusterSettings): void {
+  const { layout } = machine;
+  for (const folder of [layout.configDir, layout.cniConfigDir]) mkdirSync(folder, { recursive: true });
+  writeFileSync(join(layout.configDir, "containerd.toml"), containerdConfig(layout, settings));
+  writeFileSync(join(layout.cniConfigDir, "10-dekuper.conflist"), cniConfig(machine, settings));
+  writeFileSync(join(layout.configDir, "kubelet.json"), kubeletConfig(machine, settings));
   writeFileSync(join(layout.configDir, "resolv.conf"), `nameserver ${PUBLIC_RESOLVER}\n`);
-  writeFileSync(join(layout.configDir, "Corefile"), corefile(layout, settings));
 }

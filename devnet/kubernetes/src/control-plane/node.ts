@@ -1,6 +1,4 @@
-import type { SimulatedGpus } from "../settings.ts";
 import type { ApiClient } from "./api-client.ts";
-import { gpuLabels } from "./components.ts";
 
 export interface NodeObject {
   metadata: { name: string; labels?: Record<string, string> };
@@ -10,8 +8,6 @@ export interface NodeObject {
     allocatable?: Record<string, string>;
   };
 }
-
-export const GPU_RESOURCE = "nvidia.com/gpu";
 
 export function nodePath(name: string): string {
   return `/api/v1/nodes/${name}`;
@@ -27,30 +23,26 @@ export function isReady(node: NodeObject, since: number): boolean {
   return ready?.status === "True" && heartbeat >= Math.floor(since / 1000) * 1000;
 }
 
-/** Tells whether the node advertises its simulated GPUs. They are lost when a kubelet registers again. */
-export function showsGpus(node: NodeObject, gpus: SimulatedGpus | undefined): boolean {
-  if (!gpus) return true;
-  const count = String(gpus.count);
-  const labels = Object.entries(gpuLabels(gpus));
-  return (
-    node.status?.capacity?.[GPU_RESOURCE] === count &&
-    node.status.allocatable?.[GPU_RESOURCE] === count &&
-    labels.every(([key, value]) => node.metadata.labels?.[key] === value)
-  );
+/** What a node must show. */
+interface Advertised {
+  readonly resources: Readonly<Record<string, string>>;
+  readonly labels: Readonly<Record<string, string>>;
 }
 
-/** Makes the node advertise its simulated GPUs, as a device plugin and NVIDIA's feature discovery would. */
-export async function advertiseGpus(api: ApiClient, name: string, gpus: SimulatedGpus): Promise<void> {
-  const contentType = "application/merge-patch+json";
-  const resources = { [GPU_RESOURCE]: String(gpus.count) };
-  await api.call(`${nodePath(name)}/status`, {
-    method: "PATCH",
-    contentType,
-    body: { status: { capacity: resources, allocatable: resources } },
-  });
-  await api.call(nodePath(name), {
-    method: "PATCH",
-    contentType,
-    body: { metadata: { labels: gpuLabels(gpus) } },
-  });
+export function shows({ metadata, status }: NodeObject, { resources, labels }: Advertised): boolean {
+  const has = (found: Record<string, string> | undefined, wanted: Readonly<Record<string, string>>) =>
+    Object.entries(wanted).every(([key, value]) => found?.[key] === value);
+  return has(status?.allocatable, resources) && has(metadata.labels, labels);
+}
+
+/** Labels a node as NVIDIA's feature discovery would. Also writes its devices, which the kubelet would do only ten seconds later. */
+export async function advertise(
+  api: ApiClient,
+  name: string,
+  { resources, labels }: Advertised,
+): Promise<void> {
+  const patch = (path: string, body: object) =>
+    api.call(path, { method: "PATCH", contentType: "application/merge-patch+json", body });
+  await patch(`${nodePath(name)}/status`, { status: { capacity: resources, allocatable: resources } });
+  await patch(nodePath(name), { metadata: { labels } });
 }

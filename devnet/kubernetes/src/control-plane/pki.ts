@@ -2,14 +2,12 @@ import { generateKeyPairSync } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { runCommand } from "../machine/command.ts";
-import type { ClusterAddresses } from "../network/addresses.ts";
+import { API_SERVICE_ADDRESS, type ClusterAddresses } from "../network/addresses.ts";
 
-/** The first address of the service range: what `kubernetes.default` resolves to. */
 export const SERVICE_CIDR = "10.96.0.0/16";
-const API_SERVICE_ADDRESS = "10.96.0.1";
 
 /** Kubernetes' well-known users, by the file name of their certificates. */
-export type Identity = "admin" | "controller-manager" | "scheduler" | "kubelet" | "dns";
+export type Identity = "admin" | "controller-manager" | "scheduler" | `kubelet${string}` | "dns";
 
 /** X.509 extensions of the certificate authority, and of the certificates that it signs. */
 const AUTHORITY = ["basicConstraints=critical,CA:TRUE", "keyUsage=critical,keyCertSign,cRLSign"];
@@ -25,7 +23,9 @@ interface Certificate {
   alternativeNames?: string[];
 }
 
-function certificates(nodeName: string, addresses: ClusterAddresses): Certificate[] {
+type Machines = readonly { readonly name: string; readonly suffix: string }[];
+
+function certificates(machines: Machines, addresses: ClusterAddresses): Certificate[] {
   const names = [
     "kubernetes",
     "kubernetes.default",
@@ -47,11 +47,11 @@ function certificates(nodeName: string, addresses: ClusterAddresses): Certificat
     { file: "controller-manager", subject: "/CN=system:kube-controller-manager" },
     { file: "scheduler", subject: "/CN=system:kube-scheduler" },
     { file: "dns", subject: "/CN=dekuper:dns" },
-    {
-      file: "kubelet",
-      subject: `/O=system:nodes/CN=system:node:${nodeName}`,
-      alternativeNames: [`DNS:${nodeName}`, `IP:${addresses.node}`],
-    },
+    ...machines.map(({ name, suffix }) => ({
+      file: `kubelet${suffix}`,
+      subject: `/O=system:nodes/CN=system:node:${name}`,
+      alternativeNames: [`DNS:${name}`, `IP:${addresses.node}`],
+    })),
   ];
 }
 
@@ -59,7 +59,7 @@ function certificates(nodeName: string, addresses: ClusterAddresses): Certificat
  * Creates missing keys: a certificate authority and a service-account key, which stay in the state folder,
  * and new certificates at each start, because the addresses may have changed.
  */
-export async function createPki(dir: string, nodeName: string, addresses: ClusterAddresses): Promise<void> {
+export async function createPki(dir: string, machines: Machines, addresses: ClusterAddresses): Promise<void> {
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   const at = (file: string): string => join(dir, file);
   if (!existsSync(at("sa.pub"))) {
@@ -68,7 +68,7 @@ export async function createPki(dir: string, nodeName: string, addresses: Cluste
     writeFileSync(at("sa.key"), privateKey.export({ type: "pkcs8", format: "pem" }), { mode: 0o600 });
     writeFileSync(at("sa.pub"), publicKey.export({ type: "spki", format: "pem" }));
   }
-  const issued = certificates(nodeName, addresses).map(({ file, subject, alternativeNames }) => {
+  const issued = certificates(machines, addresses).map(({ file, subject, alternativeNames }) => {
     const names = alternativeNames ? [`subjectAltName=${alternativeNames.join(",")}`] : [];
     return issue(at(file), subject, [...LEAF, ...names], at("ca"));
   });

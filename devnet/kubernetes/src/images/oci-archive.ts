@@ -7,6 +7,7 @@ export interface ImageConfig {
   Env?: string[];
   Cmd?: string[];
   Entrypoint?: string[];
+  WorkingDir?: string;
   User?: string;
 }
 

@@ -19,6 +19,11 @@ export interface ClusterAddresses {
 /** Where pods that may leave the cluster ask for public names. */
 export const PUBLIC_RESOLVER = "169.254.53.53";
 
+/** The first address of the service range: what `kubernetes.default` resolves to. */
+export const API_SERVICE_ADDRESS = "10.96.0.1";
+/** Kubernetes listens here on every cluster's own address. */
+export const API_PORT = 6443;
+
 const PLANS = 256;
 
 export function clusterAddresses(index: number): ClusterAddresses {

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import type { ClusterLayout } from "../layout.ts";
 import { runCommand, succeeds } from "../machine/command.ts";
-import type { ClusterAddresses } from "./addresses.ts";
+import { API_SERVICE_ADDRESS, type ClusterAddresses } from "./addresses.ts";
 import { CLUSTER_LINK, renderRuleset } from "./ruleset.ts";
 
 /** Sysctls of the cluster's network namespace; the machine's own stay as they are. */
@@ -58,6 +58,7 @@ route add ${addresses.podCidr} via ${addresses.node}
   });
   await runCommand("ip", ["-netns", netns, "-batch", "-"], {
     input: `link set lo up
+address add ${API_SERVICE_ADDRESS}/32 dev lo scope host
 address add ${addresses.nodeCidr} dev ${CLUSTER_LINK}
 link set ${CLUSTER_LINK} up
 `,

@@ -1,4 +1,4 @@
-import type { ClusterAddresses } from "./addresses.ts";
+import { API_PORT, API_SERVICE_ADDRESS, type ClusterAddresses } from "./addresses.ts";
 import { type Exits, NO_EXITS } from "./exits.ts";
 import type { PodFacts } from "./pod-facts.ts";
 
@@ -44,6 +44,8 @@ export type PodsByNamespace = ReadonlyMap<string, readonly string[]>;
  * crosses these inet hooks: a pod reaches the pods of its own namespace, and the cluster's DNS if it is configured to ask
  * it. `exits` says which pods may leave the cluster: to addresses in its network namespace, and with `hasInternet` beyond. Whatever is not named here is dropped, which covers a pod whose address is not known yet.
  *
+ * A pod in the machines' own network reaches the agents in other pods, and the API server at its service's address.
+ *
  * Conntrack follows only pods that may leave the cluster, so the others cannot fill its table. Each pod's new
  * connections and DNS queries are rate-limited, because all pods share the processor and the DNS server.
  */
@@ -87,6 +89,7 @@ ${hasInternet ? lines([`ip saddr != { ${[NOBODY, ...exits.pods].join(", ")} } no
   chain input {
     type filter hook input priority filter; policy drop;
     iifname { "lo", "${CLUSTER_LINK}" } accept
+    ip daddr ${addresses.podGateway} tcp sport ${AGENT_PORT} tcp flags & (syn | ack) != syn accept
     ip saddr @resolving ip daddr ${addresses.node} udp dport 53 accept
     ip saddr @resolving ip daddr ${addresses.node} tcp dport 53 accept
 ${lines(exits.rules)}  }
@@ -101,6 +104,8 @@ ${hasInternet ? lines([`iifname "${WAN_LINK}" ct state established accept`, ...e
 ${hasInternet ? MASQUERADE : ""}  chain output {
     type filter hook output priority filter; policy accept;
     meta nfproto ipv6 drop
+    ip daddr ${API_SERVICE_ADDRESS} tcp dport 443 ip daddr set ${addresses.node} tcp dport set ${API_PORT}
+    ip daddr ${API_SERVICE_ADDRESS} tcp sport ${API_PORT} ip saddr set ${API_SERVICE_ADDRESS} tcp sport set 443
   }
 }
 `;

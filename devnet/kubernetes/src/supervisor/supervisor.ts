@@ -1,22 +1,16 @@
-import { existsSync, mkdirSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { ApiClient } from "../control-plane/api-client.ts";
 import { applyClusterObjects } from "../control-plane/cluster-objects.ts";
 import { apiServerUrl, type Component, planComponents, STOP_ORDER } from "../control-plane/components.ts";
-import { writeConfiguration } from "../control-plane/configuration.ts";
-import { advertiseGpus, isReady, type NodeObject, nodePath, showsGpus } from "../control-plane/node.ts";
+import { corefile } from "../control-plane/configuration.ts";
 import { createPki, type Identity, renderKubeconfig } from "../control-plane/pki.ts";
 import { KubernetesError } from "../errors.ts";
-import {
-  adoptImageStore,
-  answersAt,
-  importImage,
-  recordedImages,
-  recordImages,
-} from "../images/image-store.ts";
+import { answersAt } from "../images/image-store.ts";
 import type { ClusterLayout } from "../layout.ts";
 import { enterSystemCgroup } from "../machine/cgroups.ts";
+import { machinesOf } from "../machines.ts";
 import { applyRuleset } from "../network/network.ts";
 import { followPods } from "../network/pod-policy.ts";
 import { renderRuleset } from "../network/ruleset.ts";
@@ -29,6 +23,7 @@ import {
 } from "../settings.ts";
 import { prepareMounts } from "./mounts.ts";
 import { SupervisedProcess } from "./supervised-process.ts";
+import { WorkerMachine } from "./worker-machine.ts";
 
 /** How long one step of a start may take. Slow machines need minutes for all steps together. */
 const STEP_DEADLINE_MS = 120_000;
@@ -39,7 +34,7 @@ const NODE_CHECK_MS = 3000;
 /** Time for components to end by themselves. It is short, because they keep no important data in memory. */
 const STOP_GRACE_MS = 2000;
 
-const NODE_IDENTITIES: Identity[] = ["controller-manager", "scheduler", "kubelet", "dns"];
+const IDENTITIES: Identity[] = ["controller-manager", "scheduler", "dns"];
 
 /** Writes a line into the supervisor's log. */
 export function log(event: string, fields: Record<string, unknown> = {}): void {
@@ -50,6 +45,7 @@ export function log(event: string, fields: Record<string, unknown> = {}): void {
 export class Supervisor {
   readonly #layout: ClusterLayout;
   readonly #settings: ClusterSettings;
+  readonly #machines: readonly WorkerMachine[];
   readonly #processes = new Map<string, SupervisedProcess>();
   readonly #stopping = new AbortController();
   /** When the start last made progress. */
@@ -60,21 +56,27 @@ export class Supervisor {
   constructor(layout: ClusterLayout, settings: ClusterSettings) {
     this.#layout = layout;
     this.#settings = settings;
+    this.#machines = machinesOf(layout, settings).map((planned) => new WorkerMachine(planned, settings));
   }
 
   /** Brings the cluster up; it is ready when this returns. */
   async start(): Promise<void> {
-    const { pkiDir, logDir, etcdDir, podLogsDir } = this.#layout;
+    const { pkiDir, logDir, etcdDir } = this.#layout;
+    const machines = this.#machines;
     this.#publish("starting");
-    for (const folder of [logDir, podLogsDir]) mkdirSync(folder, { recursive: true });
+    mkdirSync(logDir, { recursive: true });
     mkdirSync(etcdDir, { recursive: true, mode: 0o700 });
     enterSystemCgroup(this.#layout.cgroup);
     await Promise.all([
       prepareMounts(this.#layout),
-      this.#adoptImages(),
-      createPki(pkiDir, this.#settings.name, this.#settings.addresses),
+      ...machines.map((machine) => machine.adoptImages()),
+      createPki(
+        pkiDir,
+        machines.map(({ planned }) => planned),
+        this.#settings.addresses,
+      ),
     ]);
-    mkdirSync(this.#layout.containerdTmpDir);
+    for (const machine of machines) machine.prepare();
     this.#writeFiles();
     this.#mark("prepared");
     const components = planComponents(this.#layout, this.#settings);
@@ -82,10 +84,18 @@ export class Supervisor {
     const api = new ApiClient(apiServerUrl(this.#settings), pkiDir);
     await this.#until("api", () => api.call("/livez", { timeoutMs: 1000 }));
     this.#startThose(components, "api");
-    await this.#until("runtime", () => answersAt(this.#layout.containerdSocket));
+    for (const { planned } of machines)
+      await this.#until("runtime", () => answersAt(planned.layout.containerdSocket));
+    const since = Date.now();
     this.#startThose(components, "api-and-runtime");
-    await Promise.all([this.#addMissingImages(), this.#applyObjects(api), this.#untilNodeReady(api)]);
-    this.#following = Promise.all([this.#followPods(api), this.#followNode(api)]);
+    await Promise.all([
+      this.#applyObjects(api),
+      ...machines.map((machine) => machine.addMissingImages()),
+      ...machines.map((machine) =>
+        this.#until("node", () => machine.tend(api, since, this.#stopping.signal)),
+      ),
+    ]);
+    this.#following = Promise.all([this.#followPods(api), this.#followMachines(api)]);
     this.#publish("ready");
   }
 
@@ -95,7 +105,9 @@ export class Supervisor {
     this.#stopping.abort();
     this.#publish("stopping");
     for (const stage of STOP_ORDER) {
-      await Promise.all(stage.map((name) => this.#processes.get(name)?.stop(STOP_GRACE_MS)));
+      const isDue = ({ name }: SupervisedProcess) =>
+        stage.some((program) => program === name.replace(/-\d+$/, ""));
+      await Promise.all([...this.#processes.values()].filter(isDue).map((one) => one.stop(STOP_GRACE_MS)));
     }
     await this.#following;
     this.#publish("stopped");
@@ -112,29 +124,14 @@ export class Supervisor {
 
   #writeFiles(): void {
     const { configDir, kubeconfig, pkiDir } = this.#layout;
-    writeConfiguration(this.#layout, this.#settings);
+    writeFileSync(join(configDir, "Corefile"), corefile(this.#layout, this.#settings));
     const server = apiServerUrl(this.#settings);
     const render = (identity: Identity): string =>
       renderKubeconfig(pkiDir, this.#settings.name, identity, server);
-    for (const identity of NODE_IDENTITIES)
+    const kubelets = this.#machines.map(({ planned }): Identity => `kubelet${planned.suffix}`);
+    for (const identity of [...IDENTITIES, ...kubelets])
       writeWhole(join(configDir, `${identity}.kubeconfig`), render(identity), 0o600);
     writeWhole(kubeconfig, render("admin"), 0o600);
-  }
-
-  async #adoptImages(): Promise<void> {
-    // Keep containerd's root from an earlier run, because it also records that run's containers.
-    if (existsSync(join(this.#layout.containerdDir, "io.containerd.metadata.v1.bolt"))) return;
-    await adoptImageStore(this.#settings.imageStore, this.#layout.containerdDir);
-  }
-
-  /** Imports what the store or an earlier run lacks: a new agent, or another choice of images. */
-  async #addMissingImages(): Promise<void> {
-    const { containerdDir, containerdSocket } = this.#layout;
-    const { binDir, images } = this.#settings;
-    const present = recordedImages(containerdDir);
-    const missing = images.filter(({ reference }) => !present.has(reference));
-    for (const image of missing) await importImage(binDir, containerdSocket, image);
-    if (missing.length > 0) recordImages(containerdDir, images);
   }
 
   #startThose(components: Component[], needs: Component["needs"]): void {
@@ -156,23 +153,6 @@ export class Supervisor {
     await this.#until("account", () => api.call("/api/v1/namespaces/default/serviceaccounts/default"));
   }
 
-  async #untilNodeReady(api: ApiClient): Promise<void> {
-    const since = Date.now();
-    await this.#until("node", async () => {
-      const node = await this.#checkNode(api);
-      return isReady(node, since) && showsGpus(node, this.#settings.gpus);
-    });
-  }
-
-  /** Reads the node, and advertises its GPUs if it lacks them. */
-  async #checkNode(api: ApiClient): Promise<NodeObject> {
-    const { gpus, name } = this.#settings;
-    const node = await api.call<NodeObject>(nodePath(name), { signal: this.#stopping.signal });
-    if (gpus && !showsGpus(node, gpus))
-      await advertiseGpus(api, name, gpus).catch((error) => this.#logError("gpus not advertised", error));
-    return node;
-  }
-
   #followPods(api: ApiClient): Promise<void> {
     return followPods({
       api,
@@ -186,11 +166,11 @@ export class Supervisor {
     });
   }
 
-  /** A kubelet that starts again registers without GPUs. */
-  async #followNode(api: ApiClient): Promise<void> {
+  /** A kubelet that starts again has forgotten its devices. */
+  async #followMachines(api: ApiClient): Promise<void> {
     const { signal } = this.#stopping;
     while (!signal.aborted) {
-      await this.#checkNode(api).catch(() => undefined);
+      for (const machine of this.#machines) await machine.tend(api, 0, signal).catch(() => undefined);
       await delay(NODE_CHECK_MS, undefined, { signal }).catch(() => undefined);
     }
   }

@@ -99,6 +99,7 @@ export function podObject({ namespace, name, script, gpus }: PodOptions): unknow
       hostname: name,
       subdomain: "members",
       hostUsers: false,
+      tolerations: [{ key: "nvidia.com/gpu", operator: "Exists" }],
       serviceAccountName: "run",
       automountServiceAccountToken: false,
       restartPolicy: "Never",

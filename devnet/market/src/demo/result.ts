@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type FetchedRun, type Market, type PayLine, type Run, workersOf } from "@dekuper/client";
 import { DekuperError, METRICS_FILE, type Order, resultTypedData, worth } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import { readJson } from "../../../../cli/src/node/status.ts";
+import { readJson } from "../../../../cli/src/node/own-node.ts";
 import type { LocalProvider, StartedNetwork } from "../state.ts";
 import type { ClusterPod } from "./pod.ts";
 

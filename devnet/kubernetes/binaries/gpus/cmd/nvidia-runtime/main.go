@@ -1,0 +1,77 @@
+// Command nvidia-runtime is the handler of the RuntimeClass `nvidia`. Like NVIDIA's container runtime in CDI mode, it adds the
+// devices that NVIDIA_VISIBLE_DEVICES names to a container, and leaves the rest to runc. CDI_DIR is the folder of their CDI file.
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/opencontainers/runtime-spec/specs-go"
+	"tags.cncf.io/container-device-interface/pkg/cdi"
+)
+
+func main() {
+	fmt.Fprintln(os.Stderr, "nvidia-runtime:", run(os.Args[1:]))
+	os.Exit(1)
+}
+
+// run returns only if it fails.
+func run(words []string) error {
+	if at := slices.Index(words, "--bundle"); slices.Contains(words, "create") && at >= 0 && at+1 < len(words) {
+		if err := addDevices(filepath.Join(words[at+1], "config.json")); err != nil {
+			return err
+		}
+	}
+	runc, err := exec.LookPath("runc")
+	if err != nil {
+		return err
+	}
+	return syscall.Exec(runc, append([]string{runc}, words...), os.Environ())
+}
+
+func addDevices(path string) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	var spec specs.Spec
+	if err := json.Unmarshal(text, &spec); err != nil {
+		return err
+	}
+	devices := devicesOf(spec.Process.Env)
+	if len(devices) == 0 {
+		return nil
+	}
+	known, err := cdi.NewCache(cdi.WithSpecDirs(os.Getenv("CDI_DIR")), cdi.WithAutoRefresh(false))
+	if err != nil {
+		return err
+	}
+	if _, err := known.InjectDevices(&spec, devices...); err != nil {
+		return err
+	}
+	if text, err = json.Marshal(spec); err != nil {
+		return err
+	}
+	return os.WriteFile(path, text, 0o600)
+}
+
+func devicesOf(env []string) (devices []string) {
+	visible := ""
+	for _, entry := range env {
+		if value, found := strings.CutPrefix(entry, "NVIDIA_VISIBLE_DEVICES="); found {
+			visible = value
+		}
+	}
+	for name := range strings.SplitSeq(visible, ",") {
+		if !slices.Contains([]string{"", "void", "none"}, name) {
+			devices = append(devices, "nvidia.com/gpu="+name)
+		}
+	}
+	return devices
+}
