@@ -218,3 +218,26 @@ describe("imageOf", () => {
     throws(() => imageFrom(hello, aNetwork({ local: false })), { code: "IMAGE_INVALID" });
   });
 });
+
+describe("a task that asks for CUDA or RDMA", () => {
+  const withResources = (lines: string) => prepare(`${hello}${lines}`);
+
+  it("needs nodes that know those fields, and keeps the version as it is written", async () => {
+    const { spec } = await withResources("  gpu: 8\n  cuda: 12.10\ninterconnect: rdma\n");
+    deepEqual(
+      [spec.resources.cuda, spec.resources.interconnect, spec.needs],
+      ["12.10", "rdma", ["cuda", "rdma"]],
+    );
+    for (const [written, read] of [
+      ["13", "13.0"],
+      ["12.4.1", "12.4"],
+      ["12.4+", "12.4"],
+    ])
+      equal((await withResources(`  gpu: 1\n  cuda: ${written}\n`)).spec.resources.cuda, read);
+  });
+
+  it("is refused without GPUs, or with a version that is none", async () => {
+    await rejects(withResources("  cuda: 12.4\n"), /resources.gpu.*because the task has `cuda`/);
+    await rejects(async () => withResources("  gpu: 1\n  cuda: cu124\n"), /a version such as 12.4/);
+  });
+});

@@ -5,6 +5,8 @@ export { nodeRegistryAbi } from "./abi/nodeRegistry.ts";
 export { paymentEscrowAbi } from "./abi/paymentEscrow.ts";
 export { taskRegistryAbi } from "./abi/taskRegistry.ts";
 export { toJson } from "./base/canonical-json.ts";
+/** @internal */
+export { type CsvCell, toCsv } from "./base/csv.ts";
 export { type Digest, digestOf } from "./base/digest.ts";
 export { catalogue, type ErrorCode, type ErrorEntry } from "./base/error-catalogue.ts";
 export { DekuperError, type ErrorDetails, isDekuperError } from "./base/errors.ts";
@@ -44,6 +46,7 @@ export {
 } from "./chain/order.ts";
 /** @internal */
 export { ownRpcUrls } from "./chain/own-rpcs.ts";
+export { lowestRateOf, type PricedMachine, workerRateOn } from "./chain/price.ts";
 export type { Quote } from "./chain/quote.ts";
 export {
   isKnownOutcome,
@@ -207,7 +210,14 @@ export {
   wantedLinksSchema,
 } from "./task/remote-inputs.ts";
 /** @internal */
-export { type Misfit, machineSchema, misfitOf, resourcesSchema, roomFor } from "./task/resources.ts";
+export {
+  type Misfit,
+  machineSchema,
+  misfitOf,
+  resourcesSchema,
+  roomFor,
+  runsCuda,
+} from "./task/resources.ts";
 /** @internal */
 export {
   decodeSpec,

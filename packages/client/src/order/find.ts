@@ -8,8 +8,8 @@ import {
   isDekuperError,
   isPassing,
   leaseSeconds,
+  lowestRateOf,
   misfitOf,
-  rateOf,
   refusalWords,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
@@ -131,12 +131,12 @@ async function askForOffers(from: Search, shape: Shape): Promise<Pick<FoundOffer
   const candidates: Candidate[] = [];
   for (const node of chosen.nodes) {
     if (node.offer === undefined || node.isRetired || without.includes(node.address)) continue;
-    const workers = affordable(task, envelope, rateOf(node.offer.rates, resources, 1));
+    const workers = affordable(task, envelope, lowestRateOf(node.offer, resources, 1));
     const candidate = {
       ...node,
       provider: node.offer.name,
       workers,
-      announcedRate: rateOf(node.offer.rates, resources, workers),
+      announcedRate: lowestRateOf(node.offer, resources, workers),
     };
     const misfit =
       misfitOf(resources, fewest, node.offer) ?? closedTo(destinationsOf(task.spec), node.offer.network);

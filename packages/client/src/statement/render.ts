@@ -1,10 +1,9 @@
-import { formatAmount, formatSeconds } from "@dekuper/protocol";
+import { type CsvCell, formatAmount, formatSeconds, toCsv } from "@dekuper/protocol";
 import { type Address, formatUnits } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
 import type { PayLine, Statement, StatementLine } from "./statement.ts";
 
 type Token = Pick<TokenInfo, "symbol" | "decimals">;
-type Cell = string | number | bigint | undefined;
 
 interface Wording {
   /** Writes the amounts. Default: exactly. */
@@ -32,11 +31,11 @@ const decimal = (amount: bigint, { decimals }: Token) => formatUnits(amount, dec
 
 /** A column that only payments have. */
 const ofPay =
-  (cell: (line: PayLine, token: Token) => Cell) =>
-  (line: StatementLine, token: Token): Cell =>
+  (cell: (line: PayLine, token: Token) => CsvCell) =>
+  (line: StatementLine, token: Token): CsvCell =>
     "taskId" in line ? cell(line, token) : undefined;
 
-const columns: Readonly<Record<string, (line: StatementLine, token: Token) => Cell>> = {
+const columns: Readonly<Record<string, (line: StatementLine, token: Token) => CsvCell>> = {
   time: ({ time }) => date(time),
   kind: ({ kind }) => kind,
   change: ({ change }, token) => decimal(change, token),
@@ -61,16 +60,5 @@ const columns: Readonly<Record<string, (line: StatementLine, token: Token) => Ce
 /** Returns the lines as CSV (RFC 4180). Amounts are decimal numbers of tokens. Missing values are empty. */
 export function statementCsv({ lines }: Statement, token: Token): string {
   const rows = lines.map((line) => Object.values(columns).map((cell) => cell(line, token)));
-  return [Object.keys(columns), ...rows].map((row) => `${row.map(csvCell).join(",")}\r\n`).join("");
-}
-
-/**
- * Encodes one cell. If a spreadsheet would read the text as a formula, it adds an apostrophe (OWASP, CSV
- * injection), because anybody can choose a token's symbol. Leaves numbers unchanged.
- */
-function csvCell(value: Cell): string {
-  const text = String(value ?? "");
-  const isNumber = /^-?\d+(\.\d+)?$/.test(text);
-  const safe = !isNumber && /^\s*[=+\-@\t\r\n|]/.test(text) ? `'${text}` : text;
-  return /[",\r\n]|^\s|\s$/.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe;
+  return toCsv([Object.keys(columns), ...rows]);
 }

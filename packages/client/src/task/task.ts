@@ -136,6 +136,7 @@ export async function prepareTask(from: {
   if (command === undefined) throw invalid("command", "nothing", "a command such as python3 /input/train.py");
   const setup = file.setup === undefined ? undefined : [file.setup].flat().join("\n");
   const storageMiB = orDefault(file.resources.storage, parseMiB, DEFAULT_STORAGE_MIB);
+  const { needs, ...hardware } = hardwareOf(file.resources, gpu.count);
   const spec = checked({
     version: 1,
     salt,
@@ -153,7 +154,9 @@ export async function prepareTask(from: {
       storageMiB,
       shmMiB: orDefault(file.resources.shm, parseMiB, 0),
       isolation: file.resources.isolation ?? "container",
+      ...hardware,
     },
+    ...(needs.length > 0 && { needs }),
     ...spreadOf(file),
     duration: parseSeconds(file.resources.duration),
     grace: orDefault(file.grace, parseSeconds, DEFAULT_GRACE_SECONDS),
@@ -350,4 +353,20 @@ function orDefault<Value, Read, Fallback>(
   fallback: Fallback,
 ): Read | Fallback {
   return value === undefined ? fallback : read(value);
+}
+
+/** What a task asks of its GPUs' machines, and the features with which nodes honour that. */
+function hardwareOf({ cuda, interconnect }: TaskFile["resources"], gpus: number) {
+  if (gpus === 0 && (cuda ?? interconnect) !== undefined)
+    throw invalid(
+      "resources.gpu",
+      "none",
+      `GPUs, because the task has \`${cuda ? "cuda" : "interconnect"}\``,
+    );
+  const [major, minor = 0] = cuda?.replace("+", "").split(".").map(Number) ?? [];
+  return {
+    ...(cuda !== undefined && { cuda: `${major}.${minor}` }),
+    ...(interconnect !== undefined && { interconnect }),
+    needs: [...(cuda === undefined ? [] : ["cuda"]), ...(interconnect === undefined ? [] : [interconnect])],
+  };
 }

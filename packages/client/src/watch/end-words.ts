@@ -27,6 +27,7 @@ const actors: Readonly<Record<string, string>> = {
 /** Why a run was stopped, by `EndReason.reason`. Empty if there is nothing to add to who stopped it. */
 const causes: Readonly<Record<string, string>> = {
   requested: "",
+  drained: "its machines are drained for maintenance",
   replaced: "a new run replaced it",
   idle: "its log was silent for longer than `idle` allows",
   "never-started": "the command did not start in time",
@@ -48,6 +49,13 @@ export function stopWords(ended: EndReason | undefined): string {
   const actor = ended.by === undefined ? "" : ` ${entryOf(actors, ended.by) ?? `by ${ended.by}`}`;
   const cause = entryOf(causes, ended.reason) ?? refusalWords(ended);
   return `The run was stopped${actor}${cause && `: ${cause}`}.`;
+}
+
+/** Tells a consumer when the provider will end the run, at a Unix time, or that it no longer will. */
+export function drainWords(at: number | undefined): string {
+  if (at === undefined) return "The provider has called off its maintenance. The run goes on.";
+  const time = new Date(at * 1000).toISOString().slice(0, 16).replace("T", " ");
+  return `The provider drains its machines at ${time} UTC. If the run has not ended by then, it saves its work and stops.`;
 }
 
 /** Describes how a run ended. */

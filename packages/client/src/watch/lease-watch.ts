@@ -10,7 +10,7 @@ import { pause } from "../peer/retries.ts";
 import type { HiredLease, LeaseAt } from "../runs/run.ts";
 import { isAnswer } from "./answers.ts";
 import type { Copies } from "./copies.ts";
-import { endWords, isProvidersFault } from "./end-words.ts";
+import { drainWords, endWords, isProvidersFault } from "./end-words.ts";
 import { type LogEvent, Logs } from "./logs.ts";
 import { restartWords } from "./restart-words.ts";
 import { hasBegun, standstillOf } from "./standstill.ts";
@@ -169,6 +169,8 @@ export class LeaseWatch {
       this.denied = undefined;
       if (this.status !== undefined && status.attempt > Math.max(1, this.status.attempt))
         await notify("restarted", restartWords(lease, this.status, status));
+      if (status.drainAt !== this.status?.drainAt && status.phase !== "over")
+        await notify("draining", drainWords(status.drainAt));
       await this.preserve(status);
       const isSame = JSON.stringify(status) === JSON.stringify(this.status);
       this.status = status;

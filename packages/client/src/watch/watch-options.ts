@@ -32,6 +32,7 @@ export type RunEvent =
 /** With the last three reasons, the client stops the provider's part of the run. */
 export type Notice =
   | "money-short"
+  | "draining"
   | "not-copied"
   | "restarted"
   | "unreachable"

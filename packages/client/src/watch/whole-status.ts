@@ -28,7 +28,7 @@ export function wholeStatus(
     return runPhases.indexOf(phase === "unknown" ? "running" : phase);
   });
   const phase = isEnded ? "over" : (runPhases[Math.min(...phases)] ?? "waiting");
-  const of = (field: "startedAt" | "lastLogAt" | "fundedUntil") =>
+  const of = (field: "startedAt" | "lastLogAt" | "fundedUntil" | "drainAt") =>
     known.flatMap((status) => status[field] ?? []);
   const traffic = known.flatMap((status) => status.traffic ?? []);
   const results = known.flatMap((status) => status.result ?? []);
@@ -42,6 +42,7 @@ export function wholeStatus(
     ...(of("startedAt").length > 0 && { startedAt: Math.max(...of("startedAt")) }),
     ...(of("lastLogAt").length > 0 && { lastLogAt: Math.max(...of("lastLogAt")) }),
     ...(of("fundedUntil").length > 0 && { fundedUntil: Math.min(...of("fundedUntil")) }),
+    ...(of("drainAt").length > 0 && { drainAt: Math.min(...of("drainAt")) }),
     ...(traffic.length > 0 && {
       traffic: {
         sent: traffic.reduce((sum, { sent }) => sum + sent, 0),

@@ -25,8 +25,8 @@ export const nodeOfferSchema = z.object({
   region: printable(40).optional(),
   isolation: z.enum(isolationClasses),
   /** The kinds of machines, the largest first, with the resources that tasks can use. */
-  machines: z.array(machineSchema).max(8),
-  /** Token base units per hour. */
+  machines: z.array(machineSchema.extend({ gpuHour: uint(96).optional() })).max(8),
+  /** Token base units per hour. `gpuHour` is that of the cheapest model: see `workerRateOn`. */
   rates: ratesSchema,
   /** Hosts on the Internet that tasks may connect to, and the provider's own sets of hosts. If missing, all hosts. */
   network: z.array(destinationSchema).optional(),
@@ -36,12 +36,12 @@ export const nodeOfferSchema = z.object({
 export type NodeOffer = z.output<typeof nodeOfferSchema>;
 
 /** Encodes an offer for NodeRegistry. Throws `CONFIG_INVALID` if it is too long. */
-export function encodeNodeOffer(offer: NodeOffer): Hex {
+export function encodeNodeOffer(offer: NodeOffer, maxBytes = MAX_OFFER_BYTES): Hex {
   const bytes = canonicalJson(z.encode(nodeOfferSchema, offer));
-  if (bytes.length > MAX_OFFER_BYTES) {
+  if (bytes.length > maxBytes) {
     throw new DekuperError(
       "CONFIG_INVALID",
-      `The node's offer has ${bytes.length} bytes, at most ${MAX_OFFER_BYTES} fit on chain.`,
+      `The node's offer has ${bytes.length} bytes, at most ${maxBytes} fit on chain.`,
       { hint: "Shorten the provider's name, or announce fewer addresses." },
     );
   }

@@ -167,6 +167,20 @@ export const taskFileSchema = z
             .enum(isolationClasses)
             .optional()
             .describe("Minimum isolation from the provider's machine. Default: container."),
+          cuda: z
+            .string("expected a version such as 12.4")
+            .regex(/^\d{1,3}(\.\d{1,3}){0,2}\+?$/, "expected a version such as 12.4")
+            .optional()
+            .meta({ examples: ["12.4"] })
+            .describe(
+              "The CUDA version of the image: the machine's driver must run at least this one. Default: any.",
+            ),
+          interconnect: z
+            .enum(["rdma"])
+            .optional()
+            .describe(
+              "With rdma, the workers of a provider share an InfiniBand or RoCE fabric. Each must take all GPUs of a machine. Default: TCP.",
+            ),
           duration: time(MAX_RUN_SECONDS, "6h").describe("Time limit of the command."),
         },
         "expected fields such as { gpu: H100, duration: 6h }",

@@ -6,6 +6,14 @@ import { isGpuWanted } from "./gpu.ts";
 export const isolationClasses = ["container", "user-namespace", "sandbox", "tee"] as const;
 export type Isolation = (typeof isolationClasses)[number];
 
+/** A version of CUDA, such as `12.4`. */
+const cudaVersion = z.string().regex(/^\d{1,3}\.\d{1,3}$/);
+
+/** Tells whether a driver for CUDA `newest` runs programs that need CUDA `needed`. */
+export function runsCuda(newest: string | undefined, needed: string | undefined): boolean {
+  return needed === undefined || (newest ?? "").localeCompare(needed, "en", { numeric: true }) >= 0;
+}
+
 /** What one worker of a task needs. */
 export const resourcesSchema = keepingUnknown({
   gpus: count(1024),
@@ -18,6 +26,10 @@ export const resourcesSchema = keepingUnknown({
   shmMiB: count(64 * 1024 * 1024),
   /** Minimum isolation. */
   isolation: z.enum(isolationClasses),
+  /** The machine's driver must run at least this CUDA. */
+  cuda: cudaVersion.optional(),
+  /** `rdma`: each worker takes a whole machine, and all of one provider share an InfiniBand or RoCE fabric. */
+  interconnect: z.string().max(40).optional(),
 }).refine(({ shmMiB, memoryMiB }) => shmMiB <= memoryMiB, {
   path: ["shmMiB"],
   message: "expected at most the memory, which it counts as",
@@ -31,6 +43,10 @@ export const machineSchema = z.object({
   gpuModel: z.string().max(63),
   /** Memory of each GPU. */
   gpuMemoryMiB: count(2 ** 30).optional(),
+  /** The newest CUDA that its driver runs. */
+  cuda: cudaVersion.optional(),
+  /** `rdma` if workers that take all its GPUs can have InfiniBand or RoCE. */
+  interconnect: z.string().max(40).optional(),
   vCpus: count(4096),
   memoryMiB: count(64 * 1024 * 1024),
   storageMiB: count(1024 * 1024 * 1024),
@@ -44,6 +60,9 @@ export interface Misfit {
   readonly reason:
     | "isolation"
     | "gpu-model"
+    | "cuda"
+    | "interconnect"
+    | "whole-machine"
     | "gpus"
     | "vcpus"
     | "memory"
@@ -86,6 +105,12 @@ function machineMisfits(need: Resources, machine: Machine): Misfit[] {
   const misfits: Misfit[] = [];
   if (need.gpus > 0 && !isGpuWanted(need.gpuModel, machine))
     misfits.push({ reason: "gpu-model", needs: need.gpuModel || "whole", has: gpuWords(machine) });
+  if (need.cuda !== undefined && !runsCuda(machine.cuda, need.cuda))
+    misfits.push({ reason: "cuda", needs: need.cuda, has: machine.cuda ?? "no version" });
+  if (need.interconnect !== undefined && need.interconnect !== machine.interconnect)
+    misfits.push({ reason: "interconnect", needs: need.interconnect, has: machine.interconnect ?? "none" });
+  else if (need.interconnect !== undefined && need.gpus < machine.gpus)
+    misfits.push({ reason: "whole-machine", needs: `${need.gpus}`, has: `${machine.gpus}` });
   const amounts = [
     ["gpus", need.gpus, machine.gpus, ""],
     ["vcpus", need.vCpus, machine.vCpus, ""],

@@ -87,6 +87,8 @@ const runStatus = z.object({
   fundedUntil: unixSeconds.optional(),
   /** Time by which the node has moved the command's time limit, in seconds. Missing without an extension. */
   extendedSeconds: unixSeconds.optional(),
+  /** Unix time at which the provider will end the commands, because it drains its machines. */
+  drainAt: unixSeconds.optional(),
   /** The newest checkpoint that the node has taken. */
   checkpoint: bundle.optional(),
   /** The checkpoint before `checkpoint`. */

@@ -16,6 +16,9 @@ export const featureWords = {
   "previous-checkpoint": "keeping the checkpoint before the last",
   /** The channel `extend` and `status.extendedSeconds`. */
   extend: "extending a run",
+  /** `resources.cuda` and `resources.interconnect`. */
+  cuda: "choosing machines by their CUDA version",
+  rdma: "RDMA between workers",
 } as const;
 export type Feature = keyof typeof featureWords;
 

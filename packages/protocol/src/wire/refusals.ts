@@ -9,6 +9,9 @@ const words: Readonly<Record<string, string>> = {
   isolation: "needs {needs} isolation, the node has {has}",
   "gpu-model": "needs {needs} GPUs, the node has {has}",
   gpus: "needs {needs} GPUs, its largest machine has {has}",
+  cuda: "needs CUDA {needs}, the node names {has}",
+  interconnect: "needs the interconnect {needs}, the node has {has}",
+  "whole-machine": "needs {needs} GPUs with RDMA, which the node sells only with all {has} of a machine",
   vcpus: "needs {needs} vCPUs, its largest machine has {has}",
   memory: "needs {needs} of memory, its largest machine has {has}",
   storage: "needs {needs} of storage, its largest machine has {has}",
@@ -33,6 +36,7 @@ const words: Readonly<Record<string, string>> = {
   "busy-measuring": "the node has too many connections to measure",
   "no-direct-way": "the node cannot connect to {needs}: {has}",
   // An extension
+  "not-for-sale": "the run's machines are no longer for sale",
   "not-ready": "the run's pods are not ready yet",
   "not-running": "the run has ended, or is about to",
   "price-risen": "its price has risen since the order",
@@ -41,7 +45,12 @@ const words: Readonly<Record<string, string>> = {
   "another-daemon": "the node signs nothing: another daemon uses its key",
   "chain-unreadable": "the node cannot read the chain",
   "cluster-unreachable": "the node cannot reach its cluster",
+  "cluster-unauthorized": "the node's cluster does not accept its token",
   "disk-full": "the node's disk is full",
+  draining: "the node is drained for maintenance",
+  "not-registered": "the node is not registered yet",
+  "test-failed": "the node's cluster has failed its test",
+  untested: "the node is testing its cluster",
   "gas-too-dear": "gas costs more than the node's owner allows",
   "no-gas": "the node has too little coin for gas",
   retired: "the node's owner has retired it",
@@ -66,6 +75,7 @@ const words: Readonly<Record<string, string>> = {
 const passing: ReadonlySet<string> = new Set([
   ...["busy", "disk-full", "image-unchecked", "another-daemon", "chain-unreadable", "cluster-unreachable"],
   ...["busy-measuring", "no-links", "no-gas", "gas-too-dear"],
+  ...["cluster-unauthorized", "draining", "not-registered", "untested"],
 ]);
 
 /** Tells whether the node may accept the same order later. */
