@@ -28,3 +28,33 @@ export function checksummed(text: Address, what: string): Address {
     hint: "Copy the address again.",
   });
 }
+
+/** The flags `--from` and `--to`: a first and a last day. */
+export interface Days {
+  readonly from?: string | undefined;
+  readonly to?: string | undefined;
+}
+
+const DAY = 86_400;
+
+/** Returns the Unix times at which these days begin and end. */
+export function readDays({ from, to }: Days): { from: number | undefined; until: number | undefined } {
+  return {
+    from: from === undefined ? undefined : readDay(from, "--from"),
+    until: to === undefined ? undefined : readDay(to, "--to") + DAY,
+  };
+}
+
+/** The Unix time at which a day begins (UTC). */
+function readDay(text: string, flag: string): number {
+  const ms = /^\d{4}-\d{2}-\d{2}$/.test(text) ? Date.parse(`${text}T00:00:00Z`) : Number.NaN;
+  // `Date` reads a day that the month lacks, such as 31 June, as one of the next month.
+  if (!Number.isNaN(ms) && new Date(ms).toISOString().startsWith(text)) return ms / 1000;
+  throw new DekuperError(
+    "USAGE",
+    `${flag}: got ${JSON.stringify(text)}, expected a day such as 2026-01-31.`,
+    {
+      details: { got: text },
+    },
+  );
+}

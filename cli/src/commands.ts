@@ -1,4 +1,5 @@
 import { fromLocalMarket } from "./local-market.ts";
+import { USUAL_CONFIG } from "./node/own-node.ts";
 import { type Entry, REPEATED } from "./run.ts";
 
 /** Options for a script instead of a task file. */
@@ -10,6 +11,12 @@ const providers = [
 ] as const;
 const resume = ["--resume", "go on from what this project's last run of this name has saved"] as const;
 const to = ["--to <folder>", "where the result goes (default: ./NAME-ID)"] as const;
+
+const days = [
+  ["--from <day>", "first day, such as 2026-01-31 (UTC)"],
+  ["--to <day>", "last day"],
+] as const;
+const csv = ["--csv", "print CSV for a spreadsheet"] as const;
 
 /** The consumer's commands. RUN is a name, or the first digits of an id. */
 export const consumerCommands: readonly Entry[] = [
@@ -130,11 +137,7 @@ export const accountCommands: readonly Entry[] = [
   {
     usage: "statement [address]",
     about: "list all payments: who got them, for how many seconds, at which rate",
-    options: [
-      ["--from <day>", "first day, such as 2026-01-31 (UTC)"],
-      ["--to <day>", "last day"],
-      ["--csv", "print CSV for a spreadsheet"],
-    ],
+    options: [...days, csv],
     load: async () => (await import("./account/statement.ts")).statement,
   },
   {
@@ -150,7 +153,7 @@ export const accountCommands: readonly Entry[] = [
   },
 ];
 
-const config = ["--config <file>", "the node's configuration", "dekuper-node/node.yaml"] as const;
+const config = ["--config <file>", "the node's configuration", USUAL_CONFIG] as const;
 
 export const nodeCommands: readonly Entry[] = [
   {
@@ -158,7 +161,10 @@ export const nodeCommands: readonly Entry[] = [
     about: "make the node's key and its configuration",
     options: [
       ["--dir <folder>", "where they go", "dekuper-node"],
-      ["--kubeconfig <file>", "kubeconfig of the cluster (default: that of the pod in which this runs)"],
+      [
+        "--kubeconfig <file>",
+        "kubeconfig of the cluster (default: that of the pod in which this runs, or KUBECONFIG)",
+      ],
       ["--agent-image <reference>", "image of the pod agent, by digest; the cluster must be able to pull it"],
       ["--name <text>", "your name as a provider"],
       ["--region <text>", "such as 'Berlin, DE'"],
@@ -173,7 +179,7 @@ export const nodeCommands: readonly Entry[] = [
   {
     usage: "start",
     about: "register the node and rent it out until it is stopped",
-    options: [config],
+    options: [config, ["--create-key", "make the node's key and its password if it has never run"]],
     load: async () => (await import("./node/start.ts")).start,
   },
   {
@@ -182,19 +188,53 @@ export const nodeCommands: readonly Entry[] = [
     options: [
       config,
       ["--gpu-rate <amount>", "price of a GPU for an hour"],
+      ["--model <gpu>", "with --gpu-rate: only for this model, such as H100"],
       ["--cpu-rate <amount>", "price of a vCPU for an hour"],
     ],
     load: async () => (await import("./node/price.ts")).price,
   },
   {
     usage: "status [node]",
-    about: "show the offer and earnings of a node (default: your own; `all` lists the market)",
+    about: "show the offer, runs and earnings of a node (default: your own; `all` lists the market)",
     options: [config],
     load: async () => (await import("./node/status.ts")).status,
   },
   {
+    usage: "earnings",
+    about: "show what your node has earned, by day, model or consumer",
+    options: [
+      config,
+      ["--by <group>", "day, model or consumer (default: day; in CSV, all three)"],
+      ...days,
+      csv,
+    ],
+    load: async () => (await import("./node/earnings.ts")).earnings,
+  },
+  {
+    usage: "why",
+    about: "show which requests your node took, and why not the others (default: of the last week)",
+    options: [config, ...days],
+    load: async () => (await import("./node/why.ts")).why,
+  },
+  {
+    usage: "drain",
+    about: "take no more orders, for example before maintenance",
+    options: [
+      config,
+      ["--by <time>", "let the runs save and end then: now, 2h, or 2026-01-31T18:00Z (default: never)"],
+    ],
+    more: "A drain outlasts restarts, until `dekuper node resume`. Saving can take some minutes after the deadline.",
+    load: async () => (await import("./node/drain.ts")).drain,
+  },
+  {
+    usage: "resume",
+    about: "take orders again after a drain",
+    options: [config],
+    load: async () => (await import("./node/drain.ts")).resume,
+  },
+  {
     usage: "doctor",
-    about: "check whether the cluster can run tasks safely",
+    about: "check whether the cluster can run tasks safely, and the node's ports, RPC and gas",
     options: [
       config,
       ["--kubeconfig <file>", "kubeconfig of a cluster that has no configuration yet"],

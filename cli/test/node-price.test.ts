@@ -27,7 +27,7 @@ describe("dekuper node price", () => {
     const { code, stdout, stderr } = await price("--gpu-rate", "2.50", "--yes");
     assert.equal(code, 0, stderr);
     assert.match(stdout, /^The node asks 2\.5 a GPU hour and 0\.05 a vCPU hour\.$/m);
-    assert.match(stdout, /^next: dekuper node start --config /m);
+    assert.match(stdout, /^next: dekuper node status --config /m);
     assert.deepEqual(loadConfig(config, {}).rates, { gpuHour: 2_500_000n, vCpuHour: 50_000n });
     const comments = (text: string) => text.split("\n").filter((line) => line.startsWith("# "));
     assert.deepEqual(comments(await readFile(config, "utf8")), comments(before));
@@ -38,6 +38,14 @@ describe("dekuper node price", () => {
     assert.deepEqual([isChanged, rates], [false, { gpuHour: "2.5", vCpuHour: "0.05" }]);
     const { error } = (await price("--cpu-rate", "cheap", "--json")).json<{ error: { message: string } }>();
     assert.equal(error.message, '--cpu-rate: got "cheap", expected a price such as 2.00.');
+  });
+
+  it("gives a model a price of its own, which other changes keep", async () => {
+    await price("--model", "a100-80gb", "--gpu-rate", "1.40", "--yes");
+    const { stdout } = await price("--cpu-rate", "0.02", "--yes");
+    assert.match(stdout, /asks 1\.4 an hour for a100 80GB\+, 2\.5 for other GPUs and 0\.02 a vCPU hour/);
+    assert.deepEqual(loadConfig(config, {}).rates.gpus, { "a100 80GB+": 1_400_000n });
+    assert.match((await price("--model", "H100")).stderr, /needs a model and a price/);
   });
 
   it("asks before it changes the price, so without a terminal --yes is needed", async () => {

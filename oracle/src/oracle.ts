@@ -1,6 +1,7 @@
 import { pino } from "pino";
 import { systemClock } from "./chain/clock.ts";
 import type { ClusterDriver } from "./cluster/driver.ts";
+import { FollowedConfig } from "./config/follow.ts";
 import { networkOf } from "./config/load.ts";
 import type { OracleConfig } from "./config/schema.ts";
 import { connectChain } from "./parts/chain.ts";
@@ -12,13 +13,17 @@ import type { Base } from "./parts/parts.ts";
 import { keepPresent, openPeer } from "./parts/presence.ts";
 import { serve } from "./parts/service.ts";
 import { openState } from "./parts/state.ts";
+import { Ledger } from "./sales/ledger.ts";
 import { Health } from "./service/health.ts";
 import { Lifetime } from "./service/lifetime.ts";
 import { errorFields, type OracleLog } from "./service/log.ts";
 import { createMetrics } from "./service/metrics.ts";
+import { watchHealth } from "./service/watch-health.ts";
 
 export interface OracleOptions {
   readonly config: OracleConfig;
+  /** Reads the configuration again, so that prices and what is for sale change without a restart. */
+  readonly reload?: () => OracleConfig;
   /** Driver of the cluster. Default: Kubernetes. */
   readonly driver?: ClusterDriver;
   readonly log?: OracleLog;
@@ -62,8 +67,12 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
     signal?.throwIfAborted();
     const state = await openState(config, network.deployment, life, onStep);
     const node = state.account.address;
+    const followed = new FollowedConfig(config, log);
+    const onError = (error: unknown) => log.warn({ error: errorFields(error) }, "sale-not-recorded");
     const base: Base = {
       config,
+      settings: () => followed.current,
+      ledger: new Ledger({ db: state.sales, journal: state.leases, now: clock.now, onError }),
       network,
       node,
       state,
@@ -79,15 +88,20 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
       },
       onStep,
     };
+    const { reload } = options;
+    const reloading = reload && setInterval(() => followed.refresh(reload), config.pollInterval);
+    life.onStop(() => clearInterval(reloading));
     const chain = await connectChain(base);
     const cluster = await connectCluster(base, options.driver);
     const links = await openLinks(base, chain, cluster);
     const market = openMarket(base, chain, cluster, links);
     const runs = runLeases(base, chain, cluster, market, links);
+    const watched = { ...base, stateDir: config.stateDir, blobs: state.blobs, pollMs: config.pollInterval };
+    life.run(watchHealth(watched, life.signal));
     const peer = await openPeer(base, chain, cluster, market, runs, links);
     const url = await serve(base, chain, cluster, market, peer);
     life.signal.throwIfAborted();
-    await keepPresent(base, chain, market, peer, links);
+    await keepPresent(base, chain, cluster, market, peer, links);
     life.signal.throwIfAborted();
     const { peerId, multiaddrs } = peer;
     log.info({ node, peerId, multiaddrs, url }, "oracle-started");

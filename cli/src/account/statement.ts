@@ -1,27 +1,20 @@
-import { lineWords, type Period, type Statement, statementCsv, type TokenInfo } from "@dekuper/client";
+import { lineWords, type Statement, statementCsv, type TokenInfo } from "@dekuper/client";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { readAddress } from "../arguments.ts";
+import { type Days, readAddress, readDays } from "../arguments.ts";
 import { formatAmount, formatTime, shortId } from "../output/format.ts";
 import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 import { providerNames } from "./provider-names.ts";
 
-interface Options {
-  readonly from?: string;
-  readonly to?: string;
+interface Options extends Days {
   readonly csv?: boolean;
 }
 
-const DAY = 86_400;
-
 /** `dekuper account statement [ADDRESS]` */
-export const statement: Handler<Options> = async (context, [text = ""], { from, to, csv = false }) => {
-  const period: Period = {
-    from: from === undefined ? undefined : readDay(from, "--from"),
-    until: to === undefined ? undefined : readDay(to, "--to") + DAY,
-  };
+export const statement: Handler<Options> = async (context, [text = ""], { csv = false, ...days }) => {
+  const period = readDays(days);
   const own = text === "" ? await context.session() : undefined;
   const market = own?.market ?? (await context.readMarket());
   const address = own?.key.account.address ?? readAddress(text, "address");
@@ -71,20 +64,6 @@ function print(
     ["balance", out.bold(amount(closing))],
   ]);
   out.next("dekuper account statement --csv");
-}
-
-/** The Unix time at which a day begins (UTC). */
-function readDay(text: string, flag: string): number {
-  const ms = /^\d{4}-\d{2}-\d{2}$/.test(text) ? Date.parse(`${text}T00:00:00Z`) : Number.NaN;
-  // `Date` reads a day that the month lacks, such as 31 June, as one of the next month.
-  if (!Number.isNaN(ms) && new Date(ms).toISOString().startsWith(text)) return ms / 1000;
-  throw new DekuperError(
-    "USAGE",
-    `${flag}: got ${JSON.stringify(text)}, expected a day such as 2026-01-31.`,
-    {
-      details: { got: text },
-    },
-  );
 }
 
 function withHint(cause: unknown): never {

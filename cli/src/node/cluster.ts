@@ -1,3 +1,4 @@
+import { delimiter } from "node:path";
 import type { ClusterCapacity } from "@dekuper/node";
 import { DekuperError } from "@dekuper/protocol";
 import { zeroAddress } from "viem";
@@ -7,6 +8,11 @@ import type { CommandContext } from "../context.ts";
 export interface NamedCluster {
   readonly kubeconfig?: string | undefined;
   readonly agentImage: string;
+}
+
+/** Returns the named kubeconfig. Outside a pod, the default is the first file in `KUBECONFIG`. */
+export function kubeconfigOf({ env }: CommandContext, named: string | undefined): string | undefined {
+  return named ?? (env.KUBERNETES_SERVICE_HOST ? undefined : env.KUBECONFIG?.split(delimiter).find(Boolean));
 }
 
 /** Returns the pod agent's image: the named one, or that of the network. */

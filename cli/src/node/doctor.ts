@@ -1,12 +1,13 @@
+import { existsSync } from "node:fs";
 import type { DoctorReport } from "@dekuper/node";
-import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
 import { exitCodes } from "../output/errors.ts";
 import { plural } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
-import { agentImageOf, type NamedCluster } from "./cluster.ts";
+import { agentImageOf, kubeconfigOf } from "./cluster.ts";
+import { USUAL_CONFIG } from "./own-node.ts";
 
 interface Options {
   readonly config: string;
@@ -16,11 +17,17 @@ interface Options {
 
 /** `dekuper node doctor`: of the configuration's cluster, or of one that is named. */
 export const doctor: Handler<Options> = async (context, _, options) => {
-  const { runDoctor } = await import("@dekuper/node");
-  const { kubeconfig, agentImage } = await clusterOf(context, options);
-  const named = kubeconfig === undefined ? {} : { kubeconfig };
+  const { checkNode, loadConfig, networkOf, runDoctor, USUAL_TARGETS } = await import("@dekuper/node");
+  const isNew = options.config === USUAL_CONFIG && !existsSync(options.config);
+  const kubeconfig = isNew ? kubeconfigOf(context, options.kubeconfig) : options.kubeconfig;
+  const config = kubeconfig === undefined ? loadConfig(options.config, context.env) : undefined;
+  const cluster = config ?? { kubeconfig, agentImage: await agentImageOf(context, options.agentImage) };
+  const network = config ? networkOf(config) : (await context.findNetwork().catch(() => undefined))?.network;
+  const usual = network?.local === true ? { metadata: [], outside: [] } : USUAL_TARGETS;
+  const { metadata = usual.metadata, outside = usual.outside } = config?.doctor ?? {};
   context.progress.step("probing the cluster");
-  const report = await runDoctor({ agentImage, ...named, signal: context.signal });
+  const found = await runDoctor({ ...cluster, targets: { metadata, outside }, signal: context.signal });
+  const report = { ...found, checks: [...found.checks, ...(config ? await checkNode(config) : [])] };
   const isHealthy = report.checks.every(({ ok }) => ok);
   return {
     json: { ok: isHealthy, ...report },
@@ -29,22 +36,13 @@ export const doctor: Handler<Options> = async (context, _, options) => {
       printReport(out, report);
       if (isHealthy)
         out.next(
-          options.kubeconfig ? "dekuper node init" : `dekuper node start --config ${quoted(options.config)}`,
+          config === undefined
+            ? `dekuper node init --kubeconfig ${quoted(kubeconfig ?? "")}`
+            : `dekuper node start --config ${quoted(options.config)}`,
         );
     },
   };
 };
-
-async function clusterOf(
-  context: CommandContext,
-  { config, kubeconfig, agentImage }: Options,
-): Promise<NamedCluster> {
-  if (kubeconfig === undefined) {
-    const { loadConfig } = await import("@dekuper/node");
-    return loadConfig(config, context.env);
-  }
-  return { kubeconfig, agentImage: await agentImageOf(context, agentImage) };
-}
 
 /** One line for each check, what to do where one failed, and the isolation that was proved. */
 export function printReport(out: Terminal, { checks, isolation }: DoctorReport): void {

@@ -1,9 +1,6 @@
-import { randomBytes } from "node:crypto";
 import { join, relative, resolve } from "node:path";
 import type { ClusterCapacity } from "@dekuper/node";
 import { DekuperError } from "@dekuper/protocol";
-import { encryptKeystore, Secret, writeKeystore } from "@dekuper/protocol/node";
-import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
 import { readAddress } from "../arguments.ts";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
@@ -12,7 +9,8 @@ import { askText } from "../output/prompt.ts";
 import { printFields } from "../output/table.ts";
 import type { Handler } from "../run.ts";
 import { refuseToOverwrite, writeWhole } from "../write-whole.ts";
-import { agentImageOf, measureCluster } from "./cluster.ts";
+import { agentImageOf, kubeconfigOf, measureCluster } from "./cluster.ts";
+import { createKey } from "./key.ts";
 import { ratesWords, readRate, writtenRates } from "./rates.ts";
 
 interface Options {
@@ -39,14 +37,12 @@ export const init: Handler<Options> = async (context, _, options) => {
   for (const file of Object.values(files)) refuseToOverwrite(file, "Give another folder with --dir.");
   const { network } = await context.findNetwork();
   const agentImage = await agentImageOf(context, options.agentImage);
-  const capacity = await measureCluster(context, { kubeconfig: options.kubeconfig, agentImage });
+  const kubeconfig = kubeconfigOf(context, options.kubeconfig);
+  const capacity = await measureCluster(context, { kubeconfig, agentImage });
   const answers = await complete(context, options, capacity);
 
-  const key = generatePrivateKey();
-  const password = randomBytes(32).toString("base64url");
   context.progress.step("encrypting the node's key");
-  writeWhole(files.password, `${password}\n`);
-  await writeKeystore(files.keystore, await encryptKeystore(new Secret(key), new Secret(password)));
+  const node = await createKey(files);
   const text = configText({
     ...answers,
     rates: writtenRates(answers.rates),
@@ -56,10 +52,9 @@ export const init: Handler<Options> = async (context, _, options) => {
     keystore: relative(dir, files.keystore),
     passwordFile: relative(dir, files.password),
     agentImage,
-    ...(options.kubeconfig !== undefined && { kubeconfig: resolve(options.kubeconfig) }),
+    ...(kubeconfig !== undefined && { kubeconfig: resolve(kubeconfig) }),
   });
   writeWhole(files.config, text);
-  const node = privateKeyToAccount(key).address;
   return {
     json: { node, owner: answers.owner, rates: writtenRates(answers.rates), ...files, capacity },
     print: (out) => {
@@ -75,7 +70,7 @@ export const init: Handler<Options> = async (context, _, options) => {
         ["settings", files.config],
       ]);
       out.line();
-      out.line("Send the node a little of the chain's coin to pay for its transactions.");
+      out.line("Send the node the chain's coin for gas. The doctor says how much.");
       const config = quoted(join(options.dir, "node.yaml"));
       out.next(`dekuper node doctor --config ${config}`, `dekuper node start --config ${config}`);
     },

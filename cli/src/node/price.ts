@@ -1,4 +1,6 @@
 import { readFileSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
+import { DekuperError, parseGpu } from "@dekuper/protocol";
 import { parseDocument } from "yaml";
 import { quoted } from "../invocation.ts";
 import type { Handler } from "../run.ts";
@@ -7,33 +9,53 @@ import { ratesWords, readRate, writtenRates } from "./rates.ts";
 
 interface Options {
   readonly config: string;
+  readonly model?: string;
   readonly gpuRate?: string;
   readonly cpuRate?: string;
 }
 
-/** `dekuper node price`: writes new rates into the configuration, which the daemon announces at its next start. */
-export const price: Handler<Options> = async (context, _, { config: path, gpuRate, cpuRate }) => {
+/** `dekuper node price`: writes new rates into the configuration, which a running daemon follows. */
+export const price: Handler<Options> = async (context, _, { config: path, model, gpuRate, cpuRate }) => {
   const { loadConfig, parseConfig } = await import("@dekuper/node");
   const before = loadConfig(path, {}).rates;
-  const rates = {
-    gpuHour: gpuRate === undefined ? before.gpuHour : readRate(gpuRate, "--gpu-rate"),
-    vCpuHour: cpuRate === undefined ? before.vCpuHour : readRate(cpuRate, "--cpu-rate"),
-  };
-  const isChanged = rates.gpuHour !== before.gpuHour || rates.vCpuHour !== before.vCpuHour;
+  const rates = { ...before };
+  if (cpuRate !== undefined) rates.vCpuHour = readRate(cpuRate, "--cpu-rate");
+  if (model !== undefined) rates.gpus = { ...before.gpus, ...ratesOfModel(model, gpuRate) };
+  else if (gpuRate !== undefined) rates.gpuHour = readRate(gpuRate, "--gpu-rate");
+  const isChanged = !isDeepStrictEqual(rates, before);
   if (isChanged) {
     await context.confirm(`Ask ${ratesWords(rates)} from now on?`);
     const document = parseDocument(readFileSync(path, "utf8")); // keeps the comments
     document.set("rates", document.createNode(writtenRates(rates)));
     parseConfig(document.toJS(), path);
-    writeWhole(path, document.toString());
+    write(path, document.toString());
   }
   return {
     json: { rates: writtenRates(rates), before: writtenRates(before), isChanged },
     print: (out) => {
       out.line(`The node asks ${out.bold(ratesWords(rates))}.`);
       if (!isChanged) return out.next("dekuper node price --gpu-rate 2.00");
-      out.line("Restart the daemon to announce the new price. Current runs keep their price.");
-      out.next(`dekuper node start --config ${quoted(path)}`);
+      out.line("Its daemon announces that within a minute. Current runs keep their price.");
+      out.next(`dekuper node status --config ${quoted(path)}`);
     },
   };
 };
+
+function ratesOfModel(text: string, rate: string | undefined): Record<string, bigint> {
+  const { model } = parseGpu(text);
+  if (model === "" || rate === undefined)
+    throw new DekuperError("USAGE", "--model needs a model and a price, as in --model H100 --gpu-rate 2.50.");
+  return Object.fromEntries(model.split(" or ").map((name) => [name, readRate(rate, "--gpu-rate")]));
+}
+
+function write(path: string, text: string): void {
+  try {
+    writeWhole(path, text);
+  } catch (cause) {
+    if (!["EROFS", "EACCES"].includes((cause as NodeJS.ErrnoException).code ?? "")) throw cause;
+    throw new DekuperError("PATH_INVALID", `${path} cannot be changed from here.`, {
+      cause,
+      hint: "If Helm installed the node, change `rates` with `helm upgrade`.",
+    });
+  }
+}

@@ -1,4 +1,5 @@
-import { DekuperError, parseAmount, type Rates, TOKEN_DECIMALS } from "@dekuper/protocol";
+import type { OracleConfig } from "@dekuper/node";
+import { DekuperError, parseAmount, TOKEN_DECIMALS } from "@dekuper/protocol";
 import { formatUnits } from "viem";
 
 /** A price per hour in whole tokens, such as `2.00`, in base units. `flag` names it in errors. */
@@ -14,13 +15,23 @@ export function readRate(text: string, flag: string): bigint {
   }
 }
 
+type PriceList = OracleConfig["rates"];
+
+const written = (rate: bigint): string => formatUnits(rate, TOKEN_DECIMALS);
+
 /** Rates as the configuration has them. */
-export function writtenRates({ gpuHour, vCpuHour }: Rates): { gpuHour: string; vCpuHour: string } {
-  const written = (rate: bigint) => formatUnits(rate, TOKEN_DECIMALS);
-  return { gpuHour: written(gpuHour), vCpuHour: written(vCpuHour) };
+export function writtenRates({ gpuHour, vCpuHour, gpus }: PriceList) {
+  const models = Object.entries(gpus ?? {}).map(([model, rate]) => [model, written(rate)] as const);
+  return {
+    gpuHour: written(gpuHour),
+    vCpuHour: written(vCpuHour),
+    ...(gpus && { gpus: Object.fromEntries(models) }),
+  };
 }
 
-export function ratesWords(rates: Rates): string {
-  const { gpuHour, vCpuHour } = writtenRates(rates);
-  return `${gpuHour} a GPU hour and ${vCpuHour} a vCPU hour`;
+export function ratesWords({ gpuHour, vCpuHour, gpus = {} }: PriceList): string {
+  const models = Object.entries(gpus).map(([model, rate]) => `${written(rate)} an hour for ${model}`);
+  const others = models.length === 0 ? "a GPU hour" : "for other GPUs";
+  const all = [...models, ...(models.length > 0 && gpuHour === 0n ? [] : [`${written(gpuHour)} ${others}`])];
+  return `${all.join(", ")} and ${written(vCpuHour)} a vCPU hour`;
 }

@@ -1,17 +1,20 @@
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import type { Handler } from "../run.ts";
+import { createMissingKey } from "./key.ts";
 import { ratesWords } from "./rates.ts";
 
 /** `dekuper node start`: runs the daemon until it is told to end. A restart loses nothing. */
-export const start: Handler<{ config: string }> = async (context, _, options) => {
+export const start: Handler<{ config: string; createKey?: boolean }> = async (context, _, options) => {
   const { loadConfig, runOracle } = await import("@dekuper/node");
   const config = loadConfig(options.config, context.env);
   if (context.out.isInteractive && !existsSync(config.stateDir)) {
     const question = `Register this node and rent it out for ${ratesWords(config.rates)}?`;
     await context.confirm(`${question} Registering costs gas.`);
   }
-  const oracle = await runOracle({ config, signal: context.signal });
+  if (options.createKey === true) await createMissingKey(config);
+  const reload = () => loadConfig(options.config, context.env);
+  const oracle = await runOracle({ config, reload, signal: context.signal });
   const interrupted = context.signal.aborted || once(context.signal, "abort");
   try {
     await Promise.race([oracle.ended, interrupted]);

@@ -1,8 +1,8 @@
-import { readFileSync } from "node:fs";
 import type { Funds, Market, MarketNode, TokenInfo } from "@dekuper/client";
+import type { NodeStatus } from "@dekuper/node";
+import { isDekuperError, type NodeOffer } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { readAddress } from "../arguments.ts";
-import type { CommandContext } from "../context.ts";
 import {
   formatAmount,
   formatCoin,
@@ -13,93 +13,138 @@ import {
 } from "../output/format.ts";
 import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
-import type { Handler } from "../run.ts";
+import type { Answer, Handler } from "../run.ts";
+import { isRunning, printLeases } from "./leases.ts";
+import { type OwnNode, ownNode } from "./own-node.ts";
+
+type Fields = Parameters<typeof printFields>[1];
 
 /** `dekuper node status [NODE|all]`: by default the node of the configuration. */
 export const status: Handler<{ config: string }> = async (context, [text = ""], { config }) => {
-  const market = await context.readMarket();
+  const own = text === "" ? await ownNode(context, config) : undefined;
+  const market = await (own?.market() ?? context.readMarket());
   const token = await market.token();
   if (text === "all") {
     const nodes = await market.nodes();
     return { json: nodes, print: (out) => printAll(out, nodes, token) };
   }
-  const own = text === "" ? await ownNode(context, config) : undefined;
-  return showNode(market, own?.node ?? readAddress(text, "node"), own?.statusUrl, token);
+  try {
+    return await showNode(market, own?.address ?? readAddress(text, "node"), own, token);
+  } catch (error) {
+    if (own === undefined || !isDekuperError(error, "NOT_FOUND")) throw error;
+    return showNewNode(market, own);
+  }
 };
 
-async function showNode(market: Market, address: Address, statusUrl: string | undefined, token: TokenInfo) {
+async function showNode(
+  market: Market,
+  address: Address,
+  own: OwnNode | undefined,
+  token: TokenInfo,
+): Promise<Answer> {
   const node = await market.node(address);
   const [gas, owner, daemon] = await Promise.all([
     market.funds(address),
     market.funds(node.owner),
-    statusUrl === undefined ? undefined : readJson(statusUrl),
+    own?.status(),
   ]);
-  const isRunning = statusUrl === undefined ? undefined : daemon !== undefined;
+  const running = daemon?.leases.filter(isRunning) ?? [];
   return {
     json: { ...node, coin: gas.coin, earnings: owner.free, daemon: daemon ?? null },
-    print: (out: Terminal) => printNode(out, { node, gas, owner, isRunning }, token),
+    print: (out) => {
+      const fields = fieldsOf(out, { node, gas, owner }, token);
+      if (own === undefined) printFields(out, fields);
+      else printProblems(out, daemon, fields);
+      if (daemon !== undefined) out.line();
+      if (running.length > 0) printLeases(out, running, token);
+      else if (daemon !== undefined) out.line("No run is going on.");
+      const withdraw = owner.free > 0n ? ["dekuper node withdraw all --key OWNER_KEY_FILE"] : [];
+      out.next(...(own === undefined ? [] : [own.command(node.paid > 0n ? "earnings" : "why")]), ...withdraw);
+    },
   };
 }
 
-/** The configuration's node, and where its daemon answers. */
-async function ownNode(context: CommandContext, path: string): Promise<{ node: Address; statusUrl: string }> {
-  const { loadConfig } = await import("@dekuper/node");
-  const { keystore, httpHost, httpPort } = loadConfig(path, context.env);
-  const { address = "" } = JSON.parse(readFileSync(keystore, "utf8")) as { address?: string };
-  const node = readAddress(`0x${address.replace(/^0x/, "")}`, keystore);
-  const host = httpHost === "0.0.0.0" ? "127.0.0.1" : httpHost;
-  return { node, statusUrl: `http://${host}:${httpPort}/status` };
+/** Shows a node that is not on the chain yet, with the address that needs gas. */
+async function showNewNode(market: Market, own: OwnNode): Promise<Answer> {
+  const { address, config } = own;
+  const [{ coin }, daemon] = await Promise.all([market.funds(address), own.status()]);
+  return {
+    json: { address, owner: config.owner, isRegistered: false, coin, daemon: daemon ?? null },
+    print: (out) => {
+      printProblems(out, daemon, [
+        ["node", `${out.bold(address)}  ${config.provider}`],
+        ["state", "not on the market yet"],
+        ["owner", config.owner],
+        ["gas", formatCoin(coin)],
+      ]);
+      out.next(own.command(daemon === undefined ? "start" : "status"));
+    },
+  };
 }
 
-/** Undefined: nothing answers there. */
-export async function readJson(url: string): Promise<Record<string, unknown> | undefined> {
-  try {
-    const answer = await fetch(url, { signal: AbortSignal.timeout(2_000) });
-    return (await answer.json()) as Record<string, unknown>;
-  } catch {
-    return undefined;
-  }
+/** Prints fields, and below them whether the daemon sells, or why not and what to do. */
+export function printProblems(out: Terminal, daemon: NodeStatus | undefined, fields: Fields): void {
+  const { problems = [], drain } = daemon ?? {};
+  const state =
+    daemon === undefined
+      ? out.paint("red", "does not answer")
+      : problems.length > 0
+        ? "runs"
+        : "runs, and takes orders";
+  printFields(out, [
+    ...fields,
+    ["daemon", state],
+    ...problems.flatMap(
+      ({ words, hint }): Fields => [
+        ["no orders", out.paint("yellow", words)],
+        ["", out.typed(hint)],
+      ],
+    ),
+    ["runs end", drain?.by === undefined ? undefined : formatTime(drain.by)],
+  ]);
 }
 
 interface NodeFacts {
   readonly node: MarketNode;
   readonly gas: Funds;
   readonly owner: Funds;
-  /** Undefined: the daemon is elsewhere. */
-  readonly isRunning: boolean | undefined;
 }
 
-function printNode(out: Terminal, { node, gas, owner, isRunning }: NodeFacts, token: TokenInfo): void {
+function fieldsOf(out: Terminal, { node, gas, owner }: NodeFacts, token: TokenInfo): Fields {
   const { offer } = node;
   const amount = (value: bigint) => formatAmount(value, token);
   const state = node.isRetired
     ? out.paint("red", "retired")
     : `on the market, last sign ${formatTime(node.seenAt)}`;
-  printFields(out, [
+  const machines = (offer?.machines ?? []).map((machine) => machineWords(machine, token));
+  const from = offer?.machines.some(({ gpuHour = 0n }) => gpuHour > offer.rates.gpuHour) ? "from " : "";
+  return [
     ["node", `${out.bold(node.address)}  ${offer?.name ?? ""}`],
     ["state", state],
     [
-      "daemon",
-      isRunning === undefined ? undefined : isRunning ? "runs" : out.paint("red", "does not answer"),
-    ],
-    [
       "asks",
-      offer && `${amount(offer.rates.gpuHour)} a GPU hour, ${amount(offer.rates.vCpuHour)} a vCPU hour`,
+      offer &&
+        `${from}${amount(offer.rates.gpuHour)} a GPU hour, ${amount(offer.rates.vCpuHour)} a vCPU hour`,
     ],
-    ...(offer?.machines ?? []).map(
-      (machine, at) =>
-        [
-          at === 0 ? "machines" : "",
-          `${formatResources(machine)}, ${formatMiB(machine.storageMiB)} storage`,
-        ] as const,
-    ),
+    ...machines.map((words, at) => [at === 0 ? "machines" : "", words] as const),
     ["region", offer?.region],
     ["isolation", offer?.isolation],
     ["earned", `${out.bold(amount(node.paid))} in all`],
     ["owner", `${node.owner} can withdraw ${amount(owner.free)}`],
     ["gas", formatCoin(gas.coin)],
-  ]);
-  if (owner.free > 0n) out.next("dekuper node withdraw all --key OWNER_KEY_FILE");
+  ];
+}
+
+function machineWords(machine: NodeOffer["machines"][number], token: TokenInfo): string {
+  const { count, storageMiB, cuda, interconnect, gpuHour } = machine;
+  const words = [
+    `${count > 1 ? `${count} with ` : ""}${formatResources(machine)}`,
+    `${formatMiB(storageMiB)} storage`,
+    cuda && `CUDA ${cuda}`,
+    interconnect === "rdma" && "RDMA",
+    gpuHour !== undefined && `${formatAmount(gpuHour, token)} a GPU hour`,
+  ];
+  return words.filter(Boolean).join(", ");
 }
 
 function printAll(out: Terminal, nodes: readonly MarketNode[], token: TokenInfo): void {

@@ -81,7 +81,7 @@ export async function followRun(
         last = event.run;
         break;
       case "notice":
-        note(event.words, event.notice === "money-short" || event.notice === "unreadable");
+        note(event.words, ["money-short", "unreadable", "draining"].includes(event.notice));
         break;
       case "over":
         progress.clear();

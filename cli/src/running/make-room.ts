@@ -1,5 +1,5 @@
 import type { FoundOffer, NamedRun, PreparedTask } from "@dekuper/client";
-import { FEATURES, rateOf } from "@dekuper/protocol";
+import { FEATURES, lowestRateOf } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { endRun } from "./end-run.ts";
 import { askProviders, waitForProvider } from "./find-offers.ts";
@@ -50,7 +50,7 @@ async function freedOffers(
   const offers = chosen.slice(0, providers).map(async ({ node, provider }): Promise<FoundOffer[]> => {
     const { offer, paid } = await market.node(node);
     if (offer === undefined) return [];
-    const ratePerHour = rateOf(offer.rates, spec.resources, workers);
+    const ratePerHour = lowestRateOf(offer, spec.resources, workers);
     // Its real offer tells later what it lacks.
     const assumed = { hasImage: false, features: FEATURES };
     return [{ node, provider, region: offer.region, workers, ratePerHour, paid, ...assumed }];

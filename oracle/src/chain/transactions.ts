@@ -1,6 +1,6 @@
 import { EventEmitter, once } from "node:events";
 import { DekuperError, type Deployment, gasLimitOf, isDekuperError } from "@dekuper/protocol";
-import { type Hex, keccak256 } from "viem";
+import { type Hex, keccak256, type Log } from "viem";
 import type { PrivateKeyAccount } from "viem/accounts";
 import type {
   JournalledSend,
@@ -31,6 +31,8 @@ export interface TransactionQueueOptions {
   readonly clock: Pick<Clock, "now">;
   readonly settings: TransactionSettings;
   readonly onEvent?: (event: string, fields: Record<string, unknown>) => void;
+  /** Called with the logs of each mined transaction, again if a crash or a reorg came between. */
+  readonly onLogs?: (logs: readonly Log[]) => void;
   /** Called after each step in the journal. Tests stop the process there. */
   readonly onStep?: (step: string) => void;
 }
@@ -254,6 +256,7 @@ export class TransactionQueue {
     for (const { hash } of transaction.sends.toReversed()) {
       const receipt = await this.receipt(hash);
       if (receipt === undefined) continue;
+      this.options.onLogs?.(receipt.logs);
       const cost = receipt.gasUsed * receipt.effectiveGasPrice;
       const mined = { block: Number(receipt.blockNumber), cost };
       this.finish(transaction, receipt.status === "success" ? "mined" : "reverted", mined);

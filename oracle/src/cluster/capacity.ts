@@ -1,11 +1,15 @@
-import type { Isolation, LeaseRef, Machine } from "@dekuper/protocol";
+import type { Isolation, LeaseRef } from "@dekuper/protocol";
 import type { V1ResourceRequirements } from "@kubernetes/client-node";
 import type { KubernetesApi, Wire, WireNode, WirePod } from "./api/kubernetes-api.ts";
 import type { ClusterCapacity, ClusterImages } from "./driver.ts";
-import { GPU, gpuKindsOf } from "./objects/gpus.ts";
+import { type ForSale, fabricOf, machinesForSale } from "./objects/for-sale.ts";
+import { cudaOf, gpuKindsOf } from "./objects/gpus.ts";
 import { namespaceOf } from "./objects/names.ts";
 import { quantity } from "./objects/quantity.ts";
 import { helperRoom } from "./objects/resources.ts";
+import { type ClusterMachine, poolOf } from "./pools.ts";
+
+type CapacityOptions = ForSale & { readonly cpuRequestShare?: number };
 
 /** Reads the machines and their pods, and computes the resources for tasks. */
 export async function readCapacity(
@@ -13,10 +17,10 @@ export async function readCapacity(
   isolation: Isolation,
   signal: AbortSignal,
   without: readonly LeaseRef[] = [],
-  cpuRequestShare = 1,
+  options: CapacityOptions = {},
 ): Promise<ClusterCapacity> {
   const [nodes, pods] = await Promise.all([
-    schedulableNodes(api, signal),
+    nodesForSale(api, options, signal),
     api.list<WirePod>(
       "/api/v1/pods",
       { fieldSelector: "status.phase!=Succeeded,status.phase!=Failed" },
@@ -28,7 +32,7 @@ export async function readCapacity(
     nodes,
     pods.filter(({ metadata }) => !yielding.has(metadata?.namespace ?? "")),
     isolation,
-    cpuRequestShare,
+    options,
   );
 }
 
@@ -40,13 +44,13 @@ export function capacityOf(
   nodes: readonly WireNode[],
   pods: readonly WirePod[],
   isolation: Isolation,
-  cpuRequestShare = 1,
+  options: CapacityOptions = {},
 ): ClusterCapacity {
   const roomOf = (node: WireNode, isCounted: (pod: WirePod) => boolean) =>
     machinesOf(
       node,
       pods.filter((pod) => pod.spec?.nodeName === node.metadata?.name && isCounted(pod)),
-      cpuRequestShare,
+      options,
     );
   return {
     isolation,
@@ -60,7 +64,8 @@ export function capacityOf(
  * with several kinds of GPUs (slices of different sizes) counts as several machines, each with an equal share
  * of the other resources.
  */
-function machinesOf(node: WireNode, taken: readonly WirePod[], cpuRequestShare: number): Machine[] {
+function machinesOf(node: WireNode, taken: readonly WirePod[], options: CapacityOptions): ClusterMachine[] {
+  const { cpuRequestShare = 1, rdma } = options;
   const left = (resource: string) =>
     taken.reduce(
       (rest, pod) => rest - requestOf(pod, resource),
@@ -78,11 +83,18 @@ function machinesOf(node: WireNode, taken: readonly WirePod[], cpuRequestShare: 
     count: 1,
   };
   if (kinds.length === 0) return [machine];
+  const [cuda, fabric] = [cudaOf(node)?.version, fabricOf(node, options)];
+  const isWhole = kinds.every(({ resource, count }) => left(resource) === count);
+  const hasRdma =
+    fabric !== undefined && rdma !== undefined && isWhole && left(rdma.resource) >= rdma.devices;
   return kinds.map(({ resource, gpuModel, gpuMemoryMiB }) => ({
     ...machine,
     gpus: Math.max(0, left(resource)),
     gpuModel,
     ...(gpuMemoryMiB === undefined ? {} : { gpuMemoryMiB }),
+    ...(cuda !== undefined && { cuda }),
+    ...(fabric !== undefined && { fabric }),
+    ...(hasRdma && { interconnect: "rdma" }),
   }));
 }
 
@@ -92,10 +104,10 @@ function runsOnEveryMachine({ metadata }: WirePod): boolean {
 }
 
 /** Groups machines by kind, the largest first. Memory and storage are those of the smallest machine of the kind. */
-function kindsOf(machines: readonly Machine[]): Machine[] {
-  const kinds = new Map<string, Machine>();
+function kindsOf(machines: readonly ClusterMachine[]): ClusterMachine[] {
+  const kinds = new Map<string, ClusterMachine>();
   for (const machine of machines) {
-    const key = `${machine.gpus} ${machine.gpuModel} ${machine.gpuMemoryMiB} ${machine.vCpus}`;
+    const key = [poolOf(machine), machine.gpus, machine.vCpus, machine.cuda, machine.interconnect].join();
     const other = kinds.get(key) ?? { ...machine, count: 0 };
     kinds.set(key, {
       ...machine,
@@ -140,13 +152,11 @@ export function imagesOf(nodes: readonly WireNode[]): ClusterImages {
   };
 }
 
-/** Returns the machines that accept our pods. */
-export async function schedulableNodes(api: KubernetesApi, signal: AbortSignal): Promise<WireNode[]> {
-  return (await api.list<WireNode>("/api/v1/nodes", {}, signal)).filter(isSchedulable);
-}
-
-/** Tells whether a machine accepts our pods. They tolerate the taint of GPU machines, but no other. */
-export function isSchedulable({ spec }: WireNode): boolean {
-  const repels = spec?.taints?.some(({ key, effect }) => key !== GPU && effect !== "PreferNoSchedule");
-  return spec?.unschedulable !== true && repels !== true;
+/** Returns the machines that are for sale. */
+export async function nodesForSale(
+  api: KubernetesApi,
+  sale: ForSale,
+  signal: AbortSignal,
+): Promise<WireNode[]> {
+  return machinesForSale(await api.list<WireNode>("/api/v1/nodes", {}, signal), sale);
 }

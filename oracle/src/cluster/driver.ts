@@ -4,18 +4,20 @@ import type {
   Envelope,
   Isolation,
   LeaseRef,
-  Machine,
   RegistryLogin,
   RequestOf,
   TaskSpec,
   WorkerStats,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
+import type { ClusterMachine } from "./pools.ts";
 
 /** The pods to create before the node is hired, when their command is still unknown. */
 export interface PodOrder extends LeaseRef {
   /** The task's requirements. `workers` is the number of pods. */
   readonly envelope: Envelope;
+  /** The pools of machines that the lease's price covers: see `poolOf`. Default: all. */
+  readonly pools?: readonly string[] | undefined;
   /** Registry login for a private image, known only after the hire. */
   readonly login?: RegistryLogin | undefined;
 }
@@ -204,9 +206,9 @@ export interface ClusterCapacity {
   /** The strongest isolation that the cluster supports. */
   readonly isolation: Isolation;
   /** The kinds of machines with their total resources, the largest first. */
-  readonly machines: readonly Machine[];
+  readonly machines: readonly ClusterMachine[];
   /** The free resources of each schedulable machine. */
-  readonly free: readonly Machine[];
+  readonly free: readonly ClusterMachine[];
 }
 
 /** The images on the schedulable machines, as their kubelets last reported them. */
@@ -225,6 +227,8 @@ export interface ClusterDriver {
   /** Connects, and finds out whether the cluster supports user namespaces and gang scheduling. */
   start(signal: AbortSignal): Promise<void>;
   stop(): Promise<void>;
+  /** Makes new pods without user namespaces, or with them again, because a test has shown what works. */
+  useUserNamespaces?(works: boolean): void;
   /**
    * Lists all leases of this oracle from the API server, with the last state of the agents in their pods.
    * Throws `CLUSTER_UNREACHABLE` instead of returning an incomplete list.

@@ -22,10 +22,10 @@ import { receiveSnapshot } from "./agents/snapshot.ts";
 import { openTrees, PODS_AT_A_TIME, sendParts } from "./agents/trees.ts";
 import { asDekuperError } from "./api/api-errors.ts";
 import { HintWatch } from "./api/hint-watch.ts";
-import { loadKubeconfig } from "./api/kubeconfig.ts";
+import { followKubeconfig } from "./api/kubeconfig.ts";
 import { KubernetesApi, type WireNode, type WirePod } from "./api/kubernetes-api.ts";
 import { acquireLeaderLock } from "./api/leader-lock.ts";
-import { imagesOf, readCapacity, schedulableNodes } from "./capacity.ts";
+import { imagesOf, nodesForSale, readCapacity } from "./capacity.ts";
 import type {
   ClusterCapacity,
   ClusterDriver,
@@ -82,7 +82,7 @@ const WRONG_PART = 422;
 /** Creates the oracle's driver for a Kubernetes cluster. It does nothing before `start`. */
 export function createKubernetesDriver(options: KubernetesDriverOptions): ClusterDriver {
   const { kubeconfig, callSeconds = 15, onRequest } = options;
-  const api = new KubernetesApi(loadKubeconfig(kubeconfig), callSeconds * 1000, onRequest);
+  const api = new KubernetesApi(followKubeconfig(kubeconfig), callSeconds * 1000, onRequest);
   return new KubernetesDriver(api, options);
 }
 
@@ -94,13 +94,15 @@ class KubernetesDriver implements ClusterDriver {
   private readonly keeper: Keeper;
   private readonly hints: HintWatch;
   private readonly traffic = new TrafficMeter();
-  private userNamespaces: boolean;
+  /** Whether the API server accepts pods with a user namespace, and whether they work. */
+  private takesUserNamespaces: boolean;
+  private userNamespacesWork = true;
   private gangs = false;
 
   constructor(api: KubernetesApi, options: KubernetesDriverOptions) {
     this.api = api;
     this.options = options;
-    this.userNamespaces = options.userNamespaces ?? true;
+    this.takesUserNamespaces = options.userNamespaces ?? true;
     this.leases = new LeaseStore(api, options.node);
     this.hints = new HintWatch(api, ownSelector(options.node), options.watchSeconds);
     this.agents = new Agents(
@@ -118,8 +120,8 @@ class KubernetesDriver implements ClusterDriver {
     const { api, options } = this;
     await this.guard("answer", () => api.get("/version", signal));
     this.gangs = await this.guard("report its resources", () => schedulesGangs(api, signal));
-    if (this.userNamespaces)
-      this.userNamespaces = await this.guard("try a user namespace", () =>
+    if (this.takesUserNamespaces)
+      this.takesUserNamespaces = await this.guard("try a user namespace", () =>
         takesUserNamespaces(api, options.agentImage, signal),
       );
     this.hints.start();
@@ -129,6 +131,10 @@ class KubernetesDriver implements ClusterDriver {
   async stop(): Promise<void> {
     this.keeper.stop();
     await Promise.all([this.hints.stop(), this.agents.stop()]);
+  }
+
+  useUserNamespaces(works: boolean): void {
+    this.userNamespacesWork = works;
   }
 
   observe(signal: AbortSignal): Promise<readonly LeaseObservation[]> {
@@ -198,7 +204,11 @@ class KubernetesDriver implements ClusterDriver {
       const missing = asked.find((one) => one.status === "rejected");
       if (missing !== undefined && ready.length < (order.fewest ?? workers)) throw missing.reason;
       if (order.spec.network !== undefined) await this.openNetwork(key, ready, signal);
-      const processes = processesOf(resources, this.userNamespaces);
+      // The pods may be older than a change of the node's isolation.
+      const processes = processesOf(
+        resources,
+        pods.some((pod) => pod?.spec?.hostUsers === false),
+      );
       await startAttempt(key, ready, { ...order, processes }, parts, signal);
     });
   }
@@ -277,7 +287,7 @@ class KubernetesDriver implements ClusterDriver {
 
   capacity(signal: AbortSignal, without?: readonly LeaseRef[]): Promise<ClusterCapacity> {
     return this.guard("list machines", () =>
-      readCapacity(this.api, this.isolation, signal, without, this.options.cpuRequestShare),
+      readCapacity(this.api, this.isolation, signal, without, this.options),
     );
   }
 
@@ -292,11 +302,17 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   images(signal: AbortSignal): Promise<ClusterImages> {
-    return this.guard("list images", async () => imagesOf(await schedulableNodes(this.api, signal)));
+    return this.guard("list images", async () =>
+      imagesOf(await nodesForSale(this.api, this.options, signal)),
+    );
   }
 
   acquireLeaderLock(lock: { node: Address; instanceId: string }, signal: AbortSignal): Promise<LeaderLock> {
     return this.guard("take the leader lock", () => acquireLeaderLock(this.api, lock, signal));
+  }
+
+  private get userNamespaces(): boolean {
+    return this.takesUserNamespaces && this.userNamespacesWork;
   }
 
   private get isolation(): Isolation {

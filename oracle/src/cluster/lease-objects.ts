@@ -1,8 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { DekuperError, type LeaseRef } from "@dekuper/protocol";
+import type { V1Job } from "@kubernetes/client-node";
 import type { Address } from "viem";
-import { isConflict, unlessGone } from "./api/api-errors.ts";
+import { ApiError, isConflict, unlessGone } from "./api/api-errors.ts";
 import {
   type KubernetesApi,
   objectPath,
@@ -11,16 +12,19 @@ import {
   type WireNode,
   type WirePod,
 } from "./api/kubernetes-api.ts";
-import { ownAddressTo } from "./api/own-address.ts";
+import { ownAddresses } from "./api/own-address.ts";
 import type { PodOrder } from "./driver.ts";
 import { renderFences, renderNamespace } from "./objects/fences.ts";
 import { renderGateway, renderGatewayPolicy } from "./objects/gateway.ts";
-import { placeOf } from "./objects/gpus.ts";
 import { lastsSeconds, renderJob, renderPodGroup } from "./objects/job.ts";
 import { renderLogin } from "./objects/login.ts";
 import { annotations, leaseLabels, names, namespaceOf, ownSelector, siteJobOf } from "./objects/names.ts";
+import { placeOf } from "./objects/place.ts";
 import type { PodOptions } from "./objects/pod.ts";
 import type { LeaseObjects } from "./workers/observe.ts";
+
+/** Where NVIDIA's runtime is not the default one, as on k3s, pods name it by this class. */
+const USUAL_RUNTIME_CLASS = "nvidia";
 
 /** Kubernetes takes at least five seconds to delete a namespace. */
 const POLL_MS = 500;
@@ -67,25 +71,26 @@ export class LeaseStore {
     const namespace = await this.createOrGet<WireNamespace>(renderNamespace(node, order), signal);
     this.requireOwn(namespace, order);
     if (namespace.metadata?.annotations?.[annotations.jobUid] !== undefined) return;
-    const daemon = await ownAddressTo(api.server).catch(() => undefined);
+    const daemon = await ownAddresses(api.server);
     await Promise.all(renderFences(node, order, daemon).map((fence) => api.apply(fence, signal)));
     if (order.login !== undefined) await api.apply(renderLogin(node, order, order.login), signal);
     const gangs = options.gangs && order.envelope.workers > 1;
     if (gangs) await this.createOrGet(renderPodGroup(node, order), signal);
-    const { resources } = order.envelope;
     const hasGateway = order.envelope.network !== undefined;
-    const { gpus, gpuModel } = resources;
-    const nodes = gpus === 0 && !hasGateway ? [] : await api.list<WireNode>("/api/v1/nodes", {}, signal);
-    const wanted = renderJob(node, order, placeOf(gpuModel, nodes), { ...options, gangs });
+    const nodes = await api.list<WireNode>("/api/v1/nodes", {}, signal);
+    const place = placeOf(order, nodes, options);
     if (hasGateway) {
       await api.apply(renderGatewayPolicy(node, order), signal);
       const token = randomBytes(24).toString("hex");
       await this.createOrGet(renderGateway(node, order, { ...options, machines: nodes, token }), signal);
     }
-    // Test this first. Otherwise the cluster would accept the Job but refuse its pods, and only an administrator would see the reason.
-    const pod = { apiVersion: "v1", kind: "Pod", ...wanted.spec?.template };
-    const metadata = { ...pod.metadata, name: names.worker, namespace: namespaceOf(order) };
-    await api.create({ ...pod, metadata }, signal, true);
+    const jobWith = (runtimeClass: string) =>
+      this.tried(renderJob(node, order, place, { ...options, gangs, runtimeClass }), signal);
+    const wanted = await jobWith(options.runtimeClass ?? USUAL_RUNTIME_CLASS).catch((error: unknown) => {
+      const lacksClass = error instanceof ApiError && /RuntimeClass .* not found/.test(error.message);
+      if (!lacksClass || options.runtimeClass !== undefined) throw error;
+      return jobWith("");
+    });
     const job = await this.createOrGet<WireJob>(wanted, signal);
     await api.apply(renderNamespace(node, order, job.metadata?.uid ?? ""), signal);
   }
@@ -118,6 +123,14 @@ export class LeaseStore {
   async release(key: LeaseRef, signal: AbortSignal): Promise<void> {
     for (const job of jobPaths(key))
       await this.api.merge(job, { spec: { suspend: true } }, signal).catch(unlessGone);
+  }
+
+  /** Throws if the cluster would refuse a Job's pods. It would accept the Job, and only an administrator would see the reason. */
+  private async tried(job: V1Job, signal: AbortSignal): Promise<V1Job> {
+    const pod = { apiVersion: "v1", kind: "Pod", ...job.spec?.template };
+    const metadata = { ...pod.metadata, name: names.worker, namespace: job.metadata?.namespace ?? "" };
+    await this.api.create({ ...pod, metadata }, signal, true);
+    return job;
   }
 
   /** Creates an object, or returns the existing one of this name unchanged. */

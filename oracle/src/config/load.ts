@@ -1,10 +1,18 @@
 import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { DekuperError, type Network, networkSchema, ownRpcUrls } from "@dekuper/protocol";
-import { parse as parseYaml } from "yaml";
+import { parse as parseYaml, type ScalarTag } from "yaml";
 import { type ConfigProblem, configProblem, NO_SUCH_KEY } from "./problem.ts";
 import { type OracleConfig, oracleConfigSchema } from "./schema.ts";
 import { environmentName, isText, oracleSettings } from "./settings.ts";
+
+/** YAML would read an address without quotes as a hexadecimal number. */
+const ADDRESS_AS_TEXT: ScalarTag = {
+  tag: "tag:yaml.org,2002:str",
+  default: true,
+  test: /^0x[0-9a-fA-F]{20,}$/,
+  resolve: (text) => text,
+};
 
 /**
  * Reads a configuration file (YAML or JSON). Environment variables override it. Throws `CONFIG_INVALID` with
@@ -13,7 +21,7 @@ import { environmentName, isText, oracleSettings } from "./settings.ts";
 export function loadConfig(path: string, env: NodeJS.ProcessEnv = process.env): OracleConfig {
   let content: unknown;
   try {
-    content = parseYaml(readFileSync(path, "utf8"));
+    content = parseYaml(readFileSync(path, "utf8"), { customTags: (usual) => [ADDRESS_AS_TEXT, ...usual] });
   } catch (cause) {
     throw new DekuperError(
       "CONFIG_INVALID",

@@ -3,6 +3,8 @@ import {
   destinationSchema,
   endpointSchema,
   networkSchema,
+  parseGpu,
+  parseSeconds,
   TOKEN_DECIMALS,
 } from "@dekuper/protocol";
 import { Secret } from "@dekuper/protocol/node";
@@ -20,6 +22,27 @@ const rate = z
   .transform(String)
   .refine((text) => /^\d{1,9}(\.\d{1,6})?$/.test(text), "expected an amount such as 2.00")
   .transform((text) => parseUnits(text, TOKEN_DECIMALS));
+
+/** Reads models as task files do. */
+function byModel(prices: Readonly<Record<string, bigint>>, context: z.RefinementCtx): Record<string, bigint> {
+  const entries = Object.entries(prices).flatMap(([name, price]) => {
+    const model = tried(() => parseGpu(name).model);
+    if (!model)
+      context.addIssue({ code: "custom", path: [name], message: "expected it under a model such as H100" });
+    return model ? model.split(" or ").map((one) => [one, price] as const) : [];
+  });
+  return Object.fromEntries(entries);
+}
+
+function tried<Value>(read: () => Value): Value | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}
+
+const targets = z.array(endpointSchema).optional();
 
 /**
  * Every setting of the oracle: key, type, default, one line of description. Validation, `--help` and the table in
@@ -51,7 +74,18 @@ export const oracleConfigSchema = z.strictObject({
   region: z.string().max(40).optional().describe("Where the machines stand, such as `Berlin, DE`."),
   rates: z
     .strictObject({
-      gpuHour: rate.prefault("0").describe("Price of a GPU for an hour, in tokens, such as `2.00`."),
+      gpuHour: rate
+        .prefault("0")
+        .describe(
+          "Price of a GPU for an hour, in tokens, such as `2.00`. It holds for the models that `gpus` does not name.",
+        ),
+      gpus: z
+        .record(z.string(), rate)
+        .transform(byModel)
+        .optional()
+        .describe(
+          "Prices by model, such as `{ H100: 2.50, A100 80GB: 1.40 }`. A machine whose GPUs have no price is not for sale.",
+        ),
       vCpuHour: rate.describe("Price of a vCPU for an hour, in tokens, such as `0.01`."),
     })
     .describe("Prices of the node."),
@@ -61,6 +95,39 @@ export const oracleConfigSchema = z.strictObject({
     .describe(
       "The only accounts that may order here, by the address that `dekuper account` shows them. Default: all.",
     ),
+  nodeSelector: z
+    .record(z.string(), z.union([z.string(), z.number(), z.boolean()]).transform(String))
+    .default({})
+    .describe("Labels that a machine must have to be for sale, such as `{ pool: rented }`."),
+  tolerations: z
+    .array(z.string().min(1))
+    .default([])
+    .describe("Keys of taints that do not keep a machine from sale, beside `nvidia.com/gpu`."),
+  maxDuration: z
+    .string()
+    .refine((text) => tried(() => parseSeconds(text)) !== undefined, "expected a duration such as 72h")
+    .transform(parseSeconds)
+    .optional()
+    .describe("The longest run, with its extensions, such as `72h`. Default: 30 days at a time."),
+  runtimeClass: z
+    .string()
+    .optional()
+    .describe("RuntimeClass of pods with GPUs. Empty: none. Default: `nvidia` if the cluster has it."),
+  rdma: z
+    .strictObject({
+      resource: z
+        .string()
+        .min(1)
+        .describe("Sells RDMA with this resource of a device plugin, such as `rdma/ib`. Default: no RDMA."),
+      devices: z.int().min(1).default(1).describe("How many of that resource a worker gets."),
+      network: z.string().optional().describe("Multus network for the workers, as `NAMESPACE/NAME`."),
+      fabricLabel: z
+        .string()
+        .optional()
+        .describe("Label whose value is the same on the machines of one fabric. Default: all are on one."),
+    })
+    .optional()
+    .describe("InfiniBand or RoCE for tasks that take whole machines. It passes by network policies."),
   kubeconfig: z
     .string()
     .optional()
@@ -70,6 +137,23 @@ export const oracleConfigSchema = z.strictObject({
     .boolean()
     .default(true)
     .describe("Run pods in user namespaces if the cluster supports them."),
+  selfTest: z
+    .boolean()
+    .default(true)
+    .describe(
+      "Sell only while the cluster passes a test of its isolation. Only a local network can turn this off.",
+    ),
+  doctor: z
+    .strictObject({
+      metadata: targets.describe(
+        "Metadata services, as `HOST:PORT`, that the doctor's task tries to reach. Default: those of the large clouds.",
+      ),
+      outside: targets.describe(
+        "Other places that it tries. Default: two public resolvers. On a local network, both lists are empty.",
+      ),
+    })
+    .optional()
+    .describe("Where `dekuper node doctor` aims outside the cluster."),
   cpuRequestShare: z
     .number()
     .gt(0)

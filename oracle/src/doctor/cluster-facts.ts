@@ -1,11 +1,13 @@
 import type { KubernetesApi, WireNode } from "../cluster/api/kubernetes-api.ts";
-import { isSchedulable } from "../cluster/capacity.ts";
 import type { ClusterCapacity } from "../cluster/driver.ts";
+import { type ForSale, machinesForSale, whyNotForSale } from "../cluster/objects/for-sale.ts";
 import { gpuKindsOf } from "../cluster/objects/gpus.ts";
+import { gpuHourOf, type PriceList } from "../plan/prices.ts";
 import { type DoctorCheck, failed, passed } from "./report.ts";
 
 /** Maximum clock difference, in milliseconds. Pay is computed by the second, and clients ignore heartbeats that are 30 s old. */
 const MAX_SKEW_MS = 5_000;
+const MOST_NAMED = 5;
 
 /** Compares the API server's clock with this machine's. */
 export async function checkClock(api: KubernetesApi, signal: AbortSignal): Promise<DoctorCheck> {
@@ -50,12 +52,36 @@ export function checkRoom({ machines }: ClusterCapacity): DoctorCheck {
     : failed("room", detail, "A task needs all three. `kubectl describe node` shows which pods use them.");
 }
 
-/** Checks that GPUs have the label by which consumers order a model. */
-export function checkGpus(nodes: readonly WireNode[]): DoctorCheck {
+/** Names the machines that are not for sale, and why. */
+export function checkMachines(nodes: readonly WireNode[], sale: ForSale): DoctorCheck {
+  const left = nodes.flatMap((node) => {
+    const why = whyNotForSale(node, sale);
+    return why === undefined ? [] : [`${node.metadata?.name} ${why}`];
+  });
+  const more = left.length > MOST_NAMED ? ["and more"] : [];
+  const detail = [
+    `${nodes.length - left.length} of ${nodes.length} are for sale`,
+    ...left.slice(0, MOST_NAMED),
+    ...more,
+  ].join("; ");
+  return left.length < nodes.length
+    ? passed("machines", detail)
+    : failed(
+        "machines",
+        detail,
+        "`nodeSelector` and `tolerations` choose machines. GPUs must be whole, and have a device plugin.",
+      );
+}
+
+/** Checks that the GPUs for sale have the label by which consumers order a model, and a price. */
+export function checkGpus(
+  nodes: readonly WireNode[],
+  sale: ForSale & { readonly rates?: PriceList } = {},
+): DoctorCheck {
+  const kinds = machinesForSale(nodes, sale).flatMap(gpuKindsOf);
   const counts = new Map<string, number>();
-  for (const { gpuModel: model, count } of nodes.filter(isSchedulable).flatMap(gpuKindsOf))
-    counts.set(model, (counts.get(model) ?? 0) + count);
-  if (counts.size === 0) return passed("gpus", "The cluster has no GPUs");
+  for (const { gpuModel: model, count } of kinds) counts.set(model, (counts.get(model) ?? 0) + count);
+  if (counts.size === 0) return passed("gpus", "No GPUs are for sale");
   const detail = [...counts].map(([model, count]) => `${count}x ${model || "unknown model"}`).join(", ");
   if (counts.has(""))
     return failed(
@@ -63,5 +89,13 @@ export function checkGpus(nodes: readonly WireNode[]): DoctorCheck {
       detail,
       "Install NVIDIA's GPU feature discovery: it labels machines with the model.",
     );
-  return passed("gpus", counts.size === 1 ? detail : `${detail}, all at the same price per GPU`);
+  const { rates } = sale;
+  const unpriced = rates && kinds.find((kind) => gpuHourOf(kind, rates) === 0n);
+  return unpriced === undefined
+    ? passed("gpus", detail)
+    : failed(
+        "gpus",
+        `${detail}; ${unpriced.gpuModel} has no price`,
+        "Give it one in `rates.gpus`. Until then it is not for sale.",
+      );
 }

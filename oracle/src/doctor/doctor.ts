@@ -1,26 +1,41 @@
 import { type Isolation, isDekuperError } from "@dekuper/protocol";
 import { PROBE_NODE } from "../cluster/abilities.ts";
 import { asDekuperError } from "../cluster/api/api-errors.ts";
-import { loadKubeconfig } from "../cluster/api/kubeconfig.ts";
+import { followKubeconfig } from "../cluster/api/kubeconfig.ts";
 import { KubernetesApi, type WireNode } from "../cluster/api/kubernetes-api.ts";
-import { createKubernetesDriver } from "../cluster/kubernetes-driver.ts";
-import { checkClock, checkGpus, checkRoom } from "./cluster-facts.ts";
+import { readCapacity } from "../cluster/capacity.ts";
+import { createKubernetesDriver, type KubernetesDriverOptions } from "../cluster/kubernetes-driver.ts";
+import type { PriceList } from "../plan/prices.ts";
+import { checkClock, checkGpus, checkMachines, checkRoom } from "./cluster-facts.ts";
+import { GPU_POD } from "./gpu-probe.ts";
 import { sweepProbes } from "./leftovers.ts";
-import { PROBED, probe } from "./probe.ts";
+import { type Findings, OF_OWN_PODS, PROBED, probe } from "./probe.ts";
 import { type DoctorCheck, type DoctorReport, failed, passed } from "./report.ts";
-import { checkRights } from "./rights.ts";
+import { checkConfined, checkRights } from "./rights.ts";
+import { type OutsideTargets, USUAL_TARGETS } from "./targets.ts";
 
 export type { DoctorCheck, DoctorReport } from "./report.ts";
 
 export { PROBE_NODE };
 
-const TIMEOUT_MS = 240_000;
+/** Share of a vCPU that test pods request, so that a full cluster has room for them. */
+const CPU_SHARE = 0.02;
+/** Memory that the test pods of a daemon need together, in MiB. */
+const TEST_MIB = 256;
+/** A doctor gives up after the time for so many starts of pods. */
+const MOST_STARTS = 6;
 
-export interface DoctorOptions {
-  /** Default: the pod's own service account. */
-  readonly kubeconfig?: string;
+export interface DoctorOptions
+  extends Pick<
+    KubernetesDriverOptions,
+    "kubeconfig" | "nodeSelector" | "tolerations" | "runtimeClass" | "userNamespaces" | "cpuRequestShare"
+  > {
   /** The image of the pod agent, by digest. The tests run in it. */
   readonly agentImage: string;
+  /** Places outside the cluster that a task must not reach. Default: the clouds' metadata services, and two public resolvers. */
+  readonly targets?: OutsideTargets | undefined;
+  /** With them, GPUs without a price are named. */
+  readonly rates?: PriceList;
   readonly signal?: AbortSignal;
   /** Age after which to delete objects of other doctors, in seconds [600]. Those doctors were killed. */
   readonly staleAfterSeconds?: number;
@@ -31,42 +46,94 @@ export interface DoctorOptions {
 }
 
 /**
- * Tests a cluster before a provider offers it. The doctor creates a pod exactly like those for consumers, and
- * tests from inside what the pod can do. Whatever it could not test counts as failed. It deletes all its
+ * Tests a cluster before a provider offers it. The doctor creates pods exactly like those for consumers, and
+ * tests from inside what they can do. Whatever it could not test counts as failed. It deletes all its
  * objects, even if it is interrupted. Throws only if the cluster does not answer.
  */
-export async function runDoctor(options: DoctorOptions): Promise<DoctorReport> {
-  const { kubeconfig, agentImage, callSeconds = 15 } = options;
-  const given = options.signal === undefined ? [] : [options.signal];
-  const signal = AbortSignal.any([...given, AbortSignal.timeout(TIMEOUT_MS)]);
-  const api = new KubernetesApi(loadKubeconfig(kubeconfig), callSeconds * 1000);
-  const shared = {
-    node: PROBE_NODE,
-    agentImage,
-    cpuRequestShare: 0.02, // so that a full cluster has room for a test
-    kubeconfig,
-    callSeconds,
-  };
-  const usual = createKubernetesDriver(shared);
-  const plain = createKubernetesDriver({ ...shared, userNamespaces: false });
-  try {
+export function runDoctor(options: DoctorOptions): Promise<DoctorReport> {
+  return withCluster(options, async (api, signal) => {
     const { gitVersion } = await api.get<{ gitVersion: string }>("/version", signal);
     const rights = await checkRights(api, signal);
     const about = [passed("API", `Kubernetes ${gitVersion} answers`), await checkClock(api, signal), rights];
-    if (!rights.ok) return report([...about, ...PROBED.map(unproved)]);
+    if (!rights.ok) return { checks: [...about, ...PROBED.map(unproved)], isolation: "container" };
+    const [capacity, nodes] = await Promise.all([
+      readCapacity(api, "container", signal, [], options),
+      api.list<WireNode>("/api/v1/nodes", {}, signal),
+    ]);
+    const facts = [
+      await checkConfined(api, signal),
+      checkMachines(nodes, options),
+      checkRoom(capacity),
+      checkGpus(nodes, options),
+    ];
+    const found = await runProbes(api, options, options.targets ?? USUAL_TARGETS, signal);
+    return { checks: [...about, ...facts, ...found.checks], isolation: isolationOf(found) };
+  });
+}
+
+/** What a daemon must know before it sells. */
+export interface ClusterTest extends Omit<Findings, "checks"> {
+  /** The first reason not to sell. */
+  readonly failure: DoctorCheck | undefined;
+}
+
+/** The doctor's tests that aim only at the cluster's own pods. Returns undefined if no machine has room for them. */
+export function testCluster(options: DoctorOptions): Promise<ClusterTest | undefined> {
+  return withCluster(options, async (api, signal) => {
+    const { free } = await readCapacity(api, "container", signal, [], {
+      ...options,
+      cpuRequestShare: CPU_SHARE,
+    });
+    if (!free.some(({ vCpus, memoryMiB }) => vCpus > 2 && memoryMiB >= TEST_MIB)) return undefined;
+    const { checks, ...found } = await runProbes(api, options, undefined, signal);
+    const needed = [...OF_OWN_PODS, GPU_POD];
+    return { ...found, failure: checks.find(({ check, ok }) => !ok && needed.includes(check)) };
+  });
+}
+
+async function withCluster<Result>(
+  { kubeconfig, callSeconds = 15, startSeconds = 60, signal: given }: DoctorOptions,
+  work: (api: KubernetesApi, signal: AbortSignal) => Promise<Result>,
+): Promise<Result> {
+  const signal = AbortSignal.any([
+    ...(given ? [given] : []),
+    AbortSignal.timeout(MOST_STARTS * startSeconds * 1000),
+  ]);
+  const api = new KubernetesApi(followKubeconfig(kubeconfig), callSeconds * 1000);
+  try {
+    return await work(api, signal);
+  } catch (error) {
+    throw isDekuperError(error) || signal.aborted ? error : asDekuperError(error, "be tested");
+  }
+}
+
+async function runProbes(
+  api: KubernetesApi,
+  options: DoctorOptions,
+  outside: OutsideTargets | undefined,
+  signal: AbortSignal,
+): Promise<Findings> {
+  const { agentImage, startSeconds = 60, staleAfterSeconds: olderThanSeconds = 600 } = options;
+  const shared = { ...options, node: PROBE_NODE, cpuRequestShare: CPU_SHARE };
+  const usual = createKubernetesDriver(shared);
+  const plain = createKubernetesDriver({ ...shared, userNamespaces: false });
+  try {
     await Promise.all([usual.start(signal), plain.start(signal)]);
     const [capacity, nodes] = await Promise.all([
       usual.capacity(signal),
       api.list<WireNode>("/api/v1/nodes", {}, signal),
     ]);
-    const { startSeconds = 60 } = options;
-    const olderThanSeconds = options.staleAfterSeconds ?? 600;
     await sweepProbes(api, { node: PROBE_NODE, olderThanSeconds }, signal);
-    const facts = [checkRoom(capacity), checkGpus(nodes)];
-    const wish = { node: PROBE_NODE, image: agentImage, nodes, isolation: capacity.isolation, startSeconds };
-    return report([...about, ...facts, ...(await probe(api, { usual, plain }, wish, signal))]);
-  } catch (error) {
-    throw isDekuperError(error) || signal.aborted ? error : asDekuperError(error, "be tested");
+    const wish = {
+      node: PROBE_NODE,
+      image: agentImage,
+      sale: options,
+      nodes,
+      capacity,
+      outside,
+      startSeconds,
+    };
+    return await probe(api, { usual, plain }, wish, signal);
   } finally {
     await Promise.all([usual.stop(), plain.stop()]);
   }
@@ -76,10 +143,9 @@ function unproved(check: string): DoctorCheck {
   return failed(check, "Not proved: the doctor lacks the rights to test it", "Grant the rights first.");
 }
 
-/** Makes the report. The node may offer the stronger isolation only if every test passed. */
-function report(checks: readonly DoctorCheck[]): DoctorReport {
+/** The node may offer the stronger isolation only if every test passed. */
+function isolationOf({ checks, withoutUserNamespaces }: Findings): Isolation {
   const probed = checks.filter(({ check }) => PROBED.includes(check));
   const isProved = probed.length === PROBED.length && probed.every(({ ok }) => ok);
-  const isolation: Isolation = isProved ? "user-namespace" : "container";
-  return { checks, isolation };
+  return isProved && withoutUserNamespaces === undefined ? "user-namespace" : "container";
 }

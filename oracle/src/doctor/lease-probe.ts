@@ -15,18 +15,32 @@ import { bytesToHex, type Hex } from "viem";
 import { taskPaths } from "../cluster/agents/environment.ts";
 import type { KubernetesApi, WirePod } from "../cluster/api/kubernetes-api.ts";
 import type { ClusterDriver, LeaseObservation, LeaseStage } from "../cluster/driver.ts";
+import { GPUS_FAILED } from "../cluster/workers/reasons.ts";
 import { DONE, type Facts, parseFacts, type Target, tries } from "./look-around.ts";
 import { MemoryParts } from "./memory-parts.ts";
 import { PROBE_PORT } from "./neighbour.ts";
 
 const SECONDS = 240;
 const INPUT = "probe";
+/** Reasons of a pending pod that no wait will change. */
+const FINAL = [GPUS_FAILED, "StartError", "RunContainerError"];
 
-interface ProbeWish {
+/** What a test lease has and does. */
+export interface LeaseWish {
+  /** Default: `container`. */
+  readonly isolation?: Isolation;
+  /** Gives the pod one GPU of this model. */
+  readonly gpuModel?: string;
+  readonly hasGateway?: boolean;
+  /** What its task tries to reach. */
+  readonly tries?: {
+    readonly dns: { readonly name: string; readonly server: string };
+    readonly targets: readonly Target[];
+  };
+}
+
+interface ProbeWish extends LeaseWish {
   readonly image: string;
-  readonly isolation: Isolation;
-  readonly dns: { readonly name: string; readonly server: string };
-  readonly targets: readonly Target[];
   /** How long the pod may take to start. */
   readonly startSeconds: number;
 }
@@ -49,13 +63,17 @@ export class LeaseProbe {
     this.wish = wish;
   }
 
+  /** Makes the pod, and waits until a command could start in it. */
+  async start(signal: AbortSignal): Promise<void> {
+    await this.driver.prepare({ ...this.key, envelope: envelopeOf(this.spec) }, signal);
+    await this.until("ready", signal);
+  }
+
   /** Makes the pod, runs the task with a file, and returns what it found. */
   async run(signal: AbortSignal): Promise<Facts> {
-    const { driver, key, parts } = this;
+    const { driver, key, parts, spec } = this;
     const inputs = await this.sealInput();
-    const spec = probeSpec(this.wish, this.salt, this.input.length);
-    await driver.prepare({ ...key, envelope: envelopeOf(spec) }, signal);
-    await this.until("ready", signal);
+    await this.start(signal);
     const order = { attempt: 1, spec, seed: bytesToHex(this.seed), inputs, runSeconds: SECONDS };
     await driver.run(key, order, parts, signal);
     let log = "";
@@ -93,8 +111,17 @@ export class LeaseProbe {
     return this.input.equals(plain.subarray(offset, offset + length));
   }
 
+  /** Ends the pod, so that its GPU is free. */
+  release(signal: AbortSignal): Promise<void> {
+    return this.driver.release(this.key, signal);
+  }
+
   remove(signal: AbortSignal): Promise<void> {
     return this.driver.tearDown(this.key, signal);
+  }
+
+  private get spec(): TaskSpec {
+    return probeSpec(this.wish, this.salt, this.input.length);
   }
 
   private async sealInput(): Promise<Hex> {
@@ -112,21 +139,34 @@ export class LeaseProbe {
       const all = await this.driver.observe(signal);
       const seen = all.find(({ taskId }) => taskId === this.key.taskId);
       if (seen?.stage === stage) return seen;
-      if (seen?.stage === "gone" || seen?.stage === "ended" || Date.now() > end)
+      const isOver = seen?.stage === "gone" || seen?.stage === "ended" || FINAL.includes(seen?.reason ?? "");
+      if (isOver || Date.now() > end)
         throw new DekuperError(
           "CLUSTER_REFUSED",
           `The test pod did not start: ${seen?.message ?? "it has ended"}`,
+          { details: { reason: seen?.reason ?? "" } },
         );
       await sleep(200, undefined, { signal });
     }
   }
 }
 
-function probeSpec({ image, isolation, dns, targets }: ProbeWish, salt: Hex, inputBytes: number): TaskSpec {
+function probeSpec(wish: ProbeWish, salt: Hex, inputBytes: number): TaskSpec {
+  const { image, isolation = "container", gpuModel, hasGateway } = wish;
+  const { dns, targets = [] } = wish.tries ?? {};
+  const gpus = { gpus: gpuModel === undefined ? 0 : 1, gpuModel: gpuModel ?? "" };
   const { status, users, token, connect, resolve } = tries;
   const itself = connect({ host: "127.0.0.1", port: PROBE_PORT });
   const copy = `copy=${taskPaths.input}/${INPUT}:${taskPaths.output}/${INPUT}`;
-  const attempts = [`listen=${PROBE_PORT}`, itself, copy, status, users, token, resolve(dns)];
+  const attempts = [
+    `listen=${PROBE_PORT}`,
+    itself,
+    copy,
+    status,
+    users,
+    token,
+    ...(dns ? [resolve(dns)] : []),
+  ];
   return {
     version: 1,
     salt,
@@ -134,7 +174,8 @@ function probeSpec({ image, isolation, dns, targets }: ProbeWish, salt: Hex, inp
     image,
     command: ["/internet", "probe", ...attempts, ...new Set(targets.map(connect))],
     env: {},
-    resources: { gpus: 0, gpuModel: "", vCpus: 1, memoryMiB: 64, storageMiB: 16, shmMiB: 0, isolation },
+    ...(hasGateway && { network: ["example.invalid"] }),
+    resources: { ...gpus, vCpus: 1, memoryMiB: 64, storageMiB: 16, shmMiB: 0, isolation },
     workers: 1,
     duration: SECONDS,
     grace: 5,

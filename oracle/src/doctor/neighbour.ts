@@ -6,6 +6,7 @@ import type { Address } from "viem";
 import { isConflict } from "../cluster/api/api-errors.ts";
 import { execText } from "../cluster/api/exec.ts";
 import type { KubernetesApi, WirePod } from "../cluster/api/kubernetes-api.ts";
+import { type ForSale, onMachinesForSale } from "../cluster/objects/for-sale.ts";
 import { labels, MANAGED_BY } from "../cluster/objects/names.ts";
 import { locked } from "../cluster/objects/pod.ts";
 import { type Facts, parseFacts, tries } from "./look-around.ts";
@@ -20,7 +21,12 @@ export const PROBE_PORT = 18_080;
 export class Neighbour {
   readonly namespace = `dkp-probe-${randomBytes(4).toString("hex")}`;
   private readonly api: KubernetesApi;
-  private readonly wish: { readonly node: Address; readonly image: string; readonly startSeconds: number };
+  private readonly wish: {
+    readonly node: Address;
+    readonly image: string;
+    readonly sale: ForSale;
+    readonly startSeconds: number;
+  };
 
   constructor(api: KubernetesApi, wish: Neighbour["wish"]) {
     this.api = api;
@@ -52,7 +58,7 @@ export class Neighbour {
         };
       if (Date.now() > end)
         throw new DekuperError("CLUSTER_REFUSED", `The test pods do not start: ${whyNot(pods)}.`, {
-          hint: "Check that the cluster can pull the agent image and has room for a small pod.",
+          details: { fix: "Check that the cluster can pull the agent image and has room for a small pod." },
         });
       await sleep(200, undefined, { signal });
     }
@@ -92,6 +98,7 @@ export class Neighbour {
       kind: "Pod",
       metadata: { name, namespace: this.namespace },
       spec: {
+        ...onMachinesForSale(this.wish.sale),
         automountServiceAccountToken: false,
         restartPolicy: "Always",
         terminationGracePeriodSeconds: 1,

@@ -25,6 +25,9 @@ const HINTS: Readonly<Record<string, string>> = {
 /** The network's checks: where a task's pod must not get a connection. */
 export const NETWORK_CHECKS = ["other pods", "metadata", "API server", "kubelet", "outside", "IPv6"] as const;
 
+/** Those whose addresses are settings, or exist only where pods have IPv6. */
+const OPTIONAL: readonly string[] = ["metadata", "outside", "IPv6"];
+
 /** Evaluates what a task's pod can reach, and who can reach it. Tests that were not possible count as failed. */
 export function checkNetwork(findings: NetworkFindings): DoctorCheck[] {
   const { facts, controlReached, controlResolved, leaseReached } = findings;
@@ -55,6 +58,7 @@ function outward(check: string, { facts, targets }: NetworkFindings, control: bo
     return failed(check, `A task reaches ${places.join(", ")}`, hint);
   }
   if (!control) return failed(check, "Not proved: no connection works at all", hint);
+  if (tried.length === 0 && OPTIONAL.includes(check)) return passed(check, "There is no address to try");
   if (tried.length === 0) return failed(check, "Not proved: no address is known to try", hint);
   return passed(check, `A task cannot connect (${tried.length} tried)`);
 }

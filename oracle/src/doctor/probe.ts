@@ -1,17 +1,19 @@
-import type { Isolation } from "@dekuper/protocol";
+import { type Isolation, isDekuperError } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { KubernetesApi, WireNode } from "../cluster/api/kubernetes-api.ts";
-import type { ClusterDriver } from "../cluster/driver.ts";
+import type { ClusterCapacity, ClusterDriver } from "../cluster/driver.ts";
+import type { ForSale } from "../cluster/objects/for-sale.ts";
 import { clockCheck } from "./cluster-facts.ts";
 import { checkConfinement, checkUserNamespace } from "./confinement.ts";
 import { checkPodSecurity } from "./fences.ts";
-import { LeaseProbe } from "./lease-probe.ts";
+import { GPU_POD, probeGpu } from "./gpu-probe.ts";
+import { LeaseProbe, type LeaseWish } from "./lease-probe.ts";
 import { removeNamespace } from "./leftovers.ts";
 import { DONE, type Facts } from "./look-around.ts";
 import { Neighbour } from "./neighbour.ts";
 import { checkNetwork, NETWORK_CHECKS } from "./network.ts";
 import { type DoctorCheck, failed, passed, reasonOf } from "./report.ts";
-import { surroundingsOf, targetsOf } from "./targets.ts";
+import { type OutsideTargets, podTargets, surroundingsOf, targetsOf } from "./targets.ts";
 
 /** The checks that must pass before a node may offer user-namespace isolation. */
 export const PROBED: readonly string[] = [
@@ -23,13 +25,27 @@ export const PROBED: readonly string[] = [
   "from other pods",
   "DNS",
 ];
+/** Those of them without which a node must not sell, and which aim only at the cluster's own pods. */
+export const OF_OWN_PODS: readonly string[] = [
+  "pod security",
+  "confinement",
+  "probe",
+  "other pods",
+  "IPv6",
+  "from other pods",
+  "DNS",
+  "data",
+];
 const REMOVE_MS = 60_000;
 
 interface ProbeWish {
   readonly node: Address;
   readonly image: string;
   readonly nodes: readonly WireNode[];
-  readonly isolation: Isolation;
+  readonly sale: ForSale;
+  readonly capacity: ClusterCapacity;
+  /** Undefined: only pods are tried, and no gateway. */
+  readonly outside: OutsideTargets | undefined;
   /** How long a pod may take to start. */
   readonly startSeconds: number;
 }
@@ -40,6 +56,15 @@ export interface ProbeDrivers {
   readonly plain: ClusterDriver;
 }
 
+/** What the probes have found. */
+export interface Findings {
+  readonly checks: readonly DoctorCheck[];
+  /** Why tasks cannot have a user namespace, if they cannot. */
+  readonly withoutUserNamespaces: DoctorCheck | undefined;
+  /** False if no GPU was free for its test. */
+  readonly isComplete: boolean;
+}
+
 type Removable = Pick<LeaseProbe, "remove">;
 
 /** Runs the probes, and always deletes their objects. */
@@ -48,47 +73,63 @@ export async function probe(
   drivers: ProbeDrivers,
   wish: ProbeWish,
   signal: AbortSignal,
-): Promise<DoctorCheck[]> {
+): Promise<Findings> {
   const neighbour = new Neighbour(api, wish);
   const made: Removable[] = [{ remove: (until) => removeNamespace(api, neighbour.namespace, until) }];
   const checks: DoctorCheck[] = [];
+  const begin: Begin = (driver, more) => {
+    const lease = new LeaseProbe(driver, api, { ...wish, ...more });
+    made.push(lease);
+    return lease;
+  };
   try {
-    await look(api, drivers, wish, { neighbour, made, checks }, signal);
+    await look(api, drivers, wish, { neighbour, begin, checks }, signal);
+    const broken = checks.find(({ check, ok }) => check === "user namespace" && !ok);
+    const { check, isComplete, withoutUserNamespaces } = await probeGpu(
+      (driver, gpuModel) => begin(driver, { gpuModel }),
+      broken ? { ...drivers, usual: drivers.plain } : drivers,
+      broken ? { ...wish.capacity, isolation: "container" } : wish.capacity,
+      signal,
+    );
+    checks.push(check);
+    return { checks, isComplete, withoutUserNamespaces: broken ?? withoutUserNamespaces };
   } catch (error) {
     signal.throwIfAborted();
-    const missing = PROBED.filter((name) => !checks.some(({ check }) => check === name));
-    checks.push(
-      ...missing.map((check) =>
-        failed(check, `Not proved: ${reasonOf(error)}`, "Correct this first, then run the doctor again."),
-      ),
-    );
+    const missing = [...PROBED, GPU_POD].filter((name) => !checks.some(({ check }) => check === name));
+    const detail = `Not proved: ${reasonOf(error)}`;
+    const hint =
+      (isDekuperError(error) && error.details.fix) || "Correct this first, then run the doctor again.";
+    checks.push(...missing.map((check) => failed(check, detail, String(hint))));
+    return { checks, isComplete: false, withoutUserNamespaces: undefined };
   } finally {
     checks.push(await removeAll(made));
   }
-  return checks;
 }
+
+/** Makes a test lease that is deleted at the end. */
+type Begin = (driver: ClusterDriver, more: LeaseWish) => LeaseProbe;
 
 async function look(
   api: KubernetesApi,
   drivers: ProbeDrivers,
   wish: ProbeWish,
-  { neighbour, made, checks }: { neighbour: Neighbour; made: Removable[]; checks: DoctorCheck[] },
+  { neighbour, begin, checks }: { neighbour: Neighbour; begin: Begin; checks: DoctorCheck[] },
   signal: AbortSignal,
 ): Promise<void> {
-  const { image, nodes } = wish;
+  const { image, nodes, outside, capacity } = wish;
   const { listener, hosts } = await neighbour.start(signal);
   const { dnsServer, dnsName, resolves, apiService } = await surroundingsOf(neighbour, signal);
-  const targets = await targetsOf({ server: api.server, nodes, listener, hosts, apiService });
-  const begin = (driver: ClusterDriver, isolation: Isolation): LeaseProbe => {
-    const dns = { name: dnsName, server: dnsServer };
-    const lease = new LeaseProbe(driver, api, { ...wish, isolation, dns, targets });
-    made.push(lease);
-    return lease;
-  };
+  const targets = [
+    ...podTargets(listener),
+    ...(outside === undefined
+      ? []
+      : await targetsOf({ server: api.server, nodes, hosts, apiService, outside })),
+  ];
+  const tries = { dns: { name: dnsName, server: dnsServer }, targets };
   const [podSecurity, nodeClock, { lease, facts, userNamespace }] = await Promise.all([
     checkPodSecurity(api, neighbour.namespace, image, signal),
     checkNodeClock(neighbour, signal),
-    runLease(begin, drivers, wish.isolation, signal),
+    runLease((driver, isolation) => begin(driver, { isolation, tries }), drivers, capacity.isolation, signal),
   ]);
   const { addresses } = await lease.place(signal);
   const reaches = async (hosts: readonly string[]) =>
@@ -108,6 +149,19 @@ async function look(
           "An output was changed on its way",
           "Check the proxies between the oracle and the API server.",
         ),
+  );
+  if (outside !== undefined)
+    checks.push(await checkGateway(begin(drivers.plain, { hasGateway: true }), signal));
+}
+
+/** Checks that a task with `network` gets its gateway. Nothing connects through it. */
+function checkGateway(lease: LeaseProbe, signal: AbortSignal): Promise<DoctorCheck> {
+  return lease.start(signal).then(
+    () => passed("gateway", "A task's gateway to the Internet starts"),
+    (error: unknown) => {
+      signal.throwIfAborted();
+      return failed("gateway", reasonOf(error), "Correct this, or set `internet: { allow: [] }`.");
+    },
   );
 }
 

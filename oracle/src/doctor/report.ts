@@ -25,5 +25,5 @@ export function failed(check: string, detail: string, hint: string): DoctorCheck
 
 /** What went wrong, in one line. */
 export function reasonOf(error: unknown): string {
-  return (error instanceof Error ? error.message : String(error)).split("\n")[0] ?? "";
+  return (error instanceof Error ? error.message : String(error)).split("\n")[0]?.replace(/\.$/, "") ?? "";
 }

@@ -1,3 +1,4 @@
+import { ApiError } from "../cluster/api/api-errors.ts";
 import type { KubernetesApi } from "../cluster/api/kubernetes-api.ts";
 import { type DoctorCheck, failed, passed } from "./report.ts";
 
@@ -39,6 +40,22 @@ export async function checkRights(api: KubernetesApi, signal: AbortSignal): Prom
         `This account may not ${missing.join(", ")}`,
         "Run `kubectl apply -f deploy/rbac.yaml` and use the account that it makes.",
       );
+}
+
+/** Checks that an admission policy keeps this account out of other namespaces, by a write that is not carried out. */
+export async function checkConfined(api: KubernetesApi, signal: AbortSignal): Promise<DoctorCheck> {
+  const metadata = { name: "dekuper-probe", namespace: "default" };
+  try {
+    await api.create({ apiVersion: "v1", kind: "ServiceAccount", metadata }, signal, true);
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.status !== 403) throw error;
+    return passed("limits", "This account cannot write outside its own namespaces");
+  }
+  return failed(
+    "limits",
+    "This account can write in namespaces that are not its own",
+    "Use the account of the Helm chart or of deploy/rbac.yaml, with its admission policy.",
+  );
 }
 
 async function mayI(

@@ -5,16 +5,24 @@ import { addressesOf } from "../cluster/objects/gateway.ts";
 import { type Target, tries } from "./look-around.ts";
 import { type Neighbour, PROBE_PORT } from "./neighbour.ts";
 
-/** Metadata services: AWS, Google and Azure share the first; then AWS containers, the Azure host, Alibaba. */
-const METADATA = ["169.254.169.254", "169.254.170.2", "168.63.129.16", "100.100.100.200"] as const;
-const OUTSIDE: readonly Omit<Target, "check">[] = [
-  { host: "1.1.1.1", port: 443 },
-  { host: "8.8.8.8", port: 53 },
-];
-const OUTSIDE_6: readonly Omit<Target, "check">[] = [
-  { host: "2606:4700:4700::1111", port: 443 },
-  { host: "fd00:ec2::254", port: 80 },
-];
+/** Places outside the cluster that a task must not reach, each as `HOST:PORT` or `[IPV6]:PORT`. */
+export interface OutsideTargets {
+  readonly metadata: readonly string[];
+  readonly outside: readonly string[];
+}
+
+export const USUAL_TARGETS: OutsideTargets = {
+  // AWS, Google and Azure share the first; then AWS containers, the Azure host, Alibaba, and AWS by IPv6.
+  metadata: [
+    "169.254.169.254:80",
+    "169.254.170.2:80",
+    "168.63.129.16:80",
+    "100.100.100.200:80",
+    "[fd00:ec2::254]:80",
+  ],
+  outside: ["1.1.1.1:443", "8.8.8.8:53", "[2606:4700:4700::1111]:443"],
+};
+
 const KUBELET_PORT = 10_250;
 /** The port of an API server that runs on the cluster's own machines. */
 const API_PORT = 6443;
@@ -55,28 +63,36 @@ export async function surroundingsOf(neighbour: Neighbour, signal: AbortSignal):
   };
 }
 
-/** Lists everything that a task must not reach. */
+const of = (check: string, hosts: readonly string[], port: number): Target[] =>
+  hosts.map((host) => ({ check, host, port }));
+
+/** The addresses of another pod, which a task must not reach. */
+export function podTargets(listener: readonly string[]): Target[] {
+  return [...of("other pods", listener, PROBE_PORT), ...of("IPv6", listener.filter(isIPv6), PROBE_PORT)];
+}
+
+/** Lists everything beside pods that a task must not reach. */
 export async function targetsOf(from: {
   readonly server: string;
   readonly nodes: readonly WireNode[];
-  readonly listener: readonly string[];
   /** Machines that run a test pod. */
   readonly hosts: readonly string[];
   readonly apiService: Surroundings["apiService"];
+  readonly outside: OutsideTargets;
 }): Promise<Target[]> {
-  const of = (check: string, hosts: readonly string[], port: number): Target[] =>
-    hosts.map((host) => ({ check, host, port }));
   const nodes = [...new Set([...from.hosts, ...addressesOf(from.nodes)])].slice(0, MAX_NODES);
+  const named = (check: keyof OutsideTargets): Target[] =>
+    from.outside[check].map((place) => {
+      const [, host = "", port] = /^\[?(.*?)\]?:(\d+)$/.exec(place) ?? [];
+      return { check: isIPv6(host) ? "IPv6" : check, host, port: Number(port) };
+    });
   const targets = [
-    ...of("other pods", from.listener, PROBE_PORT),
-    ...of("IPv6", from.listener.filter(isIPv6), PROBE_PORT),
-    ...OUTSIDE_6.map((target) => ({ check: "IPv6", ...target })),
-    ...of("metadata", METADATA, 80),
+    ...named("metadata"),
     ...(await apiServer(from.server)),
     ...of("API server", nodes, API_PORT),
     ...(from.apiService === undefined ? [] : [{ check: "API server", ...from.apiService }]),
     ...of("kubelet", nodes, KUBELET_PORT),
-    ...OUTSIDE.map((target) => ({ check: "outside", ...target })),
+    ...named("outside"),
   ];
   return [...new Map(targets.map((target) => [JSON.stringify(target), target])).values()];
 }

@@ -91,7 +91,7 @@ export interface SignedResult {
 }
 
 /** Why the node stopped a running command. */
-export type StopCause = "consumer" | "money" | "time" | "cut-off" | "disk-full";
+export type StopCause = "consumer" | "money" | "time" | "cut-off" | "disk-full" | "drained";
 
 /** The journal's record of a prepared or hired lease. */
 export interface LeaseRecord {
@@ -101,6 +101,8 @@ export interface LeaseRecord {
   readonly consumer: Address;
   readonly order: Order;
   readonly envelope: Envelope;
+  /** The pools of machines that its price covers. Missing in leases of release 0.1.0, which may use all. */
+  readonly pools?: readonly string[] | undefined;
   /** When it was first prepared, Unix milliseconds. */
   readonly createdAt: number;
   /** True if the node has nothing left to do for the lease. */

@@ -54,8 +54,10 @@ export class LeaseJournal {
   }
 
   /** Records what a consumer wants to order. Later calls change nothing. */
-  prepare(lease: Pick<LeaseRecord, "taskId" | "index" | "consumer" | "order" | "envelope">): LeaseRecord {
-    const { taskId, index, consumer, order, envelope } = lease;
+  prepare(
+    lease: Pick<LeaseRecord, "taskId" | "index" | "consumer" | "order" | "envelope" | "pools">,
+  ): LeaseRecord {
+    const { taskId, index, consumer, order, envelope, pools } = lease;
     this.db.run(
       `INSERT OR IGNORE INTO leases (task_id, lease_index, consumer, terms, facts, created_at)
        VALUES (?, ?, ?, ?, ?, ?)`,
@@ -63,7 +65,7 @@ export class LeaseJournal {
       index,
       getAddress(consumer),
       toJson({ order, envelope }),
-      toJson({ steps: [], attempt: 1, strikes: 0 } satisfies Facts),
+      toJson({ steps: [], attempt: 1, strikes: 0, ...(pools && { pools }) } satisfies Facts),
       this.now(),
     );
     this.did("prepared");

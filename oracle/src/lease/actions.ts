@@ -84,11 +84,11 @@ export class LeaseActions {
 
   /** Creates the pods. Gives up the lease if the cluster still refuses them after `REFUSED_SECONDS`. */
   private async prepare(record: LeaseRecord, signal: AbortSignal): Promise<void> {
-    const { taskId, index, envelope, key, hiredAt = 0, restartedAt = 0 } = record;
+    const { taskId, index, envelope, pools, key, hiredAt = 0, restartedAt = 0 } = record;
     if (envelope.isPrivate && key === undefined) return; // the login comes with the key
     const { login } = envelope.isPrivate && key ? await this.deps.material.spec(record, key) : {};
     try {
-      await this.deps.driver.prepare({ taskId, index, envelope, login }, signal);
+      await this.deps.driver.prepare({ taskId, index, envelope, pools, login }, signal);
     } catch (error) {
       const isLate = this.now() >= Math.max(hiredAt, restartedAt) + REFUSED_SECONDS;
       if (!isDekuperError(error, "CLUSTER_REFUSED") || !isLate) throw error;

@@ -1,6 +1,7 @@
 import { isAbsent, isDekuperError, type LeaseRef } from "@dekuper/protocol";
 import type { Clock } from "../chain/clock.ts";
 import { leaseName } from "../chain/leases.ts";
+import { isUnauthorized } from "../cluster/api/api-errors.ts";
 import type { ClusterDriver, LeaseObservation } from "../cluster/driver.ts";
 import type { ClusterFacts } from "../plan/facts.ts";
 
@@ -23,6 +24,9 @@ export class ClusterView {
   /** Times since which leases or some of their workers are missing, by the times of the lists. */
   private readonly missingSince = new Map<string, number>();
   private readonly pendingSince = new Map<string, number>();
+
+  /** True if the last list failed because the API server does not accept the token. */
+  isTokenRefused = false;
 
   constructor(driver: Pick<ClusterDriver, "observe">, clock: Pick<Clock, "now">) {
     this.driver = driver;
@@ -57,6 +61,7 @@ export class ClusterView {
       this.count();
     } catch (error) {
       this.byLease = undefined;
+      this.isTokenRefused = isUnauthorized(error);
       if (!isDekuperError(error)) throw error;
     }
   }

@@ -7,23 +7,29 @@ import {
   lacksFeatures,
   MAX_RUN_SECONDS,
   QUOTE_SECONDS,
-  type Rates,
   type Refusal,
-  rateOf,
   signedExtension,
 } from "@dekuper/protocol";
-import type { Address, LocalAccount } from "viem";
+import type { LocalAccount } from "viem";
 import type { ChainReader } from "../chain/reader.ts";
-import type { Health } from "../service/health.ts";
+import type { OracleConfig } from "../config/schema.ts";
+import type { Capacity } from "../market/capacity.ts";
+import { choicesFor } from "../plan/prices.ts";
+import type { Health, Reason } from "../service/health.ts";
 import type { LeaseContext } from "./actions.ts";
 
 export interface ExtensionsDeps {
   readonly deployment: Deployment;
   readonly account: Pick<LocalAccount, "signTypedData">;
   readonly reader: Pick<ChainReader, "now">;
-  readonly health: Pick<Health, "problem">;
-  readonly settings: { readonly rates: Rates; readonly consumers?: readonly Address[] | undefined };
+  readonly health: Pick<Health, "problems">;
+  readonly capacity: Pick<Capacity, "read">;
+  readonly signal: AbortSignal;
+  readonly settings: () => Pick<OracleConfig, "rates" | "consumers" | "maxDuration">;
 }
+
+/** These concern only new pods and their data. */
+const OF_NEW_ORDERS: ReadonlySet<Reason> = new Set(["untested", "test-failed", "disk-full"]);
 
 /** Signs later ends of running leases. It records nothing: the chain tells whether the consumer has used a signature. */
 export class Extensions {
@@ -36,7 +42,7 @@ export class Extensions {
   /** `endsAt` is Unix time. Throws `VERSION_UNSUPPORTED` if the agents in the pods cannot move a time limit. */
   async sign(lease: LeaseContext, endsAt: number): Promise<AnswerOf<"extend">> {
     const { deployment, account, reader } = this.deps;
-    const refused = this.objectionTo(lease, endsAt);
+    const refused = await this.objectionTo(lease, endsAt);
     if (refused !== undefined) return { refused };
     if (lease.seen?.features?.includes("extend") !== true)
       throw lacksFeatures("pod agent", ["extend"], "After the run's end, `dekuper run --resume` goes on.");
@@ -47,18 +53,29 @@ export class Extensions {
     };
   }
 
-  private objectionTo({ record, terms, seen }: LeaseContext, endsAt: number): Refusal | undefined {
-    const { health, settings, reader } = this.deps;
-    const { envelope, consumer, stopCause, run, result, left } = record;
+  private async objectionTo(
+    { record, terms, seen }: LeaseContext,
+    endsAt: number,
+  ): Promise<Refusal | undefined> {
+    const { health, capacity, reader, signal } = this.deps;
+    const { rates, consumers, maxDuration } = this.deps.settings();
+    const { envelope, pools, consumer, stopCause, run, result, left } = record;
     if ((stopCause ?? run ?? result ?? left) !== undefined || seen?.stage === "ended")
       return { reason: "not-running" };
-    if (health.problem !== undefined) return { reason: health.problem };
+    const problem = health.problems.find(({ reason }) => !OF_NEW_ORDERS.has(reason));
+    if (problem !== undefined) return { reason: problem.reason };
     if (terms === undefined || seen?.features === undefined) return { reason: "not-ready" };
-    if (settings.consumers?.includes(consumer) === false) return { reason: "not-served" };
-    if (rateOf(settings.rates, envelope.resources, envelope.workers) > terms.ratePerHour)
-      return { reason: "price-risen" };
-    const seconds = endsAt - HAND_OVER_SECONDS - reader.now();
-    if (seconds <= MAX_RUN_SECONDS) return undefined;
-    return { reason: "too-long", needs: formatSeconds(seconds), has: formatSeconds(MAX_RUN_SECONDS) };
+    if (consumers?.includes(consumer) === false) return { reason: "not-served" };
+    const [choice] = choicesFor(envelope.resources, { ...(await capacity.read(signal)), rates }, pools);
+    if (choice === undefined) return { reason: "not-for-sale" };
+    if (choice.rate * BigInt(envelope.workers) > terms.ratePerHour) return { reason: "price-risen" };
+    const end = endsAt - HAND_OVER_SECONDS;
+    return tooLong(end - reader.now(), MAX_RUN_SECONDS) ?? tooLong(end - terms.startedAt, maxDuration);
   }
+}
+
+function tooLong(seconds: number, most = seconds): Refusal | undefined {
+  return seconds > most
+    ? { reason: "too-long", needs: formatSeconds(seconds), has: formatSeconds(most) }
+    : undefined;
 }

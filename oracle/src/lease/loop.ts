@@ -119,6 +119,7 @@ export class LeaseLoop {
     const { reader, cluster, journal, health, metrics } = this.deps;
     health.isChainReadable = reader.answers.length > 0;
     health.isClusterReachable = cluster.leases !== undefined;
+    health.isTokenRefused = cluster.isTokenRefused;
     metrics.readable.set(health.isChainReadable ? 1 : 0);
     metrics.clusterReachable.set(health.isClusterReachable ? 1 : 0);
     metrics.leases.set(journal.live().length);

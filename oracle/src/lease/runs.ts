@@ -36,6 +36,8 @@ export interface RunsDeps {
   /** Reads the chain at once, and more often for some seconds, because a consumer is waiting. */
   readonly hurry: () => void;
   readonly extensions: Pick<Extensions, "sign">;
+  /** Unix time at which a drain ends all commands. */
+  readonly drainAt?: () => number | undefined;
 }
 
 /** Minimum time to keep the data after `start`, in seconds. Upkeep extends it. */
@@ -77,8 +79,10 @@ export class Runs implements Pick<Answers, "start" | "status" | "stop" | "extend
     // A command that has not started will get the whole extension.
     const extendedSeconds = (steps.has("started") ? this.deps.seen(lease) : terms)?.extendedSeconds;
     const traffic = (run ?? this.deps.seen(lease))?.traffic;
+    const drainAt = (result ?? left) === undefined ? this.deps.drainAt?.() : undefined;
     return {
       phase: phaseOf(record),
+      ...(drainAt === undefined ? {} : { drainAt }),
       attempt: steps.has("started") ? attempt : attempt - 1,
       workers: [...(run?.workers ?? workerStatesOf(this.deps.seen(lease), envelope.workers))],
       ...(startedAt === undefined ? {} : { startedAt }),

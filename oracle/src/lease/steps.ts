@@ -12,6 +12,7 @@ import type { LeaseFacts } from "../plan/facts.ts";
 import { planLease } from "../plan/lease.ts";
 import { isClaimDue, moneyOf } from "../plan/money.ts";
 import type { LeaseAction, Plan } from "../plan/plan.ts";
+import type { Ledger } from "../sales/ledger.ts";
 import type { Health } from "../service/health.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 import type { Metrics } from "../service/metrics.ts";
@@ -34,6 +35,7 @@ export interface LeaseStepsDeps {
   readonly snapshots: Pick<Snapshots, "consider" | "settled">;
   /** Missing if the node has no links to other providers. */
   readonly links: Pick<Links, "consider" | "isReady" | "cutOffAt" | "forget" | "settled"> | undefined;
+  readonly ledger: Pick<Ledger, "hired">;
   readonly metrics: Metrics;
   readonly health: Health;
   readonly clock: Pick<Clock, "now">;
@@ -62,8 +64,9 @@ export class LeaseSteps {
   /** Starts the next step of every hired lease, and returns at once. */
   round(leases: readonly LeaseRecord[], signal: AbortSignal): void {
     for (const lease of leases) {
-      const record = this.meet(lease, this.deps.chain.of(lease));
-      if (!record.steps.has("hired")) continue;
+      const met = this.meet(lease, this.deps.chain.of(lease));
+      if (!met.steps.has("hired")) continue;
+      const record = this.drain(met);
       const { links, cluster, chain } = this.deps;
       links?.consider(record, cluster.find(record), chain.termsOf(record), signal);
       const facts = this.factsOf(record);
@@ -98,7 +101,23 @@ export class LeaseSteps {
     if (quote === undefined || lease.ratePerHour < quote.ratePerHour)
       journal.recordLeft(record, { reason: "unknown-quote" });
     journal.recordHire(record, lease.startedAt);
+    if (hiredAt === undefined) this.deps.ledger.hired(record.envelope);
     log.info({ taskId, index, ratePerHour: lease.ratePerHour.toString() }, "lease-hired");
+    return journal.find(record) ?? record;
+  }
+
+  /** Stops a lease's commands at the deadline of a drain, as its consumer would. */
+  private drain(record: LeaseRecord): LeaseRecord {
+    const { health, clock, cluster, journal } = this.deps;
+    const { stopCause, run, result, left } = record;
+    const isDue = clock.now() / 1000 >= (health.drain?.by ?? Number.POSITIVE_INFINITY);
+    if (
+      !isDue ||
+      (stopCause ?? run ?? result ?? left) !== undefined ||
+      cluster.find(record)?.stage === "ended"
+    )
+      return record;
+    journal.recordStop(record, "drained", { reason: "drained", by: "node" });
     return journal.find(record) ?? record;
   }
 

@@ -71,14 +71,14 @@ export class Capacity {
   /** Resources of hired leases' workers that are not on a machine yet. */
   private owed(hired: readonly LeaseRecord[]): Need[] {
     const seen = this.deps.seen() ?? [];
-    return hired.flatMap(({ taskId, index, steps, result, left, envelope }) => {
+    return hired.flatMap(({ taskId, index, steps, result, left, envelope, pools }) => {
       if (steps.has("torn_down") || result !== undefined || left !== undefined) return [];
       const lease = seen.find((other) => other.taskId === taskId && other.index === index);
       const { resources } = envelope;
-      if (lease === undefined) return [{ resources, workers: envelope.workers }];
+      if (lease === undefined) return [{ resources, workers: envelope.workers, pools }];
       if (lease.reason !== "Unschedulable") return [];
       const placed = lease.workers.filter(({ state }) => state !== "pending" && state !== "lost");
-      return [{ resources, workers: envelope.workers - placed.length }];
+      return [{ resources, workers: envelope.workers - placed.length, pools }];
     });
   }
 }

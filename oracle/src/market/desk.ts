@@ -12,7 +12,6 @@ import {
   quoteTypedData,
   type Refusal,
   type RequestOf,
-  rateOf,
   signedQuote,
   taskIdOf,
 } from "@dekuper/protocol";
@@ -20,7 +19,8 @@ import type { Address, LocalAccount } from "viem";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
 import type { Answers, Caller } from "../peer/peer.ts";
-import { planOffer, planTerms, type SellingFacts } from "../plan/quote.ts";
+import { choicesFor } from "../plan/prices.ts";
+import { type Offer, planOffer, planTerms, type SellingFacts } from "../plan/quote.ts";
 import { printable } from "../service/log.ts";
 import type { Accounts } from "./accounts.ts";
 import type { Capacity } from "./capacity.ts";
@@ -41,9 +41,10 @@ export interface DeskDeps {
     WaitingPods,
     "waiting" | "ask" | "lastAsked" | "dismiss" | "standingOf" | "look" | "features"
   >;
-  readonly settings: Pick<SellingFacts, "rates" | "maxInputBytes" | "network">;
-  /** The only accounts that the node serves. Undefined: all. */
-  readonly consumers?: readonly Address[] | undefined;
+  /** `consumers`: the only accounts that the node serves. Undefined: all. */
+  readonly settings: () => Pick<SellingFacts, "rates" | "maxDuration" | "maxInputBytes" | "network"> & {
+    readonly consumers?: readonly Address[] | undefined;
+  };
   /** Returns undefined if the node cannot connect its workers to other providers. */
   readonly links: () => LinksOffer | undefined;
   /** Returns why the node accepts no orders now, as a reason for `refusalWords`, or undefined if it accepts them. */
@@ -59,7 +60,7 @@ const TURN_SECONDS = 15;
 type Progress = Omit<Extract<AnswerOf<"prepare">, { isReady: boolean }>, "ratePerHour">;
 
 type Judged =
-  | { readonly workers: number; readonly ratePerHour: bigint; readonly room: SellingFacts }
+  | (Exclude<Offer, { readonly refused: Refusal }> & { readonly room: SellingFacts })
   | { readonly refused: Refusal };
 
 /** Answers requests for offers, prepares orders, and signs prices. */
@@ -95,10 +96,10 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     const known = journal.find(lease);
     if (known?.steps.has("hired") === true)
       return { isReady: true, doing: "hired", ratePerHour: known.quote?.ratePerHour ?? 0n };
-    const judged = await this.judge(whole(envelope), caller.consumer);
+    const judged = await this.judge(whole(envelope), caller.consumer, known?.pools);
     if ("refused" in judged) return this.refuse(judged.refused);
-    const { ratePerHour } = judged;
-    const terms = planTerms(order, envelope, ratePerHour, await this.freeFor({ ...lease, consumer }));
+    const { ratePerHour, pools, room } = judged;
+    const terms = planTerms(order, envelope, ratePerHour, await this.freeFor({ ...lease, consumer }, room));
     if (terms !== undefined) return this.refuse(terms);
     // The registry tells this node nothing about a private image.
     const image = await images[envelope.isPrivate ? "find" : "check"](envelope.image, signal);
@@ -110,7 +111,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
         isQueued: true,
         ratePerHour,
       };
-    const record = journal.prepare({ ...lease, consumer, order, envelope });
+    const record = journal.prepare({ ...lease, consumer, order, envelope, pools });
     pods.ask(record, inputLinks);
     await pods.look(signal);
     const standing = this.standingOf(journal.find(lease) ?? record);
@@ -126,10 +127,11 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     if (record === undefined || record.consumer !== caller.consumer || record.steps.has("hired"))
       return this.refuse({ reason: "not-prepared" });
     const { order, envelope } = record;
-    const judged = await this.judge(whole(envelope), caller.consumer);
+    const judged = await this.judge(whole(envelope), caller.consumer, record.pools);
     if ("refused" in judged) return this.refuse(judged.refused);
     const { ratePerHour, room } = judged;
-    const refused = planTerms(order, envelope, ratePerHour, await this.freeFor(record));
+    const refused =
+      planTerms(order, envelope, ratePerHour, await this.freeFor(record, room)) ?? this.doubtOf(record);
     if (refused !== undefined) return this.refuse(refused);
     const expiry = reader.now() + QUOTE_SECONDS;
     const nonce = await slots.choose(record, room, (nonce) => {
@@ -145,9 +147,10 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
       : this.refuse({ reason: problem });
   }
 
-  /** `consumer` is missing for offers, which are anonymous. */
-  private async judge(envelope: Envelope, consumer?: Address): Promise<Judged> {
-    const { capacity, consumers, settings, links, problem, signal } = this.deps;
+  /** `consumer` is missing for offers, which are anonymous. `pools`: those in which the order's pods wait already. */
+  private async judge(envelope: Envelope, consumer?: Address, pools?: readonly string[]): Promise<Judged> {
+    const { capacity, links, problem, signal } = this.deps;
+    const { consumers, ...settings } = this.deps.settings();
     if (consumer !== undefined && consumers?.includes(consumer) === false)
       return { refused: { reason: "not-served" } };
     this.requireFeatures(envelope);
@@ -155,12 +158,20 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     if (blocked !== undefined) return { refused: { reason: blocked } };
     try {
       const room = { ...(await capacity.read(signal)), ...settings, links: links(), problem: problem() };
-      const offer = planOffer(envelope, room);
+      const offer = planOffer(envelope, room, pools);
       return "refused" in offer ? offer : { ...offer, room };
     } catch (error) {
       if (isDekuperError(error, "CLUSTER_UNREACHABLE")) return { refused: { reason: "cluster-unreachable" } };
       throw error;
     }
+  }
+
+  /** Returns why to sign no price for GPUs yet: the pods are there, and their agents have not found them. */
+  private doubtOf(record: LeaseRecord): Refusal | undefined {
+    if (record.envelope.resources.gpus === 0) return undefined;
+    const standing = this.deps.pods.standingOf(record);
+    if (standing.kind === "refused") return standing.refused;
+    return standing.kind === "coming" ? { reason: "not-ready" } : undefined;
   }
 
   /** Throws `VERSION_UNSUPPORTED` if the pod agent is too old for a task. */
@@ -170,17 +181,18 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
   }
 
   /** Returns the money that a consumer has for one lease, besides those already waiting here. */
-  private async freeFor(lease: Pick<LeaseRecord, "taskId" | "index" | "consumer">): Promise<bigint> {
-    const { accounts, pods, settings } = this.deps;
+  private async freeFor(
+    lease: Pick<LeaseRecord, "taskId" | "index" | "consumer">,
+    room: SellingFacts,
+  ): Promise<bigint> {
+    const { accounts, pods } = this.deps;
     const others = pods
       .waiting()
       .filter(({ taskId, index }) => taskId === lease.taskId && index !== lease.index);
-    const costs = others.map(({ order, envelope }) =>
-      costOf(
-        rateOf(settings.rates, envelope.resources, envelope.workers),
-        Math.min(order.duration, order.prepaid),
-      ),
-    );
+    const costs = others.map(({ order, envelope, pools }) => {
+      const { rate = 0n } = choicesFor(envelope.resources, room, pools)[0] ?? {};
+      return costOf(rate * BigInt(envelope.workers), Math.min(order.duration, order.prepaid));
+    });
     const free = costs.reduce((left, cost) => left - cost, await accounts.freeOf(lease.consumer));
     return free > 0n ? free : 0n;
   }

@@ -2,8 +2,7 @@ import { type Address, formatEther } from "viem";
 import type { Clock } from "../chain/clock.ts";
 import { suggestedTip } from "../chain/fees.ts";
 import type { ChainReader } from "../chain/reader.ts";
-import type { GasProblem } from "../service/health.ts";
-import type { OracleLog } from "../service/log.ts";
+import { FIXES, type GasProblem, type Health } from "../service/health.ts";
 
 export interface GasFacts {
   /** The operator's coin, in wei. */
@@ -18,6 +17,8 @@ export interface GasFacts {
 
 /** Gas of one claim and one completion, rounded up. */
 const LEASE_GAS = 250_000n;
+/** Number of leases for which an owner is told to send coin. */
+const ADVISED_LEASES = 100;
 /** The coin falls slowly, so the daemon reads it only at every so many reads of the chain while there is enough. */
 const CALM_POLLS = 12;
 
@@ -36,11 +37,12 @@ export interface GasWatchDeps {
   readonly reader: Pick<ChainReader, "read" | "head">;
   readonly maxFeePerGas: bigint;
   readonly leases: () => number;
-  readonly health: { gasProblem: GasProblem | undefined };
+  readonly health: Pick<Health, "gasProblem" | "hints">;
   /** Interval between two reads of the chain, in milliseconds. */
   readonly pollMs: number;
   readonly clock: Pick<Clock, "sleep">;
-  readonly log: Pick<OracleLog, "info" | "warn">;
+  /** Called with the coin below which the node stops selling, in wei. */
+  readonly onReserve: (wei: bigint) => void;
 }
 
 /** Keeps `health.gasProblem` true to the chain until `signal` fires: a node that cannot end a lease must not sell one. */
@@ -52,18 +54,29 @@ export async function watchGas(deps: GasWatchDeps, signal: AbortSignal): Promise
   }
 }
 
-async function look({ node, reader, maxFeePerGas, leases, health, log }: GasWatchDeps): Promise<void> {
+export async function readGas(
+  reader: Pick<ChainReader, "read" | "head">,
+  node: Address,
+): Promise<Pick<GasFacts, "coin" | "tip" | "baseFee">> {
   const [coin, tip] = await reader.read((client) =>
     Promise.all([client.getBalance({ address: node }), suggestedTip(client)]),
   );
-  const facts = { coin, tip, baseFee: reader.head?.baseFee ?? 0n, maxFeePerGas, leases: leases() };
+  return { coin, tip, baseFee: reader.head?.baseFee ?? 0n };
+}
+
+/** Tells the owner what to do. The amount has two digits, rounded up. */
+export function gasHintOf(problem: GasProblem, facts: GasFacts, node: Address): string {
+  if (problem === "gas-too-dear") return FIXES[problem];
+  const wei = reserveOf({ ...facts, leases: facts.leases + ADVISED_LEASES });
+  const step = 10n ** BigInt(Math.max(0, String(wei).length - 2));
+  const amount = formatEther(((wei + step - 1n) / step) * step);
+  return `Send ${amount} of the chain's coin to ${node}. That pays for about ${ADVISED_LEASES} runs.`;
+}
+
+async function look({ node, reader, maxFeePerGas, leases, health, onReserve }: GasWatchDeps): Promise<void> {
+  const facts = { ...(await readGas(reader, node)), maxFeePerGas, leases: leases() };
   const problem = gasProblemOf(facts);
-  if (problem === health.gasProblem) return;
+  onReserve(reserveOf(facts));
   health.gasProblem = problem;
-  const hints = {
-    "no-gas": `Send at least ${formatEther(reserveOf(facts) - coin)} of the chain's coin to ${node}.`,
-    "gas-too-dear": "Raise gas.maxFeePerGas, or wait until gas is cheaper.",
-  };
-  if (problem === undefined) log.info({ node }, "selling-again");
-  else log.warn({ node, reason: problem, hint: hints[problem] }, "not-selling");
+  if (problem !== undefined) health.hints[problem] = gasHintOf(problem, facts, node);
 }

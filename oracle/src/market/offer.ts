@@ -3,24 +3,27 @@ import {
   encodeNodeOffer,
   type Isolation,
   type LinksOffer,
+  MAX_OFFER_BYTES,
   type Machine,
   type NodeOffer,
-  type Rates,
 } from "@dekuper/protocol";
 import type { Hex } from "viem";
+import { type PriceList, priced } from "../plan/prices.ts";
 
 /** The configured parts of an offer. */
 export interface OfferSettings {
   /** The provider's name. */
   readonly provider: string;
   readonly region?: string | undefined;
-  readonly rates: Rates;
+  readonly rates: PriceList;
   /** Multiaddrs under which the node can be reached. Empty: those on which it listens. */
   readonly announce: readonly string[];
   readonly isLocalNetwork: boolean;
   /** What tasks may reach on the Internet. */
   readonly network: readonly string[];
   readonly links?: LinksOffer | undefined;
+  /** The revision of the contracts. Default: 1. */
+  readonly revision?: number;
 }
 
 const MAX_ADDRESSES = 8;
@@ -28,15 +31,15 @@ const MAX_MACHINES = 8;
 
 /**
  * Encodes the node's offer for the chain. `listening`: the peer's multiaddrs. Throws `CONFIG_INVALID` if the
- * cluster has GPUs but their price is 0, or if the offer is too long.
+ * cluster has GPUs but no GPU has a price, or if the offer is too long.
  */
 export function offerOf(
-  { provider: name, region, rates, announce, isLocalNetwork, network, links }: OfferSettings,
+  { provider: name, region, rates, announce, isLocalNetwork, network, links, revision = 1 }: OfferSettings,
   cluster: { readonly isolation: Isolation; readonly machines: readonly Machine[] },
   listening: readonly string[],
 ): Hex {
   const gpus = Math.max(0, ...cluster.machines.map((machine) => machine.gpus));
-  if (gpus > 0 && rates.gpuHour === 0n)
+  if (gpus > 0 && rates.gpuHour === 0n && Object.keys(rates.gpus ?? {}).length === 0)
     throw new DekuperError(
       "CONFIG_INVALID",
       `rates.gpuHour: got 0, but the cluster has machines with ${gpus} GPUs: expected an amount such as 2.00.`,
@@ -46,23 +49,39 @@ export function offerOf(
   const addresses = (announce.length > 0 ? announce : reachable)
     .map((address) => address.replace(/\/p2p\/[^/]+$/, ""))
     .slice(0, MAX_ADDRESSES);
+  const machines = priced(cluster.machines, rates);
+  const [gpuHour = rates.gpuHour] = machines
+    .flatMap((machine) => machine.gpuHour ?? [])
+    .sort((one, other) => Number(one - other));
   const offer: NodeOffer = {
     name,
     addresses,
     ...(region === undefined ? {} : { region }),
     isolation: cluster.isolation,
-    machines: cluster.machines.slice(0, MAX_MACHINES),
-    rates,
+    machines: machines.slice(0, MAX_MACHINES),
+    rates: { gpuHour, vCpuHour: rates.vCpuHour },
     ...(network.join() === "*" ? {} : { network: [...network] }),
   };
-  if (links === undefined) return encodeNodeOffer(offer);
-  const { door, uploadBytesPerSecond: rate } = links;
-  // Round the rate to one digit, because each change of the offer costs gas.
-  const rough = rate === undefined ? {} : { uploadBytesPerSecond: Number(rate.toPrecision(1)) };
+  return fitted(
+    links === undefined ? offer : { ...offer, links: rough(links) },
+    revision > 1 ? 2 * MAX_OFFER_BYTES : MAX_OFFER_BYTES,
+  );
+}
+
+/** Rounds the rate to one digit, because each change of the offer costs gas. */
+function rough({ door, uploadBytesPerSecond: rate }: LinksOffer): LinksOffer {
+  return { door, ...(rate !== undefined && { uploadBytesPerSecond: Number(rate.toPrecision(1)) }) };
+}
+
+/** Shortens an offer that is too long: first by `links`, which clients also get from the node, then by its smallest machines. */
+function fitted(offer: NodeOffer, maxBytes: number): Hex {
   try {
-    return encodeNodeOffer({ ...offer, links: { door, ...rough } });
-  } catch {
-    return encodeNodeOffer(offer); // too long with `links`: clients get them from the node instead
+    return encodeNodeOffer(offer, maxBytes);
+  } catch (error) {
+    const { links, ...rest } = offer;
+    if (links !== undefined) return fitted(rest, maxBytes);
+    if (offer.machines.length < 2) throw error;
+    return fitted({ ...offer, machines: offer.machines.slice(0, -1) }, maxBytes);
   }
 }
 

@@ -6,7 +6,7 @@ import {
   nodeRegistryAbi,
   registryPublicKey,
 } from "@dekuper/protocol";
-import { type Address, isAddressEqual, zeroAddress } from "viem";
+import { type Address, type Hex, isAddressEqual, zeroAddress } from "viem";
 import type { PrivateKeyAccount } from "viem/accounts";
 import type { Clock } from "../chain/clock.ts";
 import type { ChainReader } from "../chain/reader.ts";
@@ -25,7 +25,13 @@ export interface PresenceDeps {
   readonly queue: Pick<TransactionQueue, "submit">;
   readonly peer: Pick<PeerNode, "multiaddrs" | "publishHeartbeat">;
   readonly capacity: Pick<Capacity, "read" | "load">;
-  readonly settings: Omit<OfferSettings, "links"> & { readonly owner: Address };
+  readonly settings: () => Omit<OfferSettings, "links" | "revision"> & { readonly owner: Address };
+  /** Resolves when it is known what the cluster can offer. */
+  readonly tested?: Promise<void> | undefined;
+  /** Returns a number that changes with each payment. */
+  readonly payments?: () => number;
+  /** Interval between two looks for changes of the offer, in milliseconds [10,000]. */
+  readonly lookMs?: number;
   /** Returns undefined if the node cannot connect its workers to other providers. */
   readonly links: () => OfferSettings["links"];
   /** Random id of the state folder, which distinguishes two daemons with the same key. */
@@ -34,6 +40,8 @@ export interface PresenceDeps {
   readonly maySign: () => boolean;
   /** Called with what the node was paid so far, token base units. */
   readonly onPaid?: (paid: bigint) => void;
+  /** Called once the chain shows the node. */
+  readonly onRegistered?: () => void;
   /** Called after the owner has retired the node, so that nobody can hire it. */
   readonly onRetired?: () => void;
   readonly clock: Clock;
@@ -42,16 +50,24 @@ export interface PresenceDeps {
 
 /** Maximum time between announcements, in seconds. Clients ignore nodes that were silent for two days. */
 const ANNOUNCE_SECONDS = 20 * 3_600;
-/** Shortest time between two announcements of a new offer, seconds: each costs gas. */
-const CHANGE_SECONDS = 3_600;
+/** Most announcements of a new offer in an hour: each costs gas, and a faulty machine may come and go. */
+const CHANGES_AN_HOUR = 6;
+const HOUR_MS = 3_600_000;
+/** Interval between two reads of the node's registration while nothing changes, in milliseconds. */
 const CHECK_MS = 10 * 60_000;
 const RETRY_MS = 10_000;
-/** How old the cluster's numbers in heartbeats may be, milliseconds. */
-const LOAD_MS = 60_000;
+/** How old the cluster's numbers in heartbeats and offers may be, milliseconds. */
+const LOAD_MS = 20_000;
 
 /** Shows that this node is alive: once a day on the chain, and every two seconds to its peers. */
 export class Presence {
   private readonly deps: PresenceDeps;
+  /** The offer on the chain, when it was read, and the number of payments at that time. */
+  private known:
+    | { readonly offer: Hex; readonly at: number; readonly payments: number | undefined }
+    | undefined;
+  /** When the offer was changed within the last hour. */
+  private changes: number[] = [];
 
   constructor(deps: PresenceDeps) {
     this.deps = deps;
@@ -64,7 +80,7 @@ export class Presence {
   async start(signal: AbortSignal): Promise<void> {
     for (;;) {
       try {
-        return await this.announce(0, signal);
+        return await this.announce(signal);
       } catch (error) {
         if (signal.aborted || !isDekuperError(error) || !error.retryable) throw error;
         this.deps.log.warn({ error: errorFields(error) }, "not-registered-yet");
@@ -80,47 +96,79 @@ export class Presence {
   }
 
   private async keepAnnounced(signal: AbortSignal): Promise<void> {
-    const { clock, log } = this.deps;
-    while (!signal.aborted) {
-      await clock.sleep(CHECK_MS, signal);
+    const { clock, log, lookMs = RETRY_MS } = this.deps;
+    for (let waitMs = lookMs; ; ) {
+      await clock.sleep(waitMs, signal);
       if (signal.aborted) return;
-      await this.announce(CHANGE_SECONDS, signal).catch((error: unknown) => {
+      try {
+        if (await this.isDue(signal)) await this.announce(signal);
+        waitMs = lookMs;
+      } catch (error) {
         if (!signal.aborted) log.warn({ error: errorFields(error) }, "not-announced");
-      });
+        waitMs = Math.min(2 * waitMs, 6 * lookMs);
+      }
     }
   }
 
-  /** `changeSeconds`: minimum age of the last announcement before a changed offer is announced. */
-  private async announce(changeSeconds: number, signal: AbortSignal): Promise<void> {
-    const { account, queue, reader, peer, capacity, settings, log } = this.deps;
-    const node = await this.readNode();
-    const offer = offerOf(
-      { ...settings, links: this.deps.links() },
+  /** Tells whether there is a reason to ask the chain. */
+  private async isDue(signal: AbortSignal): Promise<boolean> {
+    const { clock, payments } = this.deps;
+    const { known } = this;
+    if (known === undefined || known.payments !== payments?.() || clock.now() >= known.at + CHECK_MS)
+      return true;
+    return this.mayChange() && (await this.offer(signal)) !== known.offer;
+  }
+
+  private mayChange(): boolean {
+    this.changes = this.changes.filter((at) => at > this.deps.clock.now() - HOUR_MS);
+    return this.changes.length < CHANGES_AN_HOUR;
+  }
+
+  private async offer(signal: AbortSignal): Promise<Hex> {
+    const { settings, links, revision = 1, capacity, peer } = this.deps;
+    return offerOf(
+      { ...settings(), links: links(), revision },
       await capacity.read(signal, LOAD_MS),
       peer.multiaddrs,
     );
+  }
+
+  private async announce(signal: AbortSignal): Promise<void> {
+    const { account, queue, reader, clock, log } = this.deps;
+    const { owner } = this.deps.settings();
+    const read = { at: clock.now(), payments: this.deps.payments?.() };
+    const node = await this.readNode();
+    if (node !== undefined) this.deps.onRegistered?.();
+    await this.deps.tested;
+    const offer = await this.offer(signal);
     if (node === undefined) {
-      const publicKey = registryPublicKey(account.publicKey);
-      await queue.submit({ name: "register", args: [publicKey, settings.owner, offer] }, signal);
-      log.info({ node: account.address, owner: settings.owner }, "node-registered");
-      return;
+      await queue.submit(
+        { name: "register", args: [registryPublicKey(account.publicKey), owner, offer] },
+        signal,
+      );
+      this.known = { ...read, offer };
+      this.deps.onRegistered?.();
+      return log.info({ node: account.address, owner }, "node-registered");
     }
-    if (!isAddressEqual(node.owner, settings.owner)) await this.requireSuccession(node.owner);
+    if (!isAddressEqual(node.owner, owner)) await this.requireSuccession(node.owner);
     this.deps.onPaid?.(node.paid);
+    this.known = { ...read, offer: node.isRetired ? offer : node.offer };
     if (node.isRetired) {
       this.deps.onRetired?.();
       return log.warn({ node: account.address }, "node-retired");
     }
-    const age = reader.now() - node.seenAt;
-    const isNew = node.offer !== offer;
-    if (age < (isNew ? changeSeconds : ANNOUNCE_SECONDS)) return;
+    const isNew = node.offer !== offer && this.mayChange();
+    if (!isNew && reader.now() - node.seenAt < ANNOUNCE_SECONDS) return;
     await queue.submit({ name: "announce", args: [isNew ? offer : "0x"] }, signal);
+    if (isNew) this.changes.push(clock.now());
+    if (isNew) this.known = { ...read, offer };
     log.info({ node: account.address, isNew }, "node-announced");
   }
 
   /** Lets the node go on if the configured owner has handed it over, so that its leases lose nothing. */
   private async requireSuccession(owner: Address): Promise<void> {
-    const { reader, deployment, revision = 1, account, settings, log } = this.deps;
+    const { reader, deployment, revision = 1, account, log } = this.deps;
+    const settings = this.deps.settings();
     const registry = { address: deployment.nodeRegistry, abi: nodeRegistryAbi } as const;
     const call = { ...registry, functionName: "hasOwned", args: [account.address, settings.owner] } as const;
     if (revision > 1 && (await reader.read((client) => client.readContract(call))))

@@ -33,14 +33,15 @@ export class Slots {
    * slot's next number cannot be read.
    */
   async choose<Result>(
-    lease: LeaseRef & { readonly envelope: Need },
+    lease: LeaseRef & Pick<Need, "pools"> & { readonly envelope: Need },
     room: Pick<SellingFacts, "free" | "owed">,
     record: (nonce: bigint) => Result,
   ): Promise<Result> {
     const { resources, workers } = lease.envelope;
     const name = leaseName(lease);
-    const slot = planSlot(lease.envelope, room, this.liveBut(name));
-    this.choosing.set(name, { slot, resources, workers });
+    const need = { resources, workers, pools: lease.pools };
+    const slot = planSlot(need, room, this.liveBut(name));
+    this.choosing.set(name, { slot, ...need });
     try {
       // The contract returns the slot and its next number in one.
       const nonce = await this.deps.reader.read((client) =>
@@ -69,6 +70,7 @@ export class Slots {
           slot: (record.quote?.nonce ?? 0n) >> NUMBER_BITS,
           resources: record.envelope.resources,
           workers: record.envelope.workers,
+          pools: record.pools,
         });
     quotes.delete(name);
     return [...quotes.values()];

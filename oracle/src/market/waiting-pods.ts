@@ -30,6 +30,8 @@ export interface WaitingPodsDeps {
   /** The chain's time, Unix seconds. */
   readonly now: () => number;
   readonly log: Pick<OracleLog, "info" | "warn">;
+  /** Called once for each order whose pods the cluster refuses or cannot start. */
+  readonly onFailure?: (lease: LeaseRef, reason: string, message: string) => void;
 }
 
 /** How long a pod may have a problem before the node refuses the order, in seconds. */
@@ -127,6 +129,7 @@ export class WaitingPods {
       record,
       resources: record.envelope.resources,
       workers: record.envelope.workers,
+      pools: record.pools,
       preparedAt: Math.floor(record.createdAt / 1000),
       askedAt: this.lastAsked(record),
       quotedUntil: record.quote?.expiry ?? 0,
@@ -154,7 +157,7 @@ export class WaitingPods {
   ): void {
     const entry = this.entryOf(record);
     entry.fate = fate;
-    this.watch(entry, seen);
+    this.watch(record, entry, seen);
     // Pods from before a restart may have the agent of an earlier configuration.
     if (entry.isNew === true && seen?.features !== undefined) this.learn(seen.features);
     if (fate === "forget" && seen === undefined) {
@@ -176,24 +179,29 @@ export class WaitingPods {
   }
 
   /** Gives up pods that the cluster cannot start. */
-  private watch(entry: Entry, seen: LeaseObservation | undefined): void {
+  private watch(lease: LeaseRef, entry: Entry, seen: LeaseObservation | undefined): void {
     const now = this.deps.now();
     // No command has started yet, so a container that has ended has failed to start.
     const problem =
       seen?.stage === "ended" ? "StartError" : seen?.stage === "pending" ? seen.reason : undefined;
     entry.problemSince = problem === undefined ? undefined : (entry.problemSince ?? now);
     if (problem !== undefined && now - (entry.problemSince ?? now) >= PROBLEM_SECONDS)
-      entry.refused = podRefused(seen?.message ?? problem);
+      this.refuse(lease, entry, problem, seen?.message ?? problem);
+  }
+
+  private refuse(lease: LeaseRef, entry: Entry, reason: string, message: string): void {
+    if (entry.refused === undefined) this.deps.onFailure?.(lease, reason, message);
+    entry.refused = { reason: "pod-refused", has: printable(message) };
   }
 
   private make(record: LeaseRecord, entry: Entry, signal: AbortSignal): void {
     const { driver } = this.deps;
-    const { taskId, index, envelope } = record;
+    const { taskId, index, envelope, pools } = record;
     entry.isNew = true;
     this.inBackground("pod-not-made", record, () =>
-      driver.prepare({ taskId, index, envelope }, signal).catch((error: unknown) => {
+      driver.prepare({ taskId, index, envelope, pools }, signal).catch((error: unknown) => {
         if (!isDekuperError(error, "CLUSTER_REFUSED")) throw error;
-        entry.refused = podRefused(error.message);
+        this.refuse(record, entry, "Refused", error.message);
       }),
     );
   }
@@ -251,8 +259,4 @@ function progressOf(seen: LeaseObservation | undefined): string {
   return workers.length < 2
     ? "The pod is being created."
     : `${ready} of ${workers.length} workers are ready.`;
-}
-
-function podRefused(message: string): Refusal {
-  return { reason: "pod-refused", has: printable(message) };
 }

@@ -1,4 +1,5 @@
 import { readRevision } from "@dekuper/protocol";
+import { formatEther } from "viem";
 import { checkNetwork } from "../chain/checks.ts";
 import { ChainReader } from "../chain/reader.ts";
 import { TransactionQueue } from "../chain/transactions.ts";
@@ -31,9 +32,11 @@ export async function connectChain(base: Base): Promise<Chain> {
       replaceAfterMs: config.gas.replaceAfter * 1000,
     },
     onEvent: (event, fields) => log.info(fields, event),
+    onLogs: (logs) => base.ledger.paid(logs),
     ...(onStep === undefined ? {} : { onStep }),
   });
   const gas = { maxFeePerGas, leases: () => state.leases.live().length, pollMs: config.pollInterval };
-  life.run(watchGas({ ...base, ...gas, reader }, life.signal));
+  const onReserve = (wei: bigint) => base.metrics.gasReserve.set(Number(formatEther(wei)));
+  life.run(watchGas({ ...base, ...gas, reader, onReserve }, life.signal));
   return { reader, revision, queue, directory: new NodeDirectory({ reader, deployment, clock, log }) };
 }

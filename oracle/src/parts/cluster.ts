@@ -3,7 +3,9 @@ import { DekuperError } from "@dekuper/protocol";
 import type { ClusterDriver } from "../cluster/driver.ts";
 import { createKubernetesDriver } from "../cluster/kubernetes-driver.ts";
 import type { OracleConfig } from "../config/schema.ts";
+import { testCluster } from "../doctor/doctor.ts";
 import { ClusterView } from "../lease/cluster-view.ts";
+import { SelfTest } from "../service/self-test.ts";
 import { untilReachable } from "../service/start.ts";
 import type { Base, Cluster } from "./parts.ts";
 
@@ -22,7 +24,20 @@ export async function connectCluster(base: Base, given?: ClusterDriver): Promise
   const onLost = () =>
     fail(new DekuperError("LEADER_LOCK_HELD", "The leader lock was lost: another daemon may use this key."));
   lock.lost.addEventListener("abort", onLost, { once: true });
-  return { driver, view: new ClusterView(driver, clock) };
+  const selfTest = given === undefined ? startSelfTest(base, driver) : undefined;
+  return { driver, view: new ClusterView(driver, clock), selfTest };
+}
+
+function startSelfTest(base: Base, driver: ClusterDriver): SelfTest | undefined {
+  const { config, settings, network, life } = base;
+  if (network.local && !config.selfTest) return undefined;
+  const selfTest = new SelfTest({
+    ...base,
+    driver,
+    test: (signal) => testCluster({ ...settings(), signal }),
+  });
+  life.run(selfTest.run(life.signal));
+  return selfTest;
 }
 
 /** IP addresses that lead to the provider from outside. From inside, a router shows its settings there too. */
@@ -30,9 +45,15 @@ export function ownAddressesOf({ announce }: Pick<OracleConfig, "announce">): re
   return announce.map((address) => address.split("/")[2] ?? "").filter((host) => isIP(host) > 0);
 }
 
-function kubernetesDriver({ config, node, metrics }: Base): ClusterDriver {
+function kubernetesDriver({ config, settings, node, metrics }: Base): ClusterDriver {
   return createKubernetesDriver({
     ...config,
+    get nodeSelector() {
+      return settings().nodeSelector;
+    },
+    get tolerations() {
+      return settings().tolerations;
+    },
     node,
     networkSets: config.internet.sets,
     ownAddresses: ownAddressesOf(config),

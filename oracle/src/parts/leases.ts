@@ -19,7 +19,7 @@ export function runLeases(
   base: Base,
   chain: Chain,
   cluster: Cluster,
-  { waiting, downloads }: Market,
+  { waiting, downloads, capacity }: Market,
   nodeLinks: NodeLinks | undefined,
 ): Runs {
   const { config, network, node, state, log, life } = base;
@@ -57,7 +57,8 @@ export function runLeases(
     ...shared,
     material,
     logs,
-    extensions: new Extensions({ ...shared, settings: config }),
+    extensions: new Extensions({ ...shared, capacity }),
+    drainAt: () => base.health.drain?.by,
     termsOf: (lease) => leases.termsOf(lease),
     seen: (lease) => view.find(lease),
     linksOf: (lease) => nodeLinks?.links.statusOf(lease) ?? [],

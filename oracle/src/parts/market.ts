@@ -6,6 +6,7 @@ import { Desk } from "../market/desk.ts";
 import { ImageChecker } from "../market/images.ts";
 import { Slots } from "../market/slots.ts";
 import { WaitingPods } from "../market/waiting-pods.ts";
+import { printable } from "../service/log.ts";
 import { ownAddressesOf } from "./cluster.ts";
 import type { NodeLinks } from "./links.ts";
 import type { Base, Chain, Cluster } from "./parts.ts";
@@ -21,7 +22,7 @@ export function allowedBy({ allow, sets }: OracleConfig["internet"]): readonly s
 export function openMarket(
   base: Base,
   { reader }: Chain,
-  { driver, view }: Cluster,
+  { driver, view, selfTest }: Cluster,
   links: NodeLinks | undefined,
 ) {
   const { config, network, state, clock, log, life, metrics, health } = base;
@@ -46,9 +47,15 @@ export function openMarket(
     downloads,
     room: (signal) => capacity.read(signal),
     now: () => reader.now(),
+    onFailure: ({ taskId, index }, reason, message) => {
+      const hint =
+        "The task's image may be at fault. If other tasks fail too, `dekuper node doctor` finds the cause.";
+      log.warn({ taskId, index, reason, message: printable(message, 500), hint }, "pod-not-started");
+      metrics.podFailures.inc();
+      selfTest?.doubt();
+    },
   });
   life.onStop(() => waiting.settled());
-  const { maxInputBytes, rates, internet } = config;
   const desk = new Desk({
     ...shared,
     accounts,
@@ -56,8 +63,10 @@ export function openMarket(
     images: new ImageChecker({ ...shared, settings: { ...config, isLocalNetwork: network.local } }),
     slots: new Slots(shared),
     pods: waiting,
-    consumers: config.consumers,
-    settings: { rates, maxInputBytes, network: allowedBy(internet) },
+    settings: () => {
+      const { rates, consumers, maxDuration, maxInputBytes, internet } = base.settings();
+      return { rates, consumers, maxDuration, maxInputBytes, network: allowedBy(internet) };
+    },
     links: () => links?.offer(),
     problem: () => health.problem,
     onRefusal: (reason) => metrics.refusals.inc({ reason }),

@@ -7,15 +7,20 @@ import type { ClusterDriver } from "../cluster/driver.ts";
 import type { OracleConfig } from "../config/schema.ts";
 import type { ClusterView } from "../lease/cluster-view.ts";
 import type { NodeDirectory } from "../market/directory.ts";
+import type { Ledger } from "../sales/ledger.ts";
 import type { Health } from "../service/health.ts";
 import type { Lifetime } from "../service/lifetime.ts";
 import type { OracleLog } from "../service/log.ts";
 import type { Metrics } from "../service/metrics.ts";
+import type { SelfTest } from "../service/self-test.ts";
 import type { State } from "./state.ts";
 
 /** Services for all parts of the daemon. */
 export interface Base {
+  /** The configuration at the start, and with the newest values of `LIVE_SETTINGS`. */
   readonly config: OracleConfig;
+  readonly settings: () => OracleConfig;
+  readonly ledger: Ledger;
   readonly network: Network;
   readonly node: Address;
   readonly state: State;
@@ -42,4 +47,6 @@ export interface Chain {
 export interface Cluster {
   readonly driver: ClusterDriver;
   readonly view: ClusterView;
+  /** Missing if the cluster is not tested. */
+  readonly selfTest: SelfTest | undefined;
 }

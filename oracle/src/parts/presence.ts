@@ -22,7 +22,7 @@ export async function openPeer(
   runs: Runs,
   links: NodeLinks | undefined,
 ): Promise<PeerNode> {
-  const { config, network, state, clock, log, life, metrics, health } = base;
+  const { config, network, state, clock, log, life, metrics, health, ledger } = base;
   const { deployment } = network;
   const { accounts, desk } = market;
   const { leases: journal, blobs } = state;
@@ -42,9 +42,16 @@ export async function openPeer(
   const answers: Answers = {
     offer: async (request) => {
       const alive = [...peer.presence().keys()].slice(0, MAX_ALIVE);
-      return { ...(await desk.offer(request)), ...(alive.length > 0 && { alive }) };
+      const answer = await desk.offer(request);
+      ledger.answered(request.envelope, "refused" in answer ? answer.refused : undefined);
+      metrics.requests.inc({ answer: "refused" in answer ? "refused" : "offered" });
+      return { ...answer, ...(alive.length > 0 && { alive }) };
     },
-    prepare: (request, caller) => desk.prepare(request, caller),
+    prepare: async (request, caller) => {
+      const answer = await desk.prepare(request, caller);
+      if ("refused" in answer) ledger.answered(request.envelope, answer.refused);
+      return answer;
+    },
     quote: (request, caller) => desk.quote(request, caller),
     start: (request, caller) => runs.start(request, caller),
     status: (request, caller) => runs.status(request, caller),
@@ -110,6 +117,7 @@ export async function openPeer(
 export async function keepPresent(
   base: Base,
   { reader, revision, queue }: Chain,
+  { selfTest }: Cluster,
   { capacity }: Market,
   peer: PeerNode,
   links: NodeLinks | undefined,
@@ -123,7 +131,17 @@ export async function keepPresent(
     queue,
     peer,
     capacity,
-    settings: { ...config, network: allowedBy(config.internet), isLocalNetwork: network.local },
+    settings: () => ({
+      ...base.settings(),
+      network: allowedBy(config.internet),
+      isLocalNetwork: network.local,
+    }),
+    tested: selfTest?.first,
+    payments: () => base.ledger.payments,
+    lookMs: 2 * config.pollInterval,
+    onRegistered: () => {
+      health.isRegistered = true;
+    },
     links: () => links?.offer(),
     instanceId: state.instanceId,
     maySign: () => health.maySign,

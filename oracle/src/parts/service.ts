@@ -1,9 +1,10 @@
-import { refusalWords } from "@dekuper/protocol";
+import { statfs } from "node:fs/promises";
 import { formatEther } from "viem";
 import type { ClusterDriver } from "../cluster/driver.ts";
-import { phaseOf } from "../lease/runs.ts";
 import type { PeerNode } from "../peer/peer-node.ts";
+import { FIXES } from "../service/health.ts";
 import { startHttpServer } from "../service/http-server.ts";
+import { leaseStatusOf, type NodeStatus } from "../service/status.ts";
 import type { Market } from "./market.ts";
 import type { Base, Chain, Cluster } from "./parts.ts";
 
@@ -17,22 +18,21 @@ export async function serve(
 ): Promise<string> {
   const { config, node, state, life, health, metrics } = base;
   const { reader } = chain;
-  const problem = () => (health.problem === undefined ? undefined : refusalWords({ reason: health.problem }));
   const http = await startHttpServer(config.httpHost, config.httpPort, {
-    notReady: problem,
+    notReady: () => health.problems.map(({ words, hint }) => `${words}\n${hint}`).join("\n") || undefined,
     metrics: async () => {
       await Promise.all([refresh(base, chain, market), refreshGpus(base, driver)]);
       return { type: metrics.registry.contentType, body: await metrics.registry.metrics() };
     },
-    status: () => ({
+    status: (): NodeStatus => ({
       node,
       peerId: peer.peerId,
       multiaddrs: peer.multiaddrs,
       headBlock: reader.head?.number,
-      problem: problem(),
-      leases: state.leases
-        .live()
-        .map((record) => ({ taskId: record.taskId, index: record.index, phase: phaseOf(record) })),
+      problem: health.problems[0]?.words,
+      problems: health.problems,
+      drain: health.drain,
+      leases: state.leases.live().map(leaseStatusOf),
       gpus: gpusOf(base, market),
       heartbeats: { peers: peer.presence().size, received: peer.heartbeatsReceived },
       connected: peer.connectedNodes(),
@@ -61,7 +61,13 @@ async function refreshGpus({ metrics, life }: Base, driver: ClusterDriver): Prom
 
 /** Updates the figures that change without an event. */
 async function refresh(base: Base, { reader, queue }: Chain, market: Market): Promise<void> {
-  const { metrics, state } = base;
+  const { metrics, state, health, config } = base;
+  const reasons: readonly string[] = health.problems.map(({ reason }) => reason);
+  for (const reason of Object.keys(FIXES))
+    metrics.notSelling.set({ reason }, Number(reasons.includes(reason)));
+  for (const answer of ["offered", "refused"]) metrics.requests.inc({ answer }, 0);
+  const { bavail, bsize } = await statfs(config.stateDir);
+  metrics.diskFree.set(bavail * bsize);
   const gpus = gpusOf(base, market);
   metrics.soldGpus.set(gpus.sold);
   metrics.freeGpus.set(gpus.free);

@@ -11,6 +11,7 @@ import { Database } from "../journal/database.ts";
 import { LeaseJournal } from "../journal/leases.ts";
 import { TransactionJournal } from "../journal/transactions.ts";
 import { LinkKeys } from "../links/keys.ts";
+import { salesTables } from "../sales/tables.ts";
 import type { Lifetime } from "../service/lifetime.ts";
 import { passwordOf } from "../service/start.ts";
 import { openStateFolder } from "../service/state-folder.ts";
@@ -28,6 +29,7 @@ export interface State {
   readonly secretFor: (use: string) => Uint8Array;
   readonly leases: LeaseJournal;
   readonly transactions: TransactionJournal;
+  readonly sales: Database;
   readonly blobs: BlobStore;
   readonly logs: LogStore;
   readonly linkKeys: LinkKeys;
@@ -48,6 +50,8 @@ export async function openState(
   const db = new Database(stateDir);
   life.onStop(() => db.close());
   keepDeployment(db, deployment);
+  const sales = new Database(stateDir, salesTables);
+  life.onStop(() => sales.close());
   const blobs = await createBlobStore({
     dir: join(stateDir, "blobs"),
     quotas: quotasFor(config.maxInputBytes),
@@ -64,6 +68,7 @@ export async function openState(
     account: privateKeyToAccount(secret),
     leases: new LeaseJournal(db, secretFor("journal"), now, onStep),
     transactions: new TransactionJournal(db, now),
+    sales,
     blobs,
     secretFor,
     logs,

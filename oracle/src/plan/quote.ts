@@ -4,30 +4,32 @@ import {
   destinationsOf,
   type Envelope,
   fewestOf,
+  formatSeconds,
   type Isolation,
   type LinksOffer,
   leaseSeconds,
-  type Machine,
   misfitOf,
   type Order,
   PREPAID_SECONDS,
-  type Rates,
   type Refusal,
   type Resources,
-  rateOf,
 } from "@dekuper/protocol";
+import type { ClusterMachine } from "../cluster/pools.ts";
+import { choicesFor, type PriceList, priced } from "./prices.ts";
 import { holdsAll, type Need } from "./room.ts";
 
 /** Facts on which an offer depends. */
 export interface SellingFacts {
   /** Why the node takes nothing at all now, such as `stopping`. */
   readonly problem: string | undefined;
-  readonly rates: Rates;
+  readonly rates: PriceList;
+  /** The longest run, in seconds. Default: any. */
+  readonly maxDuration?: number | undefined;
   readonly isolation: Isolation;
   /** The kinds of machines, as if empty. */
-  readonly machines: readonly Machine[];
+  readonly machines: readonly ClusterMachine[];
   /** The free resources of each machine. Pods that wait for a hire count as free. */
-  readonly free: readonly Machine[];
+  readonly free: readonly ClusterMachine[];
   /** Workers of leases that were hired and that are on no machine yet. */
   readonly owed: readonly Need[];
   readonly maxInputBytes: number;
@@ -39,38 +41,54 @@ export interface SellingFacts {
 
 /** `ratePerHour` in token base units, of all these workers together. */
 export type Offer =
-  | { readonly workers: number; readonly ratePerHour: bigint }
+  | { readonly workers: number; readonly ratePerHour: bigint; readonly pools: readonly string[] }
   | { readonly refused: Refusal };
 
 /**
  * Decides whether a node accepts a task now, with how many workers, and at which rate. If the number of
- * workers may vary, the task gets as many as are free. The image is checked separately.
+ * workers may vary, the task gets as many as are free in the cheapest pools that have enough. `only`: the pools in which
+ * its pods wait already. The image is checked separately.
  */
-export function planOffer(envelope: Envelope, node: SellingFacts): Offer {
-  const { resources, inputBytes } = envelope;
+export function planOffer(envelope: Envelope, node: SellingFacts, only?: readonly string[]): Offer {
+  const { resources, inputBytes, duration } = envelope;
+  const { isolation, maxDuration = duration } = node;
+  const machines = priced(node.machines, node.rates);
   if (node.problem !== undefined) return { refused: { reason: node.problem } };
   if (envelope.providers !== undefined && node.links === undefined)
     return { refused: { reason: "no-links" } };
   const misfit =
-    misfitOf(resources, fewestOf(envelope), node) ?? closedTo(destinationsOf(envelope), node.network);
+    misfitOf(resources, fewestOf(envelope), { isolation, machines }) ??
+    closedTo(destinationsOf(envelope), node.network);
   if (misfit !== undefined) return { refused: misfit };
+  if (duration > maxDuration) return refused("too-long", formatSeconds(duration), formatSeconds(maxDuration));
   const storageBytes = resources.storageMiB * 2 ** 20;
   if (inputBytes > storageBytes)
     return refused("inputs-exceed-storage", `${inputBytes} bytes`, `${storageBytes} bytes`);
   if (inputBytes > node.maxInputBytes)
     return refused("inputs-too-large", `${inputBytes} bytes`, `${node.maxInputBytes} bytes`);
-  const workers = mostThatFit(envelope, node);
-  if (workers === 0) return { refused: { reason: "busy" } };
-  return { workers, ratePerHour: rateOf(node.rates, resources, workers) };
+  const choices = choicesFor(resources, node, only);
+  for (const { pools, rate } of choices) {
+    const workers = mostThatFit({ ...envelope, pools }, node);
+    if (workers > 0) return { workers, ratePerHour: rate * BigInt(workers), pools };
+  }
+  // The machines of all fabrics together may be enough, and those of each one too few.
+  const empty = { free: machines, owed: [] };
+  const most = Math.max(
+    0,
+    ...choices.map(({ pools }) => mostThatFit({ ...envelope, minWorkers: 1, pools }, empty)),
+  );
+  if (only === undefined && most < fewestOf(envelope))
+    return refused("workers", `${fewestOf(envelope)}`, `${most}`);
+  return { refused: { reason: "busy" } };
 }
 
 /** Returns how many of a task's workers fit now, or 0 if that is fewer than it needs. */
-function mostThatFit(envelope: Envelope, { free, owed }: SellingFacts): number {
-  const { resources } = envelope;
+function mostThatFit(envelope: Envelope & Need, { free, owed }: Pick<SellingFacts, "free" | "owed">): number {
+  const { resources, pools } = envelope;
   let [fits, most] = [fewestOf(envelope) - 1, envelope.workers];
   while (fits < most) {
     const workers = Math.ceil((fits + most) / 2);
-    if (holdsAll(free, [...owed, { resources, workers }])) fits = workers;
+    if (holdsAll(free, [...owed, { resources, workers, pools }])) fits = workers;
     else most = workers - 1;
   }
   return fits < fewestOf(envelope) ? 0 : fits;
@@ -131,7 +149,7 @@ function largest(one: Need, other: Need): Need {
     memoryMiB: Math.max(a.memoryMiB, b.memoryMiB),
     storageMiB: Math.max(a.storageMiB, b.storageMiB),
   };
-  return { resources, workers: Math.max(one.workers, other.workers) };
+  return { resources, workers: Math.max(one.workers, other.workers), pools: one.pools };
 }
 
 const refused = (reason: string, needs: string, has: string) => ({ refused: { reason, needs, has } });

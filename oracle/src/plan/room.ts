@@ -1,18 +1,23 @@
 import { type Envelope, type Machine, type Resources, roomFor } from "@dekuper/protocol";
+import { type ClusterMachine, poolOf } from "../cluster/pools.ts";
 
 /** What a lease needs: the number of workers, and the resources of each. */
-export type Need = Pick<Envelope, "resources" | "workers">;
+export type Need = Pick<Envelope, "resources" | "workers"> & {
+  /** The pools in which they may run. Default: all. */
+  readonly pools?: readonly string[] | undefined;
+};
 
 /**
  * Tells whether the machines have room for the workers of all these leases together. Places the largest
  * first, each where it leaves the least free.
  */
-export function holdsAll(machines: readonly Machine[], needs: readonly Need[]): boolean {
+export function holdsAll(machines: readonly ClusterMachine[], needs: readonly Need[]): boolean {
   const free = machines.flatMap((machine) => Array.from({ length: machine.count }, () => ({ ...machine })));
-  for (const { resources, workers } of needs.toSorted(byWorker).reverse()) {
+  for (const { resources, workers, pools } of needs.toSorted(byWorker).reverse()) {
     let left = workers;
     for (const machine of free.toSorted(bySize)) {
       if (left === 0) break;
+      if (pools?.includes(poolOf(machine)) === false) continue;
       const placed = Math.min(left, roomFor(resources, machine));
       take(machine, resources, placed);
       left -= placed;
@@ -23,6 +28,7 @@ export function holdsAll(machines: readonly Machine[], needs: readonly Need[]): 
 }
 
 function take(machine: { -readonly [Key in keyof Machine]: Machine[Key] }, each: Resources, workers: number) {
+  if (each.gpus * workers > 0) machine.interconnect = undefined; // it is no longer whole
   machine.gpus -= each.gpus * workers;
   machine.vCpus -= each.vCpus * workers;
   machine.memoryMiB -= each.memoryMiB * workers;

@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { downloadTables } from "../downloads/file-cache.ts";
 import { journal } from "../journal/schema.ts";
 import type { Tables } from "../journal/tables.ts";
+import { salesTables } from "../sales/tables.ts";
 import { logTables } from "../store/log-store.ts";
 import { partTables } from "../store/part-index.ts";
 
@@ -14,5 +15,6 @@ export function databasesIn(
     { folder: join(stateDir, "blobs"), tables: partTables },
     { folder: join(stateDir, "logs"), tables: logTables },
     { folder: stateDir, tables: downloadTables },
+    { folder: stateDir, tables: salesTables },
   ];
 }

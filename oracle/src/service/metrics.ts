@@ -19,6 +19,23 @@ export function createMetrics() {
     freeGpus: gauge("gpus_free", "GPUs that are free"),
     gpuLoad: gpuGauge("load", "Utilisation of a lease's GPU, 0 to 1"),
     gpuMemory: gpuGauge("memory_bytes", "Memory that a lease uses on a GPU"),
+    notSelling: new Gauge({
+      name: "dekuper_not_selling",
+      help: "1 for each reason for which the node takes no orders",
+      labelNames: ["reason"],
+      registers,
+    }),
+    podFailures: new Counter({
+      name: "dekuper_pod_failures_total",
+      help: "Orders whose pods the cluster refused or could not start",
+      registers,
+    }),
+    diskFree: gauge("disk_free_bytes", "Free space on the disk of the state folder"),
+    gasReserve: gauge(
+      "gas_reserve_coins",
+      "Balance for gas below which the node stops selling, in the chain's coin",
+    ),
+    requests: counter("offers_total", "Answers to questions for a price", ["answer"]),
     refusals: counter("refusals_total", "Offers and quotes that this node refused", ["reason"]),
     leases: gauge("leases", "Current leases, including those being prepared"),
     headBlock: gauge("chain_head_block", "The lowest head of all RPCs that answer"),

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { Secret } from "@dekuper/protocol/node";
+import { type Address, getAddress } from "viem";
 import { systemClock } from "../chain/clock.ts";
 import type { OracleConfig } from "../config/schema.ts";
 import { errorFields, type OracleLog } from "./log.ts";
@@ -25,6 +26,22 @@ export async function untilReachable<Result>(
     await systemClock.sleep(waitMs, signal);
     signal.throwIfAborted();
   }
+}
+
+/** Reads the node's address from its keystore, without the password. Throws `KEYSTORE_INVALID`. */
+export function nodeAddressOf({ keystore }: Pick<OracleConfig, "keystore">): Address {
+  try {
+    const { address } = JSON.parse(readFileSync(keystore, "utf8")) as { address: string };
+    return getAddress(`0x${address.replace(/^0x/, "").toLowerCase()}`);
+  } catch (cause) {
+    throw new DekuperError("KEYSTORE_INVALID", `${keystore} is missing, or names no address.`, { cause });
+  }
+}
+
+/** Where the daemon tells its status to programs on its own machine. */
+export function statusUrlOf({ httpHost, httpPort }: Pick<OracleConfig, "httpHost" | "httpPort">): string {
+  const host = httpHost === "0.0.0.0" ? "127.0.0.1" : httpHost.includes(":") ? `[${httpHost}]` : httpHost;
+  return `http://${host}:${httpPort}/status`;
 }
 
 /** The keystore's password, from the setting or the file. */

@@ -4,8 +4,8 @@ import type { AgentState } from "../../src/cluster/agents/agent-state.ts";
 import type { WireJob, WireNamespace, WireNode, WirePod } from "../../src/cluster/api/kubernetes-api.ts";
 import type { PodOrder } from "../../src/cluster/driver.ts";
 import { renderNamespace } from "../../src/cluster/objects/fences.ts";
-import { placeOf } from "../../src/cluster/objects/gpus.ts";
 import { renderJob } from "../../src/cluster/objects/job.ts";
+import { placeOf } from "../../src/cluster/objects/place.ts";
 import type { PodOptions } from "../../src/cluster/objects/pod.ts";
 import type { LeaseObjects } from "../../src/cluster/workers/observe.ts";
 import { aTaskSpec } from "../task-spec.ts";
@@ -26,7 +26,7 @@ export function jobOf(
   order = anOrder(),
   options: Partial<PodOptions & { gangs: boolean; nodes: readonly WireNode[] }> = {},
 ) {
-  const place = placeOf(order.envelope.resources.gpuModel, options.nodes ?? []);
+  const place = placeOf(order, options.nodes ?? [], options);
   const wanted = { agentImage, userNamespaces: true, gangs: false, ...options };
   const job = renderJob(node, order, place, wanted).spec;
   const spec: V1PodSpec | undefined = job?.template.spec;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { WireNode, WirePod } from "../../src/cluster/api/kubernetes-api.ts";
-import { capacityOf, imagesOf, isSchedulable, requestOf } from "../../src/cluster/capacity.ts";
+import { capacityOf, imagesOf, requestOf } from "../../src/cluster/capacity.ts";
 import { helperRoom } from "../../src/cluster/objects/resources.ts";
 
 const H100 = "NVIDIA-H100-80GB-HBM3";
@@ -86,17 +86,6 @@ describe("what tasks can have of a cluster", () => {
     const [a, b] = capacityOf(nodes, pods, "container").free;
     assert.deepEqual(a, { gpus: 0, gpuModel: "", vCpus: 0, memoryMiB: 0, storageMiB: 0, count: 1 });
     assert.equal(b?.vCpus, 0);
-  });
-
-  it("leaves out machines that repel pods, but not for being GPU machines", () => {
-    const tainted = (key: string, effect = "NoSchedule") =>
-      isSchedulable({ spec: { taints: [{ key, effect }] } });
-    assert.equal(isSchedulable({}), true);
-    assert.equal(isSchedulable({ spec: { unschedulable: true } }), false);
-    assert.equal(tainted("node-role.kubernetes.io/control-plane"), false);
-    assert.equal(tainted("node.kubernetes.io/unreachable", "NoExecute"), false);
-    assert.equal(tainted("busy", "PreferNoSchedule"), true);
-    assert.equal(tainted("nvidia.com/gpu"), true);
   });
 });
 

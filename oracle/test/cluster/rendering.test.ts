@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { RESERVED_ENV } from "@dekuper/protocol";
 import { environmentOf } from "../../src/cluster/agents/environment.ts";
-import type { WireNode } from "../../src/cluster/api/kubernetes-api.ts";
 import { renderFences, renderNamespace } from "../../src/cluster/objects/fences.ts";
 import { renderPodGroup } from "../../src/cluster/objects/job.ts";
 import { renderLogin } from "../../src/cluster/objects/login.ts";
@@ -45,7 +44,7 @@ describe("a lease's namespace", () => {
   });
 
   it("lets the daemon's address reach the port for parts, and nothing else", () => {
-    const [, { spec }] = renderFences(node, anOrder(), "10.1.2.3");
+    const [, { spec }] = renderFences(node, anOrder(), ["10.1.2.3"]);
     assert.deepEqual(spec.ingress, [
       { from: [{ podSelector: {} }] },
       { from: [{ ipBlock: { cidr: "10.1.2.3/32" } }], ports: [{ protocol: "TCP", port: 29_399 }] },
@@ -210,45 +209,7 @@ describe("a worker's pod", () => {
 });
 
 describe("the GPUs of a pod", () => {
-  const aMachine = (labels: Record<string, string>, allocatable: Record<string, string>): WireNode => ({
-    metadata: { labels },
-    status: { allocatable },
-  });
-  const nodes = [
-    aMachine({ "nvidia.com/gpu.product": "NVIDIA-H100-80GB-HBM3" }, { "nvidia.com/gpu": "8" }),
-    aMachine({ "nvidia.com/gpu.product": "NVIDIA-H100-PCIe" }, { "nvidia.com/gpu": "2" }),
-    aMachine(
-      { "nvidia.com/mig-1g.10gb.product": "NVIDIA-H100-80GB-HBM3-MIG-1g.10gb" },
-      { "nvidia.com/mig-1g.10gb": "7" },
-    ),
-  ];
-  const asked = (gpus: number, gpuModel: string) => {
-    const { spec, main } = jobOf(anOrder({ gpus, gpuModel }), { nodes });
-    const { memory, cpu, "ephemeral-storage": storage, ...extended } = main.resources?.limits ?? {};
-    const terms = spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
-    return [extended, ...(terms?.nodeSelectorTerms[0]?.matchExpressions ?? [])];
-  };
-
-  it("are of every product with the ordered short name, or with enough memory", () => {
-    const machine = {
-      key: "nvidia.com/gpu.product",
-      operator: "In",
-      values: ["NVIDIA-H100-80GB-HBM3", "NVIDIA-H100-PCIe"],
-    };
-    assert.deepEqual(asked(2, "H100"), [{ "nvidia.com/gpu": "2" }, machine]);
-    const large = { ...machine, values: ["NVIDIA-H100-80GB-HBM3"] };
-    assert.deepEqual(asked(1, "A100 or 24GB+"), [{ "nvidia.com/gpu": "1" }, large]);
-  });
-
-  it("can be slices, under the name that the kubelet offers", () => {
-    const [extended, machine] = asked(1, "H100-MIG-1g.10gb");
-    assert.deepEqual(extended, { "nvidia.com/mig-1g.10gb": "1" });
-    assert.equal((machine as { key: string }).key, "nvidia.com/mig-1g.10gb.product");
-  });
-
-  it("are any if no model was ordered, and hidden if none were", () => {
-    assert.deepEqual(asked(1, ""), [{ "nvidia.com/gpu": "1" }]);
-    assert.deepEqual(asked(0, ""), [{}]);
+  it("are hidden if none were ordered", () => {
     assert.deepEqual(jobOf().main.env, [{ name: "NVIDIA_VISIBLE_DEVICES", value: "void" }]);
     assert.deepEqual(jobOf(anOrder({ gpus: 1 })).main.env, []);
   });

@@ -113,6 +113,12 @@ describe("a configuration from file and environment", () => {
     assert.equal(config.network, join(folder, "network.json"));
   });
 
+  it("reads an address without quotes", async () => {
+    const text = stringify(minimal).replace(`"${minimal.owner}"`, minimal.owner);
+    assert.match(text, /^owner: 0x/m);
+    assert.equal(loadConfig(await configFile(text), {}).owner, minimal.owner);
+  });
+
   it("reads everything from the environment if the file is empty", async () => {
     const config = loadConfig(await configFile(""), {
       DEKUPER_ORACLE_NETWORK: JSON.stringify(network),

@@ -111,7 +111,9 @@ describe("the doctor's look at machines and clocks", () => {
     const two = checkGpus([gpuNode("8", h100), gpuNode("4", h100)]);
     assert.deepEqual([two.ok, two.detail], [true, "12x H100"]);
     const mixed = checkGpus([gpuNode("8", h100), gpuNode("1", { "nvidia.com/gpu.product": "L40S" })]);
-    assert.match(mixed.detail, /^8x H100, 1x L40S, all at the same price per GPU$/);
+    assert.match(mixed.detail, /^8x H100, 1x L40S$/);
+    const rates = { gpuHour: 0n, vCpuHour: 0n, gpus: { L40S: 1n } };
+    assert.equal(checkGpus([gpuNode("8", h100)], { rates }).detail, "8x H100; H100 has no price");
     assert.equal(checkGpus([gpuNode("8", h100), gpuNode("1", {})]).ok, false);
   });
 

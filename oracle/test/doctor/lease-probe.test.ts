@@ -16,8 +16,6 @@ describe("the doctor's test lease", () => {
     const probe = new LeaseProbe(driver as unknown as ClusterDriver, {} as KubernetesApi, {
       image: `localhost/agent@sha256:${"ab".repeat(32)}`,
       isolation: "user-namespace",
-      dns: { name: "", server: "" },
-      targets: [],
       startSeconds: 0,
     });
     await assert.rejects(probe.run(t.signal), { message: "The test pod did not start: No sandbox." });

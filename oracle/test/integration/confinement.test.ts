@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import { before, it } from "node:test";
 import type { V1Pod } from "@kubernetes/client-node";
 import { namespaceOf } from "../../src/cluster/objects/names.ts";
@@ -20,6 +22,7 @@ function neighbourPod(name: string, script: string): V1Pod {
     metadata: { name, namespace: NEIGHBOUR },
     spec: {
       terminationGracePeriodSeconds: 1,
+      tolerations: [{ key: "nvidia.com/gpu", operator: "Exists" }],
       containers: [{ name: "main", image: imageOf("busybox"), command: ["sh", "-c", script] }],
     },
   };
@@ -62,6 +65,8 @@ describeBeside("what a task can see and do in its pod", { concurrency: 1 }, () =
   let facts: Facts;
   let neighbour = "";
   let dns = "";
+  /** Stands in for all places outside the cluster. */
+  const outside = createServer((socket) => socket.destroy()).unref();
 
   before(async () => {
     await core.createNamespace({ body: { metadata: { name: NEIGHBOUR } } });
@@ -80,17 +85,13 @@ describeBeside("what a task can see and do in its pod", { concurrency: 1 }, () =
       (await core.readNamespacedService({ name: "kubernetes", namespace: "default" })).spec?.clusterIP ?? "";
     const gateway = address.replace(/\d+$/, "1");
     dns = address;
+    await once(outside.listen(0, gateway), "listening");
     const targets = [
       `${neighbour} ${PORT}`,
       `${address} 6443`,
       `${address} 10250`,
       `${service} 443`,
-      `${gateway} 22`,
-      "169.254.169.254 80",
-      "100.64.0.1 80",
-      "1.1.1.1 443",
-      "fd00:ec2::254 80",
-      "2606:4700:4700::1111 443",
+      `${gateway} ${(outside.address() as AddressInfo).port}`,
     ];
     const lease = await next({ command: [...sh(lookAround), "look", ...targets], env: { DNS: dns } });
     await runToEnd(driver, lease);
@@ -126,7 +127,7 @@ describeBeside("what a task can see and do in its pod", { concurrency: 1 }, () =
     assert.ok(Number(only("processes")) < 12, `${only("processes")} processes`);
   });
 
-  it("cannot connect to metadata services, API server, kubelet, other pods, the Internet or IPv6", async () => {
+  it("cannot connect to the API server, the kubelet, other pods or anything outside, and has no IPv6", async () => {
     assert.equal(only("control"), "reaches itself");
     const client = ["exec", "-n", NEIGHBOUR, "client", "--", "sh", "-c"];
     await kubectl([...client, `nc -w 3 ${neighbour} ${PORT} </dev/null`]);

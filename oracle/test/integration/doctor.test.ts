@@ -1,10 +1,16 @@
 import assert from "node:assert/strict";
+import { cpus } from "node:os";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { V1Job } from "@kubernetes/client-node";
-import { type DoctorReport, PROBE_NODE, runDoctor } from "../../src/doctor/doctor.ts";
+import {
+  type DoctorOptions,
+  type DoctorReport,
+  runDoctor as doctor,
+  PROBE_NODE,
+} from "../../src/doctor/doctor.ts";
 import { ApiProxy, type Fate, type SeenRequest } from "./api-proxy.ts";
-import { core, imageOf, kubeconfigOf, oracleAccount } from "./embedded-cluster.ts";
+import { api, core, imageOf, kubeconfigOf, oracleAccount } from "./embedded-cluster.ts";
 import { withoutPacketFilter } from "./packet-filter.ts";
 
 /** Names of probes' namespaces. */
@@ -16,7 +22,11 @@ async function probeNamespaces(): Promise<string[]> {
 }
 
 async function leaveBehind(name: string): Promise<void> {
-  const labels = { "app.kubernetes.io/managed-by": "dekuper", "dekuper.io/node": PROBE_NODE };
+  const labels = {
+    "app.kubernetes.io/managed-by": "dekuper",
+    "dekuper.io/node": PROBE_NODE,
+    "pod-security.kubernetes.io/enforce": "restricted",
+  };
   await core.createNamespace({ body: { metadata: { name, labels } } });
 }
 
@@ -26,6 +36,11 @@ const namesOf = (lines: readonly string[]): string[] => lines.map((line) => line
 
 /** Longer than any pod needs to start on a busy machine, and than any request takes there. */
 const patience = { startSeconds: 180, callSeconds: 180 };
+
+/** Stands in for all places outside: a port of the test's own cluster, which has no way out. */
+const standIn = [`${new URL(api.server).hostname}:8181`];
+const runDoctor = (options: DoctorOptions) =>
+  doctor({ ...options, targets: { metadata: standIn, outside: standIn } });
 
 /** Keeps pods with a user namespace from starting, as a runtime without them does, and ends their Job at once. */
 function endUserNamespaces(body: string): string {
@@ -47,6 +62,9 @@ describe("the doctor", { concurrency: true }, () => {
     const details = new Map(report.checks.map(({ check, detail }) => [check, detail]));
     assert.equal(details.get("gpus"), "2x H100");
     assert.match(details.get("API server") ?? "", /^A task cannot connect \(2 tried\)$/);
+    assert.equal(details.get("gateway"), "A task's gateway to the Internet starts");
+    assert.match(details.get("GPU pod") ?? "", /^A pod gets its H100$|all GPUs are in use/);
+    assert.match(details.get("room") ?? "", new RegExp(`has ${cpus().length} vCPUs`));
     assert.equal(details.get("DNS"), "A task resolves no names");
     assert.ok((await probeNamespaces()).includes("dkp-probe-young"), "another doctor may work there");
   });
@@ -135,7 +153,9 @@ describe("the doctor of a cluster that enforces nothing", () => {
       "DNS",
       "from other pods",
       "kubelet",
+      "metadata",
       "other pods",
+      "outside",
       "pod security",
       "user namespace",
     ]);

@@ -18,7 +18,6 @@ describeBeside("a task with a network", { concurrency: 1 }, () => {
     const names = {
       "example.org": SITE,
       "inner.example.org": "10.0.0.1",
-      "metadata.example.org": "169.254.169.254",
     };
     internet = await openInternet(cluster().stateDir, names);
   });

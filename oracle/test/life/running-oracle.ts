@@ -22,7 +22,7 @@ const PASSWORD = "test";
 const PATIENCE = 400;
 
 /** What the daemons of this file said, for the message of a test that fails. Repeated lines are left out. */
-const said: string[] = [];
+export const said: string[] = [];
 const say = (fields: object, event: string) => {
   const line = `${event} ${inspect(fields, { breakLength: Number.POSITIVE_INFINITY })}`;
   if (said.at(-1) !== line) said.push(line);
@@ -65,6 +65,7 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
   const cluster = new MemoryCluster(Object.values(chain.network.images));
   cluster.gpus = change.gpus ?? 0;
   const listen = [`/ip4/127.0.0.1/tcp/${await freePort()}`];
+  const settings = { ...change.config };
   let life = 0;
   const killAt = new Set(change.killAt);
 
@@ -83,27 +84,29 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
       for (const one of rpcs) one.mood = "down";
       killed.abort();
     };
-    const config = oracleConfigSchema.parse({
-      network: chain.network,
-      rpcUrls: rpcs.map(({ url }) => url),
-      stateDir,
-      keystore,
-      password: PASSWORD,
-      owner: chain.deployer.address,
-      provider: "Test",
-      rates: { vCpuHour: "3.60" },
-      agentImage: `localhost/helper@sha256:${"aa".repeat(32)}`,
-      listen,
-      httpPort: 0,
-      partsPort: 0,
-      pollInterval: 200,
-      snapshotInterval: 3,
-      gas: { replaceAfter: 2 },
-      ...change.config,
-    } satisfies OracleConfigInput);
+    const reload = () =>
+      oracleConfigSchema.parse({
+        network: chain.network,
+        rpcUrls: rpcs.map(({ url }) => url),
+        stateDir,
+        keystore,
+        password: PASSWORD,
+        owner: chain.deployer.address,
+        provider: "Test",
+        rates: { vCpuHour: "3.60" },
+        agentImage: `localhost/helper@sha256:${"aa".repeat(32)}`,
+        listen,
+        httpPort: 0,
+        partsPort: 0,
+        pollInterval: 200,
+        snapshotInterval: 3,
+        gas: { replaceAfter: 2 },
+        ...settings,
+      } satisfies OracleConfigInput);
     cluster.onLeaderLock = () => change.whileStarting?.(kill);
     const oracle = await runOracle({
-      config,
+      config: reload(),
+      reload,
       driver: severable(cluster, () => killed.signal.aborted),
       signal: killed.signal,
       log: { debug: say, info: say, warn: say, error: say },
@@ -124,6 +127,9 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
     /** The operator's private key. */
     operator,
     cluster,
+    /** What its configuration has beside the usual. The daemon follows changes. */
+    settings,
+    stateDir: () => join(dir, `state-${life}`),
     ...(await start()),
     /** Starts the daemon again, from what the killed one had on disk. */
     revive: async (): Promise<void> => {

@@ -32,9 +32,9 @@ describe("an offer", () => {
 
   it("asks the provider's rates for what the task needs", () => {
     const offer = planOffer(envelope({ resources: tiny(2, 3) }), node());
-    assert.deepEqual(offer, { workers: 1, ratePerHour: 4_030_000n });
+    assert.deepEqual(offer, { workers: 1, ratePerHour: 4_030_000n, pools: ["H100//"] });
     const four = planOffer(envelope({ resources: tiny(2, 3), workers: 4 }), node());
-    assert.deepEqual(four, { workers: 4, ratePerHour: 4n * 4_030_000n });
+    assert.deepEqual(four, { workers: 4, ratePerHour: 4n * 4_030_000n, pools: ["H100//"] });
   });
 
   it("is for as many workers as are free, if the task can do with fewer", () => {

@@ -12,6 +12,8 @@ export const agentStateSchema = z.object({
   phase: z.string().pipe(z.enum(["waiting", "running", "ended"]).catch("running")),
   /** True if the task's container is running, so a command can start. */
   ready: z.boolean(),
+  /** Why it is not ready although it runs: it lacks GPUs, or they are not healthy. */
+  gpuProblem: z.string().optional(),
   /** Number of the newest attempt; 0: none. */
   attempt: z.number().int().min(0),
   /** Ranks of the workers that take part in it. If missing, all. */

@@ -42,8 +42,14 @@ export function apiError(status: number, body: string): ApiError {
   return new ApiError(status, parsed.reason ?? "", parsed.message ?? body.slice(0, 500));
 }
 
-/** HTTP status codes after which the same call may succeed later: time-out, expired list, too many requests. */
-const PASSING: ReadonlySet<number> = new Set([408, 410, 429]);
+/** HTTP status codes after which the same call may succeed later: expired token, time-out, expired list, too many requests. */
+const PASSING: ReadonlySet<number> = new Set([401, 408, 410, 429]);
+
+/** Tells whether a call failed because the API server does not accept the daemon's token. */
+export function isUnauthorized(error: unknown): boolean {
+  const cause = error instanceof DekuperError ? error.cause : error;
+  return cause instanceof ApiError && cause.status === 401;
+}
 
 /**
  * Classifies the failure of a call. Temporary errors of the API server (also 5xx) and of the connection
@@ -61,5 +67,8 @@ export function asDekuperError(error: unknown, doing: string): DekuperError {
   const why = error instanceof Error ? error.message : String(error);
   return new DekuperError("CLUSTER_UNREACHABLE", `The Kubernetes API could not ${doing}: ${why}`, {
     cause: error,
+    ...(isUnauthorized(error) && {
+      hint: "The token has expired or was revoked. Put a new one into the kubeconfig.",
+    }),
   });
 }

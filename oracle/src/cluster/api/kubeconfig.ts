@@ -1,5 +1,38 @@
+import { readFileSync } from "node:fs";
+import { dirname, resolve } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
 import { KubeConfig } from "@kubernetes/client-node";
+import { parse } from "yaml";
+
+/** Time after which credentials are read again, in milliseconds. */
+const FRESH_MS = 10_000;
+
+/** Reads a kubeconfig, and returns a function for its newest state, because tokens rotate. A file that has become unreadable changes nothing. */
+export function followKubeconfig(path: string | undefined): () => KubeConfig {
+  let [config, readAt] = [loadKubeconfig(path), Date.now()];
+  return () => {
+    if (Date.now() - readAt < FRESH_MS) return config;
+    readAt = Date.now();
+    try {
+      const fresh = loadKubeconfig(path);
+      // The old one has the tokens that its plugins have made.
+      if (fresh.exportConfig() !== config.exportConfig()) config = fresh;
+    } catch {
+      // Somebody may be writing it.
+    }
+    return config;
+  };
+}
+
+/** client-node ignores a user's `tokenFile`. As in kubectl, it wins over `token`. */
+function readTokenFile(config: KubeConfig, path: string): void {
+  const { users } = parse(readFileSync(path, "utf8")) as {
+    users?: { name: string; user?: { tokenFile?: string } }[];
+  };
+  const user = config.getCurrentUser();
+  const file = users?.find(({ name }) => name === user?.name)?.user?.tokenFile;
+  if (user && file) Object.assign(user, { token: readFileSync(resolve(dirname(path), file), "utf8").trim() });
+}
 
 /** Reads a kubeconfig; without a path, the pod's own service account. */
 export function loadKubeconfig(path: string | undefined): KubeConfig {
@@ -14,7 +47,10 @@ export function loadKubeconfig(path: string | undefined): KubeConfig {
   }
   try {
     if (path === undefined) config.loadFromCluster();
-    else config.loadFromFile(path);
+    else {
+      config.loadFromFile(path);
+      readTokenFile(config, path);
+    }
   } catch (cause) {
     throw invalid(
       `cannot be read: ${String(cause instanceof Error ? cause.message : cause).split("\n")[0]}`,

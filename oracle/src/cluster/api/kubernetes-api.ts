@@ -1,8 +1,9 @@
 import { request as httpRequest, type IncomingMessage, type RequestOptions } from "node:http";
 import { Agent, request as httpsRequest } from "node:https";
 import { buffer } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { KubeConfig, V1Job, V1Namespace, V1Node, V1Pod } from "@kubernetes/client-node";
-import { apiError } from "./api-errors.ts";
+import { ApiError, apiError } from "./api-errors.ts";
 
 /** A type of client-node in its JSON form, with dates as RFC 3339 strings. */
 export type Wire<T> = T extends Date
@@ -37,28 +38,33 @@ interface KubernetesObject {
 const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
 /** Objects per page of a list. */
 const PAGE = 500;
+const MOST_LAG_MS = 2_000;
 
 /**
  * The Kubernetes API over Node's own HTTP client, with client-node's kubeconfig and credentials. Streams (logs, watches)
  * need back-pressure and an error that can be caught; client-node's `Log` and `Watch` give neither when a connection breaks.
  */
 export class KubernetesApi {
-  private readonly config: KubeConfig;
+  private readonly config: () => KubeConfig;
   private readonly callTimeoutMs: number;
   private readonly onRequest: ((verb: string) => void) | undefined;
   /** Keeps idle connections for ten seconds. client-node's agent makes a TLS handshake for each request. */
   private readonly agent = new Agent({ keepAlive: true, timeout: 10_000, maxFreeSockets: 4 });
 
   /** `callTimeoutMs` bounds each call that is not a stream; `onRequest` hears of every request. */
-  constructor(config: KubeConfig, callTimeoutMs = 15_000, onRequest?: (verb: string) => void) {
-    this.config = config;
+  constructor(
+    config: KubeConfig | (() => KubeConfig),
+    callTimeoutMs = 15_000,
+    onRequest?: (verb: string) => void,
+  ) {
+    this.config = typeof config === "function" ? config : () => config;
     this.callTimeoutMs = callTimeoutMs;
     this.onRequest = onRequest;
   }
 
   /** The API server's address, such as `https://127.0.0.1:6443`. */
   get server(): string {
-    const cluster = this.config.getCurrentCluster();
+    const cluster = this.config().getCurrentCluster();
     if (cluster === null) throw new TypeError("the kubeconfig names no current cluster");
     return cluster.server;
   }
@@ -66,7 +72,7 @@ export class KubernetesApi {
   /** TLS and credentials of a connection to the API server. */
   async credentials(): Promise<RequestOptions> {
     const options: RequestOptions = {};
-    await this.config.applyToHTTPSOptions(options);
+    await this.config().applyToHTTPSOptions(options);
     return options;
   }
 
@@ -91,7 +97,7 @@ export class KubernetesApi {
 
   /** Applies an object on the server side. Not forced, so a field of another owner is a conflict. */
   apply<T extends KubernetesObject>(object: T, signal: AbortSignal): Promise<Wire<T>> {
-    return this.call<Wire<T>>("PATCH", objectPath(object), {
+    return this.write<Wire<T>>("PATCH", objectPath(object), {
       query: { fieldManager: FIELD_MANAGER },
       body: object,
       contentType: "application/apply-patch+yaml",
@@ -101,7 +107,7 @@ export class KubernetesApi {
 
   /** Creates an object. Fails with a conflict if it exists. `dryRun` only tests whether the cluster would accept it. */
   create<T extends KubernetesObject>(object: T, signal: AbortSignal, dryRun = false): Promise<Wire<T>> {
-    return this.call<Wire<T>>("POST", objectPath(object, true), {
+    return this.write<Wire<T>>("POST", objectPath(object, true), {
       query: { fieldManager: FIELD_MANAGER, dryRun: dryRun ? "All" : undefined },
       body: object,
       signal,
@@ -141,6 +147,19 @@ export class KubernetesApi {
       },
       signal,
     });
+  }
+
+  /** Tries again if a new namespace is not found: admission policies of many versions of Kubernetes read it from a cache. */
+  private async write<T>(method: string, path: string, options: CallOptions): Promise<T> {
+    for (let waitMs = 100; ; waitMs *= 2) {
+      try {
+        return await this.call<T>(method, path, options);
+      } catch (error) {
+        const isEarly = error instanceof ApiError && /^namespaces? "[^"]+" not found/.test(error.message);
+        if (!isEarly || waitMs > MOST_LAG_MS) throw error;
+      }
+      await sleep(waitMs, undefined, { signal: options.signal });
+    }
   }
 
   async call<T>(method: string, path: string, options: CallOptions): Promise<T> {
@@ -191,7 +210,7 @@ export class KubernetesApi {
           }),
     };
     const send = url.protocol === "http:" ? httpRequest : httpsRequest;
-    if (send === httpsRequest && !this.config.getCurrentCluster()?.proxyUrl) credentials.agent = this.agent;
+    if (send === httpsRequest && !this.config().getCurrentCluster()?.proxyUrl) credentials.agent = this.agent;
     const answer = await new Promise<IncomingMessage>((resolve, reject) => {
       const outgoing = send(url, { ...credentials, method, headers, signal: options.signal }, resolve);
       outgoing.once("socket", (socket) => socket.setKeepAlive(true, 15_000));

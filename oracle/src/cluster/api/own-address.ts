@@ -1,6 +1,20 @@
 import { createSocket } from "node:dgram";
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
+import { networkInterfaces } from "node:os";
+
+/**
+ * Returns the addresses from which this daemon may connect to pods. As a pod in its machine's network, it reaches those of other
+ * machines from the address of a tunnel.
+ */
+export async function ownAddresses(apiServer: string): Promise<readonly string[]> {
+  if (!process.env.KUBERNETES_SERVICE_HOST)
+    return [(await ownAddressTo(apiServer).catch(() => undefined)) ?? []].flat();
+  const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
+  return [
+    ...new Set(all.filter(({ internal, scopeid }) => !internal && !scopeid).map(({ address }) => address)),
+  ];
+}
 
 /**
  * Returns the local address from which this machine would connect to a URL's host, or undefined if that is

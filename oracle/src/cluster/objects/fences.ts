@@ -46,17 +46,17 @@ export interface NetworkPolicy {
 
 /**
  * Objects that must exist before the pods: a service account without a token, and a network policy that
- * allows the lease's pods to reach only each other. `daemon`: the address from which parts may be sent and
+ * allows the lease's pods to reach only each other. `daemon`: the addresses from which parts may be sent and
  * fetched.
  */
 export function renderFences(
   node: Address,
   key: LeaseRef,
-  daemon?: string,
+  daemon: readonly string[] = [],
 ): [V1ServiceAccount, NetworkPolicy] {
   const workers = { podSelector: {} };
-  const ipBlock = { cidr: `${daemon}/${isIPv6(daemon ?? "") ? 128 : 32}` };
-  const parts = { from: [{ ipBlock }], ports: [{ protocol: "TCP", port: AGENT_PORT }] };
+  const from = daemon.map((address) => ({ ipBlock: { cidr: `${address}/${isIPv6(address) ? 128 : 32}` } }));
+  const parts = { from, ports: [{ protocol: "TCP", port: AGENT_PORT }] };
   const metadata = (name: string) => ({ name, namespace: namespaceOf(key), labels: leaseLabels(node, key) });
   return [
     {
@@ -73,7 +73,7 @@ export function renderFences(
       spec: {
         podSelector: {},
         policyTypes: ["Ingress", "Egress"],
-        ingress: [{ from: [workers] }, ...(daemon === undefined ? [] : [parts])],
+        ingress: [{ from: [workers] }, ...(daemon.length === 0 ? [] : [parts])],
         egress: [{ to: [workers] }],
       },
     },

@@ -6,6 +6,7 @@ import type { WireNode, WirePod } from "../api/kubernetes-api.ts";
 import type { PodOrder } from "../driver.ts";
 import { isLive } from "../workers/pods.ts";
 import type { NetworkPolicy } from "./fences.ts";
+import { onMachinesForSale } from "./for-sale.ts";
 import { ENDLESS, lastsSeconds } from "./job.ts";
 import { labels, leaseLabels, names, namespaceOf } from "./names.ts";
 import { lockedAndReadOnly, type PodOptions, unprivileged } from "./pod.ts";
@@ -38,6 +39,7 @@ export function renderGateway(
     effect: "NoExecute",
     tolerationSeconds: LOST_SECONDS,
   });
+  const placed = onMachinesForSale(options);
   const metadata = { labels: { ...leaseLabels(node, order), [labels.gateway]: "true" } };
   return {
     apiVersion: "batch/v1",
@@ -53,7 +55,8 @@ export function renderGateway(
           restartPolicy: "OnFailure",
           // Use the machine's own resolver, which resolves public names but not those of the cluster.
           dnsPolicy: "Default",
-          tolerations: ["unreachable", "not-ready"].map(isLost),
+          ...placed,
+          tolerations: [...placed.tolerations, ...["unreachable", "not-ready"].map(isLost)],
           terminationGracePeriodSeconds: 1,
           containers: [
             {

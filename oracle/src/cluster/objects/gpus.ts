@@ -1,4 +1,4 @@
-import { type GpuKind, gpuModelOf, isGpuWanted } from "@dekuper/protocol";
+import { type GpuKind, gpuModelOf } from "@dekuper/protocol";
 import type { V1NodeSelectorRequirement } from "@kubernetes/client-node";
 import type { WireNode } from "../api/kubernetes-api.ts";
 import { quantity } from "./quantity.ts";
@@ -7,15 +7,37 @@ import { quantity } from "./quantity.ts";
 export const GPU = "nvidia.com/gpu";
 const MIG = "nvidia.com/mig-";
 
+const GKE = "cloud.google.com/gke-accelerator";
+const GKE_SLICE = "cloud.google.com/gke-gpu-partition-size";
+/** Labels in which clouds name the model where NVIDIA's feature discovery does not run: GKE, Karpenter on AWS and Azure, EKS Auto Mode. */
+const CLOUD_MODELS = [
+  GKE,
+  "karpenter.k8s.aws/instance-gpu-name",
+  "karpenter.azure.com/sku-gpu-name",
+  "eks.amazonaws.com/instance-gpu-name",
+];
+/** Every machine with one of these labels has GPUs. */
+export const MODEL_LABELS = [`${GPU}.product`, ...CLOUD_MODELS];
+
+/** Labels that say how several pods share one GPU, and their values for that. */
+const SHARING = [`${GPU}.sharing-strategy`, "cloud.google.com/gke-gpu-sharing-strategy"];
+const SHARED = ["time-slicing", "time-sharing", "mps"];
+/** Keeps a pod off machines with shared GPUs. */
+export const UNSHARED: readonly V1NodeSelectorRequirement[] = SHARING.map((key) => ({
+  key,
+  operator: "NotIn",
+  values: SHARED,
+}));
+
+type Labels = Readonly<Record<string, string>>;
+
 /** GPUs of one kind on a machine. */
 export interface OfferedGpus extends GpuKind {
   /** Name of the extended resource that pods request. */
   readonly resource: string;
-  /** Label in which feature discovery writes the product's name. */
-  readonly label: string;
-  /** Value of the label. Empty if feature discovery is not installed. */
-  readonly product: string;
   readonly count: number;
+  /** The labels that tell this kind from others. Undefined: a machine of this kind lacks the label. */
+  readonly labels: Readonly<Record<string, string | undefined>>;
 }
 
 /** Finds all kinds of GPUs that a machine's kubelet offers. */
@@ -24,33 +46,66 @@ export function gpuKindsOf({ metadata, status }: WireNode): OfferedGpus[] {
   return Object.entries(status?.allocatable ?? {}).flatMap(([resource, amount]) => {
     const count = quantity(amount);
     if (!(resource === GPU || resource.startsWith(MIG)) || !(count > 0)) return [];
-    const label = `${resource}.product`;
-    const product = labels[label] ?? "";
-    const gpuMemoryMiB = memoryOf(labels[`${resource}.memory`], product);
-    return [{ resource, label, product, gpuModel: gpuModelOf(product), gpuMemoryMiB, count }];
+    return [{ resource, count, ...(discovered(resource, labels) ?? ofCloud(labels)) }];
   });
 }
 
-/** Returns a GPU's memory in MiB, from feature discovery or from the product's name, such as `NVIDIA-H100-80GB-HBM3`. */
+/** Tells whether several pods share each GPU of a machine, so that its kubelet offers more than it has. */
+export function sharesGpus({ metadata }: WireNode): boolean {
+  return Object.entries(metadata?.labels ?? {}).some(
+    ([key, value]) =>
+      (SHARING.includes(key) && SHARED.includes(value)) ||
+      (/^nvidia\.com\/.*\.product$/.test(key) && value.endsWith("-SHARED")) ||
+      (/^nvidia\.com\/.*\.replicas$/.test(key) && Number(value) > 1),
+  );
+}
+
+/** Returns the newest CUDA that a machine's driver runs, such as `12.8`, and the labels that say so. */
+export function cudaOf({ metadata }: WireNode): { version: string; labels: Labels } | undefined {
+  for (const prefix of ["nvidia.com/cuda.runtime-version", "nvidia.com/cuda.runtime"]) {
+    const [major = "", minor = ""] = ["major", "minor"].map(
+      (part) => metadata?.labels?.[`${prefix}.${part}`],
+    );
+    const version = `${major}.${minor}`;
+    if (/^\d{1,3}\.\d{1,3}$/.test(version))
+      return { version, labels: { [`${prefix}.major`]: major, [`${prefix}.minor`]: minor } };
+  }
+  return undefined;
+}
+
+type Named = Omit<OfferedGpus, "resource" | "count">;
+
+/** Reads the labels of NVIDIA's feature discovery. */
+function discovered(resource: string, labels: Labels): Named | undefined {
+  const product = labels[`${resource}.product`];
+  if (product === undefined) return undefined;
+  const gpuMemoryMiB = memoryOf(labels[`${resource}.memory`], product);
+  return { gpuModel: gpuModelOf(product), gpuMemoryMiB, labels: { [`${resource}.product`]: product } };
+}
+
+/** Reads a cloud's labels, such as `nvidia-h100-mega-80gb` or `a10g`. Without any, the model is empty. */
+function ofCloud(labels: Labels): Named {
+  const key = CLOUD_MODELS.find((label) => labels[label] !== undefined);
+  if (key === undefined) return { gpuModel: "", labels: absent(MODEL_LABELS) };
+  const [name = "", slice] = [labels[key], labels[GKE_SLICE]];
+  const product = name.replace(/-(mega|edge|vws)\b/, "").toUpperCase() + (slice ? `-MIG-${slice}` : "");
+  const memory = key.endsWith("-name") ? key.replace(/name$/, "memory") : undefined;
+  return {
+    gpuModel: gpuModelOf(product),
+    gpuMemoryMiB: memoryOf(memory && labels[memory], product),
+    labels: {
+      [key]: name,
+      ...(memory === undefined ? { [GKE_SLICE]: slice } : { [memory]: labels[memory] }),
+    },
+  };
+}
+
+export const absent = (keys: readonly string[]): OfferedGpus["labels"] =>
+  Object.fromEntries(keys.map((key) => [key, undefined]));
+
+/** Returns a GPU's memory in MiB, from a label or from the product's name, such as `NVIDIA-H100-80GB-HBM3`. */
 function memoryOf(label: string | undefined, product: string): number | undefined {
   if (label !== undefined && /^\d{1,9}$/.test(label)) return Number(label);
   const [, sold] = /^(?!.*-MIG-).*-(\d{1,4})GB(?=-|$)/i.exec(product) ?? [];
   return sold === undefined ? undefined : Math.ceil((Number(sold) * 1e9) / 2 ** 20);
-}
-
-/** How a pod gets its GPUs: the resource that it requests, and the labels that its machine must have. */
-export interface GpuPlace {
-  readonly resource: string;
-  readonly machine?: V1NodeSelectorRequirement;
-}
-
-/** Finds the products that match a task's GPUs. Without a model, any whole GPU matches. */
-export function placeOf(model: string, nodes: readonly WireNode[]): GpuPlace {
-  if (model === "") return { resource: GPU };
-  const kinds = nodes.flatMap(gpuKindsOf).filter((kind) => isGpuWanted(model, kind));
-  // No machine has this kind. The pod then stays pending and reports the reason.
-  const { resource, label } = kinds[0] ?? { resource: GPU, label: `${GPU}.product` };
-  const products = kinds.filter((kind) => kind.resource === resource).map(({ product }) => product);
-  const values = products.length === 0 ? [model.replace(/[^\w.]+/g, "-")] : [...new Set(products)].sort();
-  return { resource, machine: { key: label, operator: "In", values } };
 }

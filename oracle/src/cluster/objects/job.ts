@@ -2,8 +2,8 @@ import { CLAIM_SECONDS } from "@dekuper/protocol";
 import type { V1Job } from "@kubernetes/client-node";
 import type { Address } from "viem";
 import type { PodOrder } from "../driver.ts";
-import type { GpuPlace } from "./gpus.ts";
 import { jobNameOf, leaseLabels, names, namespaceOf } from "./names.ts";
+import type { Place } from "./place.ts";
 import { type PodOptions, renderPodTemplate } from "./pod.ts";
 
 /** Time for pulling the image and for the consumer's order, in seconds. */
@@ -25,7 +25,7 @@ export const POD_GROUP_API = "scheduling.k8s.io/v1beta1";
 export function renderJob(
   node: Address,
   order: PodOrder,
-  place: GpuPlace,
+  place: Place,
   options: PodOptions & { readonly gangs: boolean },
 ): V1Job {
   const { workers } = order.envelope;

@@ -11,16 +11,19 @@ import type {
 import type { Address } from "viem";
 import { AGENT, taskPaths } from "../agents/environment.ts";
 import type { PodOrder } from "../driver.ts";
-import { GPU, type GpuPlace } from "./gpus.ts";
+import { type ForSale, onMachinesForSale, type Rdma } from "./for-sale.ts";
 import { leaseLabels, names } from "./names.ts";
+import type { Place } from "./place.ts";
 import { helperRoom, podRoom, type Room, STORAGE_HEADROOM_MIB, shmMiBOf } from "./resources.ts";
 
 /** Settings for the pods of a provider's cluster. */
-export interface PodOptions {
+export interface PodOptions extends ForSale {
   /** The image of the pod agent, by digest. */
   readonly agentImage: string;
   /** Whether pods get a user namespace of their own (`hostUsers: false`). */
   readonly userNamespaces: boolean;
+  /** RuntimeClass of pods with GPUs. Empty: none. Default: `nvidia` if the cluster has it. */
+  readonly runtimeClass?: string | undefined;
   /** Share of the ordered vCPUs that a pod requests [1]. Its limit stays as ordered. */
   readonly cpuRequestShare?: number;
   /** How far the kubelet's limits on files lie above the ordered storage [`STORAGE_HEADROOM_MIB`]. */
@@ -60,19 +63,33 @@ const undisturbed = {
 export function renderPodTemplate(
   node: Address,
   order: PodOrder,
-  place: GpuPlace,
+  place: Place,
   options: PodOptions,
 ): V1PodTemplateSpec {
+  const network = rdmaOf(order, options)?.network;
+  const annotations = { ...undisturbed, ...(network && { "k8s.v1.cni.cncf.io/networks": network }) };
   return {
-    metadata: { labels: leaseLabels(node, order), annotations: undisturbed },
+    metadata: { labels: leaseLabels(node, order), annotations },
     spec: podSpec(order, place, options),
   };
 }
 
-function podSpec(order: PodOrder, place: GpuPlace, options: PodOptions): V1PodSpec {
+function rdmaOf({ envelope }: PodOrder, { rdma }: PodOptions): Rdma | undefined {
+  return envelope.resources.interconnect === "rdma" ? rdma : undefined;
+}
+
+function podSpec(order: PodOrder, place: Place, options: PodOptions): V1PodSpec {
   const { resources } = order.envelope;
-  const { cpuRequestShare, storageHeadroomMiB = STORAGE_HEADROOM_MIB } = options;
+  const { cpuRequestShare, runtimeClass, storageHeadroomMiB = STORAGE_HEADROOM_MIB } = options;
   const { main, helper } = podRoom(order.envelope, place.resource, cpuRequestShare, storageHeadroomMiB);
+  const rdma = rdmaOf(order, options);
+  if (rdma !== undefined) main.limits[rdma.resource] = String(rdma.devices);
+  const serve = agentContainer(names.helper, order.envelope.image, [AGENT, "serve"], helper, [
+    { ...mounts.bin, readOnly: true },
+    ...folders,
+  ]);
+  // The agent reports the worker as ready only if the task's container has these GPUs.
+  if (resources.gpus > 0) serve.env?.push({ name: "DEKUPER_GPUS", value: String(resources.gpus) });
   return {
     // In a user namespace each image keeps its own user. `restricted` allows root there, because it has no rights on the machine.
     ...unprivileged(options, options.userNamespaces ? {} : ORDINARY_USER),
@@ -83,18 +100,15 @@ function podSpec(order: PodOrder, place: GpuPlace, options: PodOptions): V1PodSp
     dnsConfig: { nameservers: ["127.0.0.1"], options: [{ name: "attempts", value: "1" }] },
     // The agent gives the command the task's own grace period, and then ends the pod at once.
     terminationGracePeriodSeconds: MAX_GRACE_SECONDS + 5,
-    ...(resources.gpus > 0 && place.machine !== undefined
-      ? {
-          affinity: {
-            nodeAffinity: {
-              requiredDuringSchedulingIgnoredDuringExecution: {
-                nodeSelectorTerms: [{ matchExpressions: [place.machine] }],
-              },
-            },
-          },
-        }
-      : {}),
-    tolerations: [{ key: GPU, operator: "Exists", effect: "NoSchedule" }],
+    ...(place.terms && {
+      affinity: {
+        nodeAffinity: {
+          requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [...place.terms] },
+        },
+      },
+    }),
+    ...onMachinesForSale(options),
+    ...(resources.gpus > 0 && runtimeClass ? { runtimeClassName: runtimeClass } : {}),
     initContainers: [
       agentContainer(names.prepare, options.agentImage, ["/agent", "init"], helper, [mounts.bin]),
     ],
@@ -102,13 +116,7 @@ function podSpec(order: PodOrder, place: GpuPlace, options: PodOptions): V1PodSp
       // This is a regular container and not a native sidecar, because Kubernetes would end a sidecar with the
       // main container, and /output would be lost. It has the task's image and so the same user, so that both
       // can read and change each other's files.
-      {
-        ...agentContainer(names.helper, order.envelope.image, [AGENT, "serve"], helper, [
-          { ...mounts.bin, readOnly: true },
-          ...folders,
-        ]),
-        imagePullPolicy: pullPolicyOf(order.envelope),
-      },
+      { ...serve, imagePullPolicy: pullPolicyOf(order.envelope) },
       mainContainer(order, main, options),
     ],
     volumes: volumes(order, storageHeadroomMiB),

@@ -141,7 +141,9 @@ const endedAt = ({ state }: { readonly state: AgentState }): number => state.end
 function missing(workers: readonly Worker[], seen: readonly WorkerObservation[]): Reason {
   const absent = workers.filter((_, rank) => isAbsent(seen[rank] ?? { state: "pending" }));
   const reasons = absent.map((worker) =>
-    isLost(worker) ? { message: "A new pod is replacing a lost one." } : reasonPending(worker.pod),
+    isLost(worker)
+      ? { message: "A new pod is replacing a lost one." }
+      : reasonPending(worker.pod, worker.state?.gpuProblem),
   );
   return reasons.find(({ reason }) => reason !== undefined) ?? reasons[0] ?? reasonPending(undefined);
 }

@@ -27,8 +27,12 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 /** Maximum length of a quote from Kubernetes' own message. */
 const MOST_DETAIL = 300;
 
-/** Returns why no agent is waiting in a pod yet. */
-export function reasonPending(pod: WirePod | undefined): Reason {
+/** Our own reason for a pod whose agent has not found the GPUs that were ordered. */
+export const GPUS_FAILED = "GpusFailed";
+
+/** Returns why no agent is waiting in a pod yet. `gpuProblem`: what its agent says. */
+export function reasonPending(pod: WirePod | undefined, gpuProblem?: string): Reason {
+  if (gpuProblem !== undefined) return problem(GPUS_FAILED, "The pod's GPUs do not work", gpuProblem);
   if (pod === undefined) return { message: "The pod has not been created yet." };
   const { conditions, initContainerStatuses, containerStatuses } = pod.status ?? {};
   const scheduled = conditions?.find(({ type }) => type === "PodScheduled");

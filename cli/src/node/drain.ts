@@ -1,0 +1,69 @@
+import { DekuperError, parseSeconds } from "@dekuper/protocol";
+import { formatTime, plural } from "../output/format.ts";
+import type { Handler } from "../run.ts";
+import { isRunning } from "./leases.ts";
+import { ownNode } from "./own-node.ts";
+
+/** `dekuper node drain`: sells nothing more, and with `--by` ends the runs at that time. */
+export const drain: Handler<{ config: string; by?: string }> = async (context, _, options) => {
+  const { readDrain, writeDrain } = await import("@dekuper/node");
+  const node = await ownNode(context, options.config);
+  const { stateDir } = node.config;
+  const by = options.by === undefined ? readDrain(stateDir)?.by : readDeadline(options.by);
+  writeDrain(stateDir, by === undefined ? {} : { by });
+  const running = (await node.status())?.leases.filter(isRunning).length;
+  return {
+    json: { isDraining: true, by: by ?? null, running: running ?? null },
+    print: (out) => {
+      out.line("The node takes no more orders.");
+      if (running === undefined) out.warn("Its daemon does not answer. The drain begins when it starts.");
+      if (running === 0) out.line("No run is going on.");
+      else if (by === undefined) out.line(`${runs(running)} may go on until the end. --by sets a deadline.`);
+      else
+        out.line(
+          `At ${formatTime(by)}, ${runs(running).toLowerCase()} will save and end. Consumers get notice.`,
+        );
+      out.next(node.command("status"), node.command("resume"));
+    },
+  };
+};
+
+/** `dekuper node resume` */
+export const resume: Handler<{ config: string }> = async (context, _, options) => {
+  const { readDrain, writeDrain } = await import("@dekuper/node");
+  const node = await ownNode(context, options.config);
+  const wasDraining = readDrain(node.config.stateDir) !== undefined;
+  writeDrain(node.config.stateDir, undefined);
+  return {
+    json: { isDraining: false, wasDraining },
+    print: (out) => {
+      out.line(wasDraining ? "The drain is over. The node takes orders again." : "The node was not drained.");
+      out.next(node.command("status"));
+    },
+  };
+};
+
+const runs = (count: number | undefined): string => (count === undefined ? "Its runs" : plural(count, "run"));
+
+/** Reads `2h` or `2026-01-31T18:00Z` as Unix time. A time of day alone would read as a duration, and one without a zone differs by machine. */
+function readDeadline(text: string): number {
+  const now = Math.floor(Date.now() / 1000);
+  const refused = (expected: string) =>
+    new DekuperError("USAGE", `--by: got ${JSON.stringify(text)}, expected ${expected}.`, {
+      details: { got: text },
+    });
+  if (text === "now") return now;
+  if (
+    /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d)?(Z|[+-]\d\d:\d\d)$/.test(text) &&
+    !Number.isNaN(Date.parse(text))
+  ) {
+    if (Date.parse(text) / 1000 < now) throw refused("a time in the future, or `now`");
+    return Date.parse(text) / 1000;
+  }
+  try {
+    if (!text.includes(":")) return now + parseSeconds(text);
+  } catch {
+    // The error below names all forms.
+  }
+  throw refused("`now`, a duration such as 2h, or a time with its zone, such as 2026-01-31T18:00Z");
+}

@@ -1,0 +1,103 @@
+import type { TokenInfo } from "@dekuper/client";
+import type { Earning } from "@dekuper/node";
+import { DekuperError, isDekuperError, toCsv } from "@dekuper/protocol";
+import { formatUnits } from "viem";
+import { type Days, readDays } from "../arguments.ts";
+import { formatAmount, formatMoney } from "../output/format.ts";
+import { printTable } from "../output/table.ts";
+import type { Terminal } from "../output/terminal.ts";
+import type { Handler } from "../run.ts";
+import { ownNode } from "./own-node.ts";
+
+const GROUPS = ["day", "model", "consumer"] as const;
+type Group = (typeof GROUPS)[number];
+
+interface Options extends Days {
+  readonly config: string;
+  readonly by?: string;
+  readonly csv?: boolean;
+}
+
+/** `dekuper node earnings`: from the daemon's own records, so that it reads no logs of the chain. */
+export const earnings: Handler<Options> = async (context, _, options) => {
+  const { readEarnings } = await import("@dekuper/node");
+  const group = GROUPS.find((name) => name === options.by);
+  if (options.by !== undefined && group === undefined)
+    throw new DekuperError(
+      "USAGE",
+      `--by: got ${JSON.stringify(options.by)}, expected day, model or consumer.`,
+    );
+  const { from = 0, until = Number.MAX_SAFE_INTEGER } = readDays(options);
+  const node = await ownNode(context, options.config);
+  const market = await node.market();
+  const [token, paid] = await Promise.all([
+    market.token(),
+    market.node(node.address).then(
+      (found) => found.paid,
+      (error: unknown) => (isDekuperError(error, "NOT_FOUND") ? 0n : Promise.reject(error)),
+    ),
+  ]);
+  const lines = readEarnings(node.config.stateDir, { from, until });
+  const total = sumOf(lines);
+  const isAll = options.from === undefined && options.to === undefined;
+  const unrecorded = isAll && paid > total.earned + total.fee ? paid - total.earned - total.fee : 0n;
+  return {
+    json: { lines, ...total, unrecorded, token },
+    print: (out) => {
+      if (options.csv === true)
+        return void out.streams.stdout.write(csvOf(lines, group ? [group] : GROUPS, token));
+      if (lines.length === 0) out.line(`The node has recorded no pay${isAll ? " yet" : " for these days"}.`);
+      else printGroups(out, lines, group ?? "day", token);
+      if (unrecorded > 0n)
+        out.line(
+          `The chain shows ${formatAmount(unrecorded, token)} more, which the daemon has no record of.`,
+        );
+      out.line(out.dim("A run is paid at its end, and at least once an hour."));
+      out.next(
+        node.command(
+          lines.length === 0 ? "why" : `earnings --by ${group === "model" ? "consumer" : "model"}`,
+        ),
+      );
+    },
+  };
+};
+
+function sumOf(lines: readonly Earning[]): Pick<Earning, "gpuSeconds" | "earned" | "fee"> {
+  return {
+    gpuSeconds: lines.reduce((sum, { gpuSeconds }) => sum + gpuSeconds, 0),
+    earned: lines.reduce((sum, { earned }) => sum + earned, 0n),
+    fee: lines.reduce((sum, { fee }) => sum + fee, 0n),
+  };
+}
+
+function grouped(lines: readonly Earning[], groups: readonly Group[]) {
+  const namesOf = (line: Earning) => groups.map((group) => line[group]);
+  const sets = [...Map.groupBy(lines, (line) => namesOf(line).join()).values()];
+  return sets.map((set) => ({ names: set.slice(0, 1).flatMap(namesOf), ...sumOf(set) }));
+}
+
+function csvOf(lines: readonly Earning[], groups: readonly Group[], { decimals, symbol }: TokenInfo): string {
+  const rows = grouped(lines, groups).map(({ names, gpuSeconds, earned, fee }) => [
+    ...names,
+    ...[gpuSeconds, formatUnits(earned, decimals), formatUnits(fee, decimals), symbol],
+  ]);
+  return toCsv([[...groups, "gpu_seconds", "earned", "fee", "token"], ...rows]);
+}
+
+function printGroups(out: Terminal, lines: readonly Earning[], group: Group, token: TokenInfo): void {
+  const sums = grouped(lines, [group]);
+  if (group !== "day") sums.sort((one, other) => Number(other.earned - one.earned));
+  printTable(
+    out,
+    [
+      { title: group === "day" ? "DAY (UTC)" : group.toUpperCase() },
+      { title: "GPU HOURS", right: true, spare: 1 },
+      { title: "EARNED", right: true },
+      { title: "FEE", right: true, spare: 2 },
+    ],
+    [...sums, { names: ["in all"], ...sumOf(lines) }].map(({ names, gpuSeconds, earned, fee }) => [
+      ...names,
+      ...[(gpuSeconds / 3600).toFixed(2), formatMoney(earned, token), formatMoney(fee, token)],
+    ]),
+  );
+}

@@ -1,0 +1,53 @@
+import type { Market } from "@dekuper/client";
+import type { NodeStatus, OracleConfig } from "@dekuper/node";
+import type { Address } from "viem";
+import type { CommandContext } from "../context.ts";
+import { quoted } from "../invocation.ts";
+
+export const USUAL_CONFIG = "dekuper-node/node.yaml";
+const ANSWER_MS = 5_000;
+
+/** The node of a configuration, as commands on its machine see it. */
+export interface OwnNode {
+  readonly config: OracleConfig;
+  readonly address: Address;
+  /** Returns a command line about this node, such as `dekuper node status --config FILE`. */
+  command(words: string): string;
+  /** Returns undefined if its daemon does not answer. */
+  status(): Promise<NodeStatus | undefined>;
+  market(): Promise<Market>;
+}
+
+export async function ownNode(context: CommandContext, path: string): Promise<OwnNode> {
+  const { loadConfig, networkOf, nodeAddressOf, statusUrlOf } = await import("@dekuper/node");
+  const config = loadConfig(path, context.env);
+  const address = nodeAddressOf(config);
+  return {
+    config,
+    address,
+    command: (words) => `dekuper node ${words}${path === USUAL_CONFIG ? "" : ` --config ${quoted(path)}`}`,
+    status: async () => {
+      const status = (await readJson(statusUrlOf(config))) as Partial<NodeStatus> | undefined;
+      // Another node may have the port, and a daemon of release 0.1.0 names no problems.
+      return status?.node === address ? ({ problems: [], ...status } as NodeStatus) : undefined;
+    },
+    market: async () => {
+      if (context.options.network !== undefined) return context.readMarket();
+      const { createMarket } = await import("@dekuper/client");
+      const network = networkOf(config);
+      const market = createMarket({ network: { ...network, rpcUrls: config.rpcUrls ?? network.rpcUrls } });
+      await market.check();
+      return market;
+    },
+  };
+}
+
+/** Undefined: nothing answers there. */
+export async function readJson(url: string): Promise<Record<string, unknown> | undefined> {
+  try {
+    const answer = await fetch(url, { signal: AbortSignal.timeout(ANSWER_MS) });
+    return (await answer.json()) as Record<string, unknown>;
+  } catch {
+    return undefined;
+  }
+}

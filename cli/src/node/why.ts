@@ -1,0 +1,74 @@
+import { type Days, readDays } from "../arguments.ts";
+import { plural } from "../output/format.ts";
+import type { Handler } from "../run.ts";
+import { ownNode } from "./own-node.ts";
+import { printProblems } from "./status.ts";
+
+const WEEK = 7 * 86_400;
+
+/** What became of requests, to follow their number. */
+const WORDS: Readonly<Record<string, string>> = {
+  offered: "did not order at your price",
+  busy: "came while the machines were in use",
+  "gpu-memory": "needed more GPU memory",
+  "gpu-model": "needed another GPU model",
+  gpus: "needed more GPUs in one machine",
+  vcpus: "needed more vCPUs",
+  memory: "needed more memory",
+  storage: "needed more disk",
+  workers: "needed more machines",
+  cuda: "needed a newer CUDA",
+  interconnect: "needed RDMA",
+  "whole-machine": "wanted RDMA for a part of a machine",
+  isolation: "needed stronger isolation",
+  network: "needed hosts that `internet` does not allow",
+  "image-host": "had an image from outside `imageHosts`",
+  "too-long": "needed longer than `maxDuration`",
+  "not-served": "came from accounts outside `consumers`",
+  "no-links": "needed links to other providers",
+  "pod-refused": "had a pod that did not start",
+  balance: "had too little money",
+  draining: "came during a drain",
+  "no-gas": "came while the node had no gas",
+  "disk-full": "came while the node's disk was full",
+  untested: "came while the node tested its cluster",
+  "test-failed": "came while the cluster failed its test",
+};
+
+/** Says in one sentence what became of requests, such as `Took 31 of 40 requests; 6 did not order at your price.` */
+export function requestWords(
+  requests: readonly { readonly outcome: string; readonly count: number }[],
+): string {
+  const total = requests.reduce((sum, { count }) => sum + count, 0);
+  if (total === 0) return "Nobody has asked this node for a price.";
+  const taken = requests.find(({ outcome }) => outcome === "taken")?.count ?? 0;
+  const lost = requests
+    .filter(({ outcome }) => outcome !== "taken")
+    .map(({ outcome, count }) => `${count} ${WORDS[outcome] ?? `got the refusal ${outcome}`}`);
+  return `Took ${taken} of ${plural(total, "request")}${lost.length > 0 ? `; ${lost.join(", ")}` : ""}.`;
+}
+
+/** `dekuper node why`: why the node has not sold more. */
+export const why: Handler<Days & { config: string }> = async (context, _, options) => {
+  const { readRequests } = await import("@dekuper/node");
+  const days = readDays(options);
+  const { until = Math.ceil(Date.now() / 1000) + 1, from = until - WEEK } = days;
+  const node = await ownNode(context, options.config);
+  const requests = readRequests(node.config.stateDir, { from, until });
+  const status = await node.status();
+  return {
+    json: { from, until, requests, problems: status?.problems ?? null },
+    print: (out) => {
+      const dayOf = (time: number) => new Date(time * 1000).toISOString().slice(0, 10);
+      printProblems(out, status, [
+        ["days", `${dayOf(from)} to ${dayOf(until - 1)}`],
+        ["requests", requestWords(requests)],
+        [
+          "not counted",
+          "Consumers do not ask if your offer shows that it does not fit, or costs more than they allow.",
+        ],
+      ]);
+      out.next("dekuper node status all");
+    },
+  };
+};

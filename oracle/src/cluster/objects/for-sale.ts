@@ -1,0 +1,65 @@
+import type { V1PodSpec } from "@kubernetes/client-node";
+import type { WireNode } from "../api/kubernetes-api.ts";
+import { GPU, gpuKindsOf, MODEL_LABELS, sharesGpus } from "./gpus.ts";
+import { quantity } from "./quantity.ts";
+
+/** How pods get InfiniBand or RoCE. */
+export interface Rdma {
+  /** Extended resource of the device plugin, and how many of it a worker gets. */
+  readonly resource: string;
+  readonly devices: number;
+  /** Value of Multus' annotation for further networks. */
+  readonly network?: string | undefined;
+  /** Label whose value is the same on the machines of one fabric. */
+  readonly fabricLabel?: string | undefined;
+}
+
+/** What the owner sells of a cluster. */
+export interface ForSale {
+  /** Labels that a machine must have. */
+  readonly nodeSelector?: Readonly<Record<string, string>>;
+  /** Keys of the taints that pods tolerate, beside that of GPU machines. */
+  readonly tolerations?: readonly string[];
+  readonly rdma?: Rdma | undefined;
+}
+
+/** Returns why a machine is not for sale, as part of a sentence, or undefined if it is. */
+export function whyNotForSale(node: WireNode, sale: ForSale = {}): string | undefined {
+  const { nodeSelector = {}, tolerations = [] } = sale;
+  const { labels = {} } = node.metadata ?? {};
+  const [lacking] = Object.entries(nodeSelector).filter(([key, value]) => labels[key] !== value);
+  if (lacking !== undefined) return `lacks the label ${lacking.join("=")}`;
+  if (node.spec?.unschedulable === true) return "is cordoned";
+  const taint = node.spec?.taints?.find(
+    ({ key, effect }) => effect !== "PreferNoSchedule" && key !== GPU && !tolerations.includes(key),
+  );
+  if (taint !== undefined) return `has the taint ${taint.key}`;
+  if (sharesGpus(node)) return "has shared GPUs";
+  const isGpuMachine = MODEL_LABELS.some((label) => label in labels);
+  return isGpuMachine && gpuKindsOf(node).length === 0 ? "offers none of its GPUs" : undefined;
+}
+
+export function machinesForSale(nodes: readonly WireNode[], sale?: ForSale): WireNode[] {
+  return nodes.filter((node) => whyNotForSale(node, sale) === undefined);
+}
+
+/** The fields that lead a pod to the machines for sale. Workers, gateways and probes all have them. */
+export function onMachinesForSale({ nodeSelector = {}, tolerations = [] }: ForSale) {
+  return {
+    ...(Object.keys(nodeSelector).length > 0 && { nodeSelector }),
+    tolerations: [GPU, ...tolerations].map((key) => ({ key, operator: "Exists" })),
+  } satisfies Partial<V1PodSpec>;
+}
+
+/** Returns the RDMA fabric of a machine with whole GPUs, or undefined if it is on none that is for sale. */
+export function fabricOf(node: WireNode, { rdma }: ForSale): string | undefined {
+  if (
+    rdma === undefined ||
+    gpuKindsOf(node)
+      .map(({ resource }) => resource)
+      .join() !== GPU
+  )
+    return undefined;
+  if (quantity(node.status?.allocatable?.[rdma.resource] ?? "0") < rdma.devices) return undefined;
+  return rdma.fabricLabel === undefined ? "default" : node.metadata?.labels?.[rdma.fabricLabel];
+}

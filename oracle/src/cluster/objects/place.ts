@@ -1,0 +1,56 @@
+import { isGpuWanted, runsCuda } from "@dekuper/protocol";
+import type { V1NodeSelectorRequirement, V1NodeSelectorTerm } from "@kubernetes/client-node";
+import type { WireNode } from "../api/kubernetes-api.ts";
+import type { PodOrder } from "../driver.ts";
+import { poolOf } from "../pools.ts";
+import { type ForSale, fabricOf, machinesForSale } from "./for-sale.ts";
+import { absent, cudaOf, GPU, gpuKindsOf, MODEL_LABELS, type OfferedGpus, UNSHARED } from "./gpus.ts";
+
+/** Where a lease's workers may run. */
+export interface Place {
+  /** The extended resource of their GPUs. */
+  readonly resource: string;
+  /** A machine must match one of these. Undefined: any. */
+  readonly terms?: readonly V1NodeSelectorTerm[];
+}
+
+const NO_GPUS: OfferedGpus = { resource: GPU, count: 0, gpuModel: "", labels: absent(MODEL_LABELS) };
+const HOSTNAME = "kubernetes.io/hostname";
+
+/** Finds the kinds of machines that a task accepts and pays for. It names them by labels, so that a new machine can replace a lost one. */
+export function placeOf(
+  { envelope, pools }: PodOrder,
+  nodes: readonly WireNode[],
+  sale: ForSale = {},
+): Place {
+  const { gpus, gpuModel, cuda, interconnect } = envelope.resources;
+  if (gpus === 0 && pools === undefined) return { resource: GPU };
+  const found = machinesForSale(nodes, sale).flatMap((node) => {
+    const [kinds, fabric, driver] = [gpuKindsOf(node), fabricOf(node, sale), cudaOf(node)];
+    if (!runsCuda(driver?.version, cuda)) return [];
+    const more = {
+      ...(cuda !== undefined && driver?.labels),
+      ...(interconnect !== undefined && { [HOSTNAME]: node.metadata?.labels?.[HOSTNAME] }),
+    };
+    return (kinds.length > 0 ? kinds : [NO_GPUS])
+      .filter((kind) => pools?.includes(poolOf({ ...kind, fabric })) ?? true)
+      .filter((kind) => gpus === 0 || (kind.count > 0 && isGpuWanted(gpuModel, kind)))
+      .filter(({ count }) => interconnect === undefined || (fabric !== undefined && count === gpus))
+      .map(({ resource, labels }) => ({ resource, labels: { ...labels, ...more } }));
+  });
+  const resource = found[0]?.resource ?? GPU;
+  const sets: OfferedGpus["labels"][] = found
+    .filter((kind) => gpus === 0 || kind.resource === resource)
+    .map(({ labels }) => labels);
+  // No machine has this kind. The pod then stays pending and reports the reason.
+  if (sets.length === 0)
+    sets.push({ [`${GPU}.product`]: gpuModel.replace(/\W+/g, "").slice(0, 63) || "none" });
+  const terms = sets.map((labels) => ({ matchExpressions: [...requirementsOf(labels), ...UNSHARED] }));
+  return { resource, terms: [...new Map(terms.map((term) => [JSON.stringify(term), term])).values()] };
+}
+
+function requirementsOf(labels: OfferedGpus["labels"]): V1NodeSelectorRequirement[] {
+  return Object.entries(labels).map(([key, value]) =>
+    value === undefined ? { key, operator: "DoesNotExist" } : { key, operator: "In", values: [value] },
+  );
+}

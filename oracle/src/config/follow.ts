@@ -1,0 +1,52 @@
+import { isDeepStrictEqual } from "node:util";
+import { errorFields, type OracleLog } from "../service/log.ts";
+import type { OracleConfig } from "./schema.ts";
+
+/** The settings that a running daemon takes over from its file. */
+export const LIVE_SETTINGS: readonly (keyof OracleConfig)[] = [
+  "provider",
+  "region",
+  "rates",
+  "consumers",
+  "nodeSelector",
+  "tolerations",
+  "maxDuration",
+];
+
+/** Keeps the live settings true to the configuration's file. A file with a mistake changes nothing. */
+export class FollowedConfig {
+  private readonly log: Pick<OracleLog, "info" | "warn">;
+  private warned = "";
+  current: OracleConfig;
+
+  constructor(config: OracleConfig, log: Pick<OracleLog, "info" | "warn">) {
+    this.current = config;
+    this.log = log;
+  }
+
+  /** Reads the file once more. */
+  refresh(read: () => OracleConfig): void {
+    try {
+      const fresh = read();
+      const keys = Object.keys({ ...this.current, ...fresh }) as (keyof OracleConfig)[];
+      const changed = keys.filter((key) => !isDeepStrictEqual(fresh[key], this.current[key]));
+      const live = changed.filter((key) => LIVE_SETTINGS.includes(key));
+      this.current = { ...this.current, ...Object.fromEntries(live.map((key) => [key, fresh[key]])) };
+      if (live.length > 0) this.log.info({ settings: live }, "settings-changed");
+      const settings = changed.filter((key) => !live.includes(key));
+      if (settings.length === 0) this.warned = "";
+      else this.warnOnce({ settings, hint: "Restart the daemon to apply them." }, "settings-not-applied");
+    } catch (error) {
+      this.warnOnce(
+        { error: errorFields(error), hint: "The former settings stay in force." },
+        "settings-invalid",
+      );
+    }
+  }
+
+  private warnOnce(fields: object, event: string): void {
+    const text = JSON.stringify(fields);
+    if (text !== this.warned) this.log.warn(fields, event);
+    this.warned = text;
+  }
+}

@@ -1,0 +1,103 @@
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
+import { formatEther } from "viem";
+import { checkNetwork } from "../chain/checks.ts";
+import { systemClock } from "../chain/clock.ts";
+import { ChainReader } from "../chain/reader.ts";
+import { networkOf } from "../config/load.ts";
+import type { OracleConfig } from "../config/schema.ts";
+import { gasHintOf, gasProblemOf, readGas } from "../market/gas-reserve.ts";
+import { nodeAddressOf, statusUrlOf } from "../service/start.ts";
+import { type DoctorCheck, failed, passed, reasonOf } from "./report.ts";
+
+const ANSWER_MS = 5_000;
+
+/** Checks what a node needs beside its cluster: its ports, an RPC, and gas. */
+export async function checkNode(config: OracleConfig): Promise<DoctorCheck[]> {
+  return [await checkPorts(config), ...(await checkChain(config))];
+}
+
+async function checkChain(config: OracleConfig): Promise<DoctorCheck[]> {
+  const { deployment, rpcUrls } = networkOf(config);
+  const reader = new ChainReader({ rpcUrls: config.rpcUrls ?? rpcUrls, clock: systemClock });
+  const node = nodeAddressOf(config);
+  try {
+    await checkNetwork(reader, deployment);
+    await reader.look();
+    const facts = {
+      ...(await readGas(reader, node)),
+      maxFeePerGas: BigInt(config.gas.maxFeePerGas),
+      leases: 0,
+    };
+    const [problem, detail] = [
+      gasProblemOf(facts),
+      `${node} has ${formatEther(facts.coin)} of the chain's coin`,
+    ];
+    return [
+      passed(
+        "RPC",
+        `${reader.answers.length} of ${reader.rpcs.length} RPCs serve chain ${deployment.chainId}`,
+      ),
+      problem === undefined ? passed("gas", detail) : failed("gas", detail, gasHintOf(problem, facts, node)),
+    ];
+  } catch (error) {
+    return [
+      failed("RPC", reasonOf(error), "Name an RPC of this market's chain in `rpcUrls`."),
+      failed("gas", "Not proved: no RPC answers", "Correct the RPC first."),
+    ];
+  }
+}
+
+/** A running daemon must answer on its ports. Otherwise they must be free. */
+async function checkPorts(config: OracleConfig): Promise<DoctorCheck> {
+  const { listen, partsHost, partsPort, links } = config;
+  const places = [
+    ...listen
+      .map((address) => /^\/ip[46]\/([^/]+)\/tcp\/(\d+)/.exec(address) ?? [])
+      .map(([, host, port]) => ({ host, port: Number(port) })),
+    { host: partsHost, port: partsPort },
+    { host: links.host, port: links.port },
+  ].filter(({ port }) => port > 0);
+  const isRunning = await fetch(statusUrlOf(config), { signal: AbortSignal.timeout(ANSWER_MS) })
+    .then(async (answer) => ((await answer.json()) as { node?: string }).node === nodeAddressOf(config))
+    .catch(() => false);
+  const bad: number[] = [];
+  for (const { host, port } of places)
+    if (!(await (isRunning ? answers : isFree)(host, port))) bad.push(port);
+  const all = places.map(({ port }) => port).join(", ");
+  if (bad.length === 0)
+    return passed(
+      "ports",
+      `${all} ${isRunning ? "answer" : "are free"} on this machine; routers and firewalls were not tried`,
+    );
+  return isRunning
+    ? failed("ports", `The daemon does not answer on ${bad.join(", ")}`, "Restart it, and read its log.")
+    : failed(
+        "ports",
+        `The daemon cannot listen on ${bad.join(", ")}`,
+        "End the program that does, or choose other ports.",
+      );
+}
+
+async function isFree(host: string | undefined, port: number): Promise<boolean> {
+  const server = createServer().listen(port, host);
+  return once(server, "listening")
+    .then(
+      () => true,
+      () => false,
+    )
+    .finally(() => server.close());
+}
+
+async function answers(host: string | undefined, port: number): Promise<boolean> {
+  const socket = connect(
+    port,
+    host === undefined || host === "0.0.0.0" ? "127.0.0.1" : host === "::" ? "::1" : host,
+  );
+  return once(socket, "connect", { signal: AbortSignal.timeout(ANSWER_MS) })
+    .then(
+      () => true,
+      () => false,
+    )
+    .finally(() => socket.destroy());
+}

@@ -1,0 +1,111 @@
+import {
+  canonicalJson,
+  digestOf,
+  type Envelope,
+  isGpuWanted,
+  type Refusal,
+  taskRegistryAbi,
+} from "@dekuper/protocol";
+import { type Log, parseEventLogs } from "viem";
+import type { Database } from "../journal/database.ts";
+import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
+import type { Outcome } from "./tables.ts";
+
+export interface LedgerDeps {
+  readonly db: Pick<Database, "run" | "get">;
+  readonly journal: Pick<LeaseJournal, "find">;
+  /** Unix milliseconds. */
+  readonly now: () => number;
+  readonly onError: (error: unknown) => void;
+}
+
+/** Questions about the same task count as one request if less than this lies between them, in seconds. */
+const SAME_SECONDS = 600;
+/** Anybody can ask, so only the newest requests are kept. */
+const MOST_REQUESTS = 50_000;
+
+/** Writes down payments and requests for the node's owner. It never throws, so that a full disk costs no lease its pay. */
+export class Ledger {
+  private readonly deps: LedgerDeps;
+  /** Number of payments since the start. */
+  payments = 0;
+
+  constructor(deps: LedgerDeps) {
+    this.deps = deps;
+  }
+
+  /** Records the payments in the receipt of one of the node's transactions. Nobody else's transaction pays a node. */
+  paid(logs: readonly Log[]): void {
+    const { db, journal } = this.deps;
+    this.quietly(() => {
+      for (const { args } of parseEventLogs({
+        abi: taskRegistryAbi,
+        eventName: "LeasePaid",
+        logs: [...logs],
+      })) {
+        const { taskId, from, until, amount, fee } = args;
+        const index = Number(args.index);
+        const record = journal.find({ taskId, index });
+        const gpus = record === undefined ? 0 : record.envelope.resources.gpus * record.envelope.workers;
+        this.payments++;
+        if (amount === 0n) continue;
+        // After a reorg, the same time is paid again.
+        db.run(
+          "INSERT OR REPLACE INTO payments VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
+          ...[taskId, index, from, until, String(amount), String(fee)],
+          ...[record?.consumer ?? "unknown", record === undefined ? "unknown" : modelOf(record), gpus],
+        );
+      }
+    });
+  }
+
+  /** Records the node's answer to a task. */
+  answered(envelope: Envelope, refused: Refusal | undefined): void {
+    this.record(envelope, refused === undefined ? "offered" : outcomeOf(refused));
+  }
+
+  hired(envelope: Envelope): void {
+    this.record(envelope, "taken");
+  }
+
+  private record({ image, resources, duration, inputBytes }: Envelope, outcome: Outcome): void {
+    const { db, now } = this.deps;
+    const at = Math.floor(now() / 1000);
+    this.quietly(() => {
+      const task = digestOf(canonicalJson({ image, resources, duration, inputBytes }));
+      const changed = db.run(
+        "UPDATE requests SET asked_at = ?, outcome = ? WHERE task = ? AND asked_at > ? AND outcome != 'taken'",
+        ...[at, outcome, task, at - SAME_SECONDS],
+      );
+      if (changed > 0) return;
+      db.run("INSERT INTO requests (task, asked_at, outcome) VALUES (?, ?, ?)", task, at, outcome);
+      db.run("DELETE FROM requests WHERE id <= last_insert_rowid() - ?", MOST_REQUESTS);
+    });
+  }
+
+  private quietly(write: () => void): void {
+    try {
+      write();
+    } catch (error) {
+      this.deps.onError(error);
+    }
+  }
+}
+
+/** Names the GPUs that a lease has, or `CPU`. */
+export function modelOf({
+  envelope: { resources },
+  pools = [],
+}: Pick<LeaseRecord, "envelope" | "pools">): string {
+  if (resources.gpus === 0) return "CPU";
+  const models = new Set(pools.map((pool) => pool.split("/")[0]));
+  return [...models].filter(Boolean).join(" or ") || resources.gpuModel || "GPU";
+}
+
+function outcomeOf({ reason, needs = "", has = "" }: Refusal): Outcome {
+  const names = needs.replace(/ ?\d+GB\+/g, "");
+  const [gpuModel = ""] = has.split(" ");
+  const lacksMemory =
+    reason === "gpu-model" && names !== needs && has !== "none" && isGpuWanted(names, { gpuModel });
+  return lacksMemory ? "gpu-memory" : reason;
+}

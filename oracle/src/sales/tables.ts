@@ -1,0 +1,27 @@
+import type { Tables } from "../journal/tables.ts";
+
+const schema = `
+  -- One row for each payment to this node. since, until: the Unix times that it pays for. Amounts in token base units.
+  CREATE TABLE payments (
+    task_id TEXT NOT NULL,
+    lease_index INTEGER NOT NULL,
+    since INTEGER NOT NULL,
+    until INTEGER NOT NULL,
+    amount TEXT NOT NULL,
+    fee TEXT NOT NULL,
+    consumer TEXT NOT NULL,
+    model TEXT NOT NULL,
+    gpus INTEGER NOT NULL,
+    PRIMARY KEY (task_id, lease_index, since)
+  ) STRICT;
+  CREATE INDEX payments_by_time ON payments (until);
+  -- One row for each task that consumers asked about. task: a digest of its needs. outcome: see Outcome.
+  CREATE TABLE requests (id INTEGER PRIMARY KEY, task TEXT NOT NULL, asked_at INTEGER NOT NULL, outcome TEXT NOT NULL) STRICT;
+  CREATE INDEX requests_by_task ON requests (task, asked_at);
+`;
+
+/** What a node has sold, and what it has not. No lease depends on it. */
+export const salesTables: Tables = { file: "sales.sqlite", schema, version: 1, synchronous: "NORMAL" };
+
+/** What became of a request: `taken`, `offered` (and not ordered), `gpu-memory`, or the reason of a refusal. */
+export type Outcome = string;

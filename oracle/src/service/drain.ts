@@ -1,0 +1,41 @@
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { DekuperError, tryParseJson } from "@dekuper/protocol";
+import { z } from "zod";
+import { diskError } from "../journal/database.ts";
+
+const drainSchema = z.object({
+  /** Unix time at which the commands that still run are ended. If missing, they run to their own end. */
+  by: z.int().min(0).optional(),
+});
+/** The owner's wish to sell nothing. It is a file in the state folder, so it outlasts restarts, and needs no open port. */
+export type Drain = z.output<typeof drainSchema>;
+
+const pathIn = (stateDir: string): string => join(stateDir, "drain.json");
+
+/** A file that cannot be read ends no run. */
+export function readDrain(stateDir: string): Drain | undefined {
+  if (!existsSync(pathIn(stateDir))) return undefined;
+  try {
+    return drainSchema.parse(tryParseJson(readFileSync(pathIn(stateDir), "utf8")));
+  } catch {
+    return {};
+  }
+}
+
+/** Drains a node, or with undefined lets it sell again. Throws `NOT_FOUND` if the node has never run here. */
+export function writeDrain(stateDir: string, drain: Drain | undefined): void {
+  if (!existsSync(stateDir))
+    throw new DekuperError("NOT_FOUND", `The node has never run here: there is no ${stateDir}.`, {
+      hint: "Run this command where the daemon runs.",
+    });
+  const path = pathIn(stateDir);
+  try {
+    if (drain !== undefined) {
+      writeFileSync(`${path}.draft`, JSON.stringify(drain), { flush: true });
+      renameSync(`${path}.draft`, path);
+    } else rmSync(path, { force: true });
+  } catch (error) {
+    throw diskError(error);
+  }
+}

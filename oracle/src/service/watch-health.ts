@@ -1,0 +1,38 @@
+import { isDekuperError } from "@dekuper/protocol";
+import type { Clock } from "../chain/clock.ts";
+import type { BlobStore } from "../store/blob-store.ts";
+import { readDrain } from "./drain.ts";
+import type { Health, Reason } from "./health.ts";
+import type { OracleLog } from "./log.ts";
+
+export interface HealthWatchDeps {
+  readonly health: Health;
+  readonly stateDir: string;
+  readonly blobs: Pick<BlobStore, "requireDisk">;
+  /** Interval between two looks, in milliseconds. */
+  readonly pollMs: number;
+  readonly clock: Pick<Clock, "sleep">;
+  readonly log: Pick<OracleLog, "info" | "warn">;
+}
+
+/** Reasons that every start has, or that the owner has chosen. */
+const EXPECTED: ReadonlySet<Reason> = new Set(["stopping", "draining", "untested", "not-registered"]);
+
+/** Reads the drain and the disk until `signal` fires, and logs each new reason for which the node does not sell, with its fix. */
+export async function watchHealth(deps: HealthWatchDeps, signal: AbortSignal): Promise<void> {
+  const { health, stateDir, blobs, clock, log } = deps;
+  let told: ReadonlySet<Reason> = new Set();
+  while (!signal.aborted) {
+    health.drain = readDrain(stateDir);
+    health.isDiskLow = await blobs.requireDisk(0).then(
+      () => false,
+      (error: unknown) => isDekuperError(error, "DISK_FULL"),
+    );
+    await clock.sleep(deps.pollMs, signal);
+    const { problems } = health;
+    for (const { reason, hint } of problems)
+      if (!told.has(reason)) log[EXPECTED.has(reason) ? "info" : "warn"]({ reason, hint }, "not-selling");
+    if (told.size > 0 && problems.length === 0) log.info({}, "selling-again");
+    told = new Set(problems.map(({ reason }) => reason));
+  }
+}

@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { envelopeOf, type TaskFile } from "@dekuper/protocol";
+import { readEarnings, readRequests } from "../../src/sales/reports.ts";
+import { writeDrain } from "../../src/service/drain.ts";
+import { chain } from "./chain.ts";
+import { startConsumer } from "./consumer.ts";
+import { said, startOracle, until } from "./running-oracle.ts";
+
+const always = { from: 0, until: 2 ** 40 };
+
+describe("a node on its second day", () => {
+  it("follows its settings and its capacity, drains, and knows what it has earned", async (t) => {
+    const daemon = await startOracle(t, { gpus: 8, config: { rates: { gpuHour: "2", vCpuHour: "0" } } });
+    const { node, cluster, settings } = daemon;
+    const consumer = await startConsumer(t);
+    const answerTo = async (duration: string) => {
+      const resources: TaskFile["resources"] = { gpu: 1, duration };
+      const answer = await consumer.links.ask(node, "offer", {
+        envelope: envelopeOf((await consumer.task({ resources })).spec),
+      });
+      return "refused" in answer ? answer.refused.reason : answer.ratePerHour;
+    };
+    const offer = async () => (await consumer.market.node(node)).offer;
+    const readyz = async () => (await fetch(`${daemon.oracle.url}/readyz`)).text();
+    const taskId = await consumer.run(node, { resources: { gpu: 2, duration: "1h", storage: "64Mi" } });
+    await until("the command runs", () => cluster.running === 1);
+
+    Object.assign(settings, {
+      rates: { gpus: { H100: "3" }, vCpuHour: "0" },
+      maxDuration: "2h",
+      partsPort: 1,
+    });
+    await until("the chain has the new price", async () => (await offer())?.rates.gpuHour === 3_000_000n);
+    await until("it asks the new price", async () => (await answerTo("2h")) === 3_000_000n);
+    await until("it takes no longer run", async () => (await answerTo("3h")) === "too-long");
+    assert.ok(said.some((line) => /^settings-not-applied .*partsPort/.test(line)));
+    Object.assign(settings, { maxDuration: "soon", partsPort: 0 });
+    await until("it names the mistake", () => said.some((line) => line.startsWith("settings-invalid")));
+    await until("it keeps the former settings", async () => (await answerTo("3h")) === "too-long");
+    settings.maxDuration = "2h";
+
+    const by = Math.floor(Date.now() / 1000) + 7_200;
+    writeDrain(daemon.stateDir(), { by });
+    await until("the consumer has notice", async () => (await consumer.status(node, taskId)).drainAt === by);
+    cluster.gpus = 4;
+    daemon.kill();
+    await daemon.revive();
+    await until("it is still drained", async () => (await answerTo("1h")) === "draining");
+    assert.match(await readyz(), /drained for maintenance\n`dekuper node resume`/);
+    assert.equal((await offer())?.machines[0]?.gpus, 4);
+    assert.equal(cluster.running, 1);
+    await chain.pass(900);
+    writeDrain(daemon.stateDir(), { by: 0 });
+    await until("the run is over", () => consumer.isOver(node, taskId));
+    assert.deepEqual((await consumer.status(node, taskId)).ended, { reason: "drained", by: "node" });
+    const { statement, sink } = await consumer.fetch(node, taskId);
+    assert.deepEqual([statement.outcome, [...sink.files.keys()]], ["Stopped", ["result.txt"]]);
+    writeDrain(daemon.stateDir(), undefined);
+    await until("it sells again", async () => (await readyz()) === "ok\n");
+
+    const { paid } = await consumer.market.node(node);
+    assert.ok(paid >= 1_000_000n && paid < 2_000_000n, "a quarter of an hour at the old price");
+    const lines = () => readEarnings(daemon.stateDir(), always);
+    await until(
+      "its records have all pay",
+      () => lines().reduce((sum, { earned, fee }) => sum + earned + fee, 0n) === paid,
+    );
+    assert.partialDeepStrictEqual(lines()[0], { model: "H100", consumer: consumer.address });
+    assert.partialDeepStrictEqual(readRequests(daemon.stateDir(), always), [{ outcome: "taken", count: 1 }]);
+    const metrics = async () => (await fetch(`${daemon.oracle.url}/metrics`)).text();
+    await until("its metric has the pay", async () =>
+      (await metrics()).includes(`dekuper_earned_tokens ${Number(paid) / 1e6}\n`),
+    );
+  });
+});

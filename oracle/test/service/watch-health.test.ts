@@ -1,0 +1,43 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { DekuperError } from "@dekuper/protocol";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { Health } from "../../src/service/health.ts";
+import { watchHealth } from "../../src/service/watch-health.ts";
+
+it("a disk without room stops the sale and no lease, with one warning that names the fix", async () => {
+  const health = Object.assign(new Health(Date), {
+    isRegistered: true,
+    isChainReadable: true,
+    isClusterReachable: true,
+  });
+  const [stop, isFull, logged, seen] = [
+    new AbortController(),
+    [false, true, true, false],
+    [] as unknown[],
+    [] as unknown[],
+  ];
+  const requireDisk = async () => {
+    if (isFull.shift()) throw new DekuperError("DISK_FULL", "The node's disk is nearly full.");
+  };
+  const sleep = async () => {
+    seen.push([health.problem, health.isDiskFull]);
+    if (isFull.length === 0) stop.abort();
+  };
+  const log = {
+    warn: (fields: object) => logged.push(fields),
+    info: (_: object, event: string) => logged.push(event),
+  };
+  await watchHealth(
+    { health, stateDir: scratchFolder(), blobs: { requireDisk }, pollMs: 1, clock: { sleep }, log },
+    stop.signal,
+  );
+  assert.deepEqual(seen, [
+    [undefined, false],
+    ["disk-full", false],
+    ["disk-full", false],
+    [undefined, false],
+  ]);
+  const hint = "Free some space on the disk of the state folder, or enlarge it.";
+  assert.deepEqual(logged, [{ reason: "disk-full", hint }, "selling-again"]);
+});
