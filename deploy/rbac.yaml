@@ -1,4 +1,5 @@
-# The account of a Dekuper node in its cluster. It may make namespaces and pods of its own, list the machines, and hold its leader lock.
+# The account of a Dekuper node in its cluster: see README.md. The role holds in all namespaces, because the node makes its own as it
+# goes. The admission policy confines its writes to those.
 apiVersion: v1
 kind: Namespace
 metadata: {name: dekuper-system}
@@ -28,3 +29,64 @@ kind: ClusterRoleBinding
 metadata: {name: dekuper-oracle}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: dekuper-oracle}
 subjects: [{kind: ServiceAccount, name: dekuper-oracle, namespace: dekuper-system}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: dekuper-oracle}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: ["*"], apiVersions: ["*"], operations: ["*"], resources: ["*", pods/exec, pods/attach, pods/ephemeralcontainers]}
+  matchConditions:
+    - name: daemon
+      expression: request.userInfo.username == 'system:serviceaccount:dekuper-system:dekuper-oracle'
+    - name: no-question
+      expression: request.resource.group != 'authorization.k8s.io'
+  variables:
+    - name: resource
+      expression: "request.resource.resource + (request.operation == 'CONNECT' ? '/exec' : '')"
+    # A namespace itself, before and after the change; for all else, the one in which it lies.
+    - name: namespaces
+      expression: "(variables.resource == 'namespaces' ? [dyn(object), dyn(oldObject)] : [dyn(namespaceObject)]).filter(n, n != null)"
+    - name: isOwn
+      expression: >-
+        size(variables.namespaces) > 0 && variables.namespaces.all(n,
+          n.metadata.name.startsWith('dkp-') &&
+          n.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') == 'dekuper' &&
+          n.metadata.?labels[?'pod-security.kubernetes.io/enforce'].orValue('') == 'restricted' &&
+          n.metadata.?labels[?'pod-security.kubernetes.io/enforce-version'].orValue('latest') == 'latest')
+    - name: isLock
+      expression: variables.resource == 'leases' && request.namespace == 'dekuper-system' && request.name.startsWith('node-0x')
+    # The daemon makes the lock's namespace, and marks it. It changes no other label there.
+    - name: isLockNamespace
+      expression: >-
+        variables.resource == 'namespaces' && request.name == 'dekuper-system' && request.operation != 'DELETE' &&
+        (oldObject == null || variables.namespaces.all(a, variables.namespaces.all(b, a.metadata.labels.all(key,
+          key == 'app.kubernetes.io/managed-by' || (key in b.metadata.labels && a.metadata.labels[key] == b.metadata.labels[key])))))
+    - name: pods
+      expression: >-
+        request.operation != 'CREATE' ? [] :
+        variables.resource == 'pods' ? [object.spec] : variables.resource == 'jobs' ? [object.spec.template.spec] : []
+  validations:
+    - expression: variables.isOwn || variables.isLock || variables.isLockNamespace
+      reason: Forbidden
+      message: a Dekuper node may write and exec only in its own namespaces, which enforce pod security restricted
+    - expression: >-
+        variables.pods.all(pod,
+          !pod.?hostNetwork.orValue(false) && !pod.?hostPID.orValue(false) && !pod.?hostIPC.orValue(false) &&
+          pod.?volumes.orValue([]).all(volume, !has(volume.hostPath)) &&
+          (pod.containers + pod.?initContainers.orValue([])).all(container,
+            !container.?securityContext.?privileged.orValue(false) &&
+            !container.?securityContext.?allowPrivilegeEscalation.orValue(true) &&
+            size(container.?securityContext.?capabilities.?add.orValue([])) == 0))
+      reason: Forbidden
+      message: a Dekuper node may make only unprivileged pods
+    - expression: variables.resource != 'secrets' || object == null || object.type == 'kubernetes.io/dockerconfigjson'
+      reason: Forbidden
+      message: a Dekuper node may keep only logins of registries in secrets
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: dekuper-oracle}
+spec: {policyName: dekuper-oracle, validationActions: [Deny]}

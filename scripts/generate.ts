@@ -7,6 +7,7 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { parseArgs } from "node:util";
 import { abis } from "./generate-abis.ts";
+import { chartRights } from "./generators/chart-rights.ts";
 import { cliPage } from "./generators/cli-page.ts";
 import { currentRevision } from "./generators/current-revision.ts";
 import { errorsPage } from "./generators/errors-page.ts";
@@ -21,6 +22,7 @@ const files: readonly GeneratedFile[] = [
   ...ofContracts,
   errorsPage,
   cliPage,
+  chartRights,
   oracleConfigPage,
   taskFilePage,
   taskSchema,

@@ -59,7 +59,7 @@ async function writeManifest(name: string, to: string): Promise<void> {
 /** Builds the programs that run in pods for each architecture, beside the Dockerfile that makes their image. */
 async function buildAgent(to: string, architectures: readonly string[]): Promise<void> {
   await mkdir(to);
-  await copyFile(join(root, "deploy", "agent.Dockerfile"), join(to, "Dockerfile"));
+  await copyFile(join(root, "deploy", "agent.Containerfile"), join(to, "Dockerfile"));
   const path = `${process.env.PATH}:/usr/local/go/bin`;
   for (const architecture of architectures) {
     const env = { ...process.env, PATH: path, CGO_ENABLED: "0", GOOS: "linux", GOARCH: architecture };

@@ -1,6 +1,6 @@
 /**
  * Runs every suite and ends with "N passed, N failed, N skipped". `--only lint,contracts` runs some groups, `--list` names the
- * suites, and `--slow` takes those of `npm run test:slow`. A suite that passed on this machine is not run again while its files
+ * suites, and `--slow` takes those of `npm run test:slow`. `--only` also runs a group that has only slow tests. A suite that passed on this machine is not run again while its files
  * stay the same, unless CI=true.
  */
 import { parseArgs, styleText } from "node:util";
@@ -23,7 +23,9 @@ const { values } = parseArgs({
     slow: { type: "boolean", default: false },
   },
 });
-const suites = values.slow ? slowSuites : quickSuites;
+const isSlowOnly = (group: string): boolean => !quickSuites.some((suite) => suite.group === group);
+const named = slowSuites.filter(({ group }) => isSlowOnly(group) && values.only?.split(",").includes(group));
+const suites = values.slow ? slowSuites : [...quickSuites, ...named];
 const groups = [...new Set(suites.map(({ group }) => group))];
 const wanted = values.only?.split(",") ?? groups;
 const unknown = wanted.filter((group) => !groups.includes(group));

@@ -17,7 +17,7 @@ const frontend: Inputs = [...client, "frontend"];
 const everything: Inputs = ["."];
 
 /** Groups that start clusters. */
-const onCluster = ["integration", "end-to-end", "cases", "releases", "chain"];
+const onCluster = ["integration", "end-to-end", "cases", "releases", "chain", "provider"];
 
 const check = (group: string, name: string, command: Suite["command"], inputs?: Inputs): Suite => ({
   group,
@@ -133,6 +133,14 @@ const tests: readonly Suite[] = [
       [...network, "test/chain", "test/packages", "scripts", "docs/guides"],
     ),
     group: "chain",
+  },
+  {
+    ...clusterTests(
+      "a provider by Helm",
+      ["test/provider/*.test.ts"],
+      [...network, "test/provider", "scripts", "docs"],
+    ),
+    group: "provider",
   },
   clusterTests("embedded Kubernetes", ["devnet/kubernetes/test/integration/*.test.ts"], kubernetes),
   ...[

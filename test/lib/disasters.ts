@@ -92,7 +92,8 @@ export async function setRoom({ kubeconfig }: LocalProvider, hasRoom: boolean): 
 async function findsRoom(core: CoreV1Api): Promise<boolean> {
   const at = { namespace: "default", name: "room" };
   const containers = [{ name: "main", image: "localhost/pause:1" }];
-  await core.createNamespacedPod({ ...at, body: { metadata: { name: at.name }, spec: { containers } } });
+  const spec = { containers, tolerations: [{ key: "nvidia.com/gpu", operator: "Exists" }] };
+  await core.createNamespacedPod({ ...at, body: { metadata: { name: at.name }, spec } });
   try {
     for (;;) {
       const { status } = await core.readNamespacedPod(at);

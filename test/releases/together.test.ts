@@ -6,7 +6,7 @@ import { after, before, describe, it } from "node:test";
 import { findOffers } from "@dekuper/client";
 import { loadTask } from "@dekuper/client/node";
 import type { Hex } from "viem";
-import { readJson } from "../../cli/src/node/status.ts";
+import { readJson } from "../../cli/src/node/own-node.ts";
 import { until } from "../lib/until.ts";
 import { MixedMarket, type Provider } from "./mixed-market.ts";
 import { releases } from "./releases.ts";

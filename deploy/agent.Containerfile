@@ -1,0 +1,5 @@
+# The image of the pod agent, which holds two static programs and nothing else. The package @dekuper/node has this file as
+# agent/Dockerfile, beside the programs for each architecture.
+FROM scratch
+ARG TARGETARCH
+COPY $TARGETARCH/ /

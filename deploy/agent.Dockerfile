@@ -1,5 +1,0 @@
-# The image of the pod agent, which holds two static programs and nothing else. The package @dekuper/node has this file in its
-# folder agent/, beside the programs for each architecture.
-FROM scratch
-ARG TARGETARCH
-COPY $TARGETARCH/ /

@@ -1,0 +1,7 @@
+apiVersion: v2
+name: dekuper
+description: A Dekuper node, which rents out this cluster's GPUs by the second.
+type: application
+version: 0.1.0
+appVersion: 0.1.0
+kubeVersion: ">=1.30.0-0"

@@ -1,0 +1,17 @@
+{{- define "dekuper.labels" -}}
+app.kubernetes.io/name: dekuper
+app.kubernetes.io/instance: {{ .Release.Name }}
+{{- end }}
+
+{{/* The daemon's node.yaml. */}}
+{{- define "dekuper.config" -}}
+{{- $config := dict "network" "network.json" "owner" .Values.owner "rates" .Values.rates "agentImage" .Values.agentImage }}
+{{- $_ := set $config "provider" (.Values.provider | default .Release.Name | trunc 40) }}
+{{- $_ = set $config "httpHost" (ternary "0.0.0.0" "127.0.0.1" .Values.monitoring.enabled) }}
+{{- with .Values.address }}
+{{- $kind := ternary "ip4" (ternary "ip6" "dns4" (contains ":" .)) (regexMatch "^[0-9.]+$" .) }}
+{{- $_ = set $config "announce" (list (printf "/%s/%s/tcp/4001" $kind .) (printf "/%s/%s/tcp/4002/ws" $kind .)) }}
+{{- end }}
+{{- $volume := dict "stateDir" "/var/lib/dekuper/state" "keystore" "/var/lib/dekuper/keystore.json" "passwordFile" "/var/lib/dekuper/password" }}
+{{- mergeOverwrite (deepCopy $config) .Values.settings $volume | toPrettyJson }}
+{{- end }}

@@ -1,0 +1,68 @@
+{{- $config := include "dekuper.config" . | fromYaml }}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "dekuper.labels" . | nindent 4 }}
+spec:
+  replicas: 1
+  # Only one daemon may use the key. The pods of leases go on without it.
+  strategy: {type: Recreate}
+  selector:
+    matchLabels: {{- include "dekuper.labels" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "dekuper.labels" . | nindent 8 }}
+      annotations:
+        # The daemon follows these settings by itself. A change of any other restarts it.
+        dekuper.io/settings: {{ list .Values.network (omit $config "provider" "region" "rates" "consumers" "nodeSelector" "tolerations" "maxDuration") | toJson | sha256sum }}
+    spec:
+      serviceAccountName: {{ .Release.Name }}
+      # Consumers and other nodes connect to the machine, whatever the cluster's network plugin is.
+      hostNetwork: true
+      dnsPolicy: Default
+      enableServiceLinks: false
+      nodeSelector: {{- toYaml .Values.daemon.nodeSelector | nindent 8 }}
+      tolerations: {{- toYaml .Values.daemon.tolerations | nindent 8 }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: daemon
+          image: {{ .Values.image }}
+          args: [node, start, --create-key]
+          env:
+            - {name: HOME, value: /tmp}
+            {{- if not (or $config.announce $config.listen) }}
+            - name: HOST_IP
+              valueFrom: {fieldRef: {fieldPath: status.hostIP}}
+            - name: DEKUPER_ORACLE_ANNOUNCE
+              value: "[/ip4/$(HOST_IP)/tcp/4001, /ip4/$(HOST_IP)/tcp/4002/ws]"
+            {{- end }}
+          ports:
+            - {name: http, containerPort: {{ $config.httpPort | default 9464 }}}
+          # Not /readyz: a node that waits for gas or is drained must not hold up Helm.
+          readinessProbe:
+            httpGet: {host: 127.0.0.1, port: http, path: /healthz}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          resources: {{- toYaml .Values.daemon.resources | nindent 12 }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: config, mountPath: /etc/dekuper-node, readOnly: true}
+            - {name: data, mountPath: /var/lib/dekuper}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - name: config
+          secret: {secretName: {{ .Release.Name }}}
+        - name: data
+          persistentVolumeClaim: {claimName: {{ .Release.Name }}}
+        - name: tmp
+          emptyDir: {sizeLimit: 256Mi}

@@ -1,0 +1,40 @@
+# The market's network file: --set-file network=network.json
+network: ""
+# The address that receives the pay. Keep its key away from the cluster.
+owner: ""
+# Tokens per hour, such as { gpuHour: "2.00", vCpuHour: "0.05", gpus: { H100: "2.50" } }.
+rates: {}
+
+# Your name, as consumers see it. Default: the release's name.
+provider: ""
+# The public name or address of the daemon's machine, if that is behind a router. Default: the machine's own IPv4 address.
+address: ""
+# Further settings of node.yaml, such as { maxDuration: 72h, nodeSelector: { pool: rented } }.
+settings: {}
+
+# The volume with the node's key, its journal, and the tasks' sealed inputs and results. It outlasts `helm uninstall`.
+storage:
+  size: 100Gi
+  # Default: the cluster's.
+  className: ""
+
+# Where the daemon's own pod runs, and what it gets.
+daemon:
+  nodeSelector: {}
+  tolerations:
+    - {key: nvidia.com/gpu, operator: Exists}
+  resources:
+    requests: {cpu: 100m, memory: 512Mi}
+
+monitoring:
+  # Opens /metrics and /status on port 9464 of the machine, and adds a dashboard for Grafana. With the Prometheus Operator, it
+  # also adds a PodMonitor and alerts.
+  enabled: false
+  # Labels by which your Prometheus selects those two, such as { release: kube-prometheus-stack }.
+  labels: {}
+  # The namespace of NVIDIA's DCGM exporter, such as gpu-operator. With it, /metrics has the load of each sold GPU.
+  dcgmNamespace: ""
+
+# The images of daemon and pod agent, by digest. A released chart names both.
+image: ""
+agentImage: ""

@@ -1,0 +1,248 @@
+/** Follows docs/running-a-node.md with real Helm, on a cluster of two machines that is set up like k3s. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { connect, createServer } from "node:net";
+import { delimiter, join } from "node:path";
+import { after, describe, it } from "node:test";
+import { clusterLayout, startCluster, stopCluster } from "@dekuper/kubernetes";
+import { type Address, bytesToHex, parseEther } from "viem";
+import { importImage } from "../../devnet/kubernetes/src/images/image-store.ts";
+import { apply, binDir, cacheDir } from "../../devnet/kubernetes/test/integration/cluster-fixture.ts";
+import { mineEverySecond } from "../../devnet/market/src/chain.ts";
+import { startTestChain } from "../../packages/client/test/chain.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { type CommandLine, start, startProgram } from "../lib/command-line.ts";
+import { root } from "../lib/run-suite.ts";
+import { until } from "../lib/until.ts";
+import { buildNodeImages } from "./node-image.ts";
+import { installHelm } from "./programs.ts";
+
+const guide = readFileSync(join(root, "docs", "running-a-node.md"), "utf8");
+const unread = [...guide.matchAll(/^```sh\n([\s\S]*?)\n```$/gm)].flatMap(([, block = ""]) =>
+  block.split("\n"),
+);
+const [INSTALL = "", STATUS = ""] = unread;
+
+const home = scratchFolder();
+const stateDir = join(home, "cluster");
+const runs: CommandLine[] = [];
+after(async () => {
+  for (const { child } of runs) child.kill("SIGKILL");
+  await stopCluster(stateDir, { remove: true });
+});
+const gpus = { count: 2, product: "NVIDIA-H100-80GB-HBM3", memoryMiB: 81_559 };
+const [helmDir, images] = await Promise.all([
+  installHelm(),
+  buildNodeImages(join(home, "stage"), ["1", "2"]),
+]);
+const chain = await startTestChain();
+const cluster = await startCluster({
+  name: "server",
+  moreMachines: [{ name: "gpus", gpus }],
+  stateDir,
+  cacheDir,
+  images: ["busybox"],
+});
+after(() => chain.stop());
+const [owner, consumer] = [await chain.account(), await chain.account({ balance: 100 })];
+await mineEverySecond(chain.rpcUrl);
+const named = Object.fromEntries(cluster.images.map(({ name, reference }) => [name, reference]));
+const words: Record<string, string> = { OWNER: owner.address, CHART: "./chart-1", NEW_CHART: "./chart-2" };
+
+// The cluster has no way out, but reaches this machine's end of its link.
+const { addresses } = JSON.parse(readFileSync(clusterLayout(stateDir).clusterFile, "utf8"));
+const [host] = addresses.hostCidr.split("/");
+const { port } = new URL(chain.rpcUrl);
+const rpc = createServer((from) => {
+  const to = connect(Number(port), "127.0.0.1");
+  for (const end of [from, to]) end.on("error", () => [from, to].map((socket) => socket.destroy())).unref();
+  from.pipe(to).pipe(from);
+});
+await once(rpc.listen(Number(port), host).unref(), "listening");
+const network = { ...chain.network, rpcUrls: [`http://${host}:${port}`], images: { busybox: named.busybox } };
+writeFileSync(join(home, "network.json"), JSON.stringify(network));
+
+/** One volume on the first machine, as k3s' local-path provisioner would make it. */
+async function addStorage(): Promise<void> {
+  const path = join(home, "volume");
+  mkdirSync(path);
+  chmodSync(path, 0o777);
+  const annotations = { "storageclass.kubernetes.io/is-default-class": "true" };
+  const onServer = {
+    matchExpressions: [{ key: "kubernetes.io/hostname", operator: "In", values: ["server"] }],
+  };
+  await apply(
+    cluster,
+    {
+      ...{
+        apiVersion: "storage.k8s.io/v1",
+        kind: "StorageClass",
+        metadata: { name: "local-path", annotations },
+      },
+      ...{ provisioner: "kubernetes.io/no-provisioner", volumeBindingMode: "WaitForFirstConsumer" },
+    },
+    {
+      ...{ apiVersion: "v1", kind: "PersistentVolume", metadata: { name: "local" } },
+      spec: {
+        ...{ storageClassName: "local-path", accessModes: ["ReadWriteOnce"], capacity: { storage: "100Gi" } },
+        ...{ hostPath: { path }, nodeAffinity: { required: { nodeSelectorTerms: [onServer] } } },
+      },
+    },
+  );
+}
+
+/** Runs a line as the provider. Returns what it printed. */
+async function shell(line: string, exitCode = 0): Promise<string> {
+  const PATH = [helmDir, binDir, process.env.PATH].join(delimiter);
+  const env = { PATH, KUBECONFIG: cluster.kubeconfigPath, HOME: home };
+  const filled = line.replace(/\b[A-Z][A-Z_]+\b/g, (word) => words[word] ?? word);
+  const command = startProgram("bash", ["-c", filled], { cwd: home, env });
+  const code = await command.ended;
+  const said = command.stdout() + command.stderr();
+  if (code !== exitCode) {
+    const log = startProgram(
+      "bash",
+      ["-c", "kubectl describe pods -n dekuper-system; kubectl logs -n dekuper-system deploy/dekuper"],
+      { env },
+    );
+    await log.ended;
+    assert.fail(`${filled}\n${said}\n${log.stdout().slice(-6_000)}`);
+  }
+  return said;
+}
+
+/** Runs the guide's next line, which must be about this. */
+function follow(about: RegExp): Promise<string> {
+  const line = unread.shift() ?? "";
+  assert.match(line, about);
+  return shell(line);
+}
+
+const inPod = (words: string, exitCode = 0) =>
+  shell(STATUS.replace("node status", `node ${words}`), exitCode);
+const podsOf = (selector: string) =>
+  shell(`kubectl get pods -A -l ${selector} -o 'jsonpath={.items[*].metadata.uid}'`);
+const daemonPod = () => podsOf("app.kubernetes.io/name=dekuper");
+const isSelling = async () => !(await inPod("status")).includes("no orders");
+
+function dekuper(...args: string[]): CommandLine {
+  const own = { DEKUPER_STATE: join(home, "consumer"), XDG_CONFIG_HOME: join(home, "config") };
+  const env = {
+    ...own,
+    DEKUPER_NETWORK: join(home, "network.json"),
+    DEKUPER_KEY: bytesToHex(consumer.key.reveal()),
+  };
+  const command = start("dekuper", args, env);
+  runs.push(command);
+  return command;
+}
+
+function run(name: string, command: string, gpu: string): CommandLine {
+  const file = join(home, `${name}.yaml`);
+  const resources = { gpu, cuda: "12.4", memory: "64Mi", storage: "64Mi", duration: "20m" };
+  writeFileSync(file, JSON.stringify({ name, image: "busybox", command, resources }));
+  return dekuper("run", file, "--yes", "--wait", "--to", join(home, name));
+}
+
+describe("a provider who follows docs/running-a-node.md", { timeout: 1_800_000 }, () => {
+  let node: Address;
+  let long: CommandLine;
+
+  it("gets a chart that refuses wrong values", async () => {
+    for (const [at, image] of images.entries()) {
+      await importImage(binDir, clusterLayout(stateDir).containerdSocket, image);
+      await shell(
+        `${process.execPath} ${root}/scripts/chart.ts chart-${at + 1} ${image.reference} ${named.agent}`,
+      );
+    }
+    await addStorage();
+    assert.match(await shell(INSTALL.replace("OWNER", "0x12"), 1), /owner.*does not match/);
+    assert.match(await shell(INSTALL.replace("--set-file", "--set"), 1), /--set-file network=network\.json/);
+    assert.match(await shell(INSTALL.replace("gpuHour", "gpuhour"), 1), /gpuhour/);
+    const monitored = `${INSTALL.replace(/install(.*) --wait/, "template$1")} --api-versions monitoring.coreos.com/v1`;
+    const all = await shell(
+      `${monitored} --set monitoring.enabled=true,monitoring.dcgmNamespace=gpu,address=gpus.example`,
+    );
+    for (const part of ["kind: PodMonitor", "alert: DekuperGpuFault", "dekuper.json", "pods/proxy"])
+      assert.ok(all.includes(part), part);
+  });
+
+  it("earns with two commands and one transfer, from a task that sees exactly its GPU", async () => {
+    assert.ok((await follow(/^helm install/)).includes(STATUS), "the notes name the next command");
+    const [, amount = "", address] =
+      /Send ([\d.]+) of the chain's coin to (0x\w{40})/.exec(await follow(/node status$/)) ?? assert.fail();
+    node = address as Address;
+    await chain.deployer.market.deposit(0n, { to: node, coin: parseEther(amount) });
+    await until("the node sells", isSelling);
+    const first = run("first", "ls /dev/nvidia*; nvidia-smi -L", "H100");
+    assert.equal(await first.ended, 0, first.stderr());
+    assert.equal(first.stdout().match(/^\/dev\/nvidia\d$/gm)?.length, 1, first.stdout());
+    assert.equal(first.stdout().match(/^GPU \d: NVIDIA H100/gm)?.length, 1);
+    assert.ok((await owner.market.funds(owner.address)).free >= 10_000n, "a cent");
+  });
+
+  it("sees runs, earnings and requests, and the doctor finds nothing", async (t) => {
+    const script =
+      "trap 'echo saved > /output/state; exit 0' TERM; echo $((6 * 7)) begun; while :; do sleep 1; done";
+    long = run("long", script, "H100");
+    await long.until(/42 begun/);
+    const said = [
+      await follow(/node status$/),
+      await follow(/node earnings/),
+      await follow(/node why$/),
+      await follow(/node doctor$/),
+    ];
+    for (const text of said) t.diagnostic(text);
+    const [status = "", earnings = "", why = "", doctor = ""] = said;
+    assert.match(status, /running +1x H100 +2\.05 dUSD/);
+    assert.match(status, /^isolation +user-namespace$/m);
+    assert.match(earnings, /^H100 +0\.02 +0\.03 dUSD/m);
+    assert.match(why, /Took 2 of 2 requests\./);
+    for (const check of ["limits", "GPU pod", "gateway", "ports", "RPC", "gas"])
+      assert.match(doctor, new RegExp(`^✓ +${check} `, "m"));
+  });
+
+  it("changes a price without a restart", async () => {
+    const before = await daemonPod();
+    await follow(/^helm upgrade .*H100=2\.50/);
+    await until(
+      "the new price",
+      async () => (await owner.market.node(node)).offer?.rates.gpuHour === 2_500_000n,
+    );
+    assert.equal(await daemonPod(), before);
+    assert.match(await inPod("price --gpu-rate 3 --yes", 1), /helm upgrade/);
+  });
+
+  it("upgrades during a run, whose pod stays", async () => {
+    const ofRun = `dekuper.io/node=${node.toLowerCase()}`;
+    const [daemon, worker] = [await daemonPod(), await podsOf(ofRun)];
+    await follow(/^helm upgrade dekuper NEW_CHART/);
+    await until("the node sells", isSelling);
+    assert.notEqual(await daemonPod(), daemon);
+    assert.equal(await podsOf(ofRun), worker);
+    assert.match(await inPod("status"), /running +1x H100 +2\.05 dUSD/);
+  });
+
+  it("drains: the consumer gets notice, and at the deadline the run saves and ends", async () => {
+    assert.match(await follow(/node drain --by 2h$/), /1 run will save and end/);
+    await long.until(/The provider drains its machines at/);
+    const plan = dekuper("plan", join(home, "first.yaml"));
+    await plan.ended;
+    assert.match(plan.stdout() + plan.stderr(), /drained for maintenance/);
+    await inPod("drain --by now");
+    await long.ended;
+    assert.match(long.stdout() + long.stderr(), /stopped by its provider: its machines are drained/);
+    assert.equal(readFileSync(join(home, "long", "output", "state"), "utf8"), "saved\n");
+    await follow(/node resume$/);
+    await until("the node sells", isSelling);
+  });
+
+  it("keeps the node's key over an uninstall", async () => {
+    await follow(/^helm uninstall/);
+    await until("the daemon is gone", async () => (await daemonPod()) === "");
+    await shell(INSTALL);
+    assert.match(await inPod("status"), new RegExp(`^node +${node}`, "m"));
+    assert.deepEqual(unread, []);
+  });
+});

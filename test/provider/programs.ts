@@ -1,0 +1,48 @@
+/** Other people's programs that the provider's tests need, each installed once into the cache. */
+import { globSync } from "node:fs";
+import { join } from "node:path";
+import { defaultCacheDir } from "@dekuper/kubernetes";
+import { findConda } from "../../devnet/kubernetes/src/build/conda.ts";
+import { makeOnce } from "../../devnet/kubernetes/src/build/make-once.ts";
+import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
+
+const HELM = "4.2.0";
+
+function installed(name: string, install: (folder: string) => Promise<unknown>): Promise<string> {
+  const cacheDir = defaultCacheDir();
+  const folder = join(cacheDir, "programs", name);
+  return makeOnce(
+    folder,
+    { cacheDir, lockFile: `${folder}.lock` },
+    async (draft) => void (await install(draft)),
+  );
+}
+
+/** Returns the folder that has `helm`. */
+export async function installHelm(): Promise<string> {
+  const conda = findConda(process.env);
+  const folder = await installed(`helm-${HELM}`, (draft) => {
+    const env = { ...process.env, GOBIN: join(draft, "env", "bin") };
+    if (conda === undefined)
+      return runCommand("go", ["install", `helm.sh/helm/v4/cmd/helm@v${HELM}`], { env });
+    const from = ["--override-channels", "--channel", "conda-forge", "--no-deps"];
+    return runCommand(conda, [
+      "create",
+      "--yes",
+      ...from,
+      "--prefix",
+      join(draft, "env"),
+      `kubernetes-helm=${HELM}`,
+    ]);
+  });
+  return join(folder, "env", "bin");
+}
+
+/** Returns the path of Debian's `prometheus`. The package is only unpacked, so that no service starts. */
+export async function installPrometheus(): Promise<string> {
+  const folder = await installed("prometheus", async (draft) => {
+    await runCommand("apt-get", ["download", "prometheus"], { cwd: draft });
+    await runCommand("dpkg-deb", ["--extract", ...globSync(join(draft, "*.deb")), draft]);
+  });
+  return join(folder, "usr", "bin", "prometheus");
+}
