@@ -29,7 +29,7 @@ const options = {
   target: "node22.13",
   // Errors are told apart by the names of their classes.
   keepNames: true,
-  external: ["@dekuper/node"],
+  external: ["@dekuper/node", "node-datachannel"],
   // CommonJS packages require Node's own modules.
   banner: {
     js: 'import { createRequire as makeRequire } from "node:module"; const require = makeRequire(import.meta.url);',

@@ -24,6 +24,7 @@ const config: NextConfig = {
   // Types are a suite of their own (`tsc --project frontend`): a build for the demo need not wait for it.
   typescript: { ignoreBuildErrors: true },
   transpilePackages: ["@dekuper/protocol", "@dekuper/client"],
+  serverExternalPackages: ["@libp2p/webrtc"],
   turbopack: { root: fileURLToPath(new URL("..", import.meta.url)) },
   // A first `npm start` waits for the build, so it leaves out what no browser gets.
   experimental: {

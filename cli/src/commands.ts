@@ -171,7 +171,7 @@ export const nodeCommands: readonly Entry[] = [
       ["--owner <address>", "address that receives the pay; keep its key off this machine"],
       ["--gpu-rate <amount>", "price of a GPU for an hour, such as 2.00"],
       ["--cpu-rate <amount>", "price of a vCPU for an hour, such as 0.05"],
-      ["--address <host>", "public name or address of this machine"],
+      ["--address <host>", "public name or address of this machine; none to sell through relays"],
     ],
     more: "On a terminal it asks for missing options.",
     load: async () => (await import("./node/init.ts")).init,

@@ -53,10 +53,6 @@ const stakes = gone(
   "`dekuper node withdraw all` pays out what your nodes have earned.",
 );
 const seats = gone("the market has no attesters", "`dekuper node start` is all that a node needs.");
-const draining = gone(
-  "a node is for hire while its daemon runs",
-  "Stop the daemon when `dekuper node status --json` shows no lease.",
-);
 const relays = gone(
   "the spending key sends its own transactions",
   "`dekuper account deposit AMOUNT --from WALLET_KEY_FILE` also gives it coin for gas.",
@@ -152,8 +148,6 @@ export const formerCommands: Readonly<Record<string, Alias | Gone>> = {
   },
   "node revoke": { runs: "node retire" },
   "node register": gone("the daemon registers its node by itself", "Run `dekuper node start`."),
-  "node drain": draining,
-  "node resume": draining,
   "node stake": stakes,
   "node unstake": stakes,
   "node migrate": stakes,

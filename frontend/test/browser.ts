@@ -33,9 +33,11 @@ const DISABLED_FEATURES = [
 const WAIT_MS = 300_000;
 
 /** Debian's Chromium; `DEKUPER_CHROMIUM` names another. */
-export function launchBrowser(): Promise<Browser> {
+export const CHROMIUM = process.env.DEKUPER_CHROMIUM ?? "/usr/bin/chromium";
+
+export function launchBrowser(executablePath = CHROMIUM, args: readonly string[] = []): Promise<Browser> {
   return chromium.launch({
-    executablePath: process.env.DEKUPER_CHROMIUM ?? "/usr/bin/chromium",
+    executablePath,
     args: [
       "--no-sandbox",
       "--disable-gpu",
@@ -45,6 +47,7 @@ export function launchBrowser(): Promise<Browser> {
       "--disable-component-update",
       "--disable-sync",
       `--disable-features=${DISABLED_FEATURES.join(",")}`,
+      ...args,
     ],
   });
 }

@@ -13,7 +13,8 @@ describe("a browser", () => {
     for (const address of [WS, WSS, TLS_WS, LOCAL]) assert.equal(isDialable([address], false), true, address);
   });
 
-  it("dials only WebSockets over TLS from a page served over https", () => {
+  it("dials only WebRTC Direct and WebSockets over TLS from a page served over https", () => {
+    assert.equal(isDialable(["/ip4/203.0.113.7/udp/4001/webrtc-direct/certhash/uEiA"], true), true);
     assert.equal(isDialable([WSS], true), true);
     assert.equal(isDialable([TLS_WS], true), true);
     assert.equal(isDialable([WS], true), false);

@@ -1,7 +1,6 @@
 import { pino } from "pino";
 import { systemClock } from "./chain/clock.ts";
 import type { ClusterDriver } from "./cluster/driver.ts";
-import { FollowedConfig } from "./config/follow.ts";
 import { networkOf } from "./config/load.ts";
 import type { OracleConfig } from "./config/schema.ts";
 import { connectChain } from "./parts/chain.ts";
@@ -14,6 +13,7 @@ import { keepPresent, openPeer } from "./parts/presence.ts";
 import { serve } from "./parts/service.ts";
 import { openState } from "./parts/state.ts";
 import { Ledger } from "./sales/ledger.ts";
+import { FollowedConfig } from "./service/followed-config.ts";
 import { Health } from "./service/health.ts";
 import { Lifetime } from "./service/lifetime.ts";
 import { errorFields, type OracleLog } from "./service/log.ts";
@@ -23,7 +23,7 @@ import { watchHealth } from "./service/watch-health.ts";
 export interface OracleOptions {
   readonly config: OracleConfig;
   /** Reads the configuration again, so that prices and what is for sale change without a restart. */
-  readonly reload?: () => OracleConfig;
+  readonly reload?: (text?: string) => OracleConfig;
   /** Driver of the cluster. Default: Kubernetes. */
   readonly driver?: ClusterDriver;
   readonly log?: OracleLog;
@@ -88,9 +88,7 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
       },
       onStep,
     };
-    const { reload } = options;
-    const reloading = reload && setInterval(() => followed.refresh(reload), config.pollInterval);
-    life.onStop(() => clearInterval(reloading));
+    if (options.reload !== undefined) life.run(followed.follow(options.reload, life.signal));
     const chain = await connectChain(base);
     const cluster = await connectCluster(base, options.driver);
     const links = await openLinks(base, chain, cluster);

@@ -89,7 +89,7 @@ async function complete(context: CommandContext, options: Options, { machines }:
   };
   const provider = await answer(options.name, "--name", "Your name as a provider:");
   const owner = await answer(options.owner, "--owner", "Address that receives the pay:");
-  const host = await answer(options.address, "--address", "Public name or address of this machine:");
+  const host = await answer(options.address, "--address", "Public name or address of this machine, or none:");
   const vCpuHour = await answer(options.cpuRate, "--cpu-rate", "Price of a vCPU for an hour, such as 0.05:");
   const gpuHour =
     gpus === 0
@@ -117,6 +117,7 @@ async function complete(context: CommandContext, options: Options, { machines }:
 
 /** The libp2p addresses of the default ports. */
 function addressesOf(host: string): string[] {
+  if (host === "none") return [];
   const kind = /^[\d.]+$/.test(host) ? "ip4" : host.includes(":") ? "ip6" : "dns4";
   return [`/${kind}/${host}/tcp/4001`, `/${kind}/${host}/tcp/4002/ws`];
 }

@@ -13,7 +13,7 @@ export const start: Handler<{ config: string; createKey?: boolean }> = async (co
     await context.confirm(`${question} Registering costs gas.`);
   }
   if (options.createKey === true) await createMissingKey(config);
-  const reload = () => loadConfig(options.config, context.env);
+  const reload = (text?: string) => loadConfig(options.config, context.env, text);
   const oracle = await runOracle({ config, reload, signal: context.signal });
   const interrupted = context.signal.aborted || once(context.signal, "abort");
   try {

@@ -94,6 +94,7 @@ export function printProblems(out: Terminal, daemon: NodeStatus | undefined, fie
   printFields(out, [
     ...fields,
     ["daemon", state],
+    ["reached", daemon?.reachability && reachWords(daemon.reachability)],
     ...problems.flatMap(
       ({ words, hint }): Fields => [
         ["no orders", out.paint("yellow", words)],
@@ -102,6 +103,12 @@ export function printProblems(out: Terminal, daemon: NodeStatus | undefined, fie
     ),
     ["runs end", drain?.by === undefined ? undefined : formatTime(drain.by)],
   ]);
+}
+
+function reachWords({ announce, isPublic, relays }: NonNullable<NodeStatus["reachability"]>): string {
+  if (relays.length > 0) return `through the relays at ${relays.map(shortAddress).join(" and ")}`;
+  if (!isPublic) return "only from its own network: it has no public address, and has found no relay";
+  return `at ${announce[0]?.split("/")[2] ?? "its machine's public address"}`;
 }
 
 interface NodeFacts {

@@ -61,7 +61,7 @@ export function NodeCard(props: {
             <Fact name="Isolation">{isolationNames[offer.isolation]}</Fact>
             <Fact name="Paid so far">{token === undefined ? "…" : formatMoney(node.paid, token)}</Fact>
           </dl>
-          {!isDialable(offer.addresses, isSecurePage) && (
+          {offer.relays === undefined && !isDialable(offer.addresses, isSecurePage) && (
             <p className={styles.unreachable}>Browsers cannot reach it. The command line can.</p>
           )}
         </>

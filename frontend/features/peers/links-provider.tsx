@@ -30,7 +30,8 @@ export function LinksProvider({ children }: { children: ReactNode }) {
   const { key } = useKey();
   const [value, setValue] = useState<LinksOfPage>();
   useEffect(() => {
-    const links = createLinks({ network: market.network, key, directory: market.directory });
+    const webRtc = () => import("@libp2p/webrtc");
+    const links = createLinks({ network: market.network, key, directory: market.directory, webRtc });
     setValue((old) => ({ links, number: (old?.number ?? 0) + 1 }));
     return () => void links.stop();
   }, [market, key]);

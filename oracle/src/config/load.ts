@@ -16,12 +16,14 @@ const ADDRESS_AS_TEXT: ScalarTag = {
 
 /**
  * Reads a configuration file (YAML or JSON). Environment variables override it. Throws `CONFIG_INVALID` with
- * the key, its value and what was expected.
+ * the key, its value and what was expected. `text` stands in for the file's content.
  */
-export function loadConfig(path: string, env: NodeJS.ProcessEnv = process.env): OracleConfig {
+export function loadConfig(path: string, env: NodeJS.ProcessEnv = process.env, text?: string): OracleConfig {
   let content: unknown;
   try {
-    content = parseYaml(readFileSync(path, "utf8"), { customTags: (usual) => [ADDRESS_AS_TEXT, ...usual] });
+    content = parseYaml(text ?? readFileSync(path, "utf8"), {
+      customTags: (usual) => [ADDRESS_AS_TEXT, ...usual],
+    });
   } catch (cause) {
     throw new DekuperError(
       "CONFIG_INVALID",
@@ -41,6 +43,9 @@ export function loadConfig(path: string, env: NodeJS.ProcessEnv = process.env): 
     keystore: absolute(config.keystore),
     ...(config.passwordFile === undefined ? {} : { passwordFile: absolute(config.passwordFile) }),
     ...(config.kubeconfig === undefined ? {} : { kubeconfig: absolute(config.kubeconfig) }),
+    ...(config.tls && {
+      tls: { certFile: absolute(config.tls.certFile), keyFile: absolute(config.tls.keyFile) },
+    }),
     network: typeof config.network === "string" ? absolute(config.network) : config.network,
   };
 }

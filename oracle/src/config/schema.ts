@@ -3,6 +3,7 @@ import {
   destinationSchema,
   endpointSchema,
   networkSchema,
+  parseBytes,
   parseGpu,
   parseSeconds,
   TOKEN_DECIMALS,
@@ -191,12 +192,51 @@ export const oracleConfigSchema = z.strictObject({
   listen: z
     .array(z.string())
     .min(1)
-    .default(["/ip4/0.0.0.0/tcp/4001", "/ip4/0.0.0.0/tcp/4002/ws"])
+    .default(["/ip4/0.0.0.0/tcp/4001", "/ip4/0.0.0.0/tcp/4002/ws", "/ip4/0.0.0.0/udp/4001/webrtc-direct"])
     .describe("libp2p addresses to listen on."),
   announce: z
     .array(z.string())
     .default([])
     .describe("Additional libp2p addresses to announce, such as a public address in front of NAT."),
+  upnp: z
+    .boolean()
+    .default(false)
+    .describe("Asks the router by UPnP to open the node's ports, and announces the router's address."),
+  relay: z
+    .strictObject({
+      use: z
+        .enum(["auto", "always", "never"])
+        .default("auto")
+        .describe(
+          "When to be reached through other nodes. `auto`: if the node has no public address. Behind a firewall, choose `always`.",
+        ),
+      filesPerDay: z
+        .string()
+        .refine(
+          (text) => text === "none" || tried(() => parseBytes(text)) !== undefined,
+          "expected a size such as 100Gi, or none",
+        )
+        .transform((text) => (text === "none" ? 0 : parseBytes(text)))
+        .prefault("none")
+        .describe(
+          "Files that this node relays in a day for nodes without an open port, such as `100Gi`. Only consumers with a balance in the escrow get them.",
+        ),
+    })
+    .prefault({})
+    .describe("Relays between consumers and nodes without an open port."),
+  stunServers: networkSchema.shape.stunServers.describe(
+    "STUN servers for WebRTC behind NAT, as `HOST:PORT`. Default: those of the network file, else Cloudflare's and Google's.",
+  ),
+  tls: z
+    .strictObject({
+      certFile: z
+        .string()
+        .min(1)
+        .describe("PEM file with the certificate and its chain. A renewed one is taken within five minutes."),
+      keyFile: z.string().min(1).describe("PEM file with its key."),
+    })
+    .optional()
+    .describe("A certificate for a name in `announce`. With it, the WebSocket port also speaks `wss`."),
   partsHost: z
     .string()
     .optional()
@@ -225,6 +265,13 @@ export const oracleConfigSchema = z.strictObject({
     })
     .prefault({})
     .describe("Links to other providers, for tasks that several providers run together."),
+  settingsSecret: z
+    .string()
+    .regex(/^[a-z0-9-]+\/[a-z0-9.-]+$/, "expected NAMESPACE/NAME")
+    .optional()
+    .describe(
+      "The Kubernetes secret that this file is mounted from, as `NAMESPACE/NAME`. The daemon follows it instead of the file. The chart sets it.",
+    ),
   httpHost: z.string().default("127.0.0.1").describe("Host of /healthz, /readyz, /metrics and /status."),
   httpPort: port.default(9_464).describe("Port of these pages. 0: any free port."),
   pollInterval: z

@@ -147,9 +147,9 @@ export class NodeDirectory implements PeerDirectory {
         const found = details[index];
         if (found === undefined || found.owner === zeroAddress) continue; // the RPC may be behind
         const { publicKey, seenAt, offer, isRetired } = found;
-        const { addresses: multiaddrs = [], links } = decodeNodeOffer(offer) ?? {};
+        const { addresses: multiaddrs = [], links, relays, relayBytesPerDay } = decodeNodeOffer(offer) ?? {};
         if (isRetired || seenAt <= since) this.nodes.delete(node);
-        else this.nodes.set(node, { node, publicKey, seenAt, multiaddrs, links });
+        else this.nodes.set(node, { node, publicKey, seenAt, multiaddrs, links, relays, relayBytesPerDay });
       }
     }
   }

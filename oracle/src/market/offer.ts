@@ -7,7 +7,8 @@ import {
   type Machine,
   type NodeOffer,
 } from "@dekuper/protocol";
-import type { Hex } from "viem";
+import type { Address, Hex } from "viem";
+import { isLoopback, isPublic } from "../peer/reach/addresses.ts";
 import { type PriceList, priced } from "../plan/prices.ts";
 
 /** The configured parts of an offer. */
@@ -18,6 +19,8 @@ export interface OfferSettings {
   readonly rates: PriceList;
   /** Multiaddrs under which the node can be reached. Empty: those on which it listens. */
   readonly announce: readonly string[];
+  readonly relays?: readonly Address[];
+  readonly relay?: { readonly filesPerDay: number };
   readonly isLocalNetwork: boolean;
   /** What tasks may reach on the Internet. */
   readonly network: readonly string[];
@@ -34,10 +37,12 @@ const MAX_MACHINES = 8;
  * cluster has GPUs but no GPU has a price, or if the offer is too long.
  */
 export function offerOf(
-  { provider: name, region, rates, announce, isLocalNetwork, network, links, revision = 1 }: OfferSettings,
+  settings: OfferSettings,
   cluster: { readonly isolation: Isolation; readonly machines: readonly Machine[] },
   listening: readonly string[],
 ): Hex {
+  const { provider: name, region, rates, announce, isLocalNetwork, network, links, revision = 1 } = settings;
+  const { relays = [], relay } = settings;
   const gpus = Math.max(0, ...cluster.machines.map((machine) => machine.gpus));
   if (gpus > 0 && rates.gpuHour === 0n && Object.keys(rates.gpus ?? {}).length === 0)
     throw new DekuperError(
@@ -45,7 +50,9 @@ export function offerOf(
       `rates.gpuHour: got 0, but the cluster has machines with ${gpus} GPUs: expected an amount such as 2.00.`,
       { details: { key: "rates.gpuHour" } },
     );
-  const reachable = listening.filter((address) => isLocalNetwork || !isLoopback(address));
+  const reachable = listening
+    .filter((address) => isLocalNetwork || !isLoopback(address))
+    .sort((one, other) => Number(isPublic(other)) - Number(isPublic(one)));
   const addresses = (announce.length > 0 ? announce : reachable)
     .map((address) => address.replace(/\/p2p\/[^/]+$/, ""))
     .slice(0, MAX_ADDRESSES);
@@ -61,6 +68,8 @@ export function offerOf(
     machines: machines.slice(0, MAX_MACHINES),
     rates: { gpuHour, vCpuHour: rates.vCpuHour },
     ...(network.join() === "*" ? {} : { network: [...network] }),
+    ...(relays.length > 0 && { relays: [...relays] }),
+    ...(relay !== undefined && relay.filesPerDay > 0 && { relayBytesPerDay: relay.filesPerDay }),
   };
   return fitted(
     links === undefined ? offer : { ...offer, links: rough(links) },
@@ -73,16 +82,17 @@ function rough({ door, uploadBytesPerSecond: rate }: LinksOffer): LinksOffer {
   return { door, ...(rate !== undefined && { uploadBytesPerSecond: Number(rate.toPrecision(1)) }) };
 }
 
-/** Shortens an offer that is too long: first by `links`, which clients also get from the node, then by its smallest machines. */
+/** Shortens an offer that is too long: first by `links`, which clients also get from the node, then by private addresses, then by its smallest machines. */
 function fitted(offer: NodeOffer, maxBytes: number): Hex {
   try {
     return encodeNodeOffer(offer, maxBytes);
   } catch (error) {
     const { links, ...rest } = offer;
     if (links !== undefined) return fitted(rest, maxBytes);
+    const last = offer.addresses.at(-1) ?? "";
+    if (offer.addresses.length > 2 && !isPublic(last))
+      return fitted({ ...offer, addresses: offer.addresses.slice(0, -1) }, maxBytes);
     if (offer.machines.length < 2) throw error;
     return fitted({ ...offer, machines: offer.machines.slice(0, -1) }, maxBytes);
   }
 }
-
-const isLoopback = (address: string) => /^\/(ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/.test(address);

@@ -42,6 +42,8 @@ export interface PresenceDeps {
   readonly onPaid?: (paid: bigint) => void;
   /** Called once the chain shows the node. */
   readonly onRegistered?: () => void;
+  /** Called with the offer that an earlier start has left on the chain. */
+  readonly onFormerOffer?: (offer: Hex) => void;
   /** Called after the owner has retired the node, so that nobody can hire it. */
   readonly onRetired?: () => void;
   readonly clock: Clock;
@@ -140,6 +142,7 @@ export class Presence {
     const node = await this.readNode();
     if (node !== undefined) this.deps.onRegistered?.();
     await this.deps.tested;
+    if (node !== undefined && this.known === undefined) this.deps.onFormerOffer?.(node.offer);
     const offer = await this.offer(signal);
     if (node === undefined) {
       await queue.submit(

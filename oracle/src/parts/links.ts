@@ -17,7 +17,7 @@ export interface NodeLinks {
   /** What the node says about its links. Undefined while it cannot reach its pods. */
   readonly offer: () => LinksOffer | undefined;
   /** The libp2p node, which starts later. */
-  peer?: Pick<PeerNode, "ask" | "multiaddrs">;
+  peer?: Pick<PeerNode, "ask" | "multiaddrs" | "reachability">;
   /** Called when a lease may be able to start. */
   onChange?: () => void;
 }
@@ -60,7 +60,10 @@ export async function openLinks(
     doorAddresses({
       announce,
       port: door.port,
-      multiaddrs: config.announce.length > 0 ? config.announce : (opened.peer?.multiaddrs ?? []),
+      multiaddrs:
+        [opened.peer?.reachability.announce ?? config.announce, opened.peer?.multiaddrs ?? []].find(
+          (list) => list.length > 0,
+        ) ?? [],
       isLocalNetwork: network.local,
     });
   const measures = new Measures({ door, nodes: directory, node, clock });

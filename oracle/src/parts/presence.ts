@@ -1,4 +1,11 @@
-import { DekuperError, MAX_ALIVE, TOKEN_DECIMALS } from "@dekuper/protocol";
+import { join } from "node:path";
+import {
+  DekuperError,
+  decodeNodeOffer,
+  MAX_ALIVE,
+  rtcConfigurationOf,
+  TOKEN_DECIMALS,
+} from "@dekuper/protocol";
 import { formatUnits, type Hex } from "viem";
 import type { Runs } from "../lease/runs.ts";
 import { WorkerSessions } from "../lease/sessions.ts";
@@ -9,6 +16,7 @@ import type { CountPeer } from "../peer/options.ts";
 import type { Answers } from "../peer/peer.ts";
 import type { PeerNode } from "../peer/peer-node.ts";
 import { createPeerNode } from "../peer/peer-node.ts";
+import { isLoopback } from "../peer/reach/addresses.ts";
 import type { NodeLinks } from "./links.ts";
 import { allowedBy, type Market } from "./market.ts";
 import type { Base, Chain, Cluster } from "./parts.ts";
@@ -80,10 +88,23 @@ export async function openPeer(
       throw new DekuperError("WRONG_STATE", "This node has no links to other providers.");
     },
   };
+  const { stunServers = network.stunServers } = config;
+  const hasWebRtc = config.listen.some((address) => address.includes("/webrtc") || !isLoopback(address));
   const peer = createPeerNode({
     operatorPrivateKey: state.key.reveal() as Hex,
     listen: config.listen,
     announce: config.announce,
+    relay: config.relay,
+    tls: config.tls,
+    upnp: config.upnp
+      ? { tcpPorts: [config.partsPort, config.links.port].filter((port) => port > 0) }
+      : undefined,
+    webRtc: hasWebRtc
+      ? {
+          certificateFile: join(config.stateDir, "webrtc.pem"),
+          ...rtcConfigurationOf({ ...network, stunServers }),
+        }
+      : undefined,
     deployment,
     directory,
     answers,
@@ -133,6 +154,7 @@ export async function keepPresent(
     capacity,
     settings: () => ({
       ...base.settings(),
+      ...peer.reachability,
       network: allowedBy(config.internet),
       isLocalNetwork: network.local,
     }),
@@ -142,6 +164,7 @@ export async function keepPresent(
     onRegistered: () => {
       health.isRegistered = true;
     },
+    onFormerOffer: (offer) => peer.resumeRelays(decodeNodeOffer(offer)?.relays ?? []),
     links: () => links?.offer(),
     instanceId: state.instanceId,
     maySign: () => health.maySign,

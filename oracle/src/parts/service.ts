@@ -28,6 +28,7 @@ export async function serve(
       node,
       peerId: peer.peerId,
       multiaddrs: peer.multiaddrs,
+      reachability: peer.reachability,
       headBlock: reader.head?.number,
       problem: health.problems[0]?.words,
       problems: health.problems,

@@ -6,6 +6,8 @@ import type { Caller } from "./peer.ts";
 export interface Call {
   readonly caller: Caller;
   readonly peer: PeerId;
+  /** Where the peer's connection comes from: see `hostOf`. */
+  readonly host: string;
   readonly stream: FramedStream;
   /** Marks the stream as in use, because idle ones are closed first. */
   readonly touch: () => void;

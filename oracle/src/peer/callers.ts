@@ -14,6 +14,7 @@ interface Link {
   readonly isNewer: boolean;
   isCustomer: boolean;
   lookedAt: number;
+  looking?: Promise<void>;
 }
 
 /** Records which consumers the connected peers act for, and whether they are customers. */
@@ -39,7 +40,7 @@ export class Callers {
     if (signal.aborted) return; // if the peer has disconnected, nothing would delete its link
     const link = { consumer, isNewer: isNewerRelease(features), isCustomer: false, lookedAt: 0 };
     this.links.set(peer.toString(), link);
-    this.look(peer, link);
+    void this.look(peer, link);
   }
 
   /** Forgets a peer without a connection. */
@@ -49,6 +50,13 @@ export class Callers {
 
   consumerOf(peer: PeerId): Address | undefined {
     return this.links.get(peer.toString())?.consumer;
+  }
+
+  /** Tells whether a peer acts for a customer. Unlike `rank`, it waits for the chain. */
+  async isCustomer(peer: PeerId): Promise<boolean> {
+    const link = this.links.get(peer.toString());
+    if (link !== undefined) await this.look(peer, link);
+    return link?.isCustomer === true;
   }
 
   /** Tells whether a peer has said that it runs a newer release. */
@@ -62,18 +70,18 @@ export class Callers {
     if (node !== undefined) return { standing: "node", owner: node.node };
     const link = this.links.get(peer.toString());
     if (link === undefined) return { standing: "stranger", owner: host };
-    this.look(peer, link);
+    void this.look(peer, link);
     return link.isCustomer
       ? { standing: "customer", owner: link.consumer }
       : { standing: "stranger", owner: host };
   }
 
   /** Checks the balance in the background, so that a slow RPC does not delay requests. */
-  private look(peer: PeerId, link: Link): void {
+  private look(peer: PeerId, link: Link): Promise<void> | undefined {
     const now = performance.now();
-    if (link.lookedAt > 0 && now - link.lookedAt < LOOK_MS) return;
+    if (link.lookedAt > 0 && now - link.lookedAt < LOOK_MS) return link.looking;
     link.lookedAt = now;
-    this.context.readPolicy.isCustomer(link.consumer).then(
+    link.looking = this.context.readPolicy.isCustomer(link.consumer).then(
       (isCustomer) => {
         const isNews = isCustomer && !link.isCustomer;
         link.isCustomer = isCustomer;
@@ -83,5 +91,6 @@ export class Callers {
         link.lookedAt = 0; // the next request looks again
       },
     );
+    return link.looking;
   }
 }

@@ -23,6 +23,7 @@ import { serveLogs } from "./logs-channel.ts";
 import type { PeerContext } from "./options.ts";
 import { PartDesk } from "./part-desk.ts";
 import type { AnsweredKind, Caller } from "./peer.ts";
+import type { RelayMeter } from "./reach/relay-meter.ts";
 import { hostOf, registeredNode } from "./remote.ts";
 import { serveSession } from "./session-channels.ts";
 
@@ -43,7 +44,13 @@ export class ChannelServer {
   /** The channels that need more than one of `answers`. */
   private readonly serving: { readonly [Kind in Exclude<ChannelKind, AnsweredKind>]: Serve<Kind> };
 
-  constructor(context: PeerContext, callers: Callers, pools: Pools, onRequest: (peer: PeerId) => void) {
+  constructor(
+    context: PeerContext,
+    callers: Callers,
+    pools: Pools,
+    meter: RelayMeter,
+    onRequest: (peer: PeerId) => void,
+  ) {
     this.context = context;
     this.callers = callers;
     this.pools = pools;
@@ -56,6 +63,10 @@ export class ChannelServer {
       hello: async (request, { peer, stream, caller }) => {
         await this.callers.hello(peer, request, caller.signal);
         await stream.writeFrame(encodeAnswer("hello", { features: [...FEATURES] }, stream));
+      },
+      allowance: async (_request, { peer, host, stream }) => {
+        const bytes = meter.bytesLeft(host, await this.callers.isCustomer(peer));
+        await stream.writeFrame(encodeAnswer("allowance", { bytes }, stream));
       },
       shell: serveSession("shell", sessions, count),
       dial: serveSession("dial", sessions, count),
@@ -90,7 +101,8 @@ export class ChannelServer {
       gone.abort(new DekuperError("PEER_UNREACHABLE", "The peer is gone.")),
     );
     const peer = connection.remotePeer;
-    const { standing, owner } = this.callers.rank(peer, hostOf(connection.remoteAddr));
+    const host = hostOf(connection.remoteAddr);
+    const { standing, owner } = this.callers.rank(peer, host);
     this.context.count("channel_requests");
     const place = this.pools[standing].streams.take(owner, () => stream.abort(busy()));
     const answered = async () => {
@@ -105,7 +117,7 @@ export class ChannelServer {
       const consumer = this.callers.consumerOf(peer);
       const node = registeredNode(peer, this.context.directory)?.node;
       const caller: Caller = { consumer, node, signal: gone.signal };
-      await serve(frame, { caller, peer, stream, touch: () => place.touch() });
+      await serve(frame, { caller, peer, host, stream, touch: () => place.touch() });
     };
     void answered()
       .catch((error: unknown) => this.refuse(stream, { peer: peer.toString(), owner }, error))

@@ -1,9 +1,14 @@
 import { keepGossiping, YAMUX_OPTIONS } from "@dekuper/protocol";
-import { circuitRelayServer, circuitRelayTransport } from "@libp2p/circuit-relay-v2";
+import {
+  type CircuitRelayServerComponents,
+  type CircuitRelayTransportComponents,
+  circuitRelayServer,
+  circuitRelayTransport,
+} from "@libp2p/circuit-relay-v2";
 import { dcutr } from "@libp2p/dcutr";
 import type { GossipSub } from "@libp2p/gossipsub";
 import { identify } from "@libp2p/identify";
-import type { ConnectionGater, Libp2p } from "@libp2p/interface";
+import type { Connection, ConnectionGater, Libp2p, Stream, Transport } from "@libp2p/interface";
 import { noise } from "@libp2p/noise";
 import { ping } from "@libp2p/ping";
 import { tcp } from "@libp2p/tcp";
@@ -12,29 +17,59 @@ import { yamux } from "@libp2p/yamux";
 import { createLibp2p } from "libp2p";
 import type { HeartbeatGossip } from "./gossip/heartbeats.ts";
 import type { PeerContext } from "./options.ts";
+import type { ReservationStore } from "./reach/reservations.ts";
+import type { TlsCertificate } from "./reach/tls-certificate.ts";
+import { webRtcTransports } from "./reach/webrtc.ts";
 
 /** Far above our own limits: libp2p's would refuse newcomers, while ours make room for them. */
 const MAX_CONNECTIONS = 4096;
-const MIB = 1024n * 1024n;
+/** libp2p's own limits of a circuit mark it as relayed. `RelayMeter` has the real ones. */
+const CIRCUIT = { defaultDurationLimit: 24 * 3_600_000, defaultDataLimit: 2n ** 50n };
+/** Unsent bytes at which a stream is reset: libp2p's relay does not slow down a sender whose partner has stopped reading. */
+const MAX_UNSENT_BYTES = 32 * 2 ** 20;
 
 export type DekuperLibp2p = Libp2p<{ pubsub: GossipSub }>;
 
-/** libp2p as Dekuper's daemon uses it: TCP, WebSockets for browsers, noise, yamux, gossipsub, a limited relay and DCUtR. */
-export async function createDaemonLibp2p(
-  options: PeerContext,
-  parts: { gater: ConnectionGater; gossip: HeartbeatGossip },
-): Promise<DekuperLibp2p> {
+export interface DaemonLibp2p {
+  readonly libp2p: DekuperLibp2p;
+  readonly reservations: ReservationStore;
+  /** Returns the listeners' multiaddrs. libp2p's own list lacks public ones until AutoNAT confirms them, which a small market cannot. */
+  listening(): string[];
+  /** Lets the WebSocket ports speak TLS too. */
+  useCertificate(certificate: TlsCertificate): void;
+}
+
+interface Parts {
+  readonly gater: ConnectionGater;
+  readonly gossip: HeartbeatGossip;
+  /** Called with each stream on which a peer asks this node to relay. */
+  readonly onCircuit: (stream: Stream, connection: Connection) => void;
+}
+
+/** libp2p as Dekuper's daemon uses it: TCP, WebSockets, WebRTC, noise, yamux, gossipsub, a metered relay and DCUtR. */
+export async function createDaemonLibp2p(options: PeerContext, parts: Parts): Promise<DaemonLibp2p> {
+  const webRtc = await webRtcTransports(options);
+  const listen = options.listen.filter((address) => webRtc.length > 0 || !address.includes("/webrtc"));
+  const inner = Promise.withResolvers<Omit<DaemonLibp2p, "libp2p">>();
+  const circuits = (components: CircuitRelayTransportComponents) => {
+    const transport = circuitRelayTransport({ maxInboundStopStreams: 64, maxOutboundStopStreams: 64 })(
+      components,
+    );
+    inner.resolve({
+      reservations: (transport as Transport & { reservationStore: ReservationStore }).reservationStore,
+      listening: () => components.transportManager.getAddrs().map(String),
+      useCertificate: (detail) => void components.events.safeDispatchEvent("certificate:renew", { detail }),
+    });
+    return transport;
+  };
+  const streamOptions = { ...YAMUX_OPTIONS.streamOptions, maxWriteBufferLength: MAX_UNSENT_BYTES };
   const libp2p = await createLibp2p({
     start: false,
     privateKey: options.key,
-    addresses: { listen: [...options.listen], appendAnnounce: [...(options.announce ?? [])] },
-    transports: [
-      tcp(),
-      webSockets(),
-      circuitRelayTransport({ maxInboundStopStreams: 64, maxOutboundStopStreams: 64 }),
-    ],
+    addresses: { listen, appendAnnounce: [...(options.announce ?? [])] },
+    transports: [tcp(), webSockets(), ...webRtc, circuits],
     connectionEncrypters: [noise()],
-    streamMuxers: [yamux({ ...YAMUX_OPTIONS, maxInboundStreams: 256 })],
+    streamMuxers: [yamux({ streamOptions, maxInboundStreams: 256 })],
     connectionGater: parts.gater,
     connectionManager: {
       maxConnections: MAX_CONNECTIONS,
@@ -49,18 +84,36 @@ export async function createDaemonLibp2p(
       identify: identify({ maxInboundStreams: 4 }),
       ping: ping({ maxInboundStreams: 4 }),
       dcutr: dcutr(),
-      relay: circuitRelayServer({
-        maxInboundHopStreams: 64,
-        maxOutboundStopStreams: 64,
-        reservations: {
-          maxReservations: 32,
-          defaultDurationLimit: 10 * 60_000,
-          defaultDataLimit: 64n * MIB,
-        },
-      }),
+      relay: (components: CircuitRelayServerComponents) =>
+        circuitRelayServer({
+          maxInboundHopStreams: 64,
+          maxOutboundStopStreams: 64,
+          reservations: { maxReservations: 32, ...CIRCUIT },
+        })(watched(components, parts.onCircuit)),
       pubsub: parts.gossip.service(),
     },
   });
   keepGossiping(libp2p, libp2p.services.pubsub);
-  return libp2p;
+  return { libp2p, ...(await inner.promise) };
+}
+
+/** Shows the relay's streams to `watch` first. libp2p 3.3's own middleware calls a handler once more with each stream. */
+function watched(
+  components: CircuitRelayServerComponents,
+  watch: Parts["onCircuit"],
+): CircuitRelayServerComponents {
+  const { registrar } = components;
+  const value: Pick<typeof registrar, "handle" | "unhandle"> = {
+    handle: (protocol, handler, options) =>
+      registrar.handle(
+        protocol,
+        (stream, connection) => {
+          watch(stream, connection);
+          return handler(stream, connection);
+        },
+        options,
+      ),
+    unhandle: (protocol) => registrar.unhandle(protocol),
+  };
+  return Object.create(components, { registrar: { value } });
 }

@@ -5,6 +5,7 @@ import type { BlobStore } from "../store/blob-store.ts";
 import type { LogStore } from "../store/log-store.ts";
 import type { Allowance, Standing } from "./limits/pools.ts";
 import type { Answers, ReadPolicy, Sessions } from "./peer.ts";
+import type { TlsFiles } from "./reach/tls-certificate.ts";
 
 /** Events with fields. pino's loggers fit. */
 export interface PeerLog {
@@ -27,6 +28,8 @@ export const peerCounters = {
   blob_bytes_out: "Bytes of sealed parts sent to clients",
   log_bytes_out: "Bytes of logs sent to clients",
   session_bytes: "Bytes of shells and forwarded ports, both ways",
+  relayed_bytes: "Bytes relayed between consumers and nodes without an open port",
+  circuits_cut: "Relayed connections closed because their allowance was used up",
   dials_failed: "Dials of registered nodes that failed",
 } as const;
 export type PeerCounter = keyof typeof peerCounters;
@@ -81,6 +84,13 @@ export interface PeerNodeOptions {
   readonly listen: readonly string[];
   /** Multiaddrs to announce besides those listened on, such as a public address behind NAT. */
   readonly announce?: readonly string[];
+  /** When to be reached through other nodes [auto: without a public address], and how many bytes of files to relay for them in a day [0]. */
+  readonly relay?: { readonly use: "auto" | "always" | "never"; readonly filesPerDay: number };
+  /** If set, the router is asked to open the ports of `listen`, and these. */
+  readonly upnp?: { readonly tcpPorts: readonly number[] } | undefined;
+  /** If set, the node speaks WebRTC. The file is made at the first start. */
+  readonly webRtc?: { readonly certificateFile: string; readonly iceServers: { urls: string }[] } | undefined;
+  readonly tls?: TlsFiles | undefined;
   readonly deployment: Deployment;
   /** `lookUp` reads the registry now. */
   readonly directory: PeerDirectory & {

@@ -8,6 +8,7 @@ import {
   channels,
   DekuperError,
   type DirectoryNode,
+  dialAddress,
   directHost,
   FramedStream,
   type Heartbeat,
@@ -28,7 +29,9 @@ import { createDaemonLibp2p, type DekuperLibp2p } from "./libp2p-node.ts";
 import { ConnectionLimits } from "./limits/connections.ts";
 import { createPools, type Pools } from "./limits/pools.ts";
 import { DEFAULT_PEER_LIMITS, type PeerContext, type PeerNodeOptions } from "./options.ts";
-import { connectedPeers, registeredNode } from "./remote.ts";
+import { Reach, type Reachability } from "./reach/reach.ts";
+import { RelayMeter } from "./reach/relay-meter.ts";
+import { connectedPeers, hostOf, registeredNode } from "./remote.ts";
 
 const DIAL_INTERVAL_MS = 3_000;
 const EXCHANGE_INTERVAL_MS = 30_000;
@@ -49,6 +52,8 @@ export class PeerNode {
   private readonly gossip: HeartbeatGossip;
   private readonly exchange: PeerExchange;
   private readonly dialer: Dialer;
+  private readonly meter: RelayMeter;
+  private reach: Reach | undefined;
   private readonly timers: NodeJS.Timeout[] = [];
   private running: DekuperLibp2p | undefined;
 
@@ -68,10 +73,23 @@ export class PeerNode {
     this.gossip = new HeartbeatGossip(context);
     this.exchange = new PeerExchange(context, this.gossip);
     this.dialer = new Dialer(context, (node) => this.exchange.hints.of(node));
+    this.meter = new RelayMeter(options.relay?.filesPerDay ?? 0, count);
   }
 
   get multiaddrs(): readonly string[] {
-    return this.running?.getMultiaddrs().map(String) ?? [];
+    const listening = this.reach?.listening.map((address) => dialAddress(address, this.peerId)) ?? [];
+    return this.running === undefined
+      ? []
+      : [...new Set([...listening, ...this.running.getMultiaddrs().map(String)])];
+  }
+
+  get reachability(): Reachability {
+    return this.reach?.now ?? { announce: this.context.announce ?? [], isPublic: false, relays: [] };
+  }
+
+  /** Starts from the relays of the offer on the chain. */
+  resumeRelays(relays: readonly Address[]): void {
+    this.reach?.resume(relays);
   }
 
   get heartbeatsReceived(): number {
@@ -81,31 +99,42 @@ export class PeerNode {
   async start(): Promise<void> {
     if (this.running !== undefined) return;
     const { context } = this;
-    const libp2p = await createDaemonLibp2p(context, {
+    const made = await createDaemonLibp2p(context, {
       gater: this.connections.gater(),
       gossip: this.gossip,
+      onCircuit: (stream, { remotePeer, remoteAddr }) => {
+        const host = hostOf(remoteAddr);
+        this.meter.watch(stream, host, () => this.callers.rank(remotePeer, host).standing === "customer");
+      },
     });
+    const { libp2p } = made;
     libp2p.addEventListener("peer:disconnect", ({ detail }) => this.callers.forget(detail));
     await this.serve(libp2p);
     try {
       await libp2p.start();
+      this.reach = new Reach(context, made);
     } catch (error) {
       await stopLibp2p(libp2p);
       throw listenError(error, context.listen);
     }
     this.running = libp2p;
     this.gossip.attach(libp2p.services.pubsub);
-    this.every(context.dialIntervalMs ?? DIAL_INTERVAL_MS, () => this.dialer.tick(libp2p, Date.now()));
+    this.every(context.dialIntervalMs ?? DIAL_INTERVAL_MS, () => {
+      this.dialer.tick(libp2p, Date.now());
+      void this.reach?.tend();
+    });
     this.every(
       context.exchangeIntervalMs ?? EXCHANGE_INTERVAL_MS,
       () => void this.exchange.ask(libp2p, this.nodesOf(libp2p)),
     );
     this.dialer.tick(libp2p, Date.now());
+    await this.reach.tend();
     context.log.info({ peerId: this.peerId, node: context.self, listen: this.multiaddrs }, "peer-started");
   }
 
   async stop(): Promise<void> {
     for (const timer of this.timers.splice(0)) clearInterval(timer);
+    this.reach?.stop();
     const libp2p = this.running;
     this.running = undefined;
     if (libp2p !== undefined) await stopLibp2p(libp2p);
@@ -118,7 +147,7 @@ export class PeerNode {
 
   /** Asks another registered node. Throws the node's error, or `PEER_UNREACHABLE`. */
   async ask(node: Address, request: RequestOf<"link">, signal: AbortSignal): Promise<AnswerOf<"link">> {
-    const { libp2p, peer } = await this.reach(node, signal);
+    const { libp2p, peer } = await this.connect(node, signal);
     const raw = await libp2p
       .dialProtocol(peer, channelNames("link", this.context.deployment), { signal })
       .catch((cause: unknown) => {
@@ -144,7 +173,7 @@ export class PeerNode {
 
   /** Connects to a registered node, and returns the host behind the connection. Throws `PEER_UNREACHABLE`. */
   async hostOf(node: Address, signal: AbortSignal): Promise<string> {
-    const { libp2p, peer } = await this.reach(node, signal);
+    const { libp2p, peer } = await this.connect(node, signal);
     for (const { remoteAddr } of libp2p.getConnections(peer)) {
       const host = directHost(remoteAddr.getComponents());
       if (host !== undefined) return host;
@@ -158,7 +187,7 @@ export class PeerNode {
   }
 
   /** Connects to a registered node unless it is connected. Throws `PEER_UNREACHABLE`. */
-  private async reach(node: Address, signal: AbortSignal) {
+  private async connect(node: Address, signal: AbortSignal) {
     const { running: libp2p, context } = this;
     const { directory } = context;
     const entry = this.connectedNodes().includes(node) ? directory.find(node) : await directory.lookUp(node);
@@ -173,7 +202,7 @@ export class PeerNode {
 
   private async serve(libp2p: DekuperLibp2p): Promise<void> {
     const { context, callers, pools, connections } = this;
-    const server = new ChannelServer(context, callers, pools, (peer) => connections.touch(peer));
+    const server = new ChannelServer(context, callers, pools, this.meter, (peer) => connections.touch(peer));
     for (const kind of Object.keys(channels) as ChannelKind[])
       await libp2p.handle(channelNames(kind, this.context.deployment), server.handler(kind), {
         maxInboundStreams: MAX_STREAMS_PER_CONNECTION,

@@ -2,6 +2,7 @@ import type { LeaseRef, RunStatus } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { LeaseRecord } from "../journal/leases.ts";
 import { phaseOf } from "../lease/runs.ts";
+import type { Reachability } from "../peer/reach/reach.ts";
 import { modelOf } from "../sales/ledger.ts";
 import type { Drain } from "./drain.ts";
 import type { Problem } from "./health.ts";
@@ -11,6 +12,8 @@ export interface NodeStatus {
   readonly node: Address;
   readonly peerId: string;
   readonly multiaddrs: readonly string[];
+  /** Missing if the daemon is of release 0.1.0. */
+  readonly reachability?: Reachability;
   readonly headBlock: number | undefined;
   /** The words of the first of `problems`. */
   readonly problem: string | undefined;

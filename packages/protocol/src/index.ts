@@ -117,7 +117,7 @@ export { gasLimitOf } from "./chain/gas-limit.ts";
 /** @internal */
 export { worth } from "./chain/money.ts";
 /** @internal */
-export { encodeNodeOffer, MAX_OFFER_BYTES, nodeOfferSchema } from "./chain/offer.ts";
+export { encodeNodeOffer, MAX_OFFER_BYTES, MAX_RELAYS, nodeOfferSchema } from "./chain/offer.ts";
 /** @internal */
 export { CLAIM_SECONDS, hideName, orderSchema, showName } from "./chain/order.ts";
 /** @internal */
@@ -290,6 +290,8 @@ export {
 export { HeartbeatBook, type HeartbeatVerdict, MIN_HEARTBEAT_GAP_MS } from "./wire/heartbeat-book.ts";
 /** @internal */
 export { linkSigner, linkTypedData } from "./wire/link.ts";
+/** @internal */
+export { FREE_RELAY_BYTES, rtcConfigurationOf } from "./wire/nat.ts";
 /** @internal */
 export { addressOfPublicKey, compressedPublicKey, registryPublicKey } from "./wire/node-key.ts";
 /** @internal */

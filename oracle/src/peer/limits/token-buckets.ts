@@ -29,7 +29,8 @@ export class TokenBuckets {
     return waitMs;
   }
 
-  private level(owner: string): number {
+  /** Returns the tokens that an owner has now. */
+  level(owner: string): number {
     const bucket = this.buckets.get(owner);
     if (bucket === undefined) return this.burst;
     const grown = (Math.max(0, this.now() - bucket.at) / 1000) * this.perSecond;

@@ -169,7 +169,12 @@ export class NodeReader implements NodeDirectory {
       const node = found[index];
       if (node === undefined || BigInt(node.owner) === 0n) return [];
       const offer = decodeNodeOffer(node.offer);
-      const entry = { node: address, publicKey: node.publicKey, multiaddrs: offer?.addresses ?? [] };
+      const entry = {
+        node: address,
+        publicKey: node.publicKey,
+        multiaddrs: offer?.addresses ?? [],
+        ...(offer?.relays && { relays: offer.relays }),
+      };
       this.read.set(address, { entry: node.isRetired ? undefined : entry, at });
       return { ...node, address, offer };
     });

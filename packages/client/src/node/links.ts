@@ -1,12 +1,29 @@
-import { openInThread } from "@dekuper/protocol/node";
+import { closeChannelsWithConnection, openInThread } from "@dekuper/protocol/node";
 import { tcp } from "@libp2p/tcp";
 import { webSockets } from "@libp2p/websockets";
 import { createLinks, type Links, type LinksOptions } from "../peer/links.ts";
+import type { LoadWebRtc } from "../peer/webrtc.ts";
 import { openPartLine } from "./part-line.ts";
 
-/** Creates a client's links with all transports of Node: TCP and WebSockets, and TLS for parts. */
+const webRtc: LoadWebRtc = async () => {
+  // Inside `try`, bundlers do without these packages.
+  try {
+    closeChannelsWithConnection((await import("node-datachannel/polyfill")).RTCPeerConnection);
+    return await import("@libp2p/webrtc");
+  } catch (cause) {
+    throw new Error("WebRTC is not installed.", { cause });
+  }
+};
+
+/** Creates a client's links with all transports of Node: TCP, WebSockets, TLS for parts, and WebRTC if its package is installed. */
 export function createNodeLinks(
-  options: Omit<LinksOptions, "transports" | "openPartLine" | "openPart">,
+  options: Omit<LinksOptions, "transports" | "webRtc" | "openPartLine" | "openPart">,
 ): Links {
-  return createLinks({ ...options, transports: [tcp(), webSockets()], openPartLine, openPart: openInThread });
+  return createLinks({
+    ...options,
+    transports: [tcp(), webSockets()],
+    webRtc,
+    openPartLine,
+    openPart: openInThread,
+  });
 }

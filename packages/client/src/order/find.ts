@@ -52,7 +52,7 @@ export interface FoundOffers {
 
 interface Search {
   readonly market: NodeSource & Pick<Market, "token"> & Parameters<typeof readProviderRecords>[0];
-  readonly links: Pick<Links, "ask" | "isSilent">;
+  readonly links: Pick<Links, "ask" | "isSilent"> & Partial<Pick<Links, "fileRoute">>;
   readonly task: Limits & { readonly choice?: ProviderChoice | undefined };
   /** Nodes that the run has already. The new ones must reach them. */
   readonly members?: readonly Address[] | undefined;
@@ -89,7 +89,7 @@ async function choose(
       (offer) => !chosen.includes(offer) && !apart.some((each) => each.offer === offer),
     );
     return {
-      offers: [...chosen, ...others],
+      offers: [...(await Promise.all(chosen.map((offer) => withFileRoute(links, offer)))), ...others],
       hires: chosen.length,
       ways,
       declined: [...declined, ...refused],
@@ -111,6 +111,11 @@ async function choose(
         words === undefined && offers.length + declined.filter(({ isForNow }) => isForNow).length >= fewest,
     }));
   return { offers: [], hires: 0, ways: [], declined: [...free, ...declined, ...refused] };
+}
+
+async function withFileRoute(links: Search["links"], offer: FoundOffer): Promise<FoundOffer> {
+  const files = await links.fileRoute?.(offer.node).catch(() => undefined); // the upload reports a node that has gone
+  return files === undefined || files.kind === "direct" ? offer : { ...offer, files };
 }
 
 const nameOf = ({ node, provider }: FoundOffer) => ({ node, provider });

@@ -1,4 +1,5 @@
 import type { Address } from "viem";
+import type { FileRoute } from "../peer/file-routes.ts";
 import type { ProviderRecord } from "./provider-records.ts";
 
 /** An offer of a node that can run the task now. */
@@ -19,6 +20,8 @@ export interface FoundOffer {
   readonly record?: ProviderRecord | undefined;
   /** What the node can do: see `featureWords`. Missing if it runs release 0.1.0. */
   readonly features?: readonly string[] | undefined;
+  /** Set for a node that the run would hire, if files cannot go to an open port. */
+  readonly files?: FileRoute | undefined;
 }
 
 export interface DeclinedOffer {

@@ -26,7 +26,7 @@ export async function openChannel(
   const isAgreed = (name: string) => Number(versionOf(name) === versions.get(connection));
   const names = channelNames(kind, deployment).sort((left, right) => isAgreed(right) - isAgreed(left));
   try {
-    const stream = await connection.newStream(names, { signal });
+    const stream = await connection.newStream(names, { signal, runOnLimitedConnection: true });
     versions.set(connection, versionOf(stream.protocol));
     return stream;
   } catch (error) {

@@ -1,58 +1,126 @@
-import { DekuperError, type DirectoryNode, heartbeatTopic, type Network } from "@dekuper/protocol";
+import {
+  DekuperError,
+  type DirectoryNode,
+  dialAddress,
+  heartbeatTopic,
+  type Network,
+  rtcConfigurationOf,
+} from "@dekuper/protocol";
+import { circuitRelayTransport } from "@libp2p/circuit-relay-v2";
 import type { Connection } from "@libp2p/interface";
 import { webSockets } from "@libp2p/websockets";
 import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
 import { base58 } from "@scure/base";
-import { type Hex, hexToBytes } from "viem";
-import { createClientLibp2p, type TransportFactory } from "./libp2p.ts";
+import { type Address, type Hex, hexToBytes } from "viem";
+import { type ClientLibp2p, createClientLibp2p, type TransportFactory } from "./libp2p.ts";
+import { type LoadWebRtc, webRtcTransports } from "./webrtc.ts";
 
-/** Opens connections to nodes. Each dialer has a new libp2p key, so several clients of a person can be connected at the same time. */
-export type Dialer = Awaited<ReturnType<typeof startDialer>>;
+/** Finds a relay in the registry. */
+type LookUp = (node: Address) => Promise<DirectoryNode | undefined>;
+
+export interface DialerOptions {
+  readonly network: Network;
+  readonly lookUp: LookUp;
+  /** Default: those of browsers. */
+  readonly transports?: readonly TransportFactory[] | undefined;
+  readonly webRtc?: LoadWebRtc | undefined;
+}
 
 /** Starts libp2p. Import this module only when needed, because it loads all of libp2p. */
-export async function startDialer(
-  { deployment }: Network,
-  transports: readonly TransportFactory[] = [webSockets()],
-) {
-  const topic = heartbeatTopic(deployment.chainId, deployment.nodeRegistry);
-  const libp2p = await createClientLibp2p(transports, topic);
-  const dialling = new Map<string, Promise<Connection>>();
+export async function startDialer({ network, lookUp, transports, webRtc }: DialerOptions): Promise<Dialer> {
+  const { chainId, nodeRegistry } = network.deployment;
+  const rtcConfiguration = rtcConfigurationOf(network);
+  const all = [
+    ...(transports ?? [webSockets()]),
+    ...(webRtc ? webRtcTransports(webRtc, { rtcConfiguration }, transports === undefined) : []),
+    circuitRelayTransport(),
+  ];
+  return new Dialer(await createClientLibp2p(all, heartbeatTopic(chainId, nodeRegistry)), lookUp);
+}
 
-  const dial = async ({ node, multiaddrs }: DirectoryNode, id: string, signal: AbortSignal) => {
-    const addresses = multiaddrs.flatMap((text) => parse(text) ?? []);
+/**
+ * Opens connections to nodes. Each dialer has a new libp2p key, so several clients of a person can be connected at the same time.
+ * A node's registered key is also its libp2p key, so nobody can impersonate it, not even its relay.
+ */
+export class Dialer {
+  readonly libp2p: ClientLibp2p;
+  private readonly lookUp: LookUp;
+  private readonly dialling = new Map<string, Promise<Connection>>();
+  /** Requests keep off these, so that they do not wait behind files. */
+  private readonly forFiles = new WeakSet<Connection>();
+
+  constructor(libp2p: ClientLibp2p, lookUp: LookUp) {
+    this.libp2p = libp2p;
+    this.lookUp = lookUp;
+  }
+
+  /** Returns the open connection to a node, a direct one if there is any, or dials the node and its relays at once. */
+  async connect(node: DirectoryNode, signal: AbortSignal): Promise<Connection> {
+    const id = peerIdOf(node.publicKey);
+    const isOpen = (connection: Connection) =>
+      connection.status === "open" &&
+      connection.remotePeer.toString() === id &&
+      !this.forFiles.has(connection);
+    for (;;) {
+      const open = this.libp2p.getConnections().filter(isOpen);
+      const best = open.find(({ direct }) => direct) ?? open[0];
+      if (best !== undefined) return best;
+      const others = this.dialling.get(id);
+      if (others === undefined) break;
+      await others.catch(() => undefined); // if the other caller has given up, this one dials
+      signal.throwIfAborted();
+    }
+    const relayed = (node.relays ?? []).map((relay) => this.circuit(node, relay, signal));
+    const dialled = Promise.any([this.dial(node, id, signal), ...relayed])
+      .catch(({ errors }: AggregateError) => Promise.reject(errors.at(-1)))
+      .finally(() => this.dialling.delete(id));
+    this.dialling.set(id, dialled);
+    return dialled;
+  }
+
+  /** Opens a connection for files through a relay. */
+  async relayFiles(node: DirectoryNode, relay: Address, signal: AbortSignal): Promise<Connection> {
+    const connection = await this.circuit(node, relay, signal);
+    this.forFiles.add(connection);
+    return connection;
+  }
+
+  /** Opens a connection for files by WebRTC. Both sides exchange their addresses over `relayed`. */
+  async punch(relayed: Connection, signal: AbortSignal): Promise<Connection> {
+    const address = relayed.remoteAddr.decapsulate("/p2p-circuit");
+    const connection = await this.libp2p.dial(
+      address.encapsulate(`/p2p-circuit/webrtc/p2p/${relayed.remotePeer}`),
+      { signal, force: true },
+    );
+    this.forFiles.add(connection);
+    return connection;
+  }
+
+  private async dial(
+    { node, multiaddrs }: DirectoryNode,
+    id: string,
+    signal: AbortSignal,
+  ): Promise<Connection> {
+    const addresses = multiaddrs.flatMap((text) => parse(text, id) ?? []);
     if (addresses.length === 0)
       throw new DekuperError(
         "PEER_UNREACHABLE",
         `The node ${node} announces no address that can be dialled.`,
       );
-    const connection = await libp2p.dial(addresses, { signal });
+    const connection = await this.libp2p.dial(addresses, { signal });
     if (connection.remotePeer.toString() === id) return connection;
     await connection.close();
     throw new DekuperError("PEER_UNREACHABLE", `Another peer answers at the address of node ${node}.`);
-  };
-  return {
-    libp2p,
-    /**
-     * Returns the open connection to a node, or a new one. The node's registered key is also its libp2p key, so
-     * nobody can impersonate it.
-     */
-    connect: async (node: DirectoryNode, signal: AbortSignal): Promise<Connection> => {
-      const id = peerIdOf(node.publicKey);
-      const isOpen = ({ status, remotePeer }: Connection) =>
-        status === "open" && remotePeer.toString() === id;
-      for (;;) {
-        const open = libp2p.getConnections().find(isOpen);
-        if (open !== undefined) return open;
-        const others = dialling.get(id);
-        if (others === undefined) break;
-        await others.catch(() => undefined); // if the other caller has given up, this one dials
-        signal.throwIfAborted();
-      }
-      const dialled = dial(node, id, signal).finally(() => dialling.delete(id));
-      dialling.set(id, dialled);
-      return dialled;
-    },
-  };
+  }
+
+  private async circuit(node: DirectoryNode, relay: Address, signal: AbortSignal): Promise<Connection> {
+    const via = await this.lookUp(relay);
+    if (via === undefined || via.node === node.node)
+      throw new DekuperError("PEER_UNREACHABLE", `The relay of node ${node.node} is not on the market.`);
+    const { remotePeer } = await this.connect({ ...via, relays: [] }, signal);
+    const address = multiaddr(`/p2p/${remotePeer}/p2p-circuit/p2p/${peerIdOf(node.publicKey)}`);
+    return this.libp2p.dial(address, { signal, force: true });
+  }
 }
 
 /**
@@ -65,10 +133,12 @@ export function peerIdOf(publicKey: Hex): string {
   return base58.encode(Uint8Array.of(0, 37, 8, 2, 18, 33, 2 + isOdd, ...key.subarray(0, 32)));
 }
 
-/** Removes the peer id, because only that of the registered key counts. */
-function parse(text: string): Multiaddr | undefined {
+/** Only the id of the registered key counts. A relay needs it; elsewhere the handshake shows it. */
+function parse(text: string, id: string): Multiaddr | undefined {
   try {
-    return multiaddr(text.replace(/\/p2p\/[^/]+$/, ""));
+    return multiaddr(
+      text.includes("/p2p-circuit") ? dialAddress(text, id) : text.replace(/\/p2p\/[^/]+$/, ""),
+    );
   } catch {
     return undefined;
   }

@@ -41,6 +41,7 @@ export function hearHeartbeats(options: {
   const keepConnected = async () => {
     const nodes = directory
       .all()
+      .filter(({ relays }) => relays === undefined) // relayed connections carry no gossip
       .map(({ node }) => ({ node, order: Math.random() }))
       .sort((left, right) => left.order - right.order);
     const wanted = nodes.length <= FEW ? nodes.length : CONNECTIONS;

@@ -31,10 +31,12 @@ import type { NodeDirectory } from "../chain/nodes.ts";
 import type { OpenPart } from "../data/open-part.ts";
 import { openChannel } from "./channel-stream.ts";
 import type { Dialer } from "./dialer.ts";
+import { type FileRoute, FileRoutes } from "./file-routes.ts";
 import { LastingStream } from "./lasting-stream.ts";
 import type { TransportFactory } from "./libp2p.ts";
 import { type OpenPartLine, type PartLine, PartLines } from "./part-lines.ts";
 import { isCut, Retries, unreachable } from "./retries.ts";
+import type { LoadWebRtc } from "./webrtc.ts";
 
 /** Requests with a single answer and no data after it. */
 export type AskedKind = Exclude<ChannelKind, "hello" | "logs" | "put" | "get" | SessionKind>;
@@ -55,6 +57,8 @@ export interface LinksOptions {
   readonly directory: NodeDirectory;
   /** Default: WebSockets only, as in browsers. `createNodeLinks` adds those of Node. */
   readonly transports?: readonly TransportFactory[] | undefined;
+  /** `() => import("@libp2p/webrtc")`. Pages on https need it for nodes without a certificate; files to nodes behind NAT use it. */
+  readonly webRtc?: LoadWebRtc | undefined;
   /** Faster connections for parts. Default: parts use libp2p. */
   readonly openPartLine?: OpenPartLine | undefined;
   /** Decrypts parts. Default: the thread that calls. */
@@ -94,6 +98,13 @@ class ClientLinks {
   private heartbeats: Promise<void> | undefined;
   private book: HeartbeatBook | undefined;
   private readonly lines: PartLines | undefined;
+  private readonly files = new FileRoutes({
+    dialer: () => this.dialer(),
+    find: (node) => this.options.directory.find(node),
+    allowanceAt: async (relay, signal): Promise<number> =>
+      (await this.ask(relay, "allowance", {}, signal)).bytes,
+    stopped: this.stopped.signal,
+  });
 
   constructor(options: LinksOptions) {
     this.options = options;
@@ -213,6 +224,11 @@ class ClientLinks {
     return stream;
   }
 
+  /** Finds out how files would travel to a node. Behind NAT, that takes some seconds. */
+  async fileRoute(node: Address): Promise<FileRoute> {
+    return this.files.routeTo(node, await this.connect(node, this.until(AbortSignal.timeout(DIAL_MS))));
+  }
+
   /** Tells whether the node could not be reached recently. */
   isSilent(node: Address): boolean {
     return Date.now() - (this.failedAt.get(node) ?? Number.NEGATIVE_INFINITY) < SILENT_MS;
@@ -260,9 +276,8 @@ class ClientLinks {
   /** Returns host, port and key of the node's part server, which cannot be reached through a relay. */
   private async wayToParts(node: Address) {
     const until = AbortSignal.timeout(DIAL_MS);
-    const access = await this.ask(node, "parts", {}, until);
     const host = directHost((await this.connect(node, until)).remoteAddr.getComponents());
-    return host === undefined ? undefined : { host, access };
+    return host === undefined ? undefined : { host, access: await this.ask(node, "parts", {}, until) };
   }
 
   private async withStream<T>(
@@ -283,9 +298,14 @@ class ClientLinks {
   }
 
   private async open(node: Address, kind: ChannelKind, signal?: AbortSignal): Promise<FramedStream> {
-    const until = AbortSignal.any([this.until(signal), AbortSignal.timeout(DIAL_MS)]);
+    const inTime = () => AbortSignal.any([this.until(signal), AbortSignal.timeout(DIAL_MS)]);
+    let until = inTime();
     try {
-      const connection = await this.connect(node, until);
+      let connection = await this.connect(node, until);
+      if (kind === "put" || kind === "get") {
+        ({ connection } = await this.files.open(node, connection));
+        until = inTime();
+      }
       if (channels[kind].caller === "consumer") await this.greet(node, connection);
       const stream = await this.stream(connection, kind, until);
       this.failedAt.delete(node);
@@ -353,8 +373,10 @@ class ClientLinks {
 
   private dialer(): Promise<Dialer> {
     this.stopped.signal.throwIfAborted();
+    const { directory } = this.options;
+    const lookUp = (node: Address) => directory.lookUp(node, STALE_MS);
     this.starting ??= import("./dialer.ts").then(({ startDialer }) =>
-      startDialer(this.options.network, this.options.transports),
+      startDialer({ ...this.options, lookUp }),
     );
     return this.starting;
   }

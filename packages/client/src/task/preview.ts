@@ -1,4 +1,4 @@
-import { missingFeatures } from "@dekuper/protocol";
+import { formatBytes, missingFeatures } from "@dekuper/protocol";
 import type { FoundOffer } from "../order/offer.ts";
 import type { PreparedTask } from "./task.ts";
 import type { TaskWarning } from "./warning.ts";
@@ -18,15 +18,29 @@ export function commandWords(task: Previewed): string {
 /** Returns what to tell the user before a task is ordered from these providers. */
 export function warningsOf(
   task: Previewed,
-  hired: readonly Pick<FoundOffer, "provider" | "features">[],
+  hired: readonly Pick<FoundOffer, "provider" | "features" | "files">[],
 ): TaskWarning[] {
-  const own = (task.warnings ?? []).map(({ kind, message }) => ({ kind, message: shown(task, message) }));
+  const own = [
+    ...(task.warnings ?? []).map(({ kind, message }) => ({ kind, message: shown(task, message) })),
+    ...hired.flatMap(slowFiles),
+  ];
   const unmasked = hired.filter(({ features }) => missingFeatures(["mask-secrets"], features).length > 0);
   if (!task.secrets?.length || unmasked.length === 0) return own;
   const list = new Intl.ListFormat("en");
   const providers = list.format(unmasked.map(({ provider }) => provider));
   const message = `The release at ${providers} does not mask secrets: if the task prints ${list.format(task.secrets)}, the log shows the value.`;
   return [...own, { kind: "secrets-not-masked", message }];
+}
+
+function slowFiles({ provider, files }: Pick<FoundOffer, "provider" | "files">): TaskWarning[] {
+  if (files === undefined) return [];
+  const how =
+    files.kind === "relay"
+      ? `pass through another node, which now allows you ${formatBytes(files.bytesLeft)}. Larger results wait at the provider`
+      : "go by WebRTC";
+  return [
+    { kind: "slow-files", message: `Files will be slow: ${provider} has no open port, so they ${how}.` },
+  ];
 }
 
 function shown({ spec, secrets = [] }: Previewed, text: string): string {

@@ -135,7 +135,7 @@ export const catalogue = {
     true,
   ),
   BLOB_QUOTA: entry(
-    "The node's storage quota for this address is used up",
+    "The node's storage quota for this address, or its relay's allowance, is used up",
     "Wait until earlier tasks have ended.",
     true,
   ),

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { address, hex32 } from "../base/codecs.ts";
+import { endpointSchema } from "../wire/sites.ts";
 
 /** Chain ids of development chains. */
 export const LOCAL_CHAIN_IDS: ReadonlySet<number> = new Set([31337, 1337]);
@@ -28,5 +29,7 @@ export const networkSchema = z.object({
   images: z.record(z.string(), z.string()),
   /** The nodes of a closed market: clients hire no others. Missing if the market is open. */
   providers: z.array(address).max(256).optional(),
+  /** As `HOST:PORT`. They tell peers behind NAT their public address: see `rtcConfigurationOf`. */
+  stunServers: z.array(endpointSchema).max(4).optional(),
 });
 export type Network = z.infer<typeof networkSchema>;

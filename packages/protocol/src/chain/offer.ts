@@ -1,7 +1,7 @@
 import { bytesToHex, type Hex, hexToBytes } from "viem";
 import { z } from "zod";
 import { canonicalJson, parseJson } from "../base/canonical-json.ts";
-import { printable, uint } from "../base/codecs.ts";
+import { address, printable, uint } from "../base/codecs.ts";
 import { DekuperError } from "../base/errors.ts";
 import { destinationSchema } from "../task/destinations.ts";
 import { isolationClasses, machineSchema } from "../task/resources.ts";
@@ -9,6 +9,9 @@ import { linksOfferSchema } from "../wire/sites.ts";
 
 /** Longest offer that every revision of NodeRegistry stores, in bytes. Revision 2 stores twice as much. */
 export const MAX_OFFER_BYTES = 1024;
+
+/** Number of relays that a node names at most. */
+export const MAX_RELAYS = 2;
 
 const ratesSchema = z.object({ gpuHour: uint(96), vCpuHour: uint(96) });
 
@@ -32,6 +35,10 @@ export const nodeOfferSchema = z.object({
   network: z.array(destinationSchema).optional(),
   /** If missing, the node takes no part in runs with several providers. */
   links: linksOfferSchema.optional(),
+  /** The nodes through which this one is reached. Missing if it has an open port. */
+  relays: z.array(address).max(MAX_RELAYS).optional(),
+  /** Bytes of files that this node relays for others in a day. Missing if it relays only small amounts. */
+  relayBytesPerDay: z.int().min(0).optional(),
 });
 export type NodeOffer = z.output<typeof nodeOfferSchema>;
 

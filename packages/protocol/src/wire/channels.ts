@@ -258,6 +258,8 @@ export const channels = {
     request: z.object({ ...lease.shape, endsAt: unixSeconds }),
     answer: z.union([z.object({ extension: extensionSchema }), refused]),
   },
+  /** Asks a node how many bytes it would relay for the caller now. */
+  allowance: { caller: "consumer", request: z.object({}), answer: z.object({ bytes }) },
   /** Confirms that the client has a copy of a checkpoint, so the node can name it on the chain. */
   kept: {
     caller: "consumer",

@@ -16,6 +16,9 @@ export interface DirectoryNode {
   readonly multiaddrs: readonly string[];
   /** Missing if the node has no links to other providers. */
   readonly links?: LinksOffer | undefined;
+  /** As in its offer. */
+  readonly relays?: readonly Address[] | undefined;
+  readonly relayBytesPerDay?: number | undefined;
 }
 
 /**

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import { errorFields, type OracleLog } from "../service/log.ts";
-import type { OracleConfig } from "./schema.ts";
+import { systemClock } from "../chain/clock.ts";
+import type { OracleConfig } from "../config/schema.ts";
+import { errorFields, type OracleLog } from "./log.ts";
 
 /** The settings that a running daemon takes over from its file. */
 export const LIVE_SETTINGS: readonly (keyof OracleConfig)[] = [
@@ -24,10 +25,22 @@ export class FollowedConfig {
     this.log = log;
   }
 
-  /** Reads the file once more. */
-  refresh(read: () => OracleConfig): void {
+  /** Reads the settings again and again, until `signal` fires. */
+  async follow(reload: (text?: string) => OracleConfig, signal: AbortSignal): Promise<void> {
+    const { settingsSecret, kubeconfig, pollInterval } = this.current;
+    const secret =
+      settingsSecret &&
+      (await import("../cluster/settings-secret.ts")).settingsSecretOf(settingsSecret, kubeconfig);
+    for (;;) {
+      await systemClock.sleep(pollInterval, signal);
+      if (signal.aborted) return;
+      await this.refresh(async () => reload(secret ? await secret(signal) : undefined));
+    }
+  }
+
+  private async refresh(read: () => Promise<OracleConfig>): Promise<void> {
     try {
-      const fresh = read();
+      const fresh = await read();
       const keys = Object.keys({ ...this.current, ...fresh }) as (keyof OracleConfig)[];
       const changed = keys.filter((key) => !isDeepStrictEqual(fresh[key], this.current[key]));
       const live = changed.filter((key) => LIVE_SETTINGS.includes(key));

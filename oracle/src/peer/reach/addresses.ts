@@ -1,0 +1,37 @@
+import { isIP } from "node:net";
+import { isPublicAddress } from "@dekuper/protocol/node";
+
+/** Returns the IP address or the name that a multiaddr begins with. */
+export const hostIn = (address: string): string => address.split("/")[2] ?? "";
+
+export const isLoopback = (address: string): boolean =>
+  /^\/(ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/.test(address);
+
+/** Tells whether anybody can dial a multiaddr. A name counts as public: its owner has chosen it. */
+export function isPublic(address: string): boolean {
+  if (!/^\/(ip|dns)/.test(address) || isLoopback(address)) return false;
+  return isIP(hostIn(address)) === 0 || isPublicAddress(hostIn(address));
+}
+
+/** Returns the listeners' multiaddrs at other IP addresses, such as a router's. */
+export function movedTo(hosts: readonly string[], listening: readonly string[]): string[] {
+  const moved = hosts.flatMap((host) => {
+    const kind = `/ip${isIP(host)}/`;
+    const same = listening.filter((address) => address.startsWith(kind) && !address.includes("/p2p-circuit"));
+    return same.map((address) => `${kind}${host}/${address.split("/").slice(3).join("/")}`);
+  });
+  return [...new Set(moved)];
+}
+
+/** Returns the ports of multiaddrs. */
+export function portsIn(
+  addresses: readonly string[],
+): { readonly protocol: "tcp" | "udp"; readonly port: number }[] {
+  const found = new Set(
+    addresses.flatMap((address) => /^\/ip4\/[^/]+\/((?:tcp|udp)\/\d+)/.exec(address)?.[1] ?? []),
+  );
+  return [...found].map((text) => ({
+    protocol: text.startsWith("tcp") ? "tcp" : "udp",
+    port: Number(text.slice(4)),
+  }));
+}

@@ -1,0 +1,50 @@
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { type Gateway, upnpNat } from "@achingbrain/nat-port-mapper";
+import { isPublicAddress } from "@dekuper/protocol/node";
+
+const SEARCH_MS = 5_000;
+const ANSWER_MS = 20_000;
+/** The router closes the ports so long after it was last asked, in milliseconds. */
+const LEASE_MS = 3_600_000;
+
+/** Asks the router by UPnP to pass these ports on to this machine. Returns its public address, or throws why it has not. */
+export async function mapPorts(
+  ports: readonly { readonly protocol: "tcp" | "udp"; readonly port: number }[],
+  stopped: AbortSignal,
+): Promise<string> {
+  const gateway = await findGateway(AbortSignal.any([stopped, AbortSignal.timeout(SEARCH_MS)]));
+  const signal = AbortSignal.any([stopped, AbortSignal.timeout(ANSWER_MS)]);
+  const outside = await gateway.externalIp({ signal });
+  if (!isPublicAddress(outside))
+    throw new Error(`the router is behind another one: its address is ${outside}`);
+  const inside = await ownAddressToward(gateway);
+  for (const { protocol, port } of ports) {
+    const { externalPort } = await gateway.map(port, inside, { protocol, signal });
+    if (externalPort !== port) throw new Error(`the router has given port ${port} to another machine`);
+  }
+  return outside;
+}
+
+async function findGateway(signal: AbortSignal): Promise<Gateway> {
+  const gateways = upnpNat({ ttl: LEASE_MS, autoRefresh: false, description: "Dekuper" }).findGateways({
+    signal,
+  });
+  try {
+    for await (const gateway of gateways) if (gateway.family === "IPv4") return gateway;
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
+  throw new Error("no router answers to UPnP 2");
+}
+
+async function ownAddressToward({ host, port }: Gateway): Promise<string> {
+  const socket = createSocket("udp4");
+  try {
+    socket.connect(port, host);
+    await once(socket, "connect");
+    return socket.address().address;
+  } finally {
+    socket.close();
+  }
+}

@@ -1,0 +1,153 @@
+import { lookup } from "node:dns/promises";
+import { isIP } from "node:net";
+import type { Address } from "viem";
+import type { DaemonLibp2p } from "../libp2p-node.ts";
+import type { PeerContext } from "../options.ts";
+import { hostIn, isPublic, movedTo, portsIn } from "./addresses.ts";
+import { Reservations } from "./reservations.ts";
+import { readCertificate, securedBy, type TlsCertificate } from "./tls-certificate.ts";
+
+/** Interval between two looks at the router, the names and the certificate, in milliseconds. */
+const LOOK_MS = 5 * 60_000;
+
+/** How others reach this node. */
+export interface Reachability {
+  /** Multiaddrs to announce. Empty: those on which the node listens. */
+  readonly announce: readonly string[];
+  /** True if one of its addresses is public. Nobody has tried it. */
+  readonly isPublic: boolean;
+  readonly relays: readonly Address[];
+}
+
+/** Keeps the node reachable: at its own addresses, at ports of its router, or through relays. */
+export class Reach {
+  private readonly context: PeerContext;
+  private readonly peer: DaemonLibp2p;
+  private readonly reservations: Reservations;
+  private readonly stopped = new AbortController();
+  /** The public address of a router that has opened the ports. */
+  private router: string | undefined;
+  /** The IPv4 addresses of announced names: WebRTC Direct takes no names. */
+  private readonly resolved = new Map<string, string>();
+  private certificate: TlsCertificate | undefined;
+  private lookedAt = Number.NEGATIVE_INFINITY;
+  private tending: Promise<void> | undefined;
+
+  /** Throws `CONFIG_INVALID` if the certificate cannot be used. */
+  constructor(context: PeerContext, peer: DaemonLibp2p) {
+    this.context = context;
+    this.peer = peer;
+    this.reservations = new Reservations(context);
+    this.renewCertificate();
+  }
+
+  get listening(): string[] {
+    return this.peer.listening();
+  }
+
+  get now(): Reachability {
+    const { listening, certificate } = this;
+    const { announce: named = [] } = this.context;
+    const hosts = named.map((address) => this.resolved.get(hostIn(address)) ?? hostIn(address));
+    const direct = listening.filter(isWebRtcDirect);
+    const plain = [
+      ...movedTo(
+        this.router === undefined ? [] : [this.router],
+        listening.filter((address) => !address.includes("/tls/")),
+      ),
+      ...named,
+      ...(named.some(isWebRtcDirect) ? [] : movedTo(hosts, direct)),
+    ];
+    const announce = [...new Set([...(certificate ? securedBy(certificate, plain) : []), ...plain])];
+    const { relays } = this.reservations;
+    return { announce, isPublic: (announce.length > 0 ? announce : listening).some(isPublic), relays };
+  }
+
+  /** Starts from the relays of the offer on the chain, so that a restart does not change it. */
+  resume(relays: readonly Address[]): void {
+    if (this.needsRelays) this.reservations.resume(relays);
+  }
+
+  /** Does what is due. Never throws. */
+  tend(): Promise<void> {
+    this.tending ??= this.work().finally(() => {
+      this.tending = undefined;
+    });
+    return this.tending;
+  }
+
+  stop(): void {
+    this.stopped.abort();
+  }
+
+  private get needsRelays(): boolean {
+    const { use = "auto" } = this.context.relay ?? {};
+    return use === "always" || (use === "auto" && !this.now.isPublic);
+  }
+
+  private async work(): Promise<void> {
+    if (this.context.clock.now() - this.lookedAt >= LOOK_MS) {
+      this.lookedAt = this.context.clock.now();
+      await Promise.all([this.askRouter(), this.resolveNames()]);
+      this.checkCertificate();
+    }
+    if (this.needsRelays)
+      await this.reservations.tend(this.peer.reservations, this.peer.libp2p.getConnections());
+    else this.reservations.clear();
+  }
+
+  private async askRouter(): Promise<void> {
+    const { upnp, log } = this.context;
+    if (upnp === undefined) return;
+    const ports = [
+      ...portsIn(this.listening),
+      ...upnp.tcpPorts.map((port) => ({ protocol: "tcp" as const, port })),
+    ];
+    try {
+      const { mapPorts } = await import("./port-mapping.ts");
+      const address = await mapPorts(ports, this.stopped.signal);
+      if (address !== this.router) log.info({ address }, "ports-mapped");
+      this.router = address;
+    } catch (error) {
+      this.router = undefined;
+      const hint =
+        "Forward the ports at the router yourself, or set `upnp: false`. Until then, relays serve this node.";
+      log.warn({ reason: (error as Error).message, hint }, "ports-not-mapped");
+    }
+  }
+
+  private async resolveNames(): Promise<void> {
+    if (!this.listening.some(isWebRtcDirect)) return;
+    for (const name of new Set(this.context.announce?.map(hostIn).filter((host) => isIP(host) === 0))) {
+      const found = await lookup(name, { family: 4 }).catch(() => undefined); // the former address stays
+      if (found !== undefined) this.resolved.set(name, found.address);
+    }
+  }
+
+  private checkCertificate(): void {
+    const { tls, log } = this.context;
+    try {
+      this.renewCertificate();
+    } catch (error) {
+      log.warn(
+        { reason: (error as Error).message, hint: "The former one stays in use." },
+        "certificate-invalid",
+      );
+    }
+    if (tls !== undefined && !this.now.announce.some((address) => address.endsWith("/tls/ws")))
+      log.warn(
+        { hint: "Announce a /ws address with a name that the certificate has." },
+        "certificate-unused",
+      );
+  }
+
+  private renewCertificate(): void {
+    const { tls } = this.context;
+    const certificate = tls && readCertificate(tls);
+    if (certificate === undefined || certificate.cert === this.certificate?.cert) return;
+    this.peer.useCertificate(certificate);
+    this.certificate = certificate;
+  }
+}
+
+const isWebRtcDirect = (address: string) => address.includes("/webrtc-direct");

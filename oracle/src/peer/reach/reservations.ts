@@ -1,0 +1,96 @@
+import { type DirectoryNode, MAX_RELAYS } from "@dekuper/protocol";
+import type { Connection, PeerId } from "@libp2p/interface";
+import type { Address } from "viem";
+import type { PeerContext } from "../options.ts";
+import { registeredNode } from "../remote.ts";
+import { isPublic } from "./addresses.ts";
+
+/** The reservations of libp2p's relay transport. It renews them, and forgets one when its connection closes. */
+export interface ReservationStore {
+  addRelay(relay: PeerId, type: "configured"): Promise<unknown>;
+  hasReservation(relay: PeerId): boolean;
+}
+
+/** How long a lost relay stays in the offer, in milliseconds. It may only restart, and a new offer costs gas. */
+const GRACE_MS = 60_000;
+/** Time before a node that refused is asked again, in milliseconds. It may not have read this node's registration yet. */
+const REFUSED_MS = 10_000;
+
+interface Candidate extends DirectoryNode {
+  readonly peer: PeerId;
+}
+
+/** Keeps places at other nodes' relays. */
+export class Reservations {
+  private readonly context: PeerContext;
+  /** When each chosen relay last had a place for this node. */
+  private readonly heldAt = new Map<Address, number>();
+  private readonly refusedAt = new Map<Address, number>();
+
+  constructor(context: PeerContext) {
+    this.context = context;
+  }
+
+  get relays(): Address[] {
+    return [...this.heldAt.keys()].sort();
+  }
+
+  /** Starts from the relays of the last offer. */
+  resume(relays: readonly Address[]): void {
+    if (this.heldAt.size === 0) for (const relay of relays) this.heldAt.set(relay, this.context.clock.now());
+  }
+
+  clear(): void {
+    this.heldAt.clear();
+  }
+
+  /** Renews what has lapsed, and fills free places. A relay that carries files replaces one that does not. */
+  async tend(store: ReservationStore, connections: readonly Connection[]): Promise<void> {
+    const { clock, log } = this.context;
+    const candidates = this.candidatesAmong(connections);
+    for (const candidate of candidates)
+      if (this.heldAt.has(candidate.node)) await this.reserve(store, candidate);
+    for (const [relay, at] of this.heldAt) {
+      if (clock.now() - at < GRACE_MS) continue;
+      this.heldAt.delete(relay);
+      log.info({ relay }, "relay-lost");
+    }
+    for (const candidate of candidates) {
+      const held = candidates.filter(({ node }) => this.heldAt.has(node));
+      const isFull = this.heldAt.size >= MAX_RELAYS;
+      const worse = carriesFiles(candidate) && !held.some(carriesFiles) ? held.at(-1) : undefined;
+      if (held.includes(candidate) || (isFull && worse === undefined)) continue;
+      if (!(await this.reserve(store, candidate))) continue;
+      if (isFull && worse !== undefined) this.heldAt.delete(worse.node);
+      log.info({ relay: candidate.node }, "relay-found");
+    }
+  }
+
+  /** Returns the nodes that this one has reached at an open port, those that carry most files first. */
+  private candidatesAmong(connections: readonly Connection[]): Candidate[] {
+    const { directory, relay } = this.context;
+    const found = connections.flatMap(({ direct, direction, remoteAddr, remotePeer: peer }) => {
+      const node = registeredNode(peer, directory);
+      if (node === undefined || node.relays !== undefined || !direct) return [];
+      const isOpen = direction === "outbound" && isPublic(remoteAddr.toString());
+      return isOpen || relay?.use === "always" ? [{ ...node, peer }] : [];
+    });
+    return found.sort((one, other) => (other.relayBytesPerDay ?? 0) - (one.relayBytesPerDay ?? 0));
+  }
+
+  private async reserve(store: ReservationStore, { node, peer }: Candidate): Promise<boolean> {
+    const { clock, log } = this.context;
+    if (clock.now() - (this.refusedAt.get(node) ?? Number.NEGATIVE_INFINITY) < REFUSED_MS) return false;
+    try {
+      if (!store.hasReservation(peer)) await store.addRelay(peer, "configured");
+      this.heldAt.set(node, clock.now());
+      return true;
+    } catch (error) {
+      this.refusedAt.set(node, clock.now());
+      log.debug({ relay: node, reason: String(error) }, "relay-refused");
+      return false;
+    }
+  }
+}
+
+const carriesFiles = ({ relayBytesPerDay = 0 }: DirectoryNode) => relayBytesPerDay > 0;

@@ -1,0 +1,44 @@
+import "reflect-metadata";
+import { createHash, KeyObject, X509Certificate } from "node:crypto";
+import { existsSync } from "node:fs";
+import { readFile, rename, writeFile } from "node:fs/promises";
+import type { TransportCertificate } from "@libp2p/webrtc";
+import { X509CertificateGenerator } from "@peculiar/x509";
+
+const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
+/** The multihash prefix of a SHA-256 digest. */
+const SHA_256 = Uint8Array.of(0x12, 32);
+const NEVER = new Date("9999-12-31T23:59:59Z");
+
+/**
+ * Returns the certificate for WebRTC Direct, and makes it at the first start. Its hash is part of the node's address on the chain,
+ * so it stays. It proves nothing: the handshake inside proves the node's key.
+ */
+export async function webRtcCertificateIn(file: string): Promise<TransportCertificate> {
+  if (!existsSync(file)) {
+    await writeFile(`${file}.draft`, await generate(), { mode: 0o600, flush: true });
+    await rename(`${file}.draft`, file);
+  }
+  const text = await readFile(file, "utf8");
+  const certificate = new X509Certificate(text);
+  const digest = createHash("sha256").update(certificate.raw).digest();
+  return {
+    pem: certificate.toString(),
+    privateKey: text.slice(text.indexOf("-----BEGIN PRIVATE KEY")),
+    certhash: `u${Buffer.concat([SHA_256, digest]).toString("base64url")}`,
+  };
+}
+
+async function generate(): Promise<string> {
+  const keys = await crypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]);
+  const certificate = await X509CertificateGenerator.createSelfSigned(
+    {
+      name: "CN=dekuper",
+      keys,
+      signingAlgorithm: ALGORITHM,
+      notAfter: NEVER,
+    },
+    crypto,
+  );
+  return `${certificate.toString("pem")}\n${KeyObject.from(keys.privateKey).export({ type: "pkcs8", format: "pem" })}`;
+}

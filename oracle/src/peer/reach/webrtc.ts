@@ -1,0 +1,39 @@
+import { closeChannelsWithConnection } from "@dekuper/protocol/node";
+import type { Libp2pOptions } from "libp2p";
+import { TokenBuckets } from "../limits/token-buckets.ts";
+import type { PeerContext } from "../options.ts";
+
+/** New WebRTC connections of all peers: each takes native memory before its sender is known. */
+const NEW_CONNECTIONS = { burst: 64, perSecond: 8 };
+
+/** Loads WebRTC, which is a native module. Where it is missing, the node runs without, and says so. */
+export async function webRtcTransports({
+  webRtc,
+  log,
+}: PeerContext): Promise<NonNullable<Libp2pOptions["transports"]>> {
+  if (webRtc === undefined) return [];
+  try {
+    const [{ webRTC, webRTCDirect }, { RTCPeerConnection }, { webRtcCertificateIn }] = await Promise.all([
+      import("@libp2p/webrtc"),
+      import("node-datachannel/polyfill"),
+      import("./webrtc-certificate.ts"),
+    ]);
+    closeChannelsWithConnection(RTCPeerConnection);
+    const certificate = await webRtcCertificateIn(webRtc.certificateFile);
+    const limited = (iceServers: typeof webRtc.iceServers) => {
+      const newcomers = new TokenBuckets(NEW_CONNECTIONS);
+      return () => {
+        if (newcomers.take("") === undefined) throw new Error("too many new WebRTC connections");
+        return { iceServers };
+      };
+    };
+    return [
+      webRTC({ rtcConfiguration: limited(webRtc.iceServers) }),
+      webRTCDirect({ rtcConfiguration: limited([]), certificate }),
+    ];
+  } catch (error) {
+    const hint = `Pages on https then need \`tls\`. Install the package @libp2p/webrtc, or delete ${webRtc.certificateFile} if it is damaged.`;
+    log.warn({ reason: String(error), hint }, "no-webrtc");
+    return [];
+  }
+}

@@ -1,0 +1,40 @@
+import { type Transport, transportSymbol } from "@libp2p/interface";
+import type { Multiaddr } from "@multiformats/multiaddr";
+import type { TransportFactory } from "./libp2p.ts";
+
+type Settings = { rtcConfiguration: { iceServers: { urls: string }[] } };
+
+/** Loads the package `@libp2p/webrtc`. */
+export type LoadWebRtc = () => Promise<{
+  webRTC(settings: Settings): TransportFactory;
+  webRTCDirect(settings: Settings): TransportFactory;
+}>;
+
+/** WebRTC through two NATs and, with `direct`, WebRTC Direct to an open UDP port. Both load their code at their first dial. */
+export function webRtcTransports(load: LoadWebRtc, settings: Settings, direct: boolean): TransportFactory[] {
+  const noStun = { rtcConfiguration: { iceServers: [] } };
+  return [
+    lazily("webrtc", async () => (await load()).webRTC(settings)),
+    ...(direct ? [lazily("webrtc-direct", async () => (await load()).webRTCDirect(noStun))] : []),
+  ];
+}
+
+function lazily(protocol: string, load: () => Promise<TransportFactory>): TransportFactory {
+  const isOurs = (address: Multiaddr) => address.getComponents().some(({ name }) => name === protocol);
+  return (components) => {
+    let loaded: Transport | undefined;
+    return {
+      [transportSymbol]: true,
+      [Symbol.toStringTag]: protocol,
+      dial: async (address, options) => {
+        loaded ??= (await load())(components);
+        return loaded.dial(address, options);
+      },
+      dialFilter: (addresses) => addresses.filter(isOurs),
+      listenFilter: () => [],
+      createListener: () => {
+        throw new Error("A client listens on no address.");
+      },
+    };
+  };
+}
