@@ -26,6 +26,7 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   "data/transfer": async () => (await import("./data/transfer.ts")).measureTransfers(),
   "data/pods": async () => (await import("./data/pods.ts")).measurePods(),
   "data/first-line": async ({ runs }) => (await import("./latency.ts")).measureFirstLine(runs),
+  nat: async () => (await import("./nat.ts")).measureNat(),
   "across/link": async ({ rounds }) => (await import("./across/link.ts")).measureLink(rounds),
   "across/training": async ({ rounds }) => (await import("./across/training.ts")).measureTraining(rounds),
   "across/recovery": async () => (await import("./across/recovery.ts")).measureRecovery(),

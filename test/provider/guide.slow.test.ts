@@ -162,9 +162,15 @@ describe("a provider who follows docs/running-a-node.md", { timeout: 1_800_000 }
     assert.match(await shell(INSTALL.replace("gpuHour", "gpuhour"), 1), /gpuhour/);
     const monitored = `${INSTALL.replace(/install(.*) --wait/, "template$1")} --api-versions monitoring.coreos.com/v1`;
     const all = await shell(
-      `${monitored} --set monitoring.enabled=true,monitoring.dcgmNamespace=gpu,address=gpus.example`,
+      `${monitored} --set monitoring.enabled=true,monitoring.dcgmNamespace=gpu,address=gpus.example,tlsSecret=gpus`,
     );
-    for (const part of ["kind: PodMonitor", "alert: DekuperGpuFault", "dekuper.json", "pods/proxy"])
+    for (const part of [
+      "kind: PodMonitor",
+      "alert: DekuperGpuFault",
+      "dekuper.json",
+      "pods/proxy",
+      'secretName: "gpus"',
+    ])
       assert.ok(all.includes(part), part);
   });
 
@@ -175,6 +181,10 @@ describe("a provider who follows docs/running-a-node.md", { timeout: 1_800_000 }
     node = address as Address;
     await chain.deployer.market.deposit(0n, { to: node, coin: parseEther(amount) });
     await until("the node sells", isSelling);
+    assert.match(
+      (await owner.market.node(node)).offer?.addresses.at(-1) ?? "",
+      /\/udp\/4001\/webrtc-direct\/certhash\//,
+    );
     const first = run("first", "ls /dev/nvidia*; nvidia-smi -L", "H100");
     assert.equal(await first.ended, 0, first.stderr());
     assert.equal(first.stdout().match(/^\/dev\/nvidia\d$/gm)?.length, 1, first.stdout());

@@ -38,11 +38,14 @@ export async function installHelm(): Promise<string> {
   return join(folder, "env", "bin");
 }
 
-/** Returns the path of Debian's `prometheus`. The package is only unpacked, so that no service starts. */
-export async function installPrometheus(): Promise<string> {
-  const folder = await installed("prometheus", async (draft) => {
-    await runCommand("apt-get", ["download", "prometheus"], { cwd: draft });
+export const installPrometheus = (): Promise<string> => unpacked("prometheus", "usr/bin/prometheus");
+export const installMiniUpnpd = (): Promise<string> => unpacked("miniupnpd-nftables", "usr/sbin/miniupnpd");
+
+/** Returns the path of a program of a Debian package. The package is only unpacked, so that no service starts. */
+async function unpacked(name: string, program: string): Promise<string> {
+  const folder = await installed(name, async (draft) => {
+    await runCommand("apt-get", ["download", name], { cwd: draft });
     await runCommand("dpkg-deb", ["--extract", ...globSync(join(draft, "*.deb")), draft]);
   });
-  return join(folder, "usr", "bin", "prometheus");
+  return join(folder, program);
 }

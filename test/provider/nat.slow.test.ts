@@ -1,0 +1,124 @@
+/** A provider and a consumer behind real NAT, in network namespaces without a way out. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, describe, it } from "node:test";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import type { CommandLine } from "../lib/command-line.ts";
+import { until } from "../lib/until.ts";
+import { type Daemon, makeResult, openNatMarket, peaksDuring, residentMiBOf } from "./nat/nat-market.ts";
+
+const folder = scratchFolder();
+const stack = new AsyncDisposableStack();
+after(() => stack.disposeAsync());
+const market = await openNatMarket(stack, folder);
+
+async function said(command: CommandLine, exitCode = 0): Promise<string> {
+  const code = await command.ended;
+  const text = command.stdout() + command.stderr();
+  assert.equal(code, exitCode, text);
+  return text.replace(/\s+/g, " ");
+}
+
+const sumOf = (path: string) =>
+  execFileSync("sha256sum", [join(folder, path)], { encoding: "utf8" }).slice(0, 64);
+const plan = () => said(market.atBox("plan", "large.yaml"));
+
+describe("a node without an open port", { timeout: 2_400_000 }, () => {
+  let hub: Daemon;
+  let box: Daemon;
+  let sum: string;
+
+  /** Fetches the GiB. No process may grow by half as much. */
+  async function fetchLarge(t: { diagnostic(text: string): void }, to: string): Promise<void> {
+    const before = [residentMiBOf(hub.command), residentMiBOf(box.command), 100];
+    const fetch = market.consumer("fetch", "large", "--to", to);
+    const peaks = await peaksDuring(said(fetch), [hub.command, box.command, fetch]);
+    t.diagnostic(`MiB at hub, box and client: ${before} before, ${peaks} at most`);
+    for (const [at, peak] of peaks.entries())
+      assert.ok(peak - (before[at] ?? 0) < 512, `${before}, then ${peaks}`);
+    assert.equal(sumOf(`${to}/output/model`), sum);
+    rmSync(join(folder, to), { recursive: true });
+  }
+
+  it("says that nobody can reach it, until a node with an open port joins", async () => {
+    box = await market.start("box", {});
+    assert.match(await said(market.owner("box", "status")), /reached only from its own network/);
+    hub = await market.start("hub", {});
+    box = await market.start("box", {}, ({ relays }) => relays?.[0] === hub.address);
+    assert.match(await said(market.owner("box", "status")), /reached through the relays at 0x/);
+    assert.match(await said(market.owner("hub", "status")), /reached at /);
+  });
+
+  it("sells through a relay: an order, inputs, the log, a shell and a small result", async () => {
+    await market.home.setNat("symmetric");
+    mkdirSync(join(folder, "data"));
+    writeFileSync(join(folder, "data", "word"), "relayed");
+    const command = "cat data/word; until [ -e /output/done ]; do sleep 1; done";
+    const task = {
+      name: "small",
+      image: "busybox",
+      command,
+      inputs: [{ from: "data" }],
+      resources: { memory: "64Mi", storage: "64Mi", duration: "20m" },
+    };
+    writeFileSync(join(folder, "small.yaml"), JSON.stringify(task));
+    const run = market.atBox("run", "small.yaml", "--yes", "--to", "small");
+    await run.until(/^relayed/m);
+    assert.match(
+      await said(market.consumer("shell", "small", "--", "sh", "-c", "echo $((6 * 7)) | tee /output/done")),
+      /42/,
+    );
+    assert.match(
+      await said(run),
+      /Files will be slow: box has no open port, so they pass through another node, which now allows you 6\d/,
+    );
+  });
+
+  it("keeps a large result while its relay offers no files, and says why", async () => {
+    const text = await said(makeResult(market, "large", 1024), 1);
+    assert.match(text, /its relays carry no more files for you now.*Results wait at the provider/);
+    [, sum = ""] = /([0-9a-f]{64}) \/output\/model/.exec(text) ?? assert.fail(text);
+  });
+
+  it("hands over 1 GiB through a relay that offers it, within the owner's limit", async (t) => {
+    hub = await market.start("hub", { relay: { filesPerDay: "1300Mi" } });
+    assert.match(
+      await until("the box is back at its relay", () => plan().catch(() => "")),
+      /allows you 1\.3 ?Gi?B/,
+    );
+    await fetchLarge(t, "relayed");
+    assert.match(await said(market.consumer("fetch", "large", "--to", "again"), 1), /carry no more files/);
+  });
+
+  it("hands over 1 GiB by WebRTC through two routers, and takes inputs that way", async (t) => {
+    await market.home.setNat("cone");
+    assert.match(await plan(), /Files will be slow: box has no open port, so they go by WebRTC\./);
+    await fetchLarge(t, "punched");
+    execFileSync("sh", ["-c", "head -c 128M /dev/urandom > data/word"], { cwd: folder });
+    const task = {
+      name: "up",
+      image: "busybox",
+      command: "sha256sum data/word",
+      inputs: [{ from: "data" }],
+      resources: { memory: "64Mi", storage: "512Mi", duration: "20m" },
+    };
+    writeFileSync(join(folder, "up.yaml"), JSON.stringify(task));
+    assert.ok((await said(market.atBox("run", "up.yaml", "--yes"))).includes(sumOf("data/word")));
+  });
+
+  it("opens its router's ports by UPnP, and then needs no relay", async (t) => {
+    await market.home.setNat("symmetric");
+    await market.home.startUpnp(folder);
+    const open = `/ip4/${market.home.publicAddress}/tcp/4001`;
+    box = await market.start(
+      "box",
+      { upnp: true },
+      ({ addresses, relays }) => addresses[0] === open && relays === undefined,
+    );
+    await market.stop("hub");
+    assert.doesNotMatch(await plan(), /slow/);
+    await fetchLarge(t, "mapped");
+  });
+});
