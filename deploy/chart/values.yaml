@@ -7,8 +7,11 @@ rates: {}
 
 # Your name, as consumers see it. Default: the release's name.
 provider: ""
-# The public name or address of the daemon's machine, if that is behind a router. Default: the machine's own IPv4 address.
+# The public name or address of the daemon's machine, if a router forwards its ports. Default: the machine's own IPv4 address, and
+# relays at other nodes if that is private.
 address: ""
+# A TLS secret in the release's namespace with a certificate for `address`. With it, port 4002 also speaks wss.
+tlsSecret: ""
 # Further settings of node.yaml, such as { maxDuration: 72h, nodeSelector: { pool: rented } }.
 settings: {}
 

@@ -8,9 +8,13 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- $config := dict "network" "network.json" "owner" .Values.owner "rates" .Values.rates "agentImage" .Values.agentImage }}
 {{- $_ := set $config "provider" (.Values.provider | default .Release.Name | trunc 40) }}
 {{- $_ = set $config "httpHost" (ternary "0.0.0.0" "127.0.0.1" .Values.monitoring.enabled) }}
+{{- $_ = set $config "settingsSecret" (printf "%s/%s" .Release.Namespace .Release.Name) }}
 {{- with .Values.address }}
 {{- $kind := ternary "ip4" (ternary "ip6" "dns4" (contains ":" .)) (regexMatch "^[0-9.]+$" .) }}
 {{- $_ = set $config "announce" (list (printf "/%s/%s/tcp/4001" $kind .) (printf "/%s/%s/tcp/4002/ws" $kind .)) }}
+{{- end }}
+{{- if .Values.tlsSecret }}
+{{- $_ = set $config "tls" (dict "certFile" "/etc/dekuper-tls/tls.crt" "keyFile" "/etc/dekuper-tls/tls.key") }}
 {{- end }}
 {{- $volume := dict "stateDir" "/var/lib/dekuper/state" "keystore" "/var/lib/dekuper/keystore.json" "passwordFile" "/var/lib/dekuper/password" }}
 {{- mergeOverwrite (deepCopy $config) .Values.settings $volume | toPrettyJson }}

@@ -10,3 +10,16 @@ data:
   {{- fail "network: expected the content of a network file. Give it with --set-file network=network.json" }}
   {{- end }}
   network.json: {{ .Values.network | b64enc }}
+---
+# The daemon reads it through the API, because the mounted copy lags.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: {{ .Release.Name }}-settings}
+rules:
+  - {apiGroups: [""], resources: [secrets], resourceNames: [{{ .Release.Name }}], verbs: [get]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: {{ .Release.Name }}-settings}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ .Release.Name }}-settings}
+subjects: [{kind: ServiceAccount, name: {{ .Release.Name }}, namespace: {{ .Release.Namespace }}}]

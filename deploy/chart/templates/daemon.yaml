@@ -59,7 +59,14 @@ spec:
             - {name: config, mountPath: /etc/dekuper-node, readOnly: true}
             - {name: data, mountPath: /var/lib/dekuper}
             - {name: tmp, mountPath: /tmp}
+            {{- if .Values.tlsSecret }}
+            - {name: tls, mountPath: /etc/dekuper-tls, readOnly: true}
+            {{- end }}
       volumes:
+        {{- with .Values.tlsSecret }}
+        - name: tls
+          secret: {secretName: {{ . | quote }}}
+        {{- end }}
         - name: config
           secret: {secretName: {{ .Release.Name }}}
         - name: data
