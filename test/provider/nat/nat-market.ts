@@ -18,6 +18,9 @@ export interface Daemon {
   readonly command: CommandLine;
 }
 
+/** Time that a command has to end after SIGTERM, in milliseconds. */
+const END_MS = 120_000;
+
 /** `hub` has a public address, `box` is behind the provider's router. */
 type Provider = "hub" | "box";
 
@@ -151,7 +154,9 @@ export function residentMiBOf({ child }: CommandLine): number {
 
 async function end(command: CommandLine | undefined): Promise<void> {
   command?.child.kill();
-  await command?.ended;
+  const late = setTimeout(() => command?.child.kill("SIGKILL"), END_MS);
+  await command?.ended.finally(() => clearTimeout(late));
+  if (command?.child.signalCode === "SIGKILL") throw new Error(`A command did not end:\n${command.stderr()}`);
 }
 
 function imageOf({ images }: RunningCluster, wanted: string): string {

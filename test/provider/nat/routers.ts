@@ -58,7 +58,7 @@ export class Home {
         chain input { type filter hook input priority filter; iifname wan drop; }
         chain forward {
           type filter hook forward priority filter; policy drop
-          iifname lan accept
+          iifname lan ip daddr 11.0.0.0/24 accept
           ct state established,related accept
           ct status dnat accept
         }

@@ -1,4 +1,4 @@
-import { closeChannelsWithConnection } from "@dekuper/protocol/node";
+import { holdDataChannels } from "@dekuper/protocol/node";
 import type { Libp2pOptions } from "libp2p";
 import { TokenBuckets } from "../limits/token-buckets.ts";
 import type { PeerContext } from "../options.ts";
@@ -13,12 +13,12 @@ export async function webRtcTransports({
 }: PeerContext): Promise<NonNullable<Libp2pOptions["transports"]>> {
   if (webRtc === undefined) return [];
   try {
-    const [{ webRTC, webRTCDirect }, { RTCPeerConnection }, { webRtcCertificateIn }] = await Promise.all([
+    const [{ webRTC, webRTCDirect }, native, polyfill, { webRtcCertificateIn }] = await Promise.all([
       import("@libp2p/webrtc"),
+      import("node-datachannel"),
       import("node-datachannel/polyfill"),
       import("./webrtc-certificate.ts"),
     ]);
-    closeChannelsWithConnection(RTCPeerConnection);
     const certificate = await webRtcCertificateIn(webRtc.certificateFile);
     const limited = (iceServers: typeof webRtc.iceServers) => {
       const newcomers = new TokenBuckets(NEW_CONNECTIONS);
@@ -28,7 +28,10 @@ export async function webRtcTransports({
       };
     };
     return [
-      webRTC({ rtcConfiguration: limited(webRtc.iceServers) }),
+      (components) => {
+        components.events.addEventListener("stop", holdDataChannels(native, polyfill), { once: true });
+        return webRTC({ rtcConfiguration: limited(webRtc.iceServers) })(components);
+      },
       webRTCDirect({ rtcConfiguration: limited([]), certificate }),
     ];
   } catch (error) {

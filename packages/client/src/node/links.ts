@@ -1,4 +1,4 @@
-import { closeChannelsWithConnection, openInThread } from "@dekuper/protocol/node";
+import { holdDataChannels, openInThread } from "@dekuper/protocol/node";
 import { tcp } from "@libp2p/tcp";
 import { webSockets } from "@libp2p/websockets";
 import { createLinks, type Links, type LinksOptions } from "../peer/links.ts";
@@ -8,8 +8,12 @@ import { openPartLine } from "./part-line.ts";
 const webRtc: LoadWebRtc = async () => {
   // Inside `try`, bundlers do without these packages.
   try {
-    closeChannelsWithConnection((await import("node-datachannel/polyfill")).RTCPeerConnection);
-    return await import("@libp2p/webrtc");
+    const transports = await import("@libp2p/webrtc");
+    const release = holdDataChannels(
+      await import("node-datachannel"),
+      await import("node-datachannel/polyfill"),
+    );
+    return { ...transports, release };
   } catch (cause) {
     throw new Error("WebRTC is not installed.", { cause });
   }

@@ -8,27 +8,38 @@ type Settings = { rtcConfiguration: { iceServers: { urls: string }[] } };
 export type LoadWebRtc = () => Promise<{
   webRTC(settings: Settings): TransportFactory;
   webRTCDirect(settings: Settings): TransportFactory;
+  /** Called when the links have stopped. */
+  release?(): void;
 }>;
 
 /** WebRTC through two NATs and, with `direct`, WebRTC Direct to an open UDP port. Both load their code at their first dial. */
 export function webRtcTransports(load: LoadWebRtc, settings: Settings, direct: boolean): TransportFactory[] {
   const noStun = { rtcConfiguration: { iceServers: [] } };
   return [
-    lazily("webrtc", async () => (await load()).webRTC(settings)),
-    ...(direct ? [lazily("webrtc-direct", async () => (await load()).webRTCDirect(noStun))] : []),
+    lazily("webrtc", load, ({ webRTC }) => webRTC(settings)),
+    ...(direct ? [lazily("webrtc-direct", load, ({ webRTCDirect }) => webRTCDirect(noStun))] : []),
   ];
 }
 
-function lazily(protocol: string, load: () => Promise<TransportFactory>): TransportFactory {
+function lazily(
+  protocol: string,
+  load: LoadWebRtc,
+  choose: (library: Awaited<ReturnType<LoadWebRtc>>) => TransportFactory,
+): TransportFactory {
   const isOurs = (address: Multiaddr) => address.getComponents().some(({ name }) => name === protocol);
   return (components) => {
-    let loaded: Transport | undefined;
+    let loaded: Promise<Transport> | undefined;
+    const start = async () => {
+      const library = await load();
+      components.events.addEventListener("stop", () => library.release?.(), { once: true });
+      return choose(library)(components);
+    };
     return {
       [transportSymbol]: true,
       [Symbol.toStringTag]: protocol,
       dial: async (address, options) => {
-        loaded ??= (await load())(components);
-        return loaded.dial(address, options);
+        loaded ??= start();
+        return (await loaded).dial(address, options);
       },
       dialFilter: (addresses) => addresses.filter(isOurs),
       listenFilter: () => [],

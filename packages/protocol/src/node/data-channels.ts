@@ -7,12 +7,29 @@ interface PeerConnection {
 }
 
 const mended = new WeakSet<PeerConnection>();
+let holders = 0;
 
 /**
- * Makes node-datachannel's `RTCPeerConnection` close its channels with itself. In 0.33, a channel that never opened stays in
- * memory, and keeps the process from ending.
+ * Prepares node-datachannel, and returns a function to call when its user has stopped. After the last user it frees the library,
+ * in which a channel that closes together with its connection can keep the process from ending.
  */
-export function closeChannelsWithConnection({ prototype }: { readonly prototype: PeerConnection }): void {
+export function holdDataChannels(
+  { cleanup }: { cleanup(): void },
+  { RTCPeerConnection }: { readonly RTCPeerConnection: { readonly prototype: PeerConnection } },
+): () => void {
+  closeChannelsWithConnection(RTCPeerConnection.prototype);
+  holders++;
+  return () => {
+    try {
+      if (--holders === 0) cleanup();
+    } catch {
+      // Its threads did not end in time. They hold nothing.
+    }
+  };
+}
+
+/** In 0.33, a channel that never opened outlives its connection. */
+function closeChannelsWithConnection(prototype: PeerConnection): void {
   if (mended.has(prototype)) return;
   mended.add(prototype);
   const { createDataChannel, close } = prototype;

@@ -5,7 +5,7 @@ export { Secret } from "./secret.ts";
 // Internal: these serve Dekuper's own packages. Released names stay, but new programs should not use them.
 
 /** @internal */
-export { closeChannelsWithConnection } from "./data-channels.ts";
+export { holdDataChannels } from "./data-channels.ts";
 /** @internal */
 export { LIGHT_SCRYPT, STANDARD_SCRYPT } from "./keystore.ts";
 /** @internal */
