@@ -28,10 +28,10 @@ export async function webRtcTransports({
       };
     };
     return [
-      (components) => {
-        components.events.addEventListener("stop", holdDataChannels(native, polyfill), { once: true });
-        return webRTC({ rtcConfiguration: limited(webRtc.iceServers) })(components);
-      },
+      (components) =>
+        Object.assign(webRTC({ rtcConfiguration: limited(webRtc.iceServers) })(components), {
+          afterStop: holdDataChannels(native, polyfill),
+        }),
       webRTCDirect({ rtcConfiguration: limited([]), certificate }),
     ];
   } catch (error) {

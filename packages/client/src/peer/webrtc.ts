@@ -29,9 +29,10 @@ function lazily(
   const isOurs = (address: Multiaddr) => address.getComponents().some(({ name }) => name === protocol);
   return (components) => {
     let loaded: Promise<Transport> | undefined;
+    let release: (() => void) | undefined;
     const start = async () => {
       const library = await load();
-      components.events.addEventListener("stop", () => library.release?.(), { once: true });
+      release = library.release;
       return choose(library)(components);
     };
     return {
@@ -41,6 +42,9 @@ function lazily(
         loaded ??= start();
         return (await loaded).dial(address, options);
       },
+      start: () => undefined,
+      stop: () => undefined,
+      afterStop: () => release?.(),
       dialFilter: (addresses) => addresses.filter(isOurs),
       listenFilter: () => [],
       createListener: () => {
