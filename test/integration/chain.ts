@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { placeOf } from "@dekuper/client";
 import { signalProcess } from "@dekuper/kubernetes/processes";
+import { lowestRateOf } from "@dekuper/protocol";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import type { NetworkFixture } from "../lib/network-fixture.ts";
 import { until } from "../lib/until.ts";
@@ -34,7 +35,17 @@ export function testChainOutage(network: NetworkFixture): void {
 
 export function testMoneyRunningOut(network: NetworkFixture, provider: LocalProvider): void {
   it("a run is handed over before the consumer's money runs out", async () => {
-    await using poor = await network.consumer(66_000n); // a little more than the first hour of one vCPU
+    const { offer = assert.fail() } = await network.session.market.node(provider.operator.address);
+    const small = {
+      gpus: 0,
+      gpuModel: "",
+      vCpus: 1,
+      memoryMiB: 64,
+      storageMiB: 64,
+      shmMiB: 0,
+      isolation: "container",
+    } as const;
+    await using poor = await network.consumer((lowestRateOf(offer, small, 1) * 6n) / 5n); // a little more than the first hour
     const script = "echo begun > /output/x; echo begun; sleep 600";
     const run = await poor.start({ script, resources: { duration: "6h" }, at: [provider] });
     await poor.untilLogged(run, "begun");

@@ -37,7 +37,7 @@ describe("a market", { timeout: 1_800_000 }, () => {
 
   // These concern the whole market, and the last ones change it for good.
   testChainOutage(network);
-  testLostProvider(network, first, second);
-  testCutOff(network, second, third);
-  testMoneyRunningOut(network, second);
+  testLostProvider(network, second, first); // with fewer GPUs, a share of its machine costs least
+  testCutOff(network, first, third);
+  testMoneyRunningOut(network, first);
 });

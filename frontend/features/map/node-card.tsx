@@ -45,11 +45,14 @@ export function NodeCard(props: {
         <>
           <ul className={styles.machines}>
             {offer.machines.map((machine) => (
-              <li key={JSON.stringify(machine)}>
+              <li key={Object.values(machine).join()}>
                 <strong>{machineTitle(machine)}</strong>
                 <span>
                   {machine.gpus > 0 && `${machine.vCpus} vCPUs, `}
                   {formatMiB(machine.memoryMiB)} memory
+                  {machine.gpuHour !== undefined &&
+                    machine.gpuHour > offer.rates.gpuHour &&
+                    `, ${money(machine.gpuHour)} a GPU hour`}
                 </span>
               </li>
             ))}

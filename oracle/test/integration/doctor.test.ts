@@ -145,12 +145,14 @@ describe("the doctor of a cluster that enforces nothing", () => {
         kubeconfig: proxy.kubeconfig,
         agentImage: imageOf("agent"),
         staleAfterSeconds: 1,
+        runtimeClass: "missing", // the device plugin stands still too
         ...patience,
       }),
     );
     assert.deepEqual(namesOf(failures(report)).sort(), [
       "API server",
       "DNS",
+      "GPU pod",
       "from other pods",
       "kubelet",
       "metadata",

@@ -97,18 +97,21 @@ export async function startConsumer(t: Pick<TestContext, "after">) {
   };
 
   /** Hands over the task's key, again and again until the node answers. */
-  const start = async (
-    node: Address,
-    taskId: Hex,
-    { spec, sealedSpec, inputs }: PreparedTask,
-  ): Promise<RunStatus> => {
+  const start = async (node: Address, taskId: Hex, prepared: PreparedTask): Promise<RunStatus> => {
+    const { spec, sealedSpec, inputs } = prepared;
     const seed = bytesToHex(taskKeyOf(key, spec.salt).reveal());
     const tree = await inputs?.sealed();
     const request = {
       ...{ taskId, index: 0, key: seed, salt: spec.salt, spec: sealedSpec.name },
       ...(tree && { inputs: tree.root }),
     };
-    return again(() => links.ask(node, "start", request));
+    return again(() =>
+      links.ask(node, "start", request).catch(async (error: DekuperError) => {
+        // If the test stalls between quote and order, the node deletes the data.
+        if (error.code === "BLOB_NOT_FOUND") await sendTask(links, node, { taskId, index: 0 }, prepared);
+        throw error;
+      }),
+    );
   };
 
   const status = (node: Address, taskId: Hex) => again(() => links.ask(node, "status", { taskId, index: 0 }));

@@ -90,11 +90,11 @@ describe("a message of a newer release", () => {
   });
 
   it("is declined if its task needs an unknown feature, even if the rest cannot be read", () => {
-    const request = canonicalJson({ envelope: { needs: ["restore", "rdma"], resources: "many" } });
+    const request = canonicalJson({ envelope: { needs: ["restore", "photonics"], resources: "many" } });
     for (const kind of ["offer", "prepare"] as const)
       assert.throws(() => decodeRequest(kind, request), {
         code: "VERSION_UNSUPPORTED",
-        message: "The provider must upgrade: its node does not support rdma.",
+        message: "The provider must upgrade: its node does not support photonics.",
       });
   });
 
