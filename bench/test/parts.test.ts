@@ -12,8 +12,11 @@ test("the name of a bench selects all its parts, and that of a part only the par
   assert.deepEqual(namesOf("across/link", "across"), namesOf("across"));
 });
 
-test("without a name, all seven benches run", () => {
-  assert.deepEqual(namesOf(), namesOf("latency", "gas", "chain", "scale", "training", "data", "across"));
+test("without a name, all eight benches run", () => {
+  assert.deepEqual(
+    namesOf(),
+    namesOf("latency", "gas", "chain", "scale", "training", "data", "nat", "across"),
+  );
 });
 
 test("the JSON of one bench has the keys of all its parts, and that of several has their names", () => {

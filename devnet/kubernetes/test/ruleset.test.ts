@@ -43,13 +43,14 @@ describe("who may talk to whom", () => {
 });
 
 describe("the packet filter", () => {
-  it("accepts nothing from a pod to the node but DNS", () => {
+  it("accepts nothing from a pod to the node but DNS, and its agent's answers", () => {
     const input = renderRuleset(addresses, new Map()).split("chain input")[1]?.split("}\n  chain")[0] ?? "";
     const accepts = input.split("\n").filter((line) => line.includes("accept"));
     assert.deepEqual(
       accepts.map((line) => line.trim()),
       [
         'iifname { "lo", "uplink" } accept',
+        "ip daddr 10.214.3.1 tcp sport 29399 tcp flags & (syn | ack) != syn accept",
         "ip saddr @resolving ip daddr 10.213.3.2 udp dport 53 accept",
         "ip saddr @resolving ip daddr 10.213.3.2 tcp dport 53 accept",
       ],

@@ -44,37 +44,19 @@ import type {
   SessionTarget,
   Snapshot,
   SnapshotWish,
-  Traffic,
 } from "./driver.ts";
+import type { KubernetesDriverOptions } from "./driver-options.ts";
 import { readGpuLoads } from "./gpu-loads.ts";
 import { LeaseStore } from "./lease-objects.ts";
 import { addressesOf, leadTo, wayOf } from "./objects/gateway.ts";
 import { namespaceOf, ownSelector } from "./objects/names.ts";
-import type { PodOptions } from "./objects/pod.ts";
 import { processesOf } from "./objects/resources.ts";
 import { Keeper } from "./workers/keeper.ts";
 import { type LeaseObjects, observationOf } from "./workers/observe.ts";
 import { hasAgent, podsByRank, rankOf } from "./workers/pods.ts";
 import { TrafficMeter, trafficOf } from "./workers/traffic.ts";
 
-export interface KubernetesDriverOptions extends Omit<PodOptions, "userNamespaces"> {
-  /** Path of a kubeconfig. Default: the pod's own service account. */
-  readonly kubeconfig?: string | undefined;
-  /** The operator's address. All objects of this driver have it in a label. */
-  readonly node: Address;
-  /** Whether to use user namespaces if the cluster supports them [true]. */
-  readonly userNamespaces?: boolean;
-  /** Called with the number of bytes exchanged with the Internet since the last call. */
-  readonly onTraffic?: (traffic: Traffic) => void;
-  /** Whether to send parts over TCP to pods with a reachable address [true]. */
-  readonly isDirect?: boolean;
-  /** Seconds after which the watch for hints is renewed, in case it was cut silently [240]. */
-  readonly watchSeconds?: number;
-  /** Seconds after which a request to the API is given up [15]. */
-  readonly callSeconds?: number;
-  /** Called for each request to the API. */
-  readonly onRequest?: (verb: string) => void;
-}
+export type { KubernetesDriverOptions };
 
 /** HTTP status of the agent's refusal if a part's bytes do not match its name. */
 const WRONG_PART = 422;
