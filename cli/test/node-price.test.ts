@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { loadConfig } from "@dekuper/node";
+import { loadConfig, readDrain } from "@dekuper/node";
+import { freePort } from "../../devnet/market/src/processes.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { configText } from "../src/node/config-text.ts";
 import { runHere } from "./run-command.ts";
@@ -53,4 +54,32 @@ describe("dekuper node price", () => {
     assert.equal(code, 2);
     assert.match(stderr, /Add --yes to confirm/);
   });
+});
+
+it("a mistake in node.yaml keeps nobody from draining the node", async () => {
+  const settings = {
+    network: "n.json",
+    stateDir: ".",
+    keystore: "key.json",
+    owner: `0x${"1".repeat(40)}`,
+    provider: "Test",
+    httpPort: await freePort(),
+  };
+  const agentImage = `registry.example/agent@sha256:${"2".repeat(64)}`;
+  for (const [mistake, named] of [
+    [{ maxDuraton: "1h" }, /maxDuraton.*keeps its former settings/s],
+    [{ rates: { vCpuHour: "cheap" } }, /rates.vCpuHour/],
+  ] as const) {
+    const stateDir = scratchFolder({
+      "node.yaml": JSON.stringify({ ...settings, agentImage, rates: { vCpuHour: 1 }, ...mistake }),
+      "key.json": JSON.stringify({ address: "2".repeat(40) }),
+    });
+    const { code, stderr } = await runHere(
+      ["node", "drain", "--yes", "--config", join(stateDir, "node.yaml")],
+      { stateDir },
+    );
+    assert.equal(code, 0, stderr);
+    assert.match(stderr, named);
+    assert.notEqual(readDrain(stateDir), undefined);
+  }
 });

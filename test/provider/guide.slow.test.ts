@@ -160,6 +160,7 @@ describe("a provider who follows docs/running-a-node.md", { timeout: 1_800_000 }
     assert.match(await shell(INSTALL.replace("OWNER", "0x12"), 1), /owner.*does not match/);
     assert.match(await shell(INSTALL.replace("--set-file", "--set"), 1), /--set-file network=network\.json/);
     assert.match(await shell(INSTALL.replace("gpuHour", "gpuhour"), 1), /gpuhour/);
+    assert.match(await shell(`${INSTALL} --set settings.maxDuraton=1h,settings.owner=0x1`, 1), /maxDuraton/);
     const monitored = `${INSTALL.replace(/install(.*) --wait/, "template$1")} --api-versions monitoring.coreos.com/v1`;
     const all = await shell(
       `${monitored} --set monitoring.enabled=true,monitoring.dcgmNamespace=gpu,address=gpus.example,tlsSecret=gpus`,

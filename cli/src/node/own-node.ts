@@ -1,10 +1,15 @@
+import { readFileSync } from "node:fs";
 import type { Market } from "@dekuper/client";
 import type { NodeStatus, OracleConfig } from "@dekuper/node";
+import { isDekuperError } from "@dekuper/protocol";
 import type { Address } from "viem";
+import { parseDocument } from "yaml";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
 
 export const USUAL_CONFIG = "dekuper-node/node.yaml";
+/** Settings that say which node a command is about. */
+const PLACES = ["stateDir", "keystore", "httpHost", "httpPort", "rpcUrls"];
 const ANSWER_MS = 5_000;
 
 /** The node of a configuration, as commands on its machine see it. */
@@ -19,8 +24,8 @@ export interface OwnNode {
 }
 
 export async function ownNode(context: CommandContext, path: string): Promise<OwnNode> {
-  const { loadConfig, networkOf, nodeAddressOf, statusUrlOf } = await import("@dekuper/node");
-  const config = loadConfig(path, context.env);
+  const { networkOf, nodeAddressOf, statusUrlOf } = await import("@dekuper/node");
+  const config = await readTolerantly(context, path);
   const address = nodeAddressOf(config);
   return {
     config,
@@ -40,6 +45,30 @@ export async function ownNode(context: CommandContext, path: string): Promise<Ow
       return market;
     },
   };
+}
+
+/** A running daemon ignores a file with a mistake, so its owner must still be able to look at it and to drain it. */
+async function readTolerantly({ env, out }: CommandContext, path: string): Promise<OracleConfig> {
+  const { loadConfig } = await import("@dekuper/node");
+  try {
+    return loadConfig(path, env);
+  } catch (error) {
+    if (!isDekuperError(error) || typeof error.details.key !== "string") throw error;
+    const [key = ""] = error.details.key.split(".");
+    if (PLACES.includes(key)) throw error;
+    try {
+      const document = parseDocument(readFileSync(path, "utf8"));
+      if (key === "rates") document.set(key, { vCpuHour: 1 });
+      else document.delete(key);
+      const config = loadConfig(path, env, document.toString());
+      out.warn(
+        `${error.message} A running daemon keeps its former settings, and no daemon starts with these.`,
+      );
+      return config;
+    } catch {
+      throw error;
+    }
+  }
 }
 
 /** Undefined: nothing answers there. */

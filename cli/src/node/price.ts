@@ -28,13 +28,13 @@ export const price: Handler<Options> = async (context, _, { config: path, model,
     const document = parseDocument(readFileSync(path, "utf8")); // keeps the comments
     document.set("rates", document.createNode(writtenRates(rates)));
     parseConfig(document.toJS(), path);
-    write(path, document.toString());
+    write(path, document.toString({ lineWidth: 0 }));
   }
   return {
     json: { rates: writtenRates(rates), before: writtenRates(before), isChanged },
     print: (out) => {
-      out.line(`The node asks ${out.bold(ratesWords(rates))}.`);
-      if (!isChanged) return out.next("dekuper node price --gpu-rate 2.00");
+      out.paragraph(`The node asks ${out.bold(ratesWords(rates))}.`);
+      if (!isChanged) return out.next(`dekuper node price --config ${quoted(path)} --gpu-rate PRICE`);
       out.line("Its daemon announces that within a minute. Current runs keep their price.");
       out.next(`dekuper node status --config ${quoted(path)}`);
     },

@@ -1,6 +1,6 @@
 import type { Funds, Market, MarketNode, TokenInfo } from "@dekuper/client";
 import type { NodeStatus } from "@dekuper/node";
-import { isDekuperError, type NodeOffer } from "@dekuper/protocol";
+import { isDekuperError, isGpuWanted, type NodeOffer } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { readAddress } from "../arguments.ts";
 import {
@@ -52,7 +52,18 @@ async function showNode(
   return {
     json: { ...node, coin: gas.coin, earnings: owner.free, daemon: daemon ?? null },
     print: (out) => {
-      const fields = fieldsOf(out, { node, gas, owner }, token);
+      const unused = Object.keys(own?.config.rates.gpus ?? {}).filter(
+        (model) => !node.offer?.machines.some((machine) => machine.gpus > 0 && isGpuWanted(model, machine)),
+      );
+      const fields: Fields = [
+        ...fieldsOf(out, { node, gas, owner }, token),
+        [
+          "unused",
+          unused.length === 0
+            ? undefined
+            : out.paint("yellow", `no machine for sale has ${unused.join(" or ")}, which rates.gpus names`),
+        ],
+      ];
       if (own === undefined) printFields(out, fields);
       else printProblems(out, daemon, fields);
       if (daemon !== undefined) out.line();
@@ -136,7 +147,7 @@ function fieldsOf(out: Terminal, { node, gas, owner }: NodeFacts, token: TokenIn
     ...machines.map((words, at) => [at === 0 ? "machines" : "", words] as const),
     ["region", offer?.region],
     ["isolation", offer?.isolation],
-    ["earned", `${out.bold(amount(node.paid))} in all`],
+    ["earned", `${out.bold(amount(node.paid))} in all, before the fee`],
     ["owner", `${node.owner} can withdraw ${amount(owner.free)}`],
     ["gas", formatCoin(gas.coin)],
   ];

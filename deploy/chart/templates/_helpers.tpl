@@ -13,7 +13,13 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- $kind := ternary "ip4" (ternary "ip6" "dns4" (contains ":" .)) (regexMatch "^[0-9.]+$" .) }}
 {{- $_ = set $config "announce" (list (printf "/%s/%s/tcp/4001" $kind .) (printf "/%s/%s/tcp/4002/ws" $kind .)) }}
 {{- end }}
+{{- if regexMatch "^0x0+$" .Values.owner }}
+{{- fail "owner: nobody has the key of the zero address" }}
+{{- end }}
 {{- if .Values.tlsSecret }}
+{{- if not (or .Values.address .Values.settings.announce) }}
+{{- fail "tlsSecret: name the certificate's host too, with --set address=HOST" }}
+{{- end }}
 {{- $_ = set $config "tls" (dict "certFile" "/etc/dekuper-tls/tls.crt" "keyFile" "/etc/dekuper-tls/tls.key") }}
 {{- end }}
 {{- $volume := dict "stateDir" "/var/lib/dekuper/state" "keystore" "/var/lib/dekuper/keystore.json" "passwordFile" "/var/lib/dekuper/password" }}

@@ -28,7 +28,7 @@ export function loadConfig(path: string, env: NodeJS.ProcessEnv = process.env, t
     throw new DekuperError(
       "CONFIG_INVALID",
       `${path} cannot be read: ${(cause as Error).message.split("\n")[0]}.`,
-      { cause },
+      { cause, hint: "Name the node's YAML file with --config, or make one with `dekuper node init`." },
     );
   }
   const settings = isGroup(content) ? { ...content, ...fromEnvironment(env) } : content;
