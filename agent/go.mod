@@ -4,4 +4,15 @@ go 1.26.0
 
 ignore node_modules
 
-require github.com/creack/pty v1.1.24
+require (
+	github.com/creack/pty v1.1.24
+	github.com/gliderlabs/ssh v0.3.8
+	github.com/pkg/sftp v1.13.9
+	golang.org/x/crypto v0.43.0
+)
+
+require (
+	github.com/anmitsu/go-shlex v0.0.0-20200514113438-38f4b401e2be // indirect
+	github.com/kr/fs v0.1.0 // indirect
+	golang.org/x/sys v0.37.0 // indirect
+)

@@ -13,6 +13,7 @@ import (
 	"dekuper.io/agent/internal/remote"
 	"dekuper.io/agent/internal/sealed"
 	"dekuper.io/agent/internal/serve"
+	"dekuper.io/agent/internal/sessions/sshd"
 	"dekuper.io/agent/internal/userland"
 	"dekuper.io/agent/internal/userland/stats"
 )
@@ -46,6 +47,9 @@ func run(root paths.Root, peers string, words []string) (exitCode int, err error
 		return userland.Start(words[0], words[1:])
 	case command == "setup" && len(words) >= 1: // The daemon puts it before the command of a task with a setup.
 		return userland.Setup(root.SetupDone(), func() error { return sealed.Unstage(root.Input()) }, words)
+	case command == "environment": // `setup` calls it when the script ends.
+		_, err := os.Stdout.WriteString(userland.Environment())
+		return 0, err
 	case command == "serve":
 		warmUp()
 		return 0, serve.Serve(root, peers)
@@ -54,7 +58,11 @@ func run(root paths.Root, peers string, words []string) (exitCode int, err error
 	case command == "rsh" && len(words) >= 2:
 		return remote.Rsh(root, words[0], words[1:])
 	case command == "shell": // `serve` calls it where no program is named.
+		userland.TakeExports(root.SetupDone())
 		return userland.StartShell()
+	case command == "sshd": // The consumer's command starts it like a shell.
+		userland.TakeExports(root.SetupDone())
+		return 0, sshd.Serve(os.Stdin, os.Stdout)
 	case command == "stats": // `serve` calls it where the task's devices are.
 		return 0, stats.Write(os.Stdout)
 	case command == "gpus" && len(words) == 1: // The same.

@@ -1,6 +1,7 @@
 package userland
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -22,10 +23,11 @@ func Setup(done string, then func() error, command []string) (exitCode int, err 
 		}
 		return exitCode, fmt.Errorf("setup failed, so the command did not start: %w", err)
 	}
+	TakeExports(done)
 	return Start("0", command)
 }
 
-// setUp writes into the file `done` when the script has succeeded.
+// setUp writes its exports into the file `done` when the script has succeeded.
 func setUp(script, done string, then func() error) error {
 	file, err := os.OpenFile(done, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -43,12 +45,21 @@ func setUp(script, done string, then func() error) error {
 	} else if info.Size() > 0 {
 		return then()
 	}
-	shell := exec.Command("sh", "-e", "-c", script)
+	agent, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	last := done + ".environment"
+	defer os.Remove(last)
+	hook := hookFor(agent, last)
+	shell := exec.Command("sh", "-e", "-c", hook+script)
+	shell.Env = append(os.Environ(), setupHook+"="+hook)
 	shell.Stdout, shell.Stderr = os.Stdout, os.Stderr
 	if err := shell.Run(); err != nil {
 		return err
 	}
-	if _, err := file.WriteString("done\n"); err != nil {
+	environment, _ := os.ReadFile(last) // It is missing if the script has replaced the hook, or the shell.
+	if err := json.NewEncoder(file).Encode(exportsIn(string(environment))); err != nil {
 		return err
 	}
 	return then()

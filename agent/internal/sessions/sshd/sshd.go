@@ -1,0 +1,136 @@
+// Package sshd speaks SSH on a pair of pipes, so that OpenSSH's clients work in any image. It asks for no login: only the task's
+// consumer can start it, over a connection that is encrypted already.
+package sshd
+
+import (
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+
+	"github.com/creack/pty"
+	"github.com/gliderlabs/ssh"
+	"github.com/pkg/sftp"
+	gossh "golang.org/x/crypto/ssh"
+)
+
+// Serve answers one client until it leaves.
+func Serve(in io.ReadCloser, out io.Writer) error {
+	_, key, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return err
+	}
+	signer, err := gossh.NewSignerFromKey(key)
+	if err != nil {
+		return err
+	}
+	forwards := &ssh.ForwardedTCPHandler{}
+	server := ssh.Server{
+		HostSigners:       []ssh.Signer{signer},
+		Handler:           serveCommand,
+		SubsystemHandlers: map[string]ssh.SubsystemHandler{"sftp": serveFiles},
+		ChannelHandlers:   map[string]ssh.ChannelHandler{"session": ssh.DefaultSessionHandler, "direct-tcpip": ssh.DirectTCPIPHandler},
+		RequestHandlers: map[string]ssh.RequestHandler{
+			"tcpip-forward":        forwards.HandleSSHRequest,
+			"cancel-tcpip-forward": forwards.HandleSSHRequest,
+		},
+		LocalPortForwardingCallback:   func(ssh.Context, string, uint32) bool { return true },
+		ReversePortForwardingCallback: func(ssh.Context, string, uint32) bool { return true },
+	}
+	server.HandleConn(pipes{in, out})
+	return nil
+}
+
+func serveFiles(session ssh.Session) {
+	server, err := sftp.NewServer(session)
+	if err == nil {
+		err = server.Serve()
+	}
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	end(session, err)
+}
+
+func serveCommand(session ssh.Session) {
+	shell, err := exec.LookPath("bash")
+	if err != nil {
+		shell = "sh"
+	}
+	command := exec.Command(shell)
+	if script := session.RawCommand(); script != "" {
+		command.Args = append(command.Args, "-c", script)
+	}
+	command.Env = append(os.Environ(), "SHELL="+command.Path)
+	if terminal, resizes, wanted := session.Pty(); wanted {
+		end(session, runOnTerminal(command, session, terminal, resizes))
+	} else {
+		end(session, runOnPipes(command, session))
+	}
+}
+
+func runOnPipes(command *exec.Cmd, session ssh.Session) error {
+	command.Stdout, command.Stderr = session, session.Stderr()
+	input, err := command.StdinPipe() // With `Stdin`, Run would wait for the client's next byte.
+	if err != nil {
+		return err
+	}
+	go func() {
+		_, _ = io.Copy(input, session)
+		input.Close()
+	}()
+	return command.Run()
+}
+
+func runOnTerminal(command *exec.Cmd, session ssh.Session, terminal ssh.Pty, resizes <-chan ssh.Window) error {
+	command.Env = append(command.Env, "TERM="+terminal.Term)
+	device, err := pty.StartWithSize(command, sizeOf(terminal.Window))
+	if err != nil {
+		return err
+	}
+	defer device.Close()
+	go func() {
+		for window := range resizes {
+			_ = pty.Setsize(device, sizeOf(window))
+		}
+	}()
+	go func() { _, _ = io.Copy(device, session) }()
+	_, _ = io.Copy(session, device) // It ends with an error when the last program has closed the terminal.
+	return command.Wait()
+}
+
+func sizeOf(window ssh.Window) *pty.Winsize {
+	return &pty.Winsize{Cols: uint16(window.Width), Rows: uint16(window.Height)}
+}
+
+// end tells the client the exit code, as a shell would give it.
+func end(session ssh.Session, err error) {
+	code := 0
+	if ended := (*exec.ExitError)(nil); errors.As(err, &ended) {
+		code = ended.ExitCode()
+		if status, ok := ended.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+			code = 128 + int(status.Signal())
+		}
+	} else if err != nil {
+		fmt.Fprintln(session.Stderr(), "dekuper:", err)
+		code = 127
+	}
+	_ = session.Exit(code)
+}
+
+// pipes is a connection without addresses and deadlines.
+type pipes struct {
+	io.ReadCloser
+	io.Writer
+}
+
+func (pipes) LocalAddr() net.Addr              { return &net.UnixAddr{Net: "unix"} }
+func (pipes) RemoteAddr() net.Addr             { return &net.UnixAddr{Net: "unix"} }
+func (pipes) SetDeadline(time.Time) error      { return nil }
+func (pipes) SetReadDeadline(time.Time) error  { return nil }
+func (pipes) SetWriteDeadline(time.Time) error { return nil }
