@@ -8,10 +8,16 @@ import type { Progress } from "../progress.ts";
 const SUITE = "trixie";
 const PYTHON = "3.13";
 
-/** Torch, MPI, apt as images have it, and what the packages of torch/requirements.txt import. */
+/** Torch, MPI, the tools that a `setup` expects, and what the packages of torch/requirements.txt import. */
 const PACKAGES = [
   "apt",
+  "ca-certificates",
+  "curl",
+  "git",
+  "rsync",
   "python-is-python3",
+  "python3-pip",
+  "python3-venv",
   "python3-torch",
   "openmpi-bin",
   "python3-click",
@@ -73,13 +79,15 @@ const REMOVED = [
 const SITE = `usr/local/lib/python${PYTHON}/dist-packages`;
 
 /** Parts of pip's packages that no job uses, or that name the machine which installed them. */
-const REMOVED_OF_PIP = ["bin", "*.dist-info/RECORD", "ray/jars", "ray/rllib", "ray/dashboard/client"];
+const REMOVED_OF_PIP = ["bin", "ray/jars", "ray/rllib", "ray/dashboard/client"];
 
 const fileOf = (name: string): string => fileURLToPath(new URL(`./torch/${name}`, import.meta.url));
 
 /** Names all that goes into the layer. Packages of a stable Debian keep their versions. */
 export function torchContents(): string {
-  const files = ["requirements.txt", "sitecustomize.py"].map((name) => readFileSync(fileOf(name), "utf8"));
+  const files = ["requirements.txt", "sitecustomize.py", "adopt_packages.py"].map((name) =>
+    readFileSync(fileOf(name), "utf8"),
+  );
   // Leave out this checkout's path, which does not affect the image.
   const args = torchArguments("", "").map((argument) => argument.replaceAll(fileOf(""), ""));
   return [...args, ...files].join("\n");
@@ -102,7 +110,9 @@ export function torchArguments(mirror: string, output: string): string[] {
     `--include=${PACKAGES.join(",")}`,
     ...EXCLUDED.map((pattern) => `--dpkgopt=path-exclude=${pattern}`),
     ...KEPT.map((pattern) => `--dpkgopt=path-include=${pattern}`),
-    `--customize-hook=umask 022 && ${pip} && cd "$1/${SITE}" && rm -rf ${REMOVED_OF_PIP.join(" ")}`,
+    `--customize-hook=umask 022 && ${pip} && cd "$1/${SITE}" && mv bin/uv bin/uvx "$1/usr/local/bin" && rm -rf ${REMOVED_OF_PIP.join(" ")}`,
+    `--customize-hook=cd "$1/${SITE}" && sed -i '/^\\.\\.\\//d' *.dist-info/RECORD`,
+    `--customize-hook=umask 022 && chroot "$1" python3 - < '${fileOf("adopt_packages.py")}'`,
     `--customize-hook=chroot "$1" python3 -m compileall -q /${SITE}`,
     ...commands.map((command) => `--customize-hook=${command}`),
     `--customize-hook=upload '${fileOf("sitecustomize.py")}' /etc/python${PYTHON}/sitecustomize.py`,
