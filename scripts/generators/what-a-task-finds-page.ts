@@ -72,7 +72,9 @@ command: python3 train.py
 network: "*"
 \`\`\`
 
-If a line fails, the run ends with its exit code. When a command starts again in the same pod, the setup is not repeated.
+If a line fails, the run ends with its exit code. When a command starts again in the same pod, the setup is not repeated. What it exports or
+activates holds for the command, for ssh, and for \`dekuper shell\` without a command, unless it ends with \`exec\` or sets its own \`trap ... EXIT\`. Its \`cd\` does not. At a
+provider of 0.1.0, exports are lost.
 
 ## Who you are
 
@@ -111,7 +113,7 @@ const places: readonly (readonly string[])[] = [
   ["everything else", "writable, and deleted with the pod. All files together must fit into `storage`."],
 ];
 
-const example = { workers: 2, resources: { gpus: 8 } } as TaskSpec;
+const example = { workers: 2, command: ["torchrun"], resources: { gpus: 8, vCpus: 64 } } as TaskSpec;
 const place = { taskId: "0x...", attempt: 1, rank: 0, addresses: ["10.0.0.1", "10.0.0.2"] } as const;
 
 const row = ({ name, text, value }: Variable): string[] => [

@@ -107,7 +107,10 @@ describe("a command's way to the Internet", () => {
     const env = environmentOf(aTaskSpec({ network: ["github"], workers: 2 }), place);
     for (const name of ["http_proxy", "https_proxy", "HTTP_PROXY", "HTTPS_PROXY"])
       assert.equal(env[name], "http://127.0.0.1:29398");
-    assert.equal(env.NO_PROXY, "localhost,127.0.0.1,::1,worker-0,worker-1,10.0.0.7");
+    assert.equal(
+      env.NO_PROXY,
+      "localhost,127.0.0.1,::1,0.0.0.0,worker-0,worker-0.pod,127.1.0.1,worker-1,worker-1.pod,127.1.0.2,10.0.0.7",
+    );
     assert.equal(env.no_proxy, env.NO_PROXY);
   });
 

@@ -234,6 +234,12 @@ describe("a command's environment", () => {
       CHECKPOINT_DIR: "/checkpoint",
     };
     for (const [name, value] of Object.entries(wanted)) assert.equal(variables[name], value, name);
+    const threadsOf = (gpus: number, ...command: string[]) =>
+      environmentOf(aTaskSpec({ command }, { gpus, vCpus: 16 }), place).OMP_NUM_THREADS;
+    assert.deepEqual(
+      [threadsOf(0, "a"), threadsOf(4, "a"), threadsOf(0, "sh", "-c", "torchrun --nproc_per_node=32 a")],
+      ["16", "4", "1"],
+    );
     assert.equal(environmentOf(aTaskSpec(), { ...place, rank: 0 }).PET_NPROC_PER_NODE, "1");
   });
 

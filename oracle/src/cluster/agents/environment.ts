@@ -22,9 +22,31 @@ const variable = (name: string, value: string | Variable["value"], text: string)
   value: typeof value === "string" ? () => value : value,
 });
 
+/** Libraries would start a thread for each processor of the machine, and the kernel would throttle them. */
+const threads: Variable["value"] = ({ command, resources }) => {
+  const [, processes = resources.gpus] = /--nproc[-_]per[-_]node[= ](\d+)/.exec(command.join(" ")) ?? [];
+  return String(Math.max(1, Math.floor(resources.vCpus / Math.max(1, Number(processes)))));
+};
+
 /** Useful defaults that the task may override. */
 export const usualVariables: readonly Variable[] = [
   variable("PYTHONUNBUFFERED", "1", "Python's output appears in the log at once."),
+  variable(
+    "OMP_NUM_THREADS",
+    threads,
+    "Threads of torch, NumPy and `nproc`: the vCPUs, shared among the GPUs or among torchrun's processes.",
+  ),
+  variable("RAYON_NUM_THREADS", threads, "The same for tokenizers."),
+  variable(
+    "PYTHON_CPU_COUNT",
+    ({ resources }) => String(resources.vCpus),
+    "`os.cpu_count()` gives the vCPUs, from Python 3.13 on.",
+  ),
+  variable(
+    "UV_BREAK_SYSTEM_PACKAGES",
+    "1",
+    "`uv pip install --system` also works in images of Debian and Ubuntu.",
+  ),
   variable("PIP_BREAK_SYSTEM_PACKAGES", "1", "`pip install` also works in images of Debian and Ubuntu."),
   variable("PIP_ROOT_USER_ACTION", "ignore", "pip does not warn about running as root."),
   variable("NCCL_DEBUG", "WARN", "NCCL prints a warning if it finds no network between the workers."),

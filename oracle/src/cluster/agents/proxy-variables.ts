@@ -3,6 +3,9 @@ import type { Variable, WorkerPlace } from "./variable.ts";
 /** Address of the agent's proxy to the Internet, in each worker's pod. */
 const PROXY = "http://127.0.0.1:29398";
 
+/** The address of a worker in a run with several providers. */
+const meshAddressOf = (rank: number) => `127.1.${(rank + 1) >> 8}.${(rank + 1) & 255}`;
+
 const inBothCases = (name: string, text: string, value: (place: WorkerPlace) => string): Variable[] => [
   { name, text, value: (_, place) => value(place) },
   { name: name.toUpperCase(), text: "The same.", value: (_, place) => value(place) },
@@ -13,9 +16,13 @@ export const proxyVariables: readonly Variable[] = [
   ...inBothCases("https_proxy", "Address of the proxy to the Internet.", () => PROXY),
   ...inBothCases("http_proxy", "The same without TLS.", () => PROXY),
   ...inBothCases("no_proxy", "Programs connect to these directly.", ({ addresses }) => {
-    const names = addresses.map((_, rank) => `worker-${rank}`);
+    const names = addresses.flatMap((_, rank) => [
+      `worker-${rank}`,
+      `worker-${rank}.pod`,
+      meshAddressOf(rank),
+    ]);
     // A missing worker has an empty address.
-    return ["localhost", "127.0.0.1", "::1", ...names, ...addresses.filter(Boolean)].join(",");
+    return ["localhost", "127.0.0.1", "::1", "0.0.0.0", ...names, ...addresses.filter(Boolean)].join(",");
   }),
   { name: "NODE_USE_ENV_PROXY", text: "Makes Node.js use the proxy.", value: () => "1" },
 ];
