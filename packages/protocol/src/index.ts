@@ -64,6 +64,7 @@ export { rpcFaultOf, rpcWordsOf } from "./chain/rpc-faults.ts";
 export { rpcTransport } from "./chain/rpc-transport.ts";
 export type { SigningDomain } from "./chain/typed-data.ts";
 export type { SourceFile, SourceFolder } from "./sealed/seal-tree.ts";
+export { findCurves } from "./task/curves/libraries.ts";
 export { destinationSets } from "./task/destinations.ts";
 export { type GpuWish, parseGpu } from "./task/gpu.ts";
 export { type ImageReference, parseImage, type RegistryLogin } from "./task/image.ts";

@@ -72,6 +72,14 @@ describe("resolveImage", () => {
     assert.equal(await resolveImage(named, async () => assert.fail("nothing is to be asked")), named);
   });
 
+  it("completes the usual ways to pin an image", async () => {
+    const digest = `@sha256:${"ab".repeat(32)}`;
+    assert.equal(await resolveImage(`python:3.13${digest}`), `docker.io/library/python${digest}`);
+    assert.equal(await resolveImage(`pytorch/pytorch${digest}`), `docker.io/pytorch/pytorch${digest}`);
+    assert.equal(await resolveImage(`ghcr.io/org/app:v1${digest}`), `ghcr.io/org/app${digest}`);
+    await assert.rejects(resolveImage("python@sha256:ab"), { code: "IMAGE_INVALID" });
+  });
+
   it("says which image does not exist", async () => {
     const missing = resolveImage("ghcr.io/a/b:none", async () => answer(404));
     await assert.rejects(missing, {

@@ -3,7 +3,7 @@ import { request } from "node:https";
 import { isIP } from "node:net";
 import { z } from "zod";
 import { DekuperError, isDekuperError } from "../base/errors.ts";
-import { parseImage, type RegistryLogin } from "../task/image.ts";
+import { isImageByDigest, parseImage, type RegistryLogin } from "../task/image.ts";
 import { isPublicAddress, openLookup } from "./public-addresses.ts";
 
 /** Maximum size of a manifest or a token response, in bytes. */
@@ -42,8 +42,12 @@ export async function resolveImage(
   login?: RegistryLogin,
 ): Promise<string> {
   if (reference.includes("@")) {
-    parseImage(reference);
-    return reference;
+    // Beside a digest, a tag is only a comment.
+    const at = reference.indexOf("@");
+    const named = isImageByDigest(reference) ? undefined : parseTag(reference.slice(0, at));
+    const pinned = named ? `${named.host}/${named.name}${reference.slice(at)}` : reference;
+    parseImage(pinned);
+    return pinned;
   }
   const { host, name, tag } = parseTag(reference);
   const answer = await ask(manifestUrl(host, name, tag), "HEAD", reference, fetch, undefined, login);

@@ -1,7 +1,8 @@
-import { isNode, isScalar, isSeq, type Node, visit, YAMLSeq } from "yaml";
+import { isMap, isNode, isScalar, isSeq, type Node, visit, YAMLSeq } from "yaml";
 import type { z } from "zod";
 import { DekuperError } from "../base/errors.ts";
 import { adviceFor, fieldNames, hasPluralCommand, placeFields, strangers } from "./fields.ts";
+import { type TaskFileContext, toolOf, translate, withForeignVariables } from "./foreign/translate.ts";
 import { isListOfLines } from "./lines.ts";
 import { indexOf } from "./nodes.ts";
 import { invalidFile, shortened, type TaskFileProblem } from "./problem.ts";
@@ -23,20 +24,32 @@ const DESCRIBED = 100;
 /**
  * Reads a task.yaml. If the meaning is clear, it also accepts what YAML or the schema would refuse. Throws
  * `TASK_FILE_INVALID` or a more specific code, with the line, the field, the value and what was expected.
- * `name` is the default name of the task.
+ * `name` is the default name of the task. Files of SkyPilot and dstack are translated.
  */
 export function parseTaskFile(
   text: string,
   fileName = "task.yaml",
   name = fileName.replace(/\.\w+$/, ""),
+  context: TaskFileContext = {},
 ): TaskFile {
   const yaml = readYaml(text, fileName);
+  const tool = toolOf(yaml.root);
+  if (tool === undefined) return withForeignVariables(readOwn(yaml, fileName, name, context));
+  const { fields, translated } = translate(tool, text, fileName, context);
+  const own = readYaml(JSON.stringify(fields), fileName);
+  // The lines of the translation are not those of the file.
+  return { ...readOwn({ ...own, lineOf: (keys) => yaml.lineOf(keys) }, fileName, name, {}), translated };
+}
+
+function readOwn(yaml: YamlFile, fileName: string, name: string, { duration }: TaskFileContext): TaskFile {
   const { document, root, lineOf } = yaml;
   for (const [field, got] of Object.entries(strangers))
     if (root.has(field))
       throw invalidFile(fileName, [{ line: lineOf([field]), field: "", got, expected: TASK }]);
   const isPlural = hasPluralCommand(root);
   placeFields(root);
+  if (duration !== undefined && (isMap(root.get("resources")) || !root.has("resources")))
+    document.setIn(["resources", "duration"], duration);
   for (const field of TEXTS) keepSources(root.get(field, true));
   keepSources(isSeq(root.getIn(GPU)) && root.getIn(GPU));
   readVariables(yaml, fileName);

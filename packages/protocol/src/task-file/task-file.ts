@@ -254,6 +254,17 @@ export const taskFileSchema = z
       )
       .optional()
       .describe("You get back what the task writes to /output."),
+    notify: z
+      .string("expected a URL, or $NAME for a variable of yours that holds one")
+      .regex(
+        /^(https?:\/\/\S+|\$[A-Za-z_]\w*)$/,
+        "expected a URL, or $NAME for a variable of yours that holds one",
+      )
+      .optional()
+      .meta({ examples: ["https://example.org/hook", "$SLACK_WEBHOOK"] })
+      .describe(
+        "A webhook that the command calls when the run ends, fails or is short of money, as long as it follows the run. No provider sees it.",
+      ),
     budget: amount.meta({ examples: ["40 USDC"] }).describe("Maximum price of the whole run."),
     prepaid: time(MAX_RUN_SECONDS, "1h")
       .optional()
@@ -265,7 +276,10 @@ export const taskFileSchema = z
   })
   .describe("A Dekuper task.");
 
-export type TaskFile = z.infer<typeof taskFileSchema>;
+export type TaskFile = z.infer<typeof taskFileSchema> & {
+  /** Set for a file of another tool: its command as written, and what is different here. */
+  translated?: { readonly tool: string; readonly commandText: string; readonly notes: readonly string[] };
+};
 
 /** The published JSON Schema of `task.yaml`, for editors. */
 export function taskFileJsonSchema(): Record<string, unknown> {

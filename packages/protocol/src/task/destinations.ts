@@ -8,7 +8,7 @@ export const destinationSets = {
   huggingface: ["huggingface.co", "*.huggingface.co", "hf.co", "*.hf.co"],
   nvidia: ["*.nvidia.com"],
   pytorch: ["*.pytorch.org"],
-  wandb: ["wandb.ai", "*.wandb.ai", "storage.googleapis.com"],
+  wandb: ["wandb.ai", "*.wandb.ai", "forge.coreweave.com", "*.forge.coreweave.com", "storage.googleapis.com"],
 } as const satisfies Readonly<Record<string, readonly string[]>>;
 
 /** What people can write as `network`. */

@@ -1,0 +1,93 @@
+import { type Accelerator, type Fields, isFields, listOf, type Translation } from "./translation.ts";
+
+export const SKYPILOT_VARIABLES = [
+  "export SKYPILOT_NODE_RANK=$NODE_RANK SKYPILOT_NUM_NODES=$NNODES SKYPILOT_TASK_ID=$DEKUPER_TASK_ID",
+  'export SKYPILOT_NODE_IPS="$(echo "$NODE_IPS" | tr , \'\\n\')" SKYPILOT_NUM_GPUS_PER_NODE=GPUS',
+  'export SKYPILOT_SETUP_NODE_RANK=$NODE_RANK SKYPILOT_SETUP_NODE_IPS="$SKYPILOT_NODE_IPS" SKYPILOT_SETUP_NUM_GPUS_PER_NODE=GPUS',
+].join("; ");
+
+const TASK = {
+  read: "name workdir num_nodes resources envs secrets file_mounts setup run",
+  ignored: "config inputs outputs",
+  refused: {
+    service: "runs tasks that end, and no service",
+    pool: "has no pools of workers",
+    volumes: "has no volumes that outlast a run",
+  },
+};
+const RESOURCES = {
+  read: "accelerators gpus cpus memory disk_size image_id any_of ordered instance_type ports",
+  ignored:
+    "infra cloud region zone use_spot spot_recovery job_recovery disk_tier network_tier labels autostop priority",
+  refused: { accelerator_args: "has no TPUs" },
+};
+
+/** Translates a task of SkyPilot. `local` turns its paths, which begin where the user is, into ours. */
+export function fromSkyPilot(task: Fields, to: Translation, local: (path: string) => string): Fields {
+  to.check(task, TASK);
+  to.addVariables(task.envs);
+  to.addVariables(task.secrets);
+  const { workdir } = task;
+  if (isFields(workdir))
+    to.inputs.push({ from: `git+${workdir.url}${workdir.ref ? `@${workdir.ref}` : ""}`, to: "" });
+  else if (workdir != null) to.inputs.push({ from: local(to.expand(String(workdir))), to: "" });
+  if (/sky_workdir/.test(`${task.setup} ${task.run}`)) to.link("/input", "~/sky_workdir");
+  for (const [written, mount] of Object.entries(isFields(task.file_mounts) ? task.file_mounts : {})) {
+    const [path, source] = [to.expand(written), isFields(mount) ? mount.source : mount];
+    if (source == null) to.keep("file_mounts", path);
+    else if (typeof source !== "string") to.refuse(`file_mounts.${written}`, "takes one source for a path");
+    else if (isFields(mount) && /checkpoint|ckpt|output/i.test(path) && mount.mode !== "COPY")
+      to.refuse(
+        `file_mounts.${written}`,
+        "cannot mount a bucket for writing: without `source`, the folder comes back with the result",
+      );
+    else to.send(`file_mounts.${written}`, local(to.expand(source)), path);
+  }
+
+  const usual = isFields(task.resources) ? task.resources : {};
+  const choices = [...listOf(usual.any_of), ...listOf(usual.ordered)]
+    .filter(isFields)
+    .map((choice) => ({ ...usual, ...choice }));
+  const [first = usual] = choices;
+  to.check(first, RESOURCES, "resources.");
+  const kinds = [first, ...choices.slice(1)].flatMap(({ accelerators, gpus }) =>
+    acceleratorsOf(accelerators ?? gpus),
+  );
+  if (first.instance_type != null && kinds.length === 0)
+    to.refuse(
+      "resources.instance_type",
+      "knows no cloud's machines: name `accelerators`, `cpus` and `memory`",
+    );
+  if (first.ports != null)
+    to.notes.push("resources.ports: none is public. `dekuper forward RUN PORT` opens one on your machine.");
+  const sizes = { cpu: first.cpus, memory: first.memory, storage: first.disk_size, shm: undefined };
+  const resources = to.resources("resources.accelerators", kinds, sizes);
+  const variables = SKYPILOT_VARIABLES.replaceAll("=GPUS", `=${kinds[0]?.count ?? 0}`);
+  const [setup, run] = [task.setup, task.run].map((script) => (script == null ? undefined : String(script)));
+  if (run === undefined) return to.refuse("run", "hires no machine without a command");
+  return {
+    name: task.name,
+    workers: task.num_nodes,
+    resources,
+    ...to.finish({ variables, setup, run, image: imageOf(first.image_id, to) }),
+  };
+}
+
+/** Reads `H100`, `H100:8`, `{H100: 8}`, and lists and sets of them. A part of a GPU is a whole one. */
+function acceleratorsOf(given: unknown): Accelerator[] {
+  const texts = isFields(given)
+    ? Object.entries(given).map(([name, count]) => (count == null ? name : `${name}:${count}`))
+    : listOf(given).map(String);
+  return texts.map((text) => {
+    const [, model = "", count = "1"] = /^(?:nvidia:)?(.*?)(?::([\d.]+))?$/i.exec(text) ?? [];
+    return { model, count: Math.ceil(Number(count)) };
+  });
+}
+
+/** SkyPilot's own images stand for the usual one. */
+function imageOf(id: unknown, to: Translation): string | undefined {
+  if (id == null || /^skypilot:/.test(String(id))) return undefined;
+  if (typeof id !== "string" || !/^docker:|^[\w.-]+\.\w+\//.test(id))
+    return to.refuse("resources.image_id", "runs containers, and no images of machines: write docker:NAME");
+  return to.expand(id.replace(/^docker:/, ""));
+}

@@ -1,0 +1,90 @@
+import { isMap, parse, type YAMLMap } from "yaml";
+import { DekuperError } from "../../base/errors.ts";
+import { parseGpu } from "../../task/gpu.ts";
+import { fieldOf } from "../fields.ts";
+import type { TaskFile } from "../task-file.ts";
+import { DSTACK_VARIABLES, fromDstack } from "./dstack.ts";
+import { fromSkyPilot, SKYPILOT_VARIABLES } from "./skypilot.ts";
+import { type Fields, listOf, Translation } from "./translation.ts";
+
+/** What the reader of a task file knows beside its text. */
+export interface TaskFileContext {
+  /** Replaces the file's time limit. */
+  readonly duration?: string | undefined;
+  /** The folder in which the user is, from that of the file. SkyPilot's paths begin there. Default: the same. */
+  readonly workingFolder?: string | undefined;
+}
+
+/** Our fields that another tool's file may have too. */
+const OURS = ["budget", "rate", "prepaid", "idle", "only", "never", "login", "network", "notify", "output"];
+
+/** Tells whose file this is. One in SkyPilot's words with a time limit, an image or a command of ours is ours, as it was in 0.1.0. */
+export function toolOf(root: YAMLMap): "SkyPilot" | "dstack" | undefined {
+  if (root.has("type")) return "dstack";
+  const resources = root.get("resources");
+  const names = [root, ...(isMap(resources) ? [resources] : [])].flatMap(({ items }) =>
+    items.map(({ key }) => String(key)),
+  );
+  const isOurs = names.some(
+    (name) => fieldOf(name) === "resources.duration" || ["image", "template", "command"].includes(name),
+  );
+  return !isOurs && (root.has("run") || root.has("service")) ? "SkyPilot" : undefined;
+}
+
+/** Returns our fields for another tool's file, and what its user should know. Throws `TASK_FILE_INVALID` for what Dekuper cannot do. */
+export function translate(
+  tool: "SkyPilot" | "dstack",
+  text: string,
+  fileName: string,
+  { duration, workingFolder }: TaskFileContext,
+): { readonly fields: Fields; readonly translated: NonNullable<TaskFile["translated"]> } {
+  const to = new Translation(tool, fileName);
+  const all = readTexts(text, to);
+  const task = Object.fromEntries(Object.entries(all).filter(([name]) => !OURS.includes(name)));
+  const local = (path: string) =>
+    !workingFolder || /^[~/]|^\w+:\/\//.test(path) ? path : `${workingFolder}/${path}`;
+  const fields = tool === "dstack" ? fromDstack(task, to) : fromSkyPilot(task, to, local);
+  const resources = { ...(fields.resources as Fields), ...(duration !== undefined && { duration }) };
+  if (resources.duration === undefined)
+    throw new DekuperError("TASK_FILE_INVALID", `${fileName} is a file of ${tool}, and has no time limit.`, {
+      details: { tool },
+      hint: "Give one with --duration, such as --duration 2h. You pay only for the time that the task takes.",
+    });
+  const ours = OURS.flatMap((name) => (all[name] == null ? [] : [[name, all[name] === "true" || all[name]]]));
+  const given = Object.entries({ ...fields, resources, ...Object.fromEntries(ours) }).filter(
+    ([, value]) => value != null,
+  );
+  const commandText = listOf(task.run ?? task.commands)
+    .join("\n")
+    .trimEnd();
+  return { fields: Object.fromEntries(given), translated: { tool, commandText, notes: to.notes } };
+}
+
+/** Keeps each value as it is written, so that `3.10` does not become a number. */
+function readTexts(text: string, to: Translation): Fields {
+  try {
+    return parse(text, {
+      schema: "failsafe",
+      customTags: ["null"],
+      merge: true,
+      uniqueKeys: false,
+      maxAliasCount: 10,
+    });
+  } catch (error) {
+    return to.refuse("YAML", `cannot read it: ${(error as Error).message.split("\n")[0]?.replace(/:$/, "")}`);
+  }
+}
+
+/** Sets another tool's variables in a script of ours that uses them. */
+export function withForeignVariables(file: TaskFile): TaskFile {
+  const { command, resources } = file;
+  if (typeof command !== "string" || /^\s*#!(?!.*sh\b)/.test(command)) return file;
+  const isUnset = (prefix: string) =>
+    new RegExp(`\\$\\{?${prefix}`).test(command) &&
+    !new RegExp(`${prefix}\\w+=`).test(command) &&
+    !JSON.stringify(file.env ?? "").includes(prefix);
+  const lines = isUnset("SKYPILOT_") ? SKYPILOT_VARIABLES : isUnset("DSTACK_") ? DSTACK_VARIABLES : undefined;
+  if (lines === undefined) return file;
+  const variables = lines.replaceAll("=GPUS", `=${parseGpu(resources.gpu ?? 0).count}`);
+  return { ...file, command: command.replace(/^(\s*#!.*\n)?/, (shebang) => `${shebang}${variables}\n`) };
+}

@@ -1,0 +1,182 @@
+import { DekuperError } from "../../base/errors.ts";
+import { parseMiB } from "../../base/units.ts";
+import { RESERVED_ENV } from "../../task/spec.ts";
+
+/** A YAML map whose values are texts, lists, maps or null. */
+export type Fields = Readonly<Record<string, unknown>>;
+
+export const isFields = (value: unknown): value is Fields =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
+export const listOf = (value: unknown): readonly unknown[] => [value ?? []].flat();
+const quoted = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
+
+/** One kind of GPU that a task accepts. An empty `model` is any. */
+export interface Accelerator {
+  readonly model: string;
+  readonly count: number;
+}
+
+const OTHER_CHIPS = /^(amd|intel|google|tenstorrent|tpu|tt-|v\d\w*-\d|mi\d|gaudi|inferentia|trainium)/i;
+/** Both tools give a task the whole machine, so their files often name only GPUs. */
+const FOR_EACH_GPU = { cpu: 4, memoryGiB: 16 };
+
+/** Lines for scripts that expect these programs. */
+const STAND_INS: readonly (readonly [RegExp, string])[] = [
+  [/\bsudo\b/, 'sudo() { while case $1 in -*) shift ;; *) false ;; esac; do :; done; env "$@"; }'],
+  [/\bconda (de)?activate\b/, 'if command -v conda >/dev/null; then eval "$(conda shell.bash hook)"; fi'],
+  [/\buvx? /, "command -v uv >/dev/null || python3 -m pip install --quiet uv"],
+];
+
+/** Collects what another tool's task means here. */
+export class Translation {
+  readonly inputs: { from: string; to: string }[] = [];
+  readonly notes: string[] = [];
+  private readonly tool: string;
+  private readonly fileName: string;
+  private readonly env = new Map<string, string | undefined>();
+  /** Shell lines that put files where the task expects them. */
+  private readonly placing: string[] = [];
+  private readonly ignored: string[] = [];
+  private savesCheckpoint = false;
+
+  constructor(tool: string, fileName: string) {
+    this.tool = tool;
+    this.fileName = fileName;
+  }
+
+  /** Throws `TASK_FILE_INVALID`. `why` follows "Dekuper". */
+  refuse(field: string, why: string): never {
+    throw new DekuperError("TASK_FILE_INVALID", `${this.fileName}: ${field}: Dekuper ${why}.`, {
+      details: { tool: this.tool, got: field },
+      hint: `docs/other-tools.md says what Dekuper reads of ${this.tool}'s files.`,
+    });
+  }
+
+  /** Refuses fields that are in no list. `refused` has the reasons for some. */
+  check(
+    fields: Fields,
+    {
+      read,
+      ignored,
+      refused = {},
+    }: { read: string; ignored: string; refused?: Readonly<Record<string, string>> },
+    prefix = "",
+  ): void {
+    for (const [name, value] of Object.entries(fields)) {
+      if (value === null || value === "false" || read.split(" ").includes(name)) continue;
+      if (ignored.split(" ").includes(name)) this.ignored.push(name);
+      else
+        this.refuse(prefix + name, (Object.hasOwn(refused, name) && refused[name]) || "has nothing like it");
+    }
+  }
+
+  /** Adds variables from a map, or from a list of `NAME=VALUE`. One without a value must come from the user. */
+  addVariables(given: unknown): void {
+    const entries = isFields(given)
+      ? Object.entries(given)
+      : listOf(given).map((item) => /^([^=]*)(?:=(.*))?$/s.exec(String(item))?.slice(1) ?? []);
+    for (const [name, value] of entries)
+      this.env.set(String(name), value == null ? undefined : String(value));
+  }
+
+  /** Replaces the task's variables that have a value. */
+  expand(text: string): string {
+    return text.replace(/\$\{?(\w+)\}?/g, (whole, name: string) => this.env.get(name) ?? whole);
+  }
+
+  /** Sends a file, a folder or a bucket's content to a path in the pod. */
+  send(field: string, from: string, path: string): void {
+    if (/^\w+:\/\//.test(from) && !/^(s3|hf|https?):/.test(from)) this.refuse(field, `cannot read ${from}`);
+    const relative = path.replace(/^(~\/sky_workdir(\/|$)|\.(\/|$))/, "");
+    const to = /^[~/]/.test(relative) ? `mounts/${this.inputs.length}` : relative;
+    this.inputs.push({ from, to });
+    if (to !== relative) this.link(`/input/${to}`, path);
+  }
+
+  /** Gives the task an empty folder at a path, which comes back with the result. */
+  keep(field: string, path: string): void {
+    const plain = path.replace(/\/+$/, "");
+    const name = plain.replace(/^\W+/, "").replace(/\W+/g, "-");
+    if (plain === "/checkpoint") this.savesCheckpoint = true;
+    else if (!/^\/output(\/|$)/.test(plain)) this.link(`/output/${name}`, plain, true);
+    this.notes.push(
+      `${field}: ${path} begins empty, each worker has its own, and it comes back with the result.`,
+    );
+  }
+
+  link(target: string, path: string, isFolder = false): void {
+    const place = path
+      .replace(/\/+$/, "")
+      .replace(/^(~\/)?(.*)$/s, (_, home, rest) => `${home ?? ""}${quoted(rest)}`);
+    this.placing.push(
+      `mkdir -p ${isFolder ? `${target} ` : ""}"$(dirname ${place})" && ln -sfnT ${target} ${place} || exit`,
+    );
+  }
+
+  /** Returns resources for the first kind of GPU, and those others of which as many are asked for. Sizes without a unit are in GB. */
+  resources(
+    field: string,
+    kinds: readonly Accelerator[],
+    sizes: Record<"cpu" | "memory" | "storage" | "shm", unknown>,
+  ): Fields {
+    const ours = kinds.filter(({ model }) => !OTHER_CHIPS.test(model));
+    if (ours.length === 0 && kinds.length > 0)
+      this.refuse(field, `has only NVIDIA's GPUs, no ${kinds[0]?.model}`);
+    const count = ours[0]?.count ?? 0;
+    const gpu = ours
+      .filter((kind) => kind.count === count)
+      .map(({ model }) => (model ? `${count}x ${model}` : `${count}`));
+    const [cpu, memory, storage, shm] = [sizes.cpu, sizes.memory, sizes.storage, sizes.shm].map(leastOf);
+    const withUnit = (size?: string) => size?.replace(/^[\d.]+$/, "$&GB");
+    const mib = (size?: string) => (size === undefined ? 0 : parseMiB(withUnit(size) ?? ""));
+    // Here, shared memory is part of the memory.
+    const memoryMiB = Math.max(mib(memory ?? `${Math.max(8, count * FOR_EACH_GPU.memoryGiB)}`), 2 * mib(shm));
+    return {
+      ...(count > 0 && { gpu: gpu.length === 1 ? gpu[0] : gpu }),
+      cpu: cpu ?? Math.max(2, count * FOR_EACH_GPU.cpu),
+      memory: `${memoryMiB}Mi`,
+      storage: withUnit(storage) ?? "100Gi",
+      shm: withUnit(shm),
+    };
+  }
+
+  /** Returns the fields of a task file. `variables`: the tool's own, as shell text. */
+  finish(task: {
+    variables: string;
+    setup?: string | undefined;
+    run: string;
+    image?: string | undefined;
+  }): Fields {
+    const { variables, setup = "", run, image } = task;
+    // Dekuper sets some variables itself, and a task file may not. A script may.
+    const own = [...this.env].filter(([name]) => RESERVED_ENV.test(name));
+    const env = [...this.env].filter(([name]) => !RESERVED_ENV.test(name));
+    // Both tools have an active environment, into which uv installs.
+    if (/\buv pip\b/.test(setup + run) && !/\buv (venv|sync)\b|\bactivate\b/.test(setup + run))
+      env.push(["UV_SYSTEM_PYTHON", "1"]);
+    const scriptOf = (text: string, first: readonly string[]) =>
+      [
+        "#!/bin/bash",
+        variables,
+        ...own.flatMap(([name, value]) => (value === undefined ? [] : `export ${name}=${quoted(value)}`)),
+        ...first,
+        ...STAND_INS.flatMap(([sign, line]) => (sign.test(text) ? [line] : [])),
+        text,
+      ].join("\n");
+    const saving = this.savesCheckpoint ? ["trap 'cp -a /checkpoint /output/' EXIT"] : [];
+    if (this.ignored.length > 0) this.notes.push(`Dekuper ignores ${[...new Set(this.ignored)].join(", ")}.`);
+    return {
+      ...(image === undefined ? { template: "pytorch" } : { image }),
+      ...(setup + this.placing.join("") !== "" && { setup: scriptOf(setup, [...this.placing, "set +e"]) }),
+      command: scriptOf(run, saving),
+      env: env.map(([name, value]) => (value === undefined ? name : `${name}=${value}`)),
+      inputs: this.inputs,
+      network: "*",
+    };
+  }
+}
+
+/** Returns the lower end of `4+`, `24GB..` or `1..8`, and the upper one of `..8`. */
+export function leastOf(range: unknown): string | undefined {
+  return range == null ? undefined : String(range).replace(/\+$/, "").split("..").find(Boolean)?.trim();
+}
