@@ -90,6 +90,7 @@ export { type EarlierRuns, type RunInputs, runInputsOf } from "./task/run-inputs
 export { isSameWork, type Work } from "./task/same-work.ts";
 export { imageOf, type PreparedTask, prepareTask } from "./task/task.ts";
 export type { TaskWarning } from "./task/warning.ts";
+export { callWebhook, type RunNews } from "./task/webhook.ts";
 export { endWords, stopWords } from "./watch/end-words.ts";
 export { stopRun } from "./watch/stop.ts";
 export { watchRun } from "./watch/watch.ts";

@@ -62,7 +62,10 @@ describe("a result goes to a repository of Hugging Face", () => {
     server = createServer(async (request, response) => {
       const body = await buffer(request);
       const isStore = request.url?.startsWith("/store/") === true;
-      const isAllowed = isStore || request.headers.authorization === "Bearer hf_own";
+      const isAllowed =
+        isStore ||
+        request.headers.authorization === "Bearer hf_own" ||
+        (request.headers.authorization === "Bearer hf_reader" && !request.url?.endsWith("/write"));
       const found = isAllowed ? answer(request.url ?? "", body) : undefined;
       response.writeHead(found === undefined ? (isAllowed ? 404 : 401) : 200, {
         "content-type": "application/json",
@@ -105,6 +108,13 @@ describe("a result goes to a repository of Hugging Face", () => {
     for (access of [{ private: false }, { private: false, gated: "manual" }, {}])
       assert.deepEqual(await copy(), [true, ["output/log"]]);
     assert.deepEqual(await copy(true), whole);
+  });
+
+  it("unless the token may only read, which shows before anything is paid", async () => {
+    await assert.rejects(checkTarget("hf://org/results", { ...env, HF_TOKEN: "hf_reader" }), {
+      code: "BUCKET_REFUSED",
+      message: /may not write/,
+    });
   });
 
   it("unless the repository or the login is missing, which shows before anything is paid", async () => {

@@ -9,6 +9,8 @@ const asked: string[] = [];
 const hub = (async (url: string) => {
   asked.push(url);
   if (url.includes("secret")) return new Response("", { status: 401 });
+  if (url.endsWith("gated-for-me/auth-check")) return new Response("", { status: 403 });
+  if (url.includes("busy")) return new Response("", { status: 429 });
   return Response.json({
     sha: commit,
     gated: url.includes("gated") && "auto",
@@ -48,6 +50,13 @@ describe("inputs on the Internet", () => {
       inputs.map(({ privateBytes }) => privateBytes),
       [7, undefined],
     );
+  });
+
+  it("are refused before the hire if the token has not been let in, and say when the hub is busy", async () => {
+    await assert.rejects(read("[hf://org/gated-for-me]\nenv: [HF_TOKEN]"), {
+      message: /has no access yet: ask for it at/,
+    });
+    await assert.rejects(read("[hf://org/busy]"), { message: /is busy, and answers 429/ });
   });
 
   it("are refused without a digest, or if they are private", async () => {

@@ -53,11 +53,12 @@ function starterOf(interpreter: Interpreter): string {
 
 /**
  * Shell text that runs the script in `$1`. The interpreter replaces the shell, so it gets the signals, and its exit
- * code is the task's. `shellOptions` go to a shell only.
+ * code is the task's. For a `setup`, a shell ends at the first failure, and lets the agent record its exports.
  */
-function launcherOf(interpreter: Interpreter, shellOptions = ""): string {
+function launcherOf(interpreter: Interpreter, isSetup = false): string {
   const starter = starterOf(interpreter);
-  if (interpreter.isShell) return `exec ${starter} ${shellOptions}-c "$1"`;
+  if (interpreter.isShell)
+    return isSetup ? `exec ${starter} -e -c "\${DEKUPER_SETUP_HOOK-}$1"` : `exec ${starter} -c "$1"`;
   return [
     "script=$(mktemp) || exit",
     'printf %s "$1" > "$script" || exit',
@@ -82,7 +83,7 @@ export function scriptSetup(script: string): string {
   const interpreter = interpreterOf(script);
   return interpreter === undefined
     ? script
-    : `set -- ${shellQuoted(script)}\n${launcherOf(interpreter, "-e ")}`;
+    : `set -- ${shellQuoted(script)}\n${launcherOf(interpreter, true)}`;
 }
 
 /**

@@ -30,7 +30,8 @@ interface HubLogin {
 
 /** Address and token that other programs use for Hugging Face on this machine. Throws `LOGIN_MISSING`. */
 async function loginOf(env: Env = process.env): Promise<HubLogin> {
-  const home = env.HF_HOME || join(env.HOME || homedir(), ".cache", "huggingface");
+  const home =
+    env.HF_HOME || join(env.XDG_CACHE_HOME || join(env.HOME || homedir(), ".cache"), "huggingface");
   const kept = await readFile(env.HF_TOKEN_PATH || join(home, "token"), "utf8").catch(() => "");
   const accessToken = env.HF_TOKEN || kept.trim();
   const hubUrl = env.HF_ENDPOINT || "https://huggingface.co";
@@ -40,7 +41,7 @@ async function loginOf(env: Env = process.env): Promise<HubLogin> {
   });
 }
 
-/** Checks before anything is paid that a repository exists, and that there is a login for it. Throws `BUCKET_REFUSED`. */
+/** Checks before anything is paid that a repository exists, and that the login may write to it. Throws `BUCKET_REFUSED`. */
 export async function checkHubTarget(address: string, env?: Env, signal?: AbortSignal): Promise<void> {
   const { repo } = placeOf(address);
   const login = await loginOf(env);
@@ -49,8 +50,20 @@ export async function checkHubTarget(address: string, env?: Env, signal?: AbortS
   const request: typeof fetch = (url, options) => fetch(url, { ...options, signal: until });
   await checkRepoAccess({ repo, ...login, fetch: request }).catch((error: unknown) => {
     signal?.throwIfAborted();
-    throw refused(address, error, "Create the repository first: `hf repo create ORG/NAME`.");
+    throw refused(address, error, "Create the repository first: `hf repos create ORG/NAME`.");
   });
+  const headers = { authorization: `Bearer ${login.accessToken}` };
+  const check = await request(`${login.hubUrl}/api/${repo.type}s/${repo.name}/auth-check/write`, {
+    headers,
+  }).catch(() => undefined);
+  await check?.body?.cancel();
+  // Other answers come from mirrors that do not know the question.
+  if (check?.status === 401 || check?.status === 403)
+    throw refused(
+      address,
+      new Error("your token may not write to it"),
+      "Use a token with the right to write. HF_TOKEN wins over `hf auth login`.",
+    );
 }
 
 /** Uploads the files of a result as one commit, with the user's own token. Throws `BUCKET_REFUSED`. */

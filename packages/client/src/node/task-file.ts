@@ -1,4 +1,4 @@
-import { basename, dirname, parse, resolve } from "node:path";
+import { basename, dirname, parse, relative, resolve } from "node:path";
 import {
   DekuperError,
   isDekuperError,
@@ -26,9 +26,12 @@ import { fetchedInputsOf } from "./sources/fetched-inputs.ts";
 /** File names that say nothing about a task. The folder's name is used instead. */
 const GENERIC = /^(task|dekuper|job|config)$/i;
 
-/** Reads and checks a task file; errors name its line and field. */
-export async function readTaskFile(path: string): Promise<TaskFile> {
-  return parseAt(path, await textOf(path));
+/** Reads and checks a task file; errors name its line and field. `duration` replaces its time limit. */
+export async function readTaskFile(
+  path: string,
+  { duration }: { readonly duration?: string | undefined } = {},
+): Promise<TaskFile> {
+  return parseAt(path, await textOf(path), duration);
 }
 
 async function textOf(path: string): Promise<string> {
@@ -40,9 +43,11 @@ async function textOf(path: string): Promise<string> {
   });
 }
 
-function parseAt(path: string, text: string): TaskFile {
+function parseAt(path: string, text: string, duration?: string): TaskFile {
   const { base, name, dir } = parse(resolve(path));
-  return parseTaskFile(text, base, GENERIC.test(name) ? basename(dir) : name);
+  const own = name.replace(/\.?dstack$/, "");
+  const context = { duration, workingFolder: relative(dir, ".") };
+  return parseTaskFile(text, base, own === "" || GENERIC.test(own) ? basename(dir) : own, context);
 }
 
 /** Reads a task file, resolves its image, and finds its inputs: ready to be ordered. */

@@ -21,7 +21,8 @@ const PACKAGES = "*";
 
 /** Commands and calls that need the Internet, with the set of hosts that they need. Paths of local files do not count. */
 const SIGNS: readonly (readonly [RegExp, keyof typeof destinationSets | typeof PACKAGES])[] = [
-  [/\b(?:pip3?|uv) (?:install|download|sync|add)\b(?!.*--no-index)/, PACKAGES],
+  // A line that installs only what the image lacks may need nothing.
+  [/(?<!\|\| (?:python3? -m )?)\b(?:pip3?|uv) (?:install|download|sync|add)\b(?!.*--no-index)/, PACKAGES],
   [/\b(?:conda|mamba) (?:install|create|env)\b/, PACKAGES],
   [/\bapt(?:-get)? (?:install|update)\b/, PACKAGES],
   [/\bnpm (?:install|ci)\b/, PACKAGES],

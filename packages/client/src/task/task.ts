@@ -48,6 +48,7 @@ import { type ReleasedWork, releasedWorkOf } from "./released-work.ts";
 import type { RunInputs } from "./run-inputs.ts";
 import { spreadOf, spreadOver } from "./spread.ts";
 import type { TaskWarning } from "./warning.ts";
+import { webhookOf } from "./webhook.ts";
 
 /** A task that is ready to be ordered. Nodes receive only encrypted parts of it. */
 export interface PreparedTask {
@@ -62,6 +63,8 @@ export interface PreparedTask {
   readonly inputFacts?: InputFacts | undefined;
   /** Bucket or repository that gets a copy of the result. */
   readonly copyTo?: string | undefined;
+  /** URL to call when the run ends, fails or is short of money: see `callWebhook`. */
+  readonly notify?: string | undefined;
   /** Copies the log too if `copyTo` is public. */
   readonly publicLog?: boolean | undefined;
   /** Makes links to inputs in buckets, which expire within an hour. Undefined: it has none. */
@@ -176,13 +179,18 @@ export async function prepareTask(from: {
       { ...spec, command: [command.script ?? spec.command.join(" ")], setup },
       folder,
     ),
-    commandText: command.text,
-    warnings: [...(await commandWarnings(command, spec, folder)), ...warnings],
+    commandText: file.translated?.commandText ?? command.text,
+    warnings: [
+      ...(file.translated?.notes.map((message) => ({ kind: "translated", message })) ??
+        (await commandWarnings(command, spec, folder))),
+      ...warnings,
+    ],
     secrets,
     asReleased: releasedWorkOf({ file, spec, folder, treeOf }),
     inputs,
     borrowed: from.runInputs?.parts,
     choice: choiceOf(file),
+    ...(file.notify !== undefined && { notify: webhookOf(file.notify, from.env) }),
     ...limitsOf(file, token),
   };
 }

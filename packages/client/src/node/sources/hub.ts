@@ -53,10 +53,23 @@ async function versionOf(
     signal?.throwIfAborted();
     throw refuse("Hugging Face does not answer", cause);
   });
+  if (answer.status === 429 || answer.status >= 500)
+    throw refuse(`Hugging Face is busy, and answers ${answer.status}: try again later`);
   if (!answer.ok) throw refuse(`Hugging Face answers ${answer.status}: it does not exist, or is private`);
   const { sha: commit = "", siblings = [], ...access } = (await answer.json()) as HubInfo;
   if (!COMMIT.test(commit)) throw refuse("Hugging Face names no commit");
   if (!access.private && !access.gated) return { commit };
   if (!token) throw refuse("it is gated");
+  // The hub describes a gated repository to everybody.
+  const check = access.gated
+    ? await request(`https://huggingface.co/api/${kind}${repository}/auth-check`, {
+        headers,
+        signal: until,
+      }).catch(() => undefined)
+    : undefined;
+  if (check?.status === 401 || check?.status === 403)
+    throw refuse(
+      `it is gated, and your HF_TOKEN has no access yet: ask for it at https://huggingface.co/${repository}`,
+    );
   return { commit, privateBytes: siblings.reduce((sum, { size = 0 }) => sum + size, 0) };
 }

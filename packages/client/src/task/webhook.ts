@@ -1,0 +1,51 @@
+import { DekuperError } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import { pause } from "../peer/retries.ts";
+
+/** What a webhook is told. */
+export interface RunNews {
+  readonly event: "ended" | "failed" | "money-short";
+  readonly name: string;
+  readonly taskId: Hex;
+  /** One sentence for people. */
+  readonly words: string;
+}
+
+const TRIES = 3;
+const ANSWER_MS = 10_000;
+const WAIT_MS = 1_000;
+
+/** Returns the URL of a task file's `notify`. Throws `ENV_MISSING` if its variable holds none. */
+export function webhookOf(notify: string, env: Readonly<Record<string, string | undefined>> = {}): string {
+  const url = notify.startsWith("$") ? (env[notify.slice(1)] ?? "") : notify;
+  if (/^https?:/.test(url) && URL.canParse(url)) return url;
+  const details = { field: "notify" };
+  if (url === notify) throw new DekuperError("TASK_FILE_INVALID", "notify: expected a URL.", { details });
+  throw new DekuperError("ENV_MISSING", `notify: expected a URL in your variable ${notify.slice(1)}.`, {
+    details,
+  });
+}
+
+/**
+ * Posts news as JSON, with `text` for Slack and `content` for Discord. Returns why that has failed, without the URL, which is a secret.
+ */
+export async function callWebhook(url: string, news: RunNews): Promise<string | undefined> {
+  // A provider chooses some of the words. They must not call anybody in a chat.
+  const text = `${news.name}: ${news.words}`.replace(/[<@]/g, "$&\u200b");
+  const request = {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ ...news, text, content: text }),
+  };
+  for (let tries = 1; ; tries++) {
+    const answer = await fetch(url, { ...request, signal: AbortSignal.timeout(ANSWER_MS) }).catch(
+      () => undefined,
+    );
+    await answer?.body?.cancel();
+    if (answer?.ok) return undefined;
+    const mayPass = answer === undefined || answer.status === 429 || answer.status >= 500;
+    if (!mayPass || tries === TRIES)
+      return `${new URL(url).host} ${answer ? `answered ${answer.status}` : "does not answer"}`;
+    await pause(tries * WAIT_MS);
+  }
+}

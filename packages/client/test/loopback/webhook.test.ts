@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { json } from "node:stream/consumers";
+import { describe, it, type TestContext } from "node:test";
+import { callWebhook, webhookOf } from "../../src/task/webhook.ts";
+
+const news = {
+  event: "failed",
+  name: "tune",
+  taskId: "0x12",
+  words: "It said <!channel> @everyone.",
+} as const;
+
+async function serve(t: TestContext, ...statuses: number[]) {
+  const got: unknown[] = [];
+  const server = createServer(async (request, response) => {
+    got.push(await json(request));
+    response.writeHead(statuses.shift() ?? 200).end();
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close().closeAllConnections());
+  return { got, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/secret` };
+}
+
+describe("a webhook", () => {
+  it("is tried again after a passing failure, and gets a text that calls nobody", async (t) => {
+    const { got, url } = await serve(t, 503);
+    assert.equal(await callWebhook(url, news), undefined);
+    const text = "tune: It said <\u200b!channel> @\u200beveryone.";
+    assert.deepEqual(got, Array(2).fill({ ...news, text, content: text }));
+  });
+
+  it("that refuses is named without its secret path", async (t) => {
+    const { got, url } = await serve(t, 404);
+    assert.match((await callWebhook(url, news)) ?? "", /^127\.0\.0\.1:\d+ answered 404$/);
+    assert.equal(got.length, 1);
+  });
+
+  it("may be in a variable, which must be set before the order", () => {
+    assert.equal(webhookOf("$HOOK", { HOOK: "https://example.org/a" }), "https://example.org/a");
+    assert.throws(() => webhookOf("$HOOK", {}), { code: "ENV_MISSING", message: /variable HOOK/ });
+  });
+});
