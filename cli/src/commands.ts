@@ -4,6 +4,15 @@ import { type Entry, REPEATED } from "./run.ts";
 
 /** Options for a script instead of a task file. */
 const gpu = ["--gpu <gpus>", "for a script: which GPUs it needs, such as H100 or 8x H100"] as const;
+const env = [
+  "--env <name=value>",
+  "set a variable for this run; a name alone takes your own value; can be repeated",
+  REPEATED,
+] as const;
+const duration = [
+  "--duration <time>",
+  "time limit of this run, such as 2h; files of SkyPilot and dstack need it",
+] as const;
 const providers = [
   ["--only <node>", "hire only this node, by its address; can be repeated", REPEATED],
   ["--never <node>", "never hire this node; can be repeated", REPEATED],
@@ -23,7 +32,7 @@ export const consumerCommands: readonly Entry[] = [
   {
     usage: "plan <file> [arguments...]",
     about: "show which providers can run a task or a script, and what it costs",
-    options: [gpu, ...providers, resume],
+    options: [gpu, env, duration, ...providers, resume],
     load: async () => (await import("./consumer/plan.ts")).plan,
   },
   {
@@ -31,6 +40,8 @@ export const consumerCommands: readonly Entry[] = [
     about: "run a task file or a script: hire a provider, follow the log, download the result",
     options: [
       gpu,
+      env,
+      duration,
       ...providers,
       ["--dry-run", "show the price and hire no provider, like `dekuper plan`"],
       to,
@@ -71,6 +82,22 @@ export const consumerCommands: readonly Entry[] = [
     options: [["--worker <number>", "in which worker, from 0 (default: 0)"]],
     more: "Without a terminal it reads stdin and forwards all bytes unchanged: dekuper shell RUN -- cat FILE > copy",
     load: async () => (await import("./consumer/shell.ts")).shell,
+  },
+  {
+    usage: "cp <from> <to>",
+    about: "copy files into or out of a running task: dekuper cp RUN:model.pt .",
+    options: [["--worker <number>", "which worker, from 0 (default: 0)"]],
+    load: async () => (await import("./consumer/ssh.ts")).copy,
+  },
+  {
+    usage: "ssh-config",
+    about: "let ssh, scp, rsync and editors reach each run as NAME.dekuper",
+    load: async () => (await import("./consumer/ssh.ts")).configure,
+  },
+  {
+    usage: "ssh-proxy <host>",
+    about: "connect ssh to a run; ssh calls this after ssh-config",
+    load: async () => (await import("./consumer/ssh.ts")).proxy,
   },
   {
     usage: "forward <run> <port>",

@@ -26,6 +26,7 @@ export interface GlobalOptions {
   readonly network?: string | undefined;
   readonly key?: string | undefined;
   readonly json?: boolean | undefined;
+  readonly events?: boolean | undefined;
   readonly yes?: boolean | undefined;
 }
 
@@ -46,7 +47,11 @@ export class CommandContext {
 
   constructor(options: GlobalOptions, { streams, env, signal }: Runtime) {
     this.options = options;
-    this.out = new Terminal(streams, options.json === true, invocationOf(env, options));
+    this.out = new Terminal(
+      streams,
+      options.events ? "events" : options.json === true,
+      invocationOf(env, options),
+    );
     this.progress = createProgress(this.out);
     this.env = env;
     this.signal = signal;

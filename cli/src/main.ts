@@ -47,7 +47,11 @@ export async function runCommandLine(argv: readonly string[], runtime: Runtime):
     return runtime.exitCode;
   } catch (thrown) {
     if (thrown instanceof CommanderError && thrown.exitCode === 0) return 0; // help or version was asked for
-    const out = new Terminal(runtime.streams, argv.includes("--json"), invocationOf(runtime.env, {}));
+    const out = new Terminal(
+      runtime.streams,
+      argv.includes("--events") ? "events" : argv.includes("--json"),
+      invocationOf(runtime.env, {}),
+    );
     if (isGroupAlone(thrown) && !out.json) {
       out.note(runtime.help.trimEnd());
       return exitCodes.usage;

@@ -15,6 +15,7 @@ export function buildProgram(runtime: Runtime): Command {
     )
     .option("--key <file>", "file of the key to use (default: DEKUPER_KEY, else your spending key)")
     .option("--json", "print results and errors as one JSON value on stdout")
+    .option("--events", "print lines of JSON on stdout: what happens, then the answer or error")
     .option("-y, --yes", "do not ask for confirmation")
     .configureHelp({ showGlobalOptions: true, sortSubcommands: false })
     .showSuggestionAfterError(true)

@@ -55,7 +55,8 @@ export function handle(command: Command, runtime: Runtime, load: Entry["load"]):
       try {
         const answer = await handler(context, args, given);
         context.progress.clear();
-        if (context.out.json) context.out.line(toJson(answer.json));
+        if (context.out.hasEvents) context.out.event("answer", { answer: answer.json });
+        else if (context.out.json) context.out.line(toJson(answer.json));
         else answer.print(context.out);
         runtime.exitCode = answer.exitCode ?? 0;
       } catch (error) {

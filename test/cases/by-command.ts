@@ -13,9 +13,24 @@ const linkTo = (file: string) => `https://${file}#sha256=${hash("sha256", `${fil
 const REPOSITORY = `git init -q code && cd code && echo code > main.py && git add . &&
   git -c user.name=me -c user.email=me@example.org commit -qm first && git tag v1`;
 
-async function logOf(command: CommandLine): Promise<string> {
+export async function logOf(command: CommandLine): Promise<string> {
   assert.equal(await command.ended, 0, command.stderr() + command.stdout());
   return command.stdout();
+}
+
+/** Makes an account of its own, because a node prepares one order of an account at a time. */
+export async function consumerAt(network: NetworkFixture, servers: Awaited<ReturnType<typeof openServers>>) {
+  const { state } = network;
+  await using own = await network.consumer();
+  const home = { HOME: state.dir, XDG_CACHE_HOME: "", DOCKER_CONFIG: state.dir };
+  const env = { ...servers.env, ...home, DEKUPER_STATE: own.stateDir };
+  const run = (name: string, task: object, ...options: string[]) => {
+    const usual = { template: "batch", cpu: 1, memory: "64Mi", storage: "64Mi", duration: "5m" };
+    const file = state.path(`${name}.yaml`);
+    writeFileSync(file, JSON.stringify({ ...usual, ...task }));
+    return start("dekuper", ["run", file, "--yes", "--to", state.path(name), ...options], env);
+  };
+  return { run, env };
 }
 
 /** Jobs that need more than one task file, and `dekuper run` itself. */
@@ -24,19 +39,7 @@ export function testByCommand(
   servers: Awaited<ReturnType<typeof openServers>>,
 ): void {
   const { state, record } = network;
-  /** An account of its own, because a node prepares one order of an account at a time. */
-  const aConsumer = async () => {
-    await using own = await network.consumer();
-    const home = { HOME: state.dir, XDG_CACHE_HOME: "", DOCKER_CONFIG: state.dir };
-    const env = { ...servers.env, ...home, DEKUPER_STATE: own.stateDir };
-    const run = (name: string, task: object, ...options: string[]) => {
-      const usual = { template: "batch", cpu: 1, memory: "64Mi", storage: "64Mi", duration: "5m" };
-      const file = state.path(`${name}.yaml`);
-      writeFileSync(file, JSON.stringify({ ...usual, ...task }));
-      return start("dekuper", ["run", file, "--yes", "--to", state.path(name), ...options], env);
-    };
-    return { run, env };
-  };
+  const aConsumer = () => consumerAt(network, servers);
 
   it("gets inputs from the hub, a bucket, a site and git, and passes its output to the next run", async () => {
     const { run } = await aConsumer();

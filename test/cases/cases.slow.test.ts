@@ -1,4 +1,5 @@
 import { join } from "node:path";
 import { describeCases } from "./cases.ts";
+import { testResearcher } from "./researcher.ts";
 
-await describeCases([join(import.meta.dirname, "slow")]);
+await describeCases([join(import.meta.dirname, "slow")], testResearcher);

@@ -1,5 +1,6 @@
 import type { LogPiece } from "@dekuper/client";
 import { formatBytes } from "../output/format.ts";
+import { logEvents } from "../output/log-events.ts";
 import { logFilter } from "../output/log-filter.ts";
 import { printMerged } from "../output/merged-log.ts";
 import type { Handler } from "../run.ts";
@@ -23,6 +24,7 @@ export const logs: Handler<Options> = async (context, [text = ""], { follow = fa
   const ranks = worker === undefined ? [...Array(workers).keys()] : [readRank(worker, workers)];
   const merged = printMerged(out, workers);
   const shown = logFilter(out);
+  const asEvent = logEvents(out);
   const { stdout } = out.streams;
   const collected = ranks.map((): Uint8Array[] => []);
   const ends = new Map<number, number>();
@@ -34,7 +36,8 @@ export const logs: Handler<Options> = async (context, [text = ""], { follow = fa
       out.note(out.paintNote("yellow", gapWords(rank, missing)));
     }
     ends.set(rank, offset + bytes.length);
-    if (out.json) collected[ranks.indexOf(rank)]?.push(bytes);
+    if (out.hasEvents) asEvent(rank, bytes);
+    else if (out.json) collected[ranks.indexOf(rank)]?.push(bytes);
     else if (ranks.length === 1) stdout.write(shown(rank, bytes));
     else merged.write(rank, shown(rank, bytes));
     if (stdout.writableNeedDrain) await new Promise((resolve) => stdout.once("drain", resolve));
@@ -42,7 +45,11 @@ export const logs: Handler<Options> = async (context, [text = ""], { follow = fa
   await readLogs(session.links, run, { ranks, workers, follow, signal, onPiece });
   const texts = collected.map((pieces) => Buffer.concat(pieces).toString("utf8"));
   return {
-    json: { taskId, name, logs: ranks.map((rank, at) => ({ worker: rank, log: texts[at] })) },
+    json: {
+      taskId,
+      name,
+      ...(!out.hasEvents && { logs: ranks.map((rank, at) => ({ worker: rank, log: texts[at] })) }),
+    },
     print: () => {
       merged.end();
       if (out.columns !== undefined) out.next(`dekuper show ${nameOf(run)}`);

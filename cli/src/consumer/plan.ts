@@ -15,7 +15,7 @@ export const plan: Handler<ScriptOptions & { readonly resume?: boolean | undefin
   options,
 ) => {
   const session = await context.session();
-  const { path, file } = await findTask(args, options);
+  const { path, file } = await findTask(args, options, session.market);
   const read = await readTask(context, path, { file });
   const { name } = read.spec;
   const { task, resume } = options.resume

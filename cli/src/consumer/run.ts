@@ -29,7 +29,7 @@ interface Options extends ScriptOptions, StartOptions {
 export const run: Handler<Options> = async (context, args, options) => {
   if (options.dryRun === true) return plan(context, args, options);
   const session = await context.session();
-  const wanted = await findTask(args, options);
+  const wanted = await findTask(args, options, session.market);
   const save = () =>
     saveTask(wanted, (line) => {
       context.progress.clear();

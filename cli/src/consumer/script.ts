@@ -2,20 +2,23 @@ import { createReadStream } from "node:fs";
 import { readdir, readFile, writeFile } from "node:fs/promises";
 import { basename, dirname, join, parse as parsePath } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { scriptStarter } from "@dekuper/client";
+import { type Market, scriptStarter } from "@dekuper/client";
 import { readSettingsFile } from "@dekuper/client/node";
-import { DekuperError, parseGpu, parseTaskFile, type TaskFile } from "@dekuper/protocol";
+import { DekuperError, type Machine, parseGpu, parseTaskFile, type TaskFile } from "@dekuper/protocol";
 import { Document, parseDocument, visit } from "yaml";
 import { quoted } from "../invocation.ts";
 import { type ProviderFlags, providerWords } from "../running/provider-flags.ts";
 import type { NamedTask } from "../running/start.ts";
+import { type TaskFlags, taskFlagWords } from "../running/task-flags.ts";
+import { pythonStarter, resourcesFor } from "./script-defaults.ts";
+import { type Installation, installationOf } from "./script-packages.ts";
 
 /** Templates for scripts, by file extension. */
 const TEMPLATES: Readonly<Record<string, string>> = { ".py": "pytorch", ".sh": "batch" };
 
 /** What `scriptStarter` returns, at the beginning of a saved command. */
 const STARTER = /^(sh|"\$\(command -v [^)]*\)"( -\S+( pipefail)?)*) $/;
-/** Bytes of a shell script that decide which shell runs it. */
+/** Bytes of a script that decide which program starts it. */
 const SEARCHED_BYTES = 256 * 1024;
 
 /** If one of these is beside a script, its folder is a project, and the whole folder is sent. Otherwise the script and its modules are. */
@@ -35,6 +38,7 @@ export interface ScriptOptions {
 export async function findTask(
   [named = "", ...args]: readonly string[],
   { gpu }: ScriptOptions,
+  market?: Pick<Market, "nodes">,
 ): Promise<NamedTask> {
   const { name, ext } = parsePath(named);
   const template = TEMPLATES[ext];
@@ -45,7 +49,7 @@ export async function findTask(
       hint: `Write it into ${named}: \`gpu\` below \`resources\`, and all arguments into \`command\`.`,
     });
   }
-  if (gpu !== undefined) parseGpu(gpu); // the error must name the option, not the file that does not exist yet
+  const wish = parseGpu(gpu ?? 0); // the error must name the option, not the file that does not exist yet
   const script = basename(named);
   const beside: readonly string[] = await readdir(dirname(named)).catch(() => []);
   if (!beside.includes(script))
@@ -57,16 +61,27 @@ export async function findTask(
   const before = await readSettingsFile(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== "ENOENT") throw error;
   });
-  const program = ext === ".py" ? "python3" : scriptStarter(await beginningOf(named));
-  const command = [program, ...[script, ...args].map(quoted)].join(" ");
+  const source = await beginningOf(named);
+  const commandOf = (program: string) => [program, ...[script, ...args].map(quoted)].join(" ");
   if (before === undefined) {
+    const command = commandOf(ext === ".py" ? pythonStarter(source, wish.count) : scriptStarter(source));
+    const nodes = wish.count > 0 ? await market?.nodes() : undefined;
+    const machines: Machine[] = nodes?.flatMap(({ offer }) => offer?.machines ?? []) ?? [];
+    const installation = ext === ".py" ? await installationOf(dirname(named), beside) : undefined;
     const inputs = PROJECT.some((mark) => beside.includes(mark)) ? ["."] : await withModules(named, beside);
-    const text = textOf(newTask({ name, script, inputs, template, command }), { gpu });
+    const text = textOf(
+      newTask({ name, script, inputs, template, command }, resourcesFor(wish, machines), installation),
+      { gpu },
+    );
     return { path, text, file: parseTaskFile(text, basename(path)) };
   }
   const saved = parseTaskFile(before, basename(path));
+  const isByTorchrun = `${saved.command} `.startsWith(`torchrun ${quoted(script)} `);
+  const program = ext === ".sh" ? scriptStarter(source) : isByTorchrun ? "torchrun" : "python3";
   const wanted =
-    args.length > 0 ? command : withStarter(saved.command, script, ext === ".sh" ? program : undefined);
+    args.length > 0
+      ? commandOf(program)
+      : withStarter(saved.command, script, ext === ".sh" ? program : undefined);
   const changes = {
     ...(wanted !== undefined && wanted !== saved.command && { command: wanted }),
     ...(gpu !== undefined && gpu !== String(saved.resources.gpu) && { gpu }),
@@ -135,9 +150,16 @@ const withoutTypes = (file: object): unknown =>
   JSON.parse(JSON.stringify(file, (_, value) => (typeof value === "number" ? String(value) : value)));
 
 /** Returns the `dekuper run` command line for these arguments. */
-export function runCommand(args: readonly string[], flags: ScriptOptions & ProviderFlags): string {
+export function runCommand(
+  args: readonly string[],
+  flags: ScriptOptions & ProviderFlags & TaskFlags,
+): string {
   const [named = "", ...more] = args.map(quoted);
-  const options = [...(flags.gpu === undefined ? [] : ["--gpu", quoted(flags.gpu)]), ...providerWords(flags)];
+  const options = [
+    ...(flags.gpu === undefined ? [] : ["--gpu", quoted(flags.gpu)]),
+    ...taskFlagWords(flags),
+    ...providerWords(flags),
+  ];
   return ["dekuper run", named, ...options, ...(more.length === 0 ? [] : ["--", ...more])].join(" ");
 }
 
@@ -161,14 +183,18 @@ async function withModules(script: string, beside: readonly string[]): Promise<s
 
 function newTask(
   task: Record<"name" | "script" | "template" | "command", string> & { inputs: string[] },
+  resources: object,
+  installation: Installation | undefined,
 ): Document {
   const { name, script, inputs, template, command } = task;
   const document = new Document({
     name,
     template,
+    setup: installation?.setup,
     command,
     inputs,
-    resources: { cpu: 2, memory: "8Gi", storage: "10Gi", duration: "1h" },
+    network: installation?.network.length ? installation.network : undefined,
+    resources,
   });
   document.commentBefore = ` Settings for \`dekuper run ${script}\`. Add other files that the script needs to inputs.`;
   return document;

@@ -33,7 +33,9 @@ export function answerOf(trials: readonly Trial[], wanted: string | undefined, m
       if (best?.value === undefined && failed !== undefined) return out.next(`dekuper logs ${failed.name}`);
       out.line();
       if (best?.value === undefined)
-        return out.line("There is nothing to compare: the task wrote no metrics to /output/metrics.jsonl.");
+        return out.line(
+          "There is nothing to compare: the task wrote no metrics to /output/metrics.jsonl, and no loss to its log.",
+        );
       const which = isHigherBetter ? "highest" : "lowest";
       out.line(`${out.bold(wordsOf(best.values))} has the ${which} ${metric}. Its result: ${best.folder}`);
       out.next(`dekuper show ${best.name}`);

@@ -17,6 +17,7 @@ import { costWith, hiredOf, type Offers } from "../running/offers.ts";
 import { type PlannedTrial, planTrials, type Trial } from "../running/plan-trials.ts";
 import { learnEnd } from "../running/run-notes.ts";
 import type { NamedTask, StartOptions } from "../running/start.ts";
+import { withTaskFlags } from "../running/task-flags.ts";
 import { taskOfTrial, trialsOf, wordsOf } from "../running/trials.ts";
 import { resultExitCode, saveResult } from "./result.ts";
 import { answerOf } from "./sweep-answer.ts";
@@ -37,7 +38,7 @@ export async function sweep(
     });
   const given = givenChoice(options);
   const combinations = trialsOf(options.sweep);
-  const file = parsed ?? (await readTaskFile(path));
+  const file = (await withTaskFlags(context, path, parsed)) ?? (await readTaskFile(path));
   const trials = combinations.map((values, index) => ({
     values,
     file: taskOfTrial(file, index + 1, values),

@@ -68,7 +68,8 @@ const INDENT = " ".repeat(7);
 
 /** Prints an error: as JSON on stdout with --json, else a sentence, the values, a hint and the code on stderr. */
 export function printError(out: Terminal, error: DekuperError, debug: boolean): void {
-  if (out.json) {
+  if (out.hasEvents) out.event("error", { error: error.toJSON() });
+  else if (out.json) {
     out.streams.stdout.write(`${toJson({ error: error.toJSON() })}\n`);
   } else {
     const { isTTY, columns } = out.streams.stderr;

@@ -1,6 +1,6 @@
-import { readFile } from "node:fs/promises";
+import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { METRICS_FILE, readMetrics } from "@dekuper/protocol";
+import { findCurves, METRICS_FILE, readMetrics } from "@dekuper/protocol";
 import { drawChart, formatFigure, sideBySide } from "./chart.ts";
 import { printFields } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
@@ -13,13 +13,28 @@ const GAP = 4;
 /** File for jobs that write their metrics only once, as one JSON object. */
 const SUMMARY_FILE = "metrics.json";
 
-/** Reads the metrics that a job wrote to metrics.jsonl or metrics.json in its output. Returns none if there is no such file. */
+/** Larger files of curves are left out, in bytes. They hold pictures. */
+const MAX_FILE_BYTES = 256 * 2 ** 20;
+
+/** Reads a job's metrics: from metrics.jsonl or metrics.json in its output, else from the files of its libraries, else from its log. */
 export async function readFigures(outputPath: string): Promise<Figures> {
   const read = (name: string) => readFile(join(outputPath, name), "utf8").catch(() => "");
   const figures = readMetrics(await read(METRICS_FILE));
   if (figures.size > 0) return figures;
-  const summary = (await read(SUMMARY_FILE)).replaceAll("\n", " ");
-  return readMetrics(summary.replace("{", '{"step": 0,'));
+  const summary = readMetrics((await read(SUMMARY_FILE)).replaceAll("\n", " ").replace("{", '{"step": 0,'));
+  if (summary.size > 0) return summary;
+  const entries = await readdir(outputPath, { recursive: true, withFileTypes: true }).catch(() => []);
+  const paths = entries
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => join(parentPath, name));
+  const readSmall = async (path: string) =>
+    (await stat(path)).size > MAX_FILE_BYTES ? new Uint8Array() : readFile(path);
+  // The copy of a running task changes meanwhile.
+  return findCurves(
+    paths,
+    (path) => readSmall(path).catch(() => new Uint8Array()),
+    () => read("../log"),
+  );
 }
 
 /** Draws the first two metrics, usually loss and throughput, side by side in 80 columns. Prints the last value of the others. */

@@ -1,4 +1,5 @@
 import { styleText } from "node:util";
+import { toJson } from "@dekuper/protocol";
 import type { Invocation } from "../invocation.ts";
 import { wrapped } from "./width.ts";
 
@@ -15,17 +16,29 @@ export interface Streams {
 export class Terminal {
   readonly streams: Streams;
   readonly json: boolean;
+  /** True if stdout is a stream of events. */
+  readonly hasEvents: boolean;
   private readonly invocation: Invocation;
 
-  constructor(streams: Streams, json: boolean, invocation: Invocation = { program: "dekuper", options: "" }) {
+  constructor(
+    streams: Streams,
+    json: boolean | "events",
+    invocation: Invocation = { program: "dekuper", options: "" },
+  ) {
     this.streams = streams;
-    this.json = json;
+    this.json = json !== false;
+    this.hasEvents = json === "events";
     this.invocation = invocation;
   }
 
   /** A line of the result. */
   line(text = ""): void {
     this.streams.stdout.write(`${text}\n`);
+  }
+
+  /** Prints one line of JSON, if stdout is a stream of events. */
+  event(event: string, fields: object): void {
+    if (this.hasEvents) this.line(JSON.stringify(JSON.parse(toJson({ event, ...fields }))));
   }
 
   /** Prints a line that is not part of the result, except with --json. */

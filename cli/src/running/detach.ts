@@ -8,6 +8,7 @@ import type { Answer } from "../run.ts";
 import type { Session } from "../session.ts";
 import { handleOf } from "./find-run.ts";
 import { keep, keepingFolder } from "./keeping.ts";
+import { TASK_FLAGS, taskFlagsOf } from "./task-flags.ts";
 
 const entry = fileURLToPath(new URL("../../bin/dekuper.mjs", import.meta.url));
 
@@ -33,7 +34,11 @@ export async function detach(
     file: process.execPath,
     args: ["--disable-warning=ExperimentalWarning", entry, "run", file, "--to", folder, "--yes", ...given],
     logFile: logFileOf(session, run.taskId),
-    env: { ...(env as Record<string, string>), [FOLLOWED_RUN]: run.taskId },
+    env: {
+      ...(env as Record<string, string>),
+      [FOLLOWED_RUN]: run.taskId,
+      [TASK_FLAGS]: JSON.stringify(taskFlagsOf({ env, options })),
+    },
   });
   keep(session, run.taskId, { folder, isSettled: false, follower: identity, logFile });
   const name = await handleOf(session, named);

@@ -14,6 +14,7 @@ import type { CommandContext } from "../context.ts";
 import { formatAmount } from "../output/format.ts";
 import { costWith, hiredOf, type Offers, type Priced } from "./offers.ts";
 import { choiceOfFlags, type ProviderFlags } from "./provider-flags.ts";
+import { withTaskFlags } from "./task-flags.ts";
 
 /** Interval between requests to busy providers, in milliseconds. */
 const AGAIN_MS = 5_000;
@@ -34,7 +35,7 @@ export async function readTask(
   const flags = choiceOfFlags(context.options as ProviderFlags);
   const task = await loadTask({
     path,
-    file,
+    file: await withTaskFlags(context, path, file),
     network: market.network,
     token,
     key,

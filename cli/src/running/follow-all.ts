@@ -7,6 +7,7 @@ import { FOLLOWED_RUN, logFileOf } from "./detach.ts";
 import { handleOf, named } from "./find-run.ts";
 import { followRun } from "./follow.ts";
 import { keepHere } from "./keeping.ts";
+import { Notifier } from "./notifier.ts";
 import { goOnElsewhere } from "./replace.ts";
 import { claimFolder } from "./result-folder.ts";
 
@@ -33,8 +34,11 @@ export async function followAll(
   keepHere(session, taskId, { folder, logFile });
   const replace = (run: Run, site: number) =>
     goOnElsewhere(context, { run, site, task, file, isFollowed: true });
+  const notifier = new Notifier(out, task.notify, started);
   try {
-    return await followRun(context, session, started, sink, replace);
+    return await followRun(context, session, started, sink, replace, notifier.onEvent).finally(
+      () => notifier.settled,
+    );
   } catch (error) {
     if (!context.signal.aborted) throw error;
     const name = await handleOf(session, named(started));

@@ -11,6 +11,7 @@ import { checkpointFolder, type FolderSink } from "@dekuper/client/node";
 import type { RunPhase, WorkerState } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatBytes } from "../output/format.ts";
+import { logEvents } from "../output/log-events.ts";
 import { logFilter } from "../output/log-filter.ts";
 import { printMerged } from "../output/merged-log.ts";
 import type { Session } from "../session.ts";
@@ -43,34 +44,44 @@ export async function followRun(
   run: Run,
   sink: FolderSink,
   replace: WatchOptions["replace"],
+  onEvent?: (event: RunEvent) => void,
 ): Promise<{ readonly last: Run; readonly over: RunEvent & { readonly kind: "over" } }> {
   const { market, links, key } = session;
   const { stdout } = out.streams;
   const merged = printMerged(out, workersOf(run));
   const shown = logFilter(out);
+  const asEvent = logEvents(out);
   /** A warning also appears with --json. */
   const note = (words: string, isWarning = false) => {
     progress.clear();
     merged.clear();
+    out.event("notice", { words, isWarning });
     if (isWarning || !out.json) out.warn(words);
   };
   let last = run;
   let workers: readonly WorkerState[] = [];
+  let state = "";
+  out.event("started", { name: run.spec.name, taskId: run.taskId });
   const checkpoints = checkpointsOf(session, run);
   const watched = { market, links, key, run, output: sink, checkpoints, replace, signal };
   for await (const event of watchRun(watched)) {
+    onEvent?.(event);
     switch (event.kind) {
       case "status":
         for (const rank of newlyLost(workers, event.status.workers))
           note(`worker-${rank} is lost. A new pod replaces it.`);
         workers = event.status.workers;
+        if (state !== `${event.status.phase} ${workers}`)
+          out.event("status", { phase: event.status.phase, workers });
+        state = `${event.status.phase} ${workers}`;
         if (event.status.phase !== "running" || event.status.lastLogAt === undefined) merged.clear();
         progress.step(WORDS[event.status.phase]);
         break;
       case "log":
         progress.clear();
-        if (out.json) break;
-        if (workersOf(run) > 1) merged.write(event.rank, shown(event.rank, event.bytes));
+        if (out.hasEvents) asEvent(event.rank, event.bytes);
+        else if (out.json) break;
+        else if (workersOf(run) > 1) merged.write(event.rank, shown(event.rank, event.bytes));
         else stdout.write(shown(event.rank, event.bytes));
         if (stdout.writableNeedDrain) await new Promise((resolve) => stdout.once("drain", resolve));
         break;

@@ -1,0 +1,77 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { startProgram } from "../../test/lib/command-line.ts";
+import { root } from "../../test/lib/run-suite.ts";
+import { MarketFixture } from "./market-fixture.ts";
+
+const PACKAGE = join(root, "packages", "python");
+const task = (command: string) =>
+  JSON.stringify({
+    template: "batch",
+    command,
+    resources: { memory: "64Mi", storage: "64Mi", duration: "10m" },
+  });
+
+describe("programs", () => {
+  const market = new MarketFixture();
+  market.attach();
+
+  async function python(code: string): Promise<string> {
+    const { stateDir } = market;
+    const env = {
+      ...{
+        PYTHONPATH: PACKAGE,
+        PYTHONDONTWRITEBYTECODE: "1",
+        DEKUPER_STATE: stateDir,
+        XDG_CONFIG_HOME: stateDir,
+      },
+      DEKUPER_COMMAND: `'${process.execPath}' '${join(root, "cli", "bin", "dekuper.mjs")}'`,
+    };
+    const program = startProgram("python3", ["-c", code], { cwd: stateDir, env });
+    assert.equal(await program.ended, 0, program.stderr());
+    return program.stdout();
+  }
+
+  it("read a run as a stream of events", async () => {
+    const { stdout } = await market.run([
+      "run",
+      await market.write("a.yaml", task("echo grüß; exit 3")),
+      "--yes",
+      "--events",
+    ]);
+    const events = stdout
+      .trimEnd()
+      .split("\n")
+      .map((line) => JSON.parse(line));
+    assert.deepEqual([events[0].event, events[0].name, events.at(-1).answer.exitCode], ["started", "a", 3]);
+    assert.equal(events.flatMap(({ text }) => text ?? []).join(""), "grüß\n");
+    assert.equal(events.findLast(({ event }) => event === "status").phase, "over");
+  });
+
+  it("run the example of the Python package", async () => {
+    await market.write("train.sh", 'echo "$2 steps at $LR"');
+    await market.write("train.task.yaml", task("sh train.sh").replace("{", '{"inputs":["train.sh"],'));
+    const [, example = ""] =
+      /```python\n(.*?)```/s.exec(readFileSync(join(PACKAGE, "README.md"), "utf8")) ?? [];
+    assert.match(
+      await python(example.replaceAll("train.py", "train.sh")),
+      /^Test GPUs\n3 steps at 3e-4\nSuccess .*result\/output\n$/,
+    );
+  });
+
+  it("stop a run from Python, and get errors with their codes", async () => {
+    await market.write("long.yaml", task("echo begun; sleep 600"));
+    const code = `import dekuper
+next(dekuper.run("long.yaml").follow())
+run = dekuper.find("long")
+run.stop()
+print(run.fetch()["outcome"])
+try:
+    dekuper.plan("--missing.yaml")
+except dekuper.DekuperError as error:
+    print(error.code)`;
+    assert.equal(await python(code), "Stopped\nTASK_FILE_MISSING\n");
+  });
+});

@@ -1,0 +1,126 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { json } from "node:stream/consumers";
+import { it } from "node:test";
+import { freePort } from "../../devnet/market/src/processes.ts";
+import { start, startProgram } from "../lib/command-line.ts";
+import { root } from "../lib/run-suite.ts";
+import { until } from "../lib/until.ts";
+import { consumerAt, logOf, type testByCommand } from "./by-command.ts";
+
+/** What a researcher brings: a project, other tools' files, ssh, and a chat. */
+export const testResearcher: typeof testByCommand = (network, servers) => {
+  const { state } = network;
+  const aConsumer = () => consumerAt(network, servers);
+
+  it("runs a script of a fresh clone: installs its requirements, and has threads for its vCPUs", async () => {
+    const { env } = await aConsumer();
+    const folder = state.path("clone");
+    cpSync(join(import.meta.dirname, "fresh-clone"), folder, { recursive: true });
+    execFileSync("python3", ["make_wheels.py"], { cwd: folder });
+    const run = start(
+      "dekuper",
+      ["run", join(folder, "train.py"), "--yes", "--env", "LR=3e-4", "--to", state.path("cloned")],
+      env,
+    );
+    assert.match(await logOf(run), /^loss 0.25, tqdm 99, hub 99, torch 2\.6, lr 3e-4, 2 threads$/m);
+    assert.doesNotMatch(run.stderr(), /needs the Internet/);
+  });
+
+  it("tells a webhook that a run in the background has failed", async (t) => {
+    const { run } = await aConsumer();
+    const server = createServer().listen(0, "127.0.0.1");
+    t.after(() => server.close().closeAllConnections());
+    await once(server, "listening");
+    const asked = once(server, "request");
+    const notify = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const task = { notify, setup: "export CODE=$((TWO + 1))", command: "exit $CODE" };
+    await logOf(run("told", task, "--detach", "--env", "TWO=2"));
+    const [request, response] = await asked;
+    const { event, text } = (await json(request)) as Record<string, string>;
+    response.end();
+    assert.equal(event, "failed");
+    assert.match(text ?? "", /^told: .*\b3\b/);
+  });
+
+  it("runs files of SkyPilot and dstack, with their variables and paths", async () => {
+    const { env } = await aConsumer();
+    const cwd = state.path("foreign");
+    cpSync(join(import.meta.dirname, "other-tools"), cwd, { recursive: true });
+    const run = (file: string, ...flags: string[]) => {
+      const words = ["run", file, "--yes", "--duration", "10m", "--to", `${file}.out`, ...flags];
+      return logOf(
+        startProgram(process.execPath, [join(root, "cli", "bin", "dekuper.mjs"), ...words], { cwd, env }),
+      );
+    };
+    const sky = await run("tasks/sky.yaml", "--env", "SEED=7");
+    assert.match(sky, /rank 1 of 2 with 1 GPUs, head worker-0, port 1234, seed 7, lr 1e-4, words/);
+    assert.equal(readFileSync(join(cwd, "tasks/sky.yaml.out/output/checkpoints/rank-0"), "utf8"), "saved\n");
+    assert.match(await run("tasks/train.dstack.yml"), /^counted: rank 0 of 1, 2 GPUs, words$/m);
+  });
+
+  it("is reached by ssh, scp, rsync and cp, with forwarded ports", async (t) => {
+    const { run, env: own } = await aConsumer();
+    const cwd = state.path("desk");
+    mkdirSync(join(cwd, ".ssh"), { recursive: true });
+    writeFileSync(join(cwd, ".ssh", "config"), "Host mine\n  User me\n");
+    const env = { ...own, HOME: cwd };
+    const task = {
+      template: "pytorch",
+      memory: "256Mi",
+      storage: "256Mi",
+      duration: "15m",
+      setup: "export FROM_SETUP=yes",
+    };
+    await logOf(
+      run("box", { ...task, command: "echo serving; python3 -m http.server 8000 -b 127.0.0.1" }, "--detach"),
+    );
+    t.after(() => start("dekuper", ["stop", "box", "--now"], env).ended);
+    for (const _ of [1, 2]) await logOf(start("dekuper", ["ssh-config"], env));
+    assert.match(
+      readFileSync(join(cwd, ".ssh", "config"), "utf8"),
+      /^Include [^\n]*\nHost mine\n {2}User me\n$/,
+    );
+    const bin = `${process.execPath} ${join(root, "cli", "bin", "dekuper.mjs")}`;
+    const sh = (script: string) =>
+      startProgram("bash", ["-ec", `F="-F .ssh/config"; dekuper() { ${bin} "$@"; }; ${script}`], {
+        cwd,
+        env,
+      });
+    await until("the setup is done", async () => /serving/.test(await logOf(sh("dekuper logs box"))));
+
+    const failing = sh("echo in | ssh $F box.dekuper 'cat; echo $PWD $FROM_SETUP; echo oh >&2; exit 3'");
+    assert.deepEqual(
+      [await failing.ended, failing.stdout(), failing.stderr()],
+      [3, "in\n/input yes\n", "oh\n"],
+    );
+    assert.match(await logOf(sh("ssh $F -tt 0.box.dekuper tty")), /^\/dev\/pts\/\d/);
+    await logOf(
+      sh(`mkdir -p "a b/c"; head -c 20M /dev/urandom > "a b/c/data"; echo page > page
+        scp $F page box.dekuper:
+        rsync -a -e "ssh $F" "a b/" box.dekuper:synced
+        scp $F -r box.dekuper:synced back
+        dekuper cp back box:/output/copied
+        dekuper cp box:/output/copied/c/data data
+        cmp data "a b/c/data"`),
+    );
+    const [port, mine] = [await freePort(), createServer((_, response) => response.end("from home"))];
+    await once(mine.listen(0, "127.0.0.1"), "listening");
+    t.after(() => mine.close().closeAllConnections());
+    const back = `9000:127.0.0.1:${(mine.address() as AddressInfo).port}`;
+    const tunnel = sh(
+      `exec ssh $F -L ${port}:127.0.0.1:8000 -R 127.0.0.1:${back} box.dekuper 'curl -s 127.0.0.1:9000; sleep 600'`,
+    );
+    t.after(() => tunnel.child.kill());
+    await tunnel.until(/from home/);
+    assert.equal(await (await fetch(`http://127.0.0.1:${port}/page`)).text(), "page\n");
+    const lost = sh("ssh $F nothing.dekuper true");
+    assert.equal(await lost.ended, 255);
+    assert.match(lost.stderr(), /NOT_FOUND/);
+  });
+};
