@@ -1,9 +1,10 @@
 import { publicClientOf, walletClientOf } from "@dekuper/client";
 import { DekuperError, demoDollarAbi, type Network } from "@dekuper/protocol";
-import { type Address, parseEther } from "viem";
+import { type Address, type Hex, parseEther } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
-import { createNonceManager, jsonRpc } from "viem/nonce";
 import type { LocalAccount } from "./state.ts";
+
+const POLL_MS = 25;
 
 /** The money for an account of the local network: coin for gas, and demo dollars in whole units. */
 export interface Grant {
@@ -12,15 +13,13 @@ export interface Grant {
   readonly dollars: number;
 }
 
-/** Sends gas coin and mints demo dollars from the deployer; all at once, awaited together. */
+/** Sends gas coin and mints demo dollars from the deployer, one transaction after the other. */
 export async function fundAccounts(
   network: Network,
   deployer: LocalAccount,
   grants: readonly Grant[],
 ): Promise<void> {
-  // Not viem's shared nonce manager, which may remember this account from another chain with the same id.
-  const nonceManager = createNonceManager({ source: jsonRpc() });
-  const account = privateKeyToAccount(deployer.privateKey, { nonceManager });
+  const account = privateKeyToAccount(deployer.privateKey);
   const [wallet, client] = [walletClientOf(network, account), publicClientOf(network)];
   const { chain } = wallet;
   const mint = {
@@ -29,18 +28,14 @@ export async function fundAccounts(
     functionName: "mint",
     chain,
   } as const;
-  const hashes = await Promise.all(
-    grants.flatMap(({ to, ether, dollars }) => [
-      wallet.sendTransaction({ to, value: parseEther(ether), chain }),
-      ...(dollars === 0 ? [] : [wallet.writeContract({ ...mint, args: [to, BigInt(dollars) * 1_000_000n] })]),
-    ]),
-  );
-  const receipts = await Promise.all(hashes.map((hash) => client.waitForTransactionReceipt({ hash })));
-  const reverted = receipts.find((receipt) => receipt.status === "reverted");
-  if (reverted !== undefined) {
-    throw new DekuperError(
-      "TRANSACTION_REVERTED",
-      `Funding an account failed in ${reverted.transactionHash}.`,
-    );
+  const confirm = async (hash: Hex) => {
+    const { status } = await client.waitForTransactionReceipt({ hash, pollingInterval: POLL_MS });
+    if (status === "reverted")
+      throw new DekuperError("TRANSACTION_REVERTED", `Funding an account failed in ${hash}.`);
+  };
+  for (const { to, ether, dollars } of grants) {
+    await confirm(await wallet.sendTransaction({ to, value: parseEther(ether), chain }));
+    if (dollars > 0)
+      await confirm(await wallet.writeContract({ ...mint, args: [to, BigInt(dollars) * 1_000_000n] }));
   }
 }
