@@ -36,7 +36,8 @@ export const OF_OWN_PODS: readonly string[] = [
   "DNS",
   "data",
 ];
-const REMOVE_MS = 60_000;
+/** Removing all test pods may take as long as so many starts of one. */
+const STARTS_TO_REMOVE = 2;
 
 interface ProbeWish {
   readonly node: Address;
@@ -102,7 +103,7 @@ export async function probe(
     checks.push(...missing.map((check) => failed(check, detail, String(hint))));
     return { checks, isComplete: false, withoutUserNamespaces: undefined };
   } finally {
-    checks.push(await removeAll(made));
+    checks.push(await removeAll(made, wish.startSeconds));
   }
 }
 
@@ -196,8 +197,8 @@ async function checkNodeClock(neighbour: Neighbour, signal: AbortSignal): Promis
   return clockCheck("node clock", "The clock of the machine that ran the test", told, before, Date.now());
 }
 
-async function removeAll(made: readonly Removable[]): Promise<DoctorCheck> {
-  const signal = AbortSignal.timeout(REMOVE_MS); // not the caller's, so that cleanup survives Ctrl-C
+async function removeAll(made: readonly Removable[], startSeconds: number): Promise<DoctorCheck> {
+  const signal = AbortSignal.timeout(STARTS_TO_REMOVE * startSeconds * 1000); // not the caller's, so that cleanup survives Ctrl-C
   const results = await Promise.allSettled(made.map((one) => one.remove(signal)));
   const problems = results.flatMap((result) =>
     result.status === "rejected" ? [reasonOf(result.reason)] : [],

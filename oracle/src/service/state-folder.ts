@@ -10,6 +10,8 @@ import { databasesIn } from "./databases.ts";
 
 const SQLITE_BUSY = 5;
 const SWEEP_EVERY_MS = 3_600_000;
+/** The garbage collector would close a lock that nobody refers to. */
+const locks = new Set<DatabaseSync>();
 
 /** A state folder that this process alone uses. */
 export interface StateFolder {
@@ -45,12 +47,14 @@ export function openStateFolder(dir: string): StateFolder {
     lock.close();
     throw error;
   }
+  locks.add(lock);
   writeFileSync(holder, `${process.pid} on ${hostname()}`);
   deleteExpiredBackups(dir);
   const sweeping = setInterval(deleteExpiredBackups, SWEEP_EVERY_MS, dir).unref();
   const release = () => {
     clearInterval(sweeping);
     rmSync(holder, { force: true });
+    locks.delete(lock);
     lock.close();
   };
   return { instanceId: instanceIdOf(dir), release };

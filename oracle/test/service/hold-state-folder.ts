@@ -3,6 +3,8 @@ import { openStateFolder } from "../../src/service/state-folder.ts";
 
 try {
   const { instanceId } = openStateFolder(process.argv[2] ?? "");
+  await new Promise((resolve) => setImmediate(resolve));
+  globalThis.gc?.();
   console.log(JSON.stringify({ instanceId }));
   setInterval(() => undefined, 1_000);
 } catch (error) {

@@ -17,7 +17,9 @@ after(() => {
 async function otherProcess(
   folder: string,
 ): Promise<{ pid: number; said: Record<string, unknown>; kill(): Promise<void> }> {
-  const child = spawn(process.execPath, [program, folder], { stdio: ["ignore", "pipe", "inherit"] });
+  const child = spawn(process.execPath, ["--expose-gc", program, folder], {
+    stdio: ["ignore", "pipe", "inherit"],
+  });
   children.push(child);
   const ended = new Promise<void>((resolve) => child.once("exit", () => resolve()));
   for await (const line of createInterface({ input: child.stdout }))
