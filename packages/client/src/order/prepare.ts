@@ -24,6 +24,8 @@ const ANSWER_MS = 15_000;
 const READY_MS = { withImage: 3 * 60_000, withoutImage: 15 * 60_000 } as const;
 /** Maximum time without an answer, in milliseconds. */
 const AWAY_MS = 30_000;
+/** Time in which a node's RPC may not show a deposit yet, in milliseconds. */
+const LAG_MS = 15_000;
 
 /** Interval between questions to a node that is ready while others are not, in milliseconds. It deletes the pods if its client is silent. */
 const KEEP_MS = 20_000;
@@ -138,6 +140,10 @@ async function waitUntilReady(from: Preparation, upload: Upload): Promise<void> 
         { ...request, ...(inputLinks && { inputLinks }) },
         until,
       );
+      if ("refused" in answer && answer.refused.reason === "balance" && Date.now() - began < LAG_MS) {
+        await pause(POLL_MS, signal);
+        continue;
+      }
       if ("refused" in answer) throw unready(offer, refusalWords(answer.refused));
       requireMasking(from, answer.features);
       reachedAt = Date.now();
