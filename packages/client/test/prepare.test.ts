@@ -73,3 +73,14 @@ it("a node that has dropped the order meanwhile gets the data again", async () =
   const dropped = new DekuperError("NOT_FOUND", "This node has no such lease.");
   deepEqual(await callsOf(answers, dropped), ["ask", "put", "ask", "ask", "put", "ask"]);
 });
+
+it("a node whose RPC does not show a deposit yet is asked again, but not for long", async ({ mock }) => {
+  const refusal = { refused: { reason: "balance", has: "0", needs: "1" } };
+  deepEqual((await callsOf([refusal])).slice(0, 3), ["ask", "ask", "put"]);
+  mock.timers.enable({ apis: ["Date"], now: 0 });
+  const ask = async () => {
+    mock.timers.tick(20_000);
+    return refusal;
+  };
+  await rejects(prepare({ ask }), { code: "NO_NODE_FITS", message: /free balance is 0/ });
+});
