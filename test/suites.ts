@@ -93,6 +93,71 @@ const preparations: readonly Suite[] = [
   preparation("earlier releases", ["node", "test/releases/install.ts"], ["releases"]),
 ];
 
+/** Suites that only compute. They wait for nothing, so they pass however little of a processor they get. */
+const computing: readonly Suite[] = [
+  check("lint", "Biome", [bin("biome"), "check", "--error-on-warnings", "."], everything),
+  check(
+    "lint",
+    "import directions",
+    [
+      bin("depcruise"),
+      "--config",
+      ".dependency-cruiser.cjs",
+      ...[
+        "packages/protocol/src",
+        "packages/client/src",
+        "oracle/src",
+        "devnet/kubernetes/src",
+        "cli/src",
+        "devnet/market/src",
+      ],
+      ...["frontend/app", "frontend/features", "frontend/ui", "bench", "scripts"],
+    ],
+    [...network, ...frontend, "bench", "scripts", ".dependency-cruiser.cjs"],
+  ),
+  check(
+    "lint",
+    "solhint",
+    [bin("solhint"), "--config", ".solhintrc.yaml", "--max-warnings", "0", "contracts/**/*.sol"],
+    [...contracts, ".solhintrc.yaml"],
+  ),
+  nodeTests("lint", "Go, Python and shell", ["test/lint/*.test.ts"], everything),
+  {
+    ...check(
+      "contracts",
+      "Slither",
+      ["node", "scripts/slither.ts"],
+      ["contracts", "scripts/slither*", "scripts/mutation"],
+    ),
+    runsOnlyOnChange: true,
+  },
+  nodeTests("lint", "the repository's own rules", ["test/docs/*.test.ts"], everything),
+  check("generated", "generated files are fresh", ["node", "scripts/generate.ts", "--check"], everything),
+  types("protocol", "packages/protocol", protocol),
+  types("client", "packages/client", client),
+  types("oracle", "oracle", oracle),
+  types("kubernetes", "devnet/kubernetes", kubernetes),
+  types("the local market", "devnet/market", network),
+  types("cli", "cli", network),
+  types("frontend", "frontend", frontend),
+  types("all else", ".", everything),
+  inOneProcess("client", ["packages/client/test/{,statement/}*.test.ts"], client),
+  {
+    group: "contracts",
+    name: "contracts",
+    command: [bin("hardhat"), "test"],
+    counts: "mocha",
+    inputs: [...contracts, ...protocol, "test/contracts"],
+  },
+  nodeTests(
+    "releases",
+    "what releases offer",
+    ["test/releases/!(together).test.ts"],
+    [...network, ...frontend, "test/releases"],
+  ),
+  inOneProcess("protocol", ["packages/protocol/test/*.test.ts"], protocol),
+];
+
 /** The slowest suites come first, so that short ones fill the end. */
 const tests: readonly Suite[] = [
   clusterTests(
@@ -143,6 +208,8 @@ const tests: readonly Suite[] = [
     group: "provider",
   },
   clusterTests("embedded Kubernetes", ["devnet/kubernetes/test/integration/*.test.ts"], kubernetes),
+  // The first two suites run dozens of commands at a time, and leave a third suite a tenth of a processor.
+  ...computing,
   ...[
     nodeTests(
       "units",
@@ -177,21 +244,6 @@ const tests: readonly Suite[] = [
     ["packages/client/test/loopback/*.test.ts"],
     [...client, ...contracts],
   ),
-  inOneProcess("client", ["packages/client/test/{,statement/}*.test.ts"], client),
-  {
-    group: "contracts",
-    name: "contracts",
-    command: [bin("hardhat"), "test"],
-    counts: "mocha",
-    inputs: [...contracts, ...protocol, "test/contracts"],
-  },
-  nodeTests(
-    "releases",
-    "what releases offer",
-    ["test/releases/!(together).test.ts"],
-    [...network, ...frontend, "test/releases"],
-  ),
-  inOneProcess("protocol", ["packages/protocol/test/*.test.ts"], protocol),
   {
     group: "units",
     name: "programs in pods",
@@ -217,52 +269,6 @@ const tests: readonly Suite[] = [
       ...kubernetes,
     ],
   ),
-  check("lint", "Biome", [bin("biome"), "check", "--error-on-warnings", "."], everything),
-  check(
-    "lint",
-    "import directions",
-    [
-      bin("depcruise"),
-      "--config",
-      ".dependency-cruiser.cjs",
-      ...[
-        "packages/protocol/src",
-        "packages/client/src",
-        "oracle/src",
-        "devnet/kubernetes/src",
-        "cli/src",
-        "devnet/market/src",
-      ],
-      ...["frontend/app", "frontend/features", "frontend/ui", "bench", "scripts"],
-    ],
-    [...network, ...frontend, "bench", "scripts", ".dependency-cruiser.cjs"],
-  ),
-  check(
-    "lint",
-    "solhint",
-    [bin("solhint"), "--config", ".solhintrc.yaml", "--max-warnings", "0", "contracts/**/*.sol"],
-    [...contracts, ".solhintrc.yaml"],
-  ),
-  nodeTests("lint", "Go, Python and shell", ["test/lint/*.test.ts"], everything),
-  {
-    ...check(
-      "contracts",
-      "Slither",
-      ["node", "scripts/slither.ts"],
-      ["contracts", "scripts/slither*", "scripts/mutation"],
-    ),
-    runsOnlyOnChange: true,
-  },
-  nodeTests("lint", "the repository's own rules", ["test/docs/*.test.ts"], everything),
-  check("generated", "generated files are fresh", ["node", "scripts/generate.ts", "--check"], everything),
-  types("protocol", "packages/protocol", protocol),
-  types("client", "packages/client", client),
-  types("oracle", "oracle", oracle),
-  types("kubernetes", "devnet/kubernetes", kubernetes),
-  types("the local market", "devnet/market", network),
-  types("cli", "cli", network),
-  types("frontend", "frontend", frontend),
-  types("all else", ".", everything),
 ];
 
 /** The suites with only their files that are named `*.slow.test.ts`, or only the others. Leaves out a suite that has none. */
