@@ -71,7 +71,8 @@ describe("the npm packages", () => {
       const { stdout, stderr, code } = await dekuper(args, nodes.get(version));
       assert.equal(code, 0, `${stdout}\n${stderr}`);
       const { ratePerHour, provider: name, currency, problem } = JSON.parse(stdout);
-      assert.deepEqual({ ratePerHour, name }, { ratePerHour: "2100000", name: "Test GPUs" });
+      // 2.00 for the GPU, and 0.05 for each of the six vCPUs that its share of the machine has room for.
+      assert.deepEqual({ ratePerHour, name }, { ratePerHour: "2300000", name: "Test GPUs" });
       assert.deepEqual(currency, { symbol: "dUSD", decimals: 6 });
       assert.equal(problem.code, "INSUFFICIENT_FUNDS");
       assert.deepEqual((await readdir(app)).sort(), [

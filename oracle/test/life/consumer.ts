@@ -13,7 +13,14 @@ import {
   type RunInputs,
   taskKeyOf,
 } from "@dekuper/client";
-import { type DekuperError, envelopeOf, type RunStatus, type TaskFile, taskIdOf } from "@dekuper/protocol";
+import {
+  type DekuperError,
+  type EndReason,
+  envelopeOf,
+  type RunStatus,
+  type TaskFile,
+  taskIdOf,
+} from "@dekuper/protocol";
 import { tcp } from "@libp2p/tcp";
 import { type Address, bytesToHex, type Hex } from "viem";
 import { sendTask } from "../../../packages/client/src/data/send.ts";
@@ -116,6 +123,9 @@ export async function startConsumer(t: Pick<TestContext, "after">) {
 
   const status = (node: Address, taskId: Hex) => again(() => links.ask(node, "status", { taskId, index: 0 }));
 
+  const stop = (node: Address, taskId: Hex, why?: EndReason) =>
+    again(() => links.ask(node, "stop", { taskId, index: 0, ...(why && { why }) }));
+
   /** Orders a task and hands over its key. */
   const run = async (node: Address, change: Partial<TaskFile> = {}): Promise<Hex> => {
     const prepared = await task(change);
@@ -139,5 +149,5 @@ export async function startConsumer(t: Pick<TestContext, "after">) {
     return { statement, sink };
   };
 
-  return { address, market, links, key, task, prepare, hire, start, run, status, isOver, fetch };
+  return { address, market, links, key, task, prepare, hire, start, run, status, stop, isOver, fetch };
 }

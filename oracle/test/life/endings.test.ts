@@ -11,9 +11,9 @@ import { startOracle, until } from "./running-oracle.ts";
 
 describe("a run ends", { concurrency: 3 }, () => {
   it("with what it has written and the reason that its consumer gives, when that stops it", async (t) => {
-    const { node, consumer, taskId, status, result } = await startRun(t);
+    const { stop, status, result } = await startRun(t);
     const why = { reason: "idle", by: "command" };
-    await consumer.links.ask(node, "stop", { taskId, index: 0, why });
+    await stop(why);
     const { statement, sink } = await result();
     assert.equal(statement.outcome, "Stopped");
     assert.equal(sink.files.size, 1);

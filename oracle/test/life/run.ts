@@ -1,5 +1,5 @@
 import type { TestContext } from "node:test";
-import type { TaskFile } from "@dekuper/protocol";
+import type { EndReason, TaskFile } from "@dekuper/protocol";
 import type { Texts } from "../trees.ts";
 import { startConsumer } from "./consumer.ts";
 import { type OracleChange, startOracle, until } from "./running-oracle.ts";
@@ -21,7 +21,7 @@ export async function startRun(t: Pick<TestContext, "after">, change: RunChange 
   const status = () => consumer.status(node, taskId);
   return {
     ...{ daemon, node, cluster, consumer, taskId, status },
-    stop: () => consumer.links.ask(node, "stop", { taskId, index: 0 }),
+    stop: (why?: EndReason) => consumer.stop(node, taskId, why),
     /** Waits until the node has taken a checkpoint. */
     saved: () => until("there is a checkpoint", async () => (await status()).checkpoint !== undefined),
     /** Waits for the end, and downloads the result. */

@@ -56,6 +56,7 @@ describe("a provider that limits what tasks reach", () => {
       "*.example.org",
       "wandb.ai",
       "*.wandb.ai",
+      "*.coreweave.com",
       "storage.googleapis.com",
       "mirror",
     ];
