@@ -28,7 +28,7 @@ const (
 // runTask runs the task's own command. Programs that it leaves in the background can still write to the log.
 func (f *first) runTask(order Order, told <-chan struct{}) (exitCode int) {
 	if folder, err := syscall.Getwd(); err == nil {
-		defer userland.WatchUnsaved(f.log, folder, f.root.Input(), f.root.Output(), f.root.Checkpoint())()
+		defer userland.WatchUnsaved(f.log, folder, f.root.Saved()...)()
 	}
 	exitCode = f.run(order, [3]*os.File{nil, f.log, f.log}, told) // nil: /dev/null.
 	select {
@@ -75,7 +75,7 @@ func (f *first) start(order Order, standard [3]*os.File) (process int, ended <-c
 			}
 		}
 	}()
-	words := append([]string{"limit", strconv.Itoa(order.Processes)}, order.Command...)
+	words := append([]string{"-root", string(f.root), "limit", strconv.Itoa(order.Processes)}, order.Command...)
 	command := exec.Command("/proc/self/exe", words...)
 	if command.Stdout, command.Stderr = standard[1], standard[2]; standard[0] != nil {
 		command.Stdin = standard[0]

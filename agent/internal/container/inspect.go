@@ -61,13 +61,13 @@ func (f *first) answer(c command) {
 	var answer any = struct{}{}
 	switch c.Question {
 	case askWriters:
-		answer = stats.OpenFiles(f.root.Input(), f.root.Output(), f.root.Checkpoint())
+		answer = stats.OpenFiles(f.root.Saved()...)
 	case askDisk:
 		answer = f.disk.Measure()
 	case askToKill:
 		killEverything()
 	case askToClear:
-		for _, folder := range []string{f.root.Temporary(), f.root.Cache(os.Getenv("HOME"))} {
+		for _, folder := range []string{f.root.Temporary(), f.root.Cache(os.Getenv("HOME")), f.root.Caches()} {
 			os.RemoveAll(folder) // It empties a volume, too, and fails only for the volume itself.
 		}
 	}

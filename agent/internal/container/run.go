@@ -44,7 +44,7 @@ func Run(root paths.Root) (int, error) {
 	signals := make(chan os.Signal, 64)
 	signal.Notify(signals, syscall.SIGCHLD, syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT,
 		syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2)
-	disk := stats.NewDiskMeter(string(root), root.Input(), root.Output(), root.Checkpoint(), root.Temporary())
+	disk := stats.NewDiskMeter(string(root), append(root.Saved(), root.Temporary())...)
 	f := &first{root: root, disk: disk, ends: make(chan struct{}), running: map[int]chan syscall.WaitStatus{}}
 	f.redirect = sync.OnceValues(func() (*redirect.Redirect, error) { return redirect.New(mesh.Ask(root.MeshSocket())) })
 	commands, helperGone, over := make(chan command), make(chan error, 1), make(chan struct{})

@@ -1,7 +1,10 @@
 // Package paths defines the files and folders that the containers of a pod share.
 package paths
 
-import "path/filepath"
+import (
+	"os"
+	"path/filepath"
+)
 
 // Root is the folder under which all paths lie: "/" in a pod, a temporary folder in tests.
 type Root string
@@ -33,8 +36,30 @@ func (r Root) DaemonSocket() string { return r.join("dekuper/private/daemon.sock
 // Parts is the folder of the sealed parts. The task cannot see it.
 func (r Root) Parts() string { return r.join("dekuper/private/parts") }
 
-// SetupDone is a file of the task's container. It is empty until the task's setup has succeeded.
-func (r Root) SetupDone() string { return r.join("tmp/.dekuper-setup") }
+// SetupDone is a file of the task's container. It is empty until the task's setup has succeeded. A later run in the
+// same pod gets a new file if its setup must run again.
+func (r Root) SetupDone() string {
+	return r.join("tmp/.dekuper-setup" + os.Getenv("DEKUPER_SETUP_ROUND"))
+}
+
+// Volume is where the helper finds a folder that outlives the run, such as cache/pip or volume/0.
+func (r Root) Volume(folder string) string { return r.join(filepath.Join("dekuper", folder)) }
+
+// Caches has a folder for each cache, at the same path in both containers.
+func (r Root) Caches() string { return r.Volume("cache") }
+
+// Mounts are the paths of the named volumes in the task's container.
+func (r Root) Mounts() (folders []string) {
+	for _, folder := range filepath.SplitList(os.Getenv("DEKUPER_VOLUMES")) {
+		folders = append(folders, r.join(folder))
+	}
+	return folders
+}
+
+// Saved are the folders of the task's container whose files outlive it.
+func (r Root) Saved() []string {
+	return append([]string{r.Input(), r.Output(), r.Checkpoint()}, r.Mounts()...)
+}
 
 // Temporary is the task's /tmp.
 func (r Root) Temporary() string { return r.join("tmp") }

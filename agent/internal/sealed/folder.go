@@ -73,6 +73,7 @@ func (f *Folder) isOutdated(name string, info os.FileInfo) bool {
 // Wish contains the options of a snapshot.
 type Wish struct {
 	MaxBytes int64    // Maximum total size of the files. The largest ones are left out.
+	IsWhole  bool     // If the files do not all fit, there is nothing to keep.
 	Have     []string // Parts that it has already.
 	Ended    bool     // True if no command is running, so that the agent may change the permissions of unreadable files.
 	// Writing returns the files that programs have open for writing now, and what the command's end has done. nil: none.
@@ -84,6 +85,8 @@ type Report struct {
 	LeftOut int64 // Bytes of files that do not fit.
 	// HalfWritten are the paths of files whose last whole copies stay.
 	HalfWritten []string
+	// Skipped describes the entries that a tree cannot have, such as links that lead outside.
+	Skipped []string
 }
 
 // Snapshot writes the parts of the folder's tree as frames, the root last. A part that the receiver has is only named. The last
@@ -109,6 +112,9 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 		before = found.state(logs)
 	}
 	report := Report{LeftOut: found.fit(wish.MaxBytes)}
+	if wish.IsWhole && report.LeftOut > 0 {
+		return report, writeFrame(out, nothing, 0, nil)
+	}
 	if err := f.send(ctx, s, found.Files, wish); err != nil {
 		return Report{}, err
 	}
@@ -125,6 +131,9 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 	}
 	report.LeftOut += found.fit(wish.MaxBytes) // A file may have become larger, or have given way to a larger copy.
 	report.HalfWritten = found.halfWritten
+	for _, entry := range found.Skipped {
+		report.Skipped = append(report.Skipped, entry.Path+" ("+entry.Reason+")")
+	}
 	for _, file := range found.Files {
 		if file.earlier == nil {
 			continue

@@ -34,6 +34,14 @@ type piece struct {
 // identity identifies a part's content before it is read, by its files with their sizes, dates and modes.
 type identity [sha256.Size]byte
 
+func identityOf(pieces []piece) identity {
+	hash := sha256.New()
+	for _, piece := range pieces {
+		fmt.Fprintf(hash, "%q %t %d %d %o %d\n", piece.file.Path, piece.file.Work, piece.file.listed.modified, piece.file.Size, piece.file.Mode, piece.offset)
+	}
+	return identity(hash.Sum(nil))
+}
+
 // sealedPart is a part that was sealed.
 type sealedPart struct {
 	identity
@@ -181,11 +189,7 @@ func divide(files []*treeFile) (parts [][]piece) {
 
 // seal reads and seals a part, unless the receiver has it from the last snapshot.
 func (s *snapshot) seal(pieces []piece) sealedPart {
-	hash := sha256.New()
-	for _, piece := range pieces {
-		fmt.Fprintf(hash, "%q %t %d %d %o %d\n", piece.file.Path, piece.file.Work, piece.file.listed.modified, piece.file.Size, piece.file.Mode, piece.offset)
-	}
-	part := sealedPart{identity: identity(hash.Sum(nil)), lengths: make([]int64, len(pieces))}
+	part := sealedPart{identity: identityOf(pieces), lengths: make([]int64, len(pieces))}
 	if last, found := s.before[part.identity]; found && s.has[last.name] {
 		last.isKnown = true
 		return last

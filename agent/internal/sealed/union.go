@@ -16,8 +16,10 @@ type union struct {
 	places  places
 	parts   []string // With contents.
 	keep    []string // Places whose content does not come from the trees.
-	dir     string
-	root    *os.Root // Of dir, while it is written.
+	// former has the places of the tree that the folder had before. If set, only those are removed.
+	former places
+	dir    string
+	root   *os.Root // Of dir, while it is written.
 }
 
 // unionOf combines trees for a folder.
@@ -58,7 +60,7 @@ func (u *union) add(index *tree) {
 
 // clean removes what the trees do not have, and forgets files and links that are in place.
 func (u *union) clean(root *os.Root) error {
-	var wrong []string
+	var wrong, emptied []string
 	err := fs.WalkDir(root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
 		if name == "." {
 			return err
@@ -78,6 +80,13 @@ func (u *union) clean(root *os.Root) error {
 		}
 		mode := unlock(root, name, info)
 		isFile, isWanted := u.places[name]
+		if _, wasOurs := u.former[name]; u.former != nil && !isWanted && (!wasOurs || entry.IsDir()) {
+			if !wasOurs {
+				return skipFolder(entry)
+			}
+			emptied = append(emptied, name)
+			return nil
+		}
 		file := u.files[name]
 		switch info.Mode().Type() {
 		case fs.ModeDir:
@@ -102,6 +111,9 @@ func (u *union) clean(root *os.Root) error {
 		if err := root.RemoveAll(name); err != nil {
 			return err
 		}
+	}
+	for _, name := range slices.Backward(emptied) {
+		_ = root.Remove(name) // It stays if commands have written into it.
 	}
 	return err
 }

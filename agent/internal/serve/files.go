@@ -28,13 +28,18 @@ type openOrder struct {
 	Inputs     string      // Root of a tree, "" for none.
 	Checkpoint []string    // Roots by rank.
 	// Output has the root of what earlier attempts wrote at this Place, the command's NODE_RANK. nil: /output and the working folder stay as they are.
-	Output []string
-	Place  int
+	Output  []string
+	Place   int
+	Volumes []volumeOrder
+	// Round counts the runs in this pod. The next one gets its inputs, and empty folders for output and checkpoint.
+	Round int
 	// Attempt is the attempt that needs the files. If it has started already, the files are not changed.
 	Attempt int
+
+	inputs keyedTree // Has the key of `Inputs`.
 }
 
-// keyedTree is a tree with a key of its own. All its paths begin with To.
+// keyedTree is a tree with a key of its own. All its paths begin with To. Without To, it stands for `Inputs`.
 type keyedTree struct {
 	Root, To   string
 	Seed, Salt hexadecimal
@@ -59,6 +64,12 @@ func (s *server) open(w http.ResponseWriter, r *http.Request) error {
 	var order openOrder
 	if err := readJSON(r, &order); err != nil {
 		return err
+	}
+	if at := slices.IndexFunc(order.Trees, func(tree keyedTree) bool { return tree.To == "" }); at >= 0 {
+		order.inputs = order.Trees[at]
+		order.Inputs, order.Trees = order.inputs.Root, slices.Delete(order.Trees, at, at+1)
+	} else {
+		order.inputs = keyedTree{Seed: order.Seed, Salt: order.Salt}
 	}
 	var key *sealed.Key
 	if len(order.Seed) > 0 {
@@ -85,7 +96,7 @@ func (s *server) open(w http.ResponseWriter, r *http.Request) error {
 	return json.NewEncoder(w).Encode(map[string][]string{"missing": missing})
 }
 
-// fill opens the trees of an order, or returns the names of missing parts. The inputs are opened only once. Afterwards they belong
+// fill opens the trees of an order, or returns the names of missing parts. The inputs of a run are opened only once. Afterwards they belong
 // to the commands, and the next attempt in this pod finds the changes of the previous one.
 func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (missing []string, err error) {
 	for at, tree := range order.Trees {
@@ -106,13 +117,24 @@ func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (mi
 	if key == nil {
 		return nil, nil
 	}
-	if order.Inputs != s.opened.Inputs {
-		missing, err = sealed.Open(ctx, key, s.store, []string{order.Inputs}, s.root.Input(), placesOf(order.Trees)...)
+	isNextRun := s.opened.Attempt > 0 && order.Round != s.opened.Round
+	if order.Inputs != s.opened.Inputs || isNextRun {
+		inputsKey, err := sealed.NewKey(order.inputs.Seed, order.inputs.Salt)
+		if err != nil {
+			return nil, refusal{http.StatusBadRequest, err}
+		}
+		missing, err = s.inputs.Open(ctx, inputsKey, s.store, order.Inputs, placesOf(order.Trees)...)
 		if err != nil || len(missing) > 0 {
 			return missing, err
 		}
-		s.opened.Inputs = order.Inputs
+		s.opened.Inputs, s.opened.Round = order.Inputs, order.Round
+		if isNextRun {
+			s.opened.Output = nil
+		}
 		s.folders["output"].WorkIsFilled()
+	}
+	if missing, err = s.openVolumes(ctx, order.Volumes); err != nil || len(missing) > 0 {
+		return missing, err
 	}
 	// Opening deletes the parts, so do it once for an order: the output may need the same ones.
 	if name := fmt.Sprint(order.Attempt, order.Checkpoint); name != s.openedCheckpoint {
@@ -172,21 +194,32 @@ func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 	if err := readJSON(r, &order); err != nil {
 		return err
 	}
-	folder, found := s.folders[order.Folder]
-	if !found {
-		return refuse(http.StatusBadRequest, "`folder` is %q; it must be output or checkpoint.", order.Folder)
-	}
 	s.lock.Lock()
-	key := s.key
+	key, folder := s.key, s.folders[order.Folder]
+	kept, isVolume := s.volumes[order.Folder]
 	s.lock.Unlock()
+	if isVolume {
+		key, folder = kept.key, kept.Folder
+	}
+	if folder == nil {
+		return refuse(http.StatusBadRequest, "`folder` is %q; it must be output or checkpoint, or a volume that is open.", order.Folder)
+	}
 	if key == nil {
 		return refuse(http.StatusConflict, "The agent has no key yet; `POST /open` gives it one.")
 	}
 	state, _ := s.Now()
 	wish := sealed.Wish{MaxBytes: order.MaxBytes, Have: order.Have, Ended: state.Phase == task.Ended, Writing: s.Writing}
+	wish.IsWhole = isCache(order.Folder)
 	report, err := folder.Snapshot(r.Context(), key, w, wish)
 	if err != nil {
 		panic(http.ErrAbortHandler) // After the first bytes, only a broken stream can report an error.
+	}
+	if isVolume {
+		if wish.Ended && !isCache(order.Folder) && len(report.Skipped) > 0 {
+			s.warnOnce(fmt.Sprint(state.Attempt, order.Folder), "A volume cannot keep %s.",
+				strings.Join(report.Skipped[:min(len(report.Skipped), mostNamed)], ", "))
+		}
+		return nil
 	}
 	if report.LeftOut > 0 {
 		setting := map[string]string{"output": "output.maxSize", "checkpoint": "resources.storage"}[order.Folder]
@@ -240,7 +273,8 @@ func (s *server) admit(routes http.Handler) http.Handler {
 			return token != "" && hmac.Equal([]byte(r.Header.Get("Authorization")), []byte("Bearer "+token))
 		}
 		isPart := r.URL.Path == "/snapshot" || strings.HasPrefix(r.URL.Path, "/parts/")
-		if !isDaemon && r.URL.Path != "/alive" && !(r.URL.Path == "/exec" && has(token)) && !(isPart && has(partToken)) {
+		isOpen := r.URL.Path == "/alive" || r.URL.Path == "/tunnel" // The tunnel asks for its token within TLS.
+		if !isDaemon && !isOpen && !(r.URL.Path == "/exec" && has(token)) && !(isPart && has(partToken)) {
 			return refuse(http.StatusForbidden, "The token is not that of this run.")
 		}
 		routes.ServeHTTP(w, r)

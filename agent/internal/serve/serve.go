@@ -35,13 +35,15 @@ type server struct {
 	store   *sealed.Store
 	mesh    *mesh.Mesh
 	folders map[string]*sealed.Folder
+	inputs  sealed.Inputs
 	callers sessions.Set
 
 	lock      sync.Mutex  // Guards the fields below.
 	key       *sealed.Key // nil before the first `POST /open`.
 	peerToken string
-	partToken string          // Lets the daemon move parts over TCP. "" before `PUT /direct`.
-	warned    map[string]bool // What the log has been told about snapshots.
+	partToken string            // Lets the daemon move parts over TCP. "" before `PUT /direct`.
+	volumes   map[string]volume // By folder.
+	warned    map[string]bool   // What the log has been told about snapshots.
 
 	opened           openOrder // The last completed order. `Turn` guards it and the next field.
 	openedTrees      []string  // Roots.
@@ -74,16 +76,20 @@ func Serve(root paths.Root, peers string) error {
 	s := &server{
 		Attempts: task.NewAttempts(root, main, mask, log), root: root, log: log, store: store,
 		mesh: &mesh.Mesh{Port: remote.Port}, warned: map[string]bool{},
+		inputs: sealed.Inputs{Dir: root.Input()}, volumes: map[string]volume{},
 		folders: map[string]*sealed.Folder{
 			"output":     sealed.NewOutput(root.Output(), root.Input()),
 			"checkpoint": sealed.NewFolder(root.Checkpoint(), true),
 		},
 	}
+	way := &tunnel{socket: root.DaemonSocket()}
 	routes := http.NewServeMux()
 	for pattern, answer := range map[string]handler{
 		"GET /events":       s.events,
 		"PUT /parts/{name}": s.put,
 		"PUT /direct":       s.openDirect,
+		"GET /keys":         way.describe,
+		"POST /tunnel":      way.open,
 		"POST /open":        s.open,
 		"POST /snapshot":    s.snapshot,
 		"POST /start":       s.start,

@@ -39,7 +39,11 @@ type Order struct {
 	StorageBytes int64
 	// GraceBytes is how much more it may write after that, to save its work, before it is killed. 0: no limit.
 	GraceBytes int64
-	Hosts      string `json:"-"` // More lines for /etc/hosts.
+	// CacheBytes is the room for the caches beside the storage.
+	CacheBytes int64
+	// Round counts the runs in this pod. Each has a log of its own.
+	Round int
+	Hosts string `json:"-"` // More lines for /etc/hosts.
 }
 
 // Attempts starts and ends the task's command, one attempt after the other.
@@ -113,7 +117,7 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 	}
 	a.Turn.Lock()
 	defer a.Turn.Unlock()
-	state, _ := a.Now()
+	state, before := a.Now()
 	if order.Attempt <= state.Attempt {
 		return nil
 	}
@@ -128,6 +132,9 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		if err := sealed.Unstage(a.root.Input()); err != nil {
 			return err
 		}
+	}
+	if before.Attempt > 0 && before.Round != order.Round {
+		a.log.clear()
 	}
 	for _, name := range order.Secrets {
 		a.mask.Add(order.Env[name])

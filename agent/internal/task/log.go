@@ -27,6 +27,13 @@ func (l *Log) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
+// clear begins a new log.
+func (l *Log) clear() {
+	l.lock.Lock()
+	defer l.lock.Unlock()
+	l.head, l.tail, l.written = nil, nil, 0
+}
+
 func (l *Log) size() int64 {
 	l.lock.Lock()
 	defer l.lock.Unlock()
@@ -51,6 +58,9 @@ func (l *Log) Read(offset int64, into []byte) (length int, inGap bool) {
 		return copy(into, l.head[offset:]), false
 	}
 	if offset < l.tailBegins() {
+		return 0, true
+	}
+	if offset > l.written { // The reader is of the log before.
 		return 0, true
 	}
 	return copy(into, l.tail[int64(len(l.tail))-(l.written-offset):]), false

@@ -23,7 +23,7 @@ type State struct {
 }
 
 // features are what this agent can do beyond release 0.1.0, by the names in packages/protocol/src/wire/features.ts.
-var features = []string{"restore", "mask-secrets", "extend"}
+var features = []string{"restore", "mask-secrets", "extend", "volumes", "keep"}
 
 // Exit codes after a signal, as in a shell.
 const (

@@ -21,27 +21,29 @@ const (
 	storageSpare = 16 << 20
 )
 
-// room returns how many bytes a container may still write. Its storage limits each volume, and their sum.
-func room(use stats.DiskUse, storageBytes int64) int64 {
-	return min(storageBytes-use.Largest, storageBytes+storageSpare-use.Total)
+// room returns how many bytes a container may still write. Its storage limits each volume, and their sum. Caches count
+// only beyond their own room.
+func room(use stats.DiskUse, order Order) int64 {
+	excess := max(0, use.Caches-order.CacheBytes)
+	return min(order.StorageBytes-use.Largest, order.StorageBytes+storageSpare-use.Total-excess)
 }
 
 // watchStorage ends the command when its files exceed its storage, and kills it if it goes on writing. The kubelet's own limit
 // is much higher, because the kubelet deletes the pod with all files.
 func (a *Attempts) watchStorage(order Order, ended <-chan struct{}) {
-	use, isFull := a.awaitFull(ended, func(use stats.DiskUse) int64 { return room(use, order.StorageBytes) })
+	use, isFull := a.awaitFull(ended, func(use stats.DiskUse) int64 { return room(use, order) })
 	if !isFull {
 		return
 	}
 	a.endSaying(DiskFull, fmt.Sprintf("dekuper: The task's files take %d MiB, more than its storage of %d MiB, so the command is stopped. "+
-		"Raise `resources.storage`. Downloads, caches and installed packages count too.\n", use.Total>>20, order.StorageBytes>>20))
+		"Raise `resources.storage`. Downloads, caches and installed packages count too.\n", (use.Total+use.Caches)>>20, order.StorageBytes>>20))
 	if order.GraceBytes == 0 {
 		return
 	}
 	var limit int64 // From the first count after SIGTERM, because a fast writer has gone on since the count before.
 	if _, isFull = a.awaitFull(ended, func(use stats.DiskUse) int64 {
-		limit = cmp.Or(limit, use.Total+order.GraceBytes)
-		return limit - use.Total
+		limit = cmp.Or(limit, use.Total+use.Caches+order.GraceBytes)
+		return limit - use.Total - use.Caches
 	}); isFull {
 		fmt.Fprintf(a.log, "dekuper: The command has written more than %d MiB since SIGTERM, so it is killed.\n", order.GraceBytes>>20)
 		a.container.Kill()

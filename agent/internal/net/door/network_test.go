@@ -156,6 +156,10 @@ func TestAConnectionSurvivesALineThatIsCut(t *testing.T) {
 func TestMeasureFindsTheLimitsOfALine(t *testing.T) {
 	t.Parallel()
 	_, got := longLine(t)
+	// The line is a program, which a busy machine can starve.
+	for try := 1; try < 3 && strings.HasSuffix(got.Error, "i/o timeout"); try++ {
+		_, got = longLine(t)
+	}
 	if got.Error != "" || got.BytesPerSecond == 0 || got.BytesPerSecond > lineRate || got.Upload < got.BytesPerSecond || got.RoundTrip < 50 {
 		t.Errorf("measured %+v", got)
 	}

@@ -14,6 +14,8 @@ type DiskUse struct {
 	Total int64
 	// Largest is the most in one volume, or in the container's own file system.
 	Largest int64
+	// Caches is what the caches take that outlive the run. The other figures do not include it.
+	Caches int64
 }
 
 // DiskMeter measures the volumes of a container, and what was written into the file system of its image.
@@ -37,7 +39,7 @@ func (m *DiskMeter) Measure() DiskUse {
 		bytes := m.count(volume, time.Time{})
 		total, largest = total+bytes, max(largest, bytes)
 	}
-	return DiskUse{total, largest}
+	return DiskUse{total, largest, m.count(filepath.Join(m.root, "dekuper/cache"), time.Time{})}
 }
 
 // count adds up the blocks of the files below top that were created since a time. It enters no volume and no other mount.

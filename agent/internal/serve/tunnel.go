@@ -1,0 +1,76 @@
+package serve
+
+import (
+	"crypto/ed25519"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"io"
+	"math/big"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+)
+
+const handshakeWithin = 10 * time.Second
+
+// tunnel is a way to the daemon's socket over the pod's network, with TLS. Its keys are made on first use.
+type tunnel struct {
+	socket   string
+	once     sync.Once
+	token    string
+	identity tls.Certificate
+	err      error
+}
+
+func (t *tunnel) prepare() error {
+	t.once.Do(func() {
+		public, private, _ := ed25519.GenerateKey(nil)
+		empty := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().AddDate(10, 0, 0)}
+		var certificate []byte
+		certificate, t.err = x509.CreateCertificate(rand.Reader, empty, empty, public, private)
+		t.token, t.identity = rand.Text(), tls.Certificate{Certificate: [][]byte{certificate}, PrivateKey: private}
+	})
+	return t.err
+}
+
+// describe tells the daemon which certificate to expect, and which token to send.
+func (t *tunnel) describe(w http.ResponseWriter, _ *http.Request) error {
+	if err := t.prepare(); err != nil {
+		return err
+	}
+	return json.NewEncoder(w).Encode(map[string]any{"certificate": t.identity.Certificate[0], "token": t.token})
+}
+
+// open upgrades a connection to TLS, and joins it to the socket if its first bytes are the token.
+func (t *tunnel) open(w http.ResponseWriter, _ *http.Request) error {
+	if err := t.prepare(); err != nil {
+		return err
+	}
+	plain, _, err := http.NewResponseController(w).Hijack()
+	if err != nil {
+		return err
+	}
+	defer plain.Close()
+	_ = plain.SetDeadline(time.Now().Add(handshakeWithin))
+	_, _ = io.WriteString(plain, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: TLS\r\n\r\n")
+	far := tls.Server(plain, &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{t.identity}})
+	given := make([]byte, len(t.token))
+	if _, err := io.ReadFull(far, given); err != nil || !hmac.Equal(given, []byte(t.token)) {
+		return nil
+	}
+	_ = plain.SetDeadline(time.Time{})
+	near, err := net.Dial("unix", t.socket)
+	if err != nil {
+		return nil
+	}
+	go func() {
+		defer near.Close()
+		_, _ = io.Copy(near, far)
+	}()
+	_, _ = io.Copy(far, near)
+	return nil
+}
