@@ -75,24 +75,22 @@ export { type Envelope, envelopeOf, type RunInput, specDigest, type TaskSpec } f
 export { type Template, type TemplateName, templateNames, templates } from "./task/templates.ts";
 export { parseTaskFile } from "./task-file/read.ts";
 export { type TaskFile, taskFileJsonSchema, taskFileSchema } from "./task-file/task-file.ts";
+export type { AnswerOf, ChannelKind, RequestOf } from "./wire/channels.ts";
+export { FEATURES, type Feature, featureWords, missingFeatures } from "./wire/features.ts";
+export type { Heartbeat } from "./wire/heartbeat.ts";
+export type { Presence } from "./wire/heartbeat-book.ts";
+export { refusalWords } from "./wire/refusals.ts";
 export {
-  type AnswerOf,
   type BundleInfo,
-  type ChannelKind,
   type EndReason,
   type LeaseRef,
   type Refusal,
-  type RequestOf,
   type RunPhase,
   type RunStatus,
   runPhases,
   type WorkerState,
   workerStates,
-} from "./wire/channels.ts";
-export { FEATURES, type Feature, featureWords, missingFeatures } from "./wire/features.ts";
-export type { Heartbeat } from "./wire/heartbeat.ts";
-export type { Presence } from "./wire/heartbeat-book.ts";
-export { refusalWords } from "./wire/refusals.ts";
+} from "./wire/run-status.ts";
 export type { SiteLink } from "./wire/sites.ts";
 export { type SessionPiece, type TerminalSize, WorkerSession } from "./wire/worker-session.ts";
 export { busyCpus, type WorkerStats } from "./wire/worker-stats.ts";
@@ -144,6 +142,7 @@ export { MAX_PATH_BYTES, pathProblem, staysInside } from "./sealed/path.ts";
 export {
   FolderTree,
   inputChanged,
+  type PartNames,
   type Piece,
   partOf,
   type SealedTree,
@@ -152,6 +151,7 @@ export {
   sealerOf,
   sealIndex,
   sealTree,
+  type TreeOptions,
   type TreePart,
   type UnnamedPart,
 } from "./sealed/seal-tree.ts";
@@ -211,6 +211,8 @@ export {
   wantedLinksSchema,
 } from "./task/remote-inputs.ts";
 /** @internal */
+export { rerunProblem } from "./task/rerun.ts";
+/** @internal */
 export {
   type Misfit,
   machineSchema,
@@ -220,6 +222,8 @@ export {
   runsCuda,
 } from "./task/resources.ts";
 /** @internal */
+export { type Selection, selectedPath } from "./task/selection.ts";
+/** @internal */
 export {
   decodeSpec,
   encodeSpec,
@@ -227,6 +231,7 @@ export {
   fewestOf,
   leaseSeconds,
   MAX_GRACE_SECONDS,
+  MAX_KEEP_SECONDS,
   MAX_RUN_SECONDS,
   MAX_SPEC_BYTES,
   RESERVED_ENV,
@@ -261,7 +266,6 @@ export { channelName, channelNames, whoMustUpgrade } from "./wire/channel-names.
 /** @internal */
 export {
   channels,
-  isAbsent,
   MAX_ALIVE,
   MAX_HEADER_BYTES,
   MAX_SECRETS,
@@ -300,6 +304,8 @@ export { directHost, PART_SERVER_TLS, type PartServerWay, partServerTls } from "
 /** @internal */
 export { isPassing } from "./wire/refusals.ts";
 /** @internal */
+export { isAbsent } from "./wire/run-status.ts";
+/** @internal */
 export {
   doorSchema,
   endpointSchema,
@@ -316,6 +322,14 @@ export {
 } from "./wire/sites.ts";
 /** @internal */
 export { stopLibp2p } from "./wire/stop-libp2p.ts";
+/** @internal */
+export {
+  CACHES,
+  cacheBytesOf,
+  type KeptVolume,
+  MAX_REUSED,
+  type VolumeKey,
+} from "./wire/volumes.ts";
 /** @internal */
 export { type SessionStream, sessionFrame, sessionStreams } from "./wire/worker-session.ts";
 /** @internal */

@@ -129,7 +129,29 @@ describe("findImage", () => {
     assert.deepEqual(found, { kind: "found", bytes: 1_107 });
     assert.deepEqual(asked, [
       `GET https://registry-1.docker.io/v2/library/busybox/manifests/${image.digest}`,
+      `GET https://registry-1.docker.io/v2/library/busybox/blobs/${digest}`,
     ]);
+  });
+
+  it("reads the platform of an image without an index from its configuration", async () => {
+    const built = (architecture: string) =>
+      find(image.digest, async (url) =>
+        answer(
+          200,
+          {},
+          url.pathname.includes("/blobs/") ? JSON.stringify({ os: "linux", architecture }) : image.body,
+        ),
+      );
+    assert.deepEqual([(await built("arm64")).kind, (await built("amd64")).kind], ["other-platform", "found"]);
+  });
+
+  it("takes an image that the cluster has at the registry's limit of pulls, but not if it is private", async () => {
+    const kindAfter = async (head: number, get: number) => {
+      const fetch = async (_url: URL, _headers: object, method: string) =>
+        answer(method === "HEAD" ? head : get);
+      return (await findImage(`docker.io/a/b@${digest}`, undefined, fetch, true)).kind;
+    };
+    assert.deepEqual([await kindAfter(200, 429), await kindAfter(403, 403)], ["found", "missing"]);
   });
 
   it("takes linux/amd64 of an index", async () => {

@@ -73,7 +73,7 @@ describe("task.yaml", () => {
       "resources.memroy",
       "did you mean resources.memory?",
     ],
-    ["volumes", `${good}volumes: ["./data:/data"]\n`, 8, "volumes", "inputs: .data. sends files"],
+    ["volumes", `${good}volumes: ["./data:/data"]\n`, 8, "volumes", "files of your machine go under inputs"],
     [
       "ports to open",
       `${good}expose: [{ port: 8888, as: 80 }]\n`,

@@ -2,8 +2,10 @@ import { createHash } from "node:crypto";
 import { request } from "node:https";
 import { isIP } from "node:net";
 import { z } from "zod";
+import { tryParseJson } from "../base/canonical-json.ts";
 import { DekuperError, isDekuperError } from "../base/errors.ts";
 import { isImageByDigest, parseImage, type RegistryLogin } from "../task/image.ts";
+import { guardedAgent } from "./proxy.ts";
 import { isPublicAddress, openLookup } from "./public-addresses.ts";
 
 /** Maximum size of a manifest or a token response, in bytes. */
@@ -95,21 +97,32 @@ type Manifest = z.infer<typeof manifestSchema>;
 
 /**
  * Asks an image's registry whether the image exists and how large it is. From an index it takes the image for
- * linux/amd64. Throws a retryable `IMAGE_NOT_FOUND` if the registry gives no valid answer.
+ * linux/amd64. Throws a retryable `IMAGE_NOT_FOUND` if the registry gives no valid answer. With `isHere` it only asks whether the image is
+ * public, which Docker Hub does not count as a pull.
  */
 export async function findImage(
   reference: string,
   signal?: AbortSignal,
   fetch: RegistryFetch = fetchPublic,
+  isHere = false,
 ): Promise<RegistryImage> {
   const { host, name, digest } = parseImage(reference);
   const path = host === "docker.io" && !name.includes("/") ? `library/${name}` : name;
   let wanted = digest;
+  if (isHere) {
+    const answer = await ask(manifestUrl(host, path, digest), "HEAD", reference, fetch, signal).catch(
+      () => undefined,
+    );
+    if (answer?.status === 200) return { kind: "found", bytes: 0 };
+  }
   for (const isIndexAllowed of [true, false]) {
     const found = await readManifest(manifestUrl(host, path, wanted), wanted, reference, fetch, signal);
     if (found === undefined) return { kind: "missing" };
-    if ("layers" in found)
+    if ("layers" in found) {
+      const config = new URL(`../blobs/${found.config.digest}`, manifestUrl(host, path, wanted));
+      if (isIndexAllowed && (await isOtherPlatform(config, reference, fetch, signal))) break;
       return { kind: "found", bytes: found.layers.reduce((sum, { size }) => sum + size, found.config.size) };
+    }
     const amd64 = found.manifests.find(
       ({ platform }) => platform?.os === "linux" && platform.architecture === "amd64",
     );
@@ -117,6 +130,19 @@ export async function findImage(
     wanted = amd64.digest;
   }
   return { kind: "other-platform" };
+}
+
+/** An image without an index names its platform in its configuration. If that cannot be read, the pull decides. */
+async function isOtherPlatform(
+  config: URL,
+  reference: string,
+  fetch: RegistryFetch,
+  signal?: AbortSignal,
+): Promise<boolean> {
+  const answer = await ask(config, "GET", reference, fetch, signal).catch(() => undefined);
+  const { os = "linux", architecture = "amd64" } =
+    tryParseJson<Record<string, unknown>>(answer?.body ?? "") ?? {};
+  return os !== "linux" || architecture !== "amd64";
 }
 
 /** Undefined if the image does not exist, or is not public. */
@@ -256,7 +282,7 @@ export async function fetchPublic(
   return fetchPublic(next, next.host === url.host ? headers : rest, method, signal, redirects + 1);
 }
 
-function fetchOnce(
+async function fetchOnce(
   url: URL,
   headers: Record<string, string>,
   method: "GET" | "HEAD",
@@ -266,14 +292,15 @@ function fetchOnce(
   const { promise, resolve, reject } = Promise.withResolvers<RegistryAnswer>();
   const fail = (cause: Error) =>
     reject(cause instanceof DekuperError ? cause : unreachable(url, cause.message, cause));
+  const { agent, check } = guardedAgent(lookupPublic);
+  await check(url.hostname).catch((cause: Error) => Promise.reject(unreachable(url, cause.message, cause)));
   const call = request(
     url,
     {
       method,
       headers,
-      lookup: lookupPublic,
       signal: signal === undefined ? limit : AbortSignal.any([signal, limit]),
-      agent: false,
+      agent,
     },
     (answer) => {
       const parts: Buffer[] = [];

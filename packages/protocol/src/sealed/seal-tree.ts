@@ -2,32 +2,18 @@ import type { Address } from "viem";
 import { type Digest, digestOf } from "../base/digest.ts";
 import { DekuperError } from "../base/errors.ts";
 import { inParallel } from "../base/in-parallel.ts";
+import { OWN_PARTS_BYTES, type Piece, packed, type SourceFile } from "./packing.ts";
 import { OVERHEAD_BYTES } from "./part-format.ts";
 import { PartMemory, type SharedBytes } from "./part-memory.ts";
 import { MAX_PART_BYTES, type SealedPart, type TaskKey } from "./task-key.ts";
 import { encoded, joined, type TreeFile, type TreeIndex } from "./tree.ts";
 
-/** Files of at least this size, in bytes, have their own parts. Smaller ones share parts. */
-const OWN_PARTS_BYTES = 2 ** 20;
+export type { Piece, SourceFile };
+
 /** Number of parts that are read and sealed at the same time. */
 const AT_ONCE = 4;
 /** File systems give files space in blocks of this size, in bytes. */
 const BLOCK_BYTES = 4096;
-
-/** A file that can be read again, at any offset. */
-export interface SourceFile
-  extends Pick<TreeFile, "path" | "mode" | "mtime" | "size" | "work" | "unfinished"> {
-  /** At most `length` bytes from `offset` on; fewer only where the file ends. */
-  read(offset: number, length: number): Uint8Array | Promise<Uint8Array>;
-  /** Absolute path, if the file lies on a disk that other threads can read. */
-  readonly onDisk?: string | undefined;
-  /** Disk space of a sparse file, in bytes. Default: its size. */
-  readonly room?: number | undefined;
-  /** Tells whether a range of a sparse file holds only zeros. */
-  isHole?(offset: number, length: number): Promise<boolean>;
-  /** Tells whether the file's old bytes may have changed since it was found. More bytes at its end do not count. */
-  isRewritten?(): Promise<boolean>;
-}
 
 /** A folder that becomes a tree. */
 export interface SourceFolder {
@@ -56,6 +42,8 @@ export interface TreePart {
 export interface UnnamedPart {
   /** Sealed bytes. */
   readonly size: number;
+  /** Its name, if that is known without reading a file. */
+  readonly knownName?: Digest | undefined;
   /** Seals the part, unless it has a name. `memory` may hold the bytes, and must stay as it is until they are sent. */
   named(memory?: SharedBytes): Promise<TreePart>;
 }
@@ -72,15 +60,23 @@ export interface SealedTree {
   readonly content: Digest;
 }
 
-/** Bytes of a file that lie in one part. */
-export interface Piece {
-  readonly file: SourceFile;
-  readonly offset: number;
-  readonly length: number;
-}
-
 /** Reads pieces of files and seals them as one part, for which `memory` has room. Throws `INPUT_CHANGED` if a file is shorter than it was. */
 export type SealPieces = (pieces: readonly Piece[], memory?: SharedBytes) => Promise<SealedPart>;
+
+/** What identifies a sealed part, and its content. */
+export type PartNames = Pick<SealedPart, "name" | "plain">;
+
+export interface TreeOptions {
+  /** See `packed`. Default: false. */
+  readonly isSteady?: boolean | undefined;
+  /** The names that parts got earlier under the same key, so that unchanged files are not read again. */
+  readonly memo?:
+    | {
+        get(pieces: readonly Piece[]): PartNames | undefined;
+        set(pieces: readonly Piece[], names: PartNames): void;
+      }
+    | undefined;
+}
 
 /**
  * A folder that becomes a tree while it is sent: each part is sealed when its turn comes, and only a few are in memory. The same
@@ -100,13 +96,19 @@ export class FolderTree {
   private tree: Promise<SealedTree> | undefined;
 
   /** `seal` seals the files' contents. Default: this thread. */
-  constructor(key: TaskKey, folder: SourceFolder, seal: SealPieces = sealerOf(key)) {
+  constructor(
+    key: TaskKey,
+    folder: SourceFolder,
+    seal: SealPieces = sealerOf(key),
+    options: TreeOptions = {},
+  ) {
     const { files, links = [], folders = [] } = folder;
-    const holes = new Map<number, Names>();
+    const { isSteady = false, memo } = options;
+    const holes = new Map<number, PartNames>();
     this.key = key;
     this.folder = folder;
     this.files = byPath(files);
-    this.parts = Array.from(packed(this.files), (pieces) => new Content(pieces, seal, holes));
+    this.parts = Array.from(packed(this.files, isSteady), (pieces) => new Content(pieces, seal, holes, memo));
     this.contents = this.parts;
     const blocks = files.reduce((sum, { size, room = size }) => sum + Math.ceil(room / BLOCK_BYTES), 0);
     this.room = (blocks + files.length + links.length + folders.length) * BLOCK_BYTES;
@@ -148,7 +150,7 @@ export class FolderTree {
     const contents: TreePart[] = [];
     const found = new Map<SourceFile, TreeFile["parts"]>(this.files.map((file) => [file, []]));
     for (const part of this.parts) {
-      const names = part.names as Names;
+      const names = part.names as PartNames;
       const number = numbers.get(names.name) ?? contents.length;
       if (number === contents.length) {
         numbers.set(names.name, number);
@@ -197,22 +199,32 @@ export function sealTree(key: TaskKey, folder: SourceFolder, seal?: SealPieces):
   return new FolderTree(key, folder, seal).sealed();
 }
 
-type Names = Pick<SealedPart, "name" | "plain">;
-
 /** A part with contents of files. */
 class Content implements UnnamedPart {
   readonly pieces: readonly Piece[];
   readonly size: number;
-  names: Names | undefined;
+  names: PartNames | undefined;
   private readonly sealPieces: SealPieces;
   /** Names of parts that hold only zeros, by length. A sparse file may have thousands of them, and all are the same. */
-  private readonly holes: Map<number, Names>;
+  private readonly holes: Map<number, PartNames>;
+  private readonly memo: TreeOptions["memo"];
 
-  constructor(pieces: readonly Piece[], seal: SealPieces, holes: Map<number, Names>) {
+  constructor(
+    pieces: readonly Piece[],
+    seal: SealPieces,
+    holes: Map<number, PartNames>,
+    memo: TreeOptions["memo"],
+  ) {
     this.pieces = pieces;
     this.size = OVERHEAD_BYTES + pieces.reduce((sum, { length }) => sum + length, 0);
     this.sealPieces = seal;
     this.holes = holes;
+    this.memo = memo;
+    this.names = memo?.get(pieces);
+  }
+
+  get knownName(): Digest | undefined {
+    return this.names?.name;
   }
 
   async named(memory?: SharedBytes): Promise<TreePart> {
@@ -225,6 +237,7 @@ class Content implements UnnamedPart {
     }
     const sealed = await this.sealPieces(this.pieces, memory);
     this.names = { name: sealed.name, plain: sealed.plain };
+    this.memo?.set(this.pieces, this.names);
     if (isHole) this.holes.set(this.size, this.names);
     return partOf(sealed);
   }
@@ -254,27 +267,6 @@ export async function sealAll(key: TaskKey, plain: Uint8Array): Promise<readonly
   for (let at = 0; at === 0 || at < plain.length; at += MAX_PART_BYTES)
     parts.push(await key.seal(plain.subarray(at, at + MAX_PART_BYTES)));
   return parts;
-}
-
-/** Divides files into parts. */
-function* packed(files: readonly SourceFile[]): Generator<readonly Piece[]> {
-  let shared: Piece[] = [];
-  let filled = 0;
-  for (const file of files) {
-    if (file.size >= OWN_PARTS_BYTES) {
-      for (let offset = 0; offset < file.size; offset += MAX_PART_BYTES)
-        yield [{ file, offset, length: Math.min(MAX_PART_BYTES, file.size - offset) }];
-    } else if (file.size > 0) {
-      if (filled + file.size > MAX_PART_BYTES) {
-        yield shared;
-        shared = [];
-        filled = 0;
-      }
-      shared.push({ file, offset: 0, length: file.size });
-      filled += file.size;
-    }
-  }
-  if (shared.length > 0) yield shared;
 }
 
 /** Seals in this thread, as browsers do. */

@@ -13,8 +13,9 @@ import {
 import { pathProblem } from "../sealed/path.ts";
 import { DESTINATIONS, destinationSchema, destinationsSchema } from "../task/destinations.ts";
 import { parseGpu } from "../task/gpu.ts";
+import { areApart, MAX_VOLUMES, mountProblem } from "../task/mounts.ts";
 import { isolationClasses } from "../task/resources.ts";
-import { MAX_GRACE_SECONDS, MAX_RUN_SECONDS } from "../task/spec.ts";
+import { MAX_GRACE_SECONDS, MAX_KEEP_SECONDS, MAX_RUN_SECONDS } from "../task/spec.ts";
 import { templateNames } from "../task/templates.ts";
 
 export { isVariableName, MAX_TASK_FILE_BYTES, tooLargeError } from "./limits.ts";
@@ -55,6 +56,9 @@ const amount = z
   .refine((value) => AMOUNT.test(`${value}`.trim()), "expected an amount such as 40 USDC")
   .optional();
 
+const NAME = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
+const VOLUMES =
+  "expected lower-case names with their folders, such as { data: /data }; files of your machine go under inputs";
 const NODE = "expected a node's address, as `dekuper plan` shows it: 0x and 40 hex digits";
 const nodes = z
   .array(z.string(NODE).regex(/^0x[0-9a-fA-F]{40}$/, NODE))
@@ -70,13 +74,29 @@ const place = z
     (text) => text === "" || pathProblem(text) === undefined,
     "expected a place under /input, such as data/train",
   );
+const patterns = z
+  .union([
+    z
+      .string()
+      .min(1)
+      .max(128)
+      .transform((one) => [one]),
+    z.array(z.string().min(1).max(128)).min(1).max(16),
+  ])
+  .optional();
+const placedInput = z
+  .strictObject({ from: z.string().min(1), to: place.optional(), include: patterns, exclude: patterns })
+  .refine(
+    ({ from, include, exclude }) => from.startsWith("hf://") || (include ?? exclude) === undefined,
+    "expected include and exclude only with hf://; .dekuperignore leaves out files of your machine",
+  );
 const input = z.union(
   [
     z
       .string()
       .min(1)
-      .transform((from): { from: string; to?: string | undefined } => ({ from })),
-    z.strictObject({ from: z.string().min(1), to: place.optional() }),
+      .transform((from): z.output<typeof placedInput> => ({ from })),
+    placedInput,
   ],
   "expected a path such as data, or { from: data, to: other/name }",
 );
@@ -86,10 +106,7 @@ export const taskFileSchema = z
   .strictObject({
     name: z
       .string("expected a name such as my-training")
-      .regex(
-        /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/,
-        "expected lower-case letters, digits and -, at most 63",
-      )
+      .regex(NAME, "expected lower-case letters, digits and -, at most 63")
       .describe("Name of the run, in lower-case letters, digits and -. Default: the name of the file."),
     template: z.enum(templateNames).optional().describe("A predefined environment. Default: container."),
     image: z
@@ -223,7 +240,42 @@ export const taskFileSchema = z
       .max(1024)
       .optional()
       .describe(
-        "Files and folders beside the task file, such as [train.py, data/train], and others such as hf://org/model, s3://bucket/data, run://earlier-run/model or git+https://host/repository@v1. Each arrives at its own path in the folder where the task starts; { from: data/v2, to: data } gives another. A named path is sent even if git ignores it; `.` leaves out what git ignores.",
+        "Files and folders beside the task file, such as [train.py, data/train], and others such as hf://org/model, s3://bucket/data, run://earlier-run/model or git+https://host/repository@v1. Each arrives at its own path in the folder where the task starts; { from: data/v2, to: data } gives another. hf:// takes a file, a folder or a pattern after the name, and `include` and `exclude` beside `from`. A named path is sent even if git ignores it; `.` leaves out what git ignores.",
+      ),
+    volumes: z
+      .record(
+        z.string().regex(NAME),
+        z.string(VOLUMES).superRefine((path, context) => {
+          const problem = mountProblem(path);
+          if (problem !== undefined) context.addIssue({ code: "custom", message: `expected ${problem}` });
+        }),
+        VOLUMES,
+      )
+      .refine((all) => Object.keys(all).length <= MAX_VOLUMES, `expected at most ${MAX_VOLUMES} volumes`)
+      .refine((all) => areApart(Object.values(all)), "expected folders of which none lies in another")
+      .optional()
+      .meta({ examples: [{ data: "/data" }] })
+      .describe(
+        "Named folders that outlive the run, each with its path in the task. The project's next run finds them as this one left them.",
+      ),
+    project: z
+      .string("expected a name such as my-model")
+      .min(1)
+      .max(63)
+      .optional()
+      .describe(
+        "Tasks of one project share volumes and caches. Default: the name of the task file's folder.",
+      ),
+    cache: z
+      .boolean("expected true or false")
+      .optional()
+      .describe(
+        "The provider keeps the inputs and the caches of pip, uv and Hugging Face for the project's next run, encrypted. Default: true.",
+      ),
+    keep: time(MAX_KEEP_SECONDS, "15m")
+      .optional()
+      .describe(
+        "Keeps the machine this long after the command's end, at the same price, so that the project's next run starts there. Default: not at all.",
       ),
     network: z
       .union([destinationsSchema, destinationSchema.transform((one) => [one])], DESTINATIONS)

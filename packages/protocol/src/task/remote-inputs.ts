@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { count, keepingUnknown } from "../base/codecs.ts";
 import { pathProblem } from "../sealed/path.ts";
+import { selectionSchema } from "./selection.ts";
 
 const HUB = /^hf:\/\/(datasets\/)?[\w.-]+(\/[\w.-]+)?@[0-9a-f]{40}$/;
 /** Without a user and password: every node that is asked for a price reads it. */
@@ -27,6 +28,8 @@ export const remoteInputsSchema = z
         .string()
         .max(255)
         .refine((path) => pathProblem(path) === undefined),
+      /** The part of a repository that is wanted. If missing, all of it. */
+      select: selectionSchema.optional(),
       /** Size of a private or gated repository. The provider gets it after the hire, with the task's `HF_TOKEN`. */
       privateBytes: count(2 ** 50).optional(),
     }),

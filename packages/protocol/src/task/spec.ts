@@ -11,6 +11,7 @@ import { featuresSchema } from "../wire/features.ts";
 import { workersOfSite } from "../wire/sites.ts";
 import { destinationsSchema } from "./destinations.ts";
 import { isImageByDigest } from "./image.ts";
+import { MAX_VOLUMES, mountPathSchema } from "./mounts.ts";
 import { remoteInputsSchema } from "./remote-inputs.ts";
 import { resourcesSchema } from "./resources.ts";
 
@@ -20,6 +21,9 @@ export const MAX_SPEC_BYTES = 256 * 1024;
 export const MAX_GRACE_SECONDS = 120;
 /** Maximum time limit of a command, in seconds. */
 export const MAX_RUN_SECONDS = 30 * 86_400;
+
+/** Maximum time for which a node keeps pods without a command, in seconds. */
+export const MAX_KEEP_SECONDS = 86_400;
 
 /** Environment variables that the node sets. Tasks must not set them. */
 export const RESERVED_ENV =
@@ -63,6 +67,10 @@ const openFields = {
   network: destinationsSchema.optional(),
   /** What the node fetches into /input before it is hired. */
   remoteInputs: remoteInputsSchema.optional(),
+  /** Where the task's volumes lie in its pods. If missing, it has none. */
+  mounts: z.array(mountPathSchema).min(1).max(MAX_VOLUMES).optional(),
+  /** Time for which the node keeps the pods after the command's end, in seconds. If missing, none. */
+  keep: count(MAX_KEEP_SECONDS).min(1).optional(),
   /** Features without which the task would run wrongly. A node that lacks one declines. If missing, none. */
   needs: featuresSchema.min(1).optional(),
 };
@@ -75,6 +83,8 @@ const taskFields = keepingUnknown({
   salt: hex32,
   name: z.string().min(1).max(63),
   command: z.array(z.string().max(65_536)).min(1).max(256),
+  /** Names of the volumes at `mounts`, in the same order. */
+  volumes: z.array(z.string().min(1).max(63)).min(1).max(MAX_VOLUMES).optional(),
   /** A shell script that runs once in each worker's pod before the command. */
   setup: z.string().min(1).max(65_536).optional(),
   env: z.record(envName, z.string().max(32_768)),
@@ -101,6 +111,8 @@ export const taskSpecSchema = taskFields.check(({ value, issues }) => {
     issues.push({ code: "custom", path: [path], message: `expected ${expected}`, input: value[path] });
   if (workers % providers !== 0) refuse("workers", `a multiple of ${providers}, the number of providers`);
   if (minWorkers !== undefined && providers > 1) refuse("minWorkers", "none with several providers");
+  for (const field of ["keep", "mounts"] as const)
+    if (value[field] !== undefined && providers > 1) refuse(field, "none with several providers");
   if (site >= providers) refuse("site", `a site below ${providers}`);
 });
 export type TaskSpec = z.output<typeof taskSpecSchema>;
@@ -149,8 +161,8 @@ export function fewestOf({
 }
 
 /** Maximum duration of a task's leases, in seconds: the order's `duration`. */
-export function leaseSeconds({ duration }: Pick<TaskSpec, "duration">): number {
-  return duration + HAND_OVER_SECONDS;
+export function leaseSeconds({ duration, keep = 0 }: Pick<TaskSpec, "duration" | "keep">): number {
+  return duration + keep + HAND_OVER_SECONDS;
 }
 
 /** Parses a spec, and checks its bytes against the digest in the order. Fields that this release does not know mean nothing to it: see `needs`. */

@@ -1,15 +1,16 @@
 import { z } from "zod";
-import { address, count, hex32, hexOf, openEnum, printable, uint, unixSeconds } from "../base/codecs.ts";
+import { address, count, hex32, hexOf, printable, uint, unixSeconds } from "../base/codecs.ts";
 import { MAX_WORKERS } from "../base/units.ts";
 import { extensionSchema } from "../chain/extension.ts";
 import { MAX_LEASES, orderSchema } from "../chain/order.ts";
 import { quoteSchema } from "../chain/quote.ts";
-import { resultStatementSchema } from "../chain/result.ts";
 import { MAX_SEALED_BYTES } from "../sealed/task-key.ts";
 import { inputLinksSchema, MAX_LINK_BYTES, wantedLinksSchema } from "../task/remote-inputs.ts";
 import { envelopeSchema } from "../task/spec.ts";
 import { featuresSchema } from "./features.ts";
-import { doorSchema, linksOfferSchema, measuredSchema, memberSchema, siteLinkSchema } from "./sites.ts";
+import { bytes, endReason, lease, refusal, runStatus } from "./run-status.ts";
+import { doorSchema, linksOfferSchema, measuredSchema, memberSchema } from "./sites.ts";
+import { MAX_VOLUME_IDS, volumeChannels, volumeKeysSchema } from "./volumes.ts";
 import { workerStatsSchema } from "./worker-stats.ts";
 
 /** Maximum size of an answer's header, and of a request unless its channel says otherwise, in bytes. */
@@ -18,23 +19,9 @@ export const MAX_HEADER_BYTES = 16 * 1024;
 /** Maximum number of variables that are masked in a run's log. */
 export const MAX_SECRETS = 256;
 
-const bytes = count(2 ** 53 - 1);
-const lease = z.object({
-  taskId: hex32,
-  /** The lease's position in the task. */
-  index: count(MAX_LEASES - 1),
-});
-export type LeaseRef = z.output<typeof lease>;
 /** `rank`: from 0 at each provider. */
 const worker = z.object({ ...lease.shape, rank: count(MAX_WORKERS - 1) });
 
-/** Why a node refuses an order: a reason for `refusalWords`, and the values behind it. */
-const refusal = z.object({
-  reason: z.string().regex(/^[a-z][a-z0-9-]{0,63}$/),
-  needs: printable(128).optional(),
-  has: printable(128).optional(),
-});
-export type Refusal = z.output<typeof refusal>;
 const refused = z.object({ refused: refusal });
 
 /** Maximum number of nodes that an answer to `offer` calls alive. */
@@ -42,75 +29,22 @@ export const MAX_ALIVE = 200;
 /** Nodes whose heartbeats the node hears. A search asks them before mere registrations. */
 const alive = z.array(address).max(MAX_ALIVE).optional();
 
-/**
- * Why a run ended, where its outcome does not say it, such as `idle` or `task-disk-full`. `by` names who ended it,
- * such as `command` or `app`. Readers show values that they do not know as text.
- */
-const endReason = z.object({ reason: refusal.shape.reason, by: printable(64).optional() });
-export type EndReason = z.output<typeof endReason>;
-
-/** A bundle on the node: its name, its total sealed size in bytes, and when it was created. */
-const bundle = z.object({ digest: hex32, size: bytes, takenAt: unixSeconds });
-export type BundleInfo = z.output<typeof bundle>;
-
-/** The state of a worker. `lost`: its pod is gone, and a new one is being created. */
-export const workerStates = ["pending", "waiting", "running", "ended", "failed", "lost"] as const;
-/** `unknown`: a state of a newer release. */
-export type WorkerState = (typeof workerStates)[number] | "unknown";
-
-/** Whether a worker cannot run a command now. */
-export const isAbsent = ({ state }: { readonly state: WorkerState }): boolean =>
-  state === "pending" || state === "lost";
-
-/** The state of a run at its node.
- * - `waiting`: the node has not seen the hire on chain, or has no key
- * - `starting`: the inputs enter the pod
- * - `running`: the command runs
- * - `ending`: the command has ended, and its result is being sealed
- * - `over`: the result can be fetched, or the node left without one
- */
-export const runPhases = ["waiting", "starting", "running", "ending", "over"] as const;
-/** `unknown`: a phase of a newer release. The run is not over. */
-export type RunPhase = (typeof runPhases)[number] | "unknown";
-
-const runStatus = z.object({
-  phase: openEnum(runPhases),
-  /** When the command began, Unix time. */
-  startedAt: unixSeconds.optional(),
-  /** Number of times that the command was started. */
-  attempt: count(2 ** 32),
-  /** By rank. */
-  workers: z.array(openEnum(workerStates)).max(MAX_WORKERS),
-  /** When a worker last wrote to its log, Unix time. */
-  lastLogAt: unixSeconds.optional(),
-  /** Unix time up to which the node is paid in advance. */
-  fundedUntil: unixSeconds.optional(),
-  /** Time by which the node has moved the command's time limit, in seconds. Missing without an extension. */
-  extendedSeconds: unixSeconds.optional(),
-  /** Unix time at which the provider will end the commands, because it drains its machines. */
-  drainAt: unixSeconds.optional(),
-  /** The newest checkpoint that the node has taken. */
-  checkpoint: bundle.optional(),
-  /** The checkpoint before `checkpoint`. */
-  previousCheckpoint: bundle.optional(),
-  /** Bytes exchanged with the Internet. Missing if the task has no `network`. */
-  traffic: z.object({ sent: bytes, received: bytes }).optional(),
-  /** The links to the run's other providers. Missing if there are none. */
-  links: z
-    .array(siteLinkSchema)
-    .max(MAX_LEASES - 1)
-    .optional(),
-  /** The latest copy of /output. */
-  output: bundle.optional(),
-  result: z
-    .object({ statement: resultStatementSchema, signature: hexOf(65), deliveryBytes: bytes })
-    .optional(),
-  /** Why the node left without a result. */
-  left: refusal.optional(),
-  /** What the consumer gave with `stop`, or why the node ended the commands. */
-  ended: endReason.optional(),
-});
-export type RunStatus = z.output<typeof runStatus>;
+/** What a node needs to start a task's command. */
+const handOver = {
+  ...lease.shape,
+  /** The task key's seed, 32 secret bytes. */
+  key: hex32,
+  /** The spec's salt. */
+  salt: hex32,
+  /** Name of the sealed spec, which the node already has. */
+  spec: hex32,
+  /** Root of the inputs' tree. The node already has all its parts. */
+  inputs: hex32.optional(),
+  /** Names of the variables whose values must not appear in the log. */
+  secrets: z.array(z.string().max(128)).max(MAX_SECRETS).optional(),
+  /** Keys of the volumes that the run uses. */
+  volumes: volumeKeysSchema.optional(),
+};
 
 /** Who may send a request. */
 type Caller =
@@ -157,7 +91,11 @@ export const channels = {
   /** Asks a node for its price. The node reserves nothing. */
   offer: {
     caller: "anybody",
-    request: z.object({ envelope: envelopeSchema }),
+    request: z.object({
+      envelope: envelopeSchema,
+      /** Ids of the volumes that the task would use at this node. */
+      volumes: z.array(hex32).max(MAX_VOLUME_IDS).optional(),
+    }),
     answer: z.union([
       z.object({
         /** Token base units per hour. */
@@ -170,6 +108,10 @@ export const channels = {
         links: linksOfferSchema.optional(),
         /** What the node can do. */
         features: featuresSchema.optional(),
+        /** Sealed bytes of the request's `volumes` that the node has. */
+        keptBytes: bytes.optional(),
+        /** How long it keeps a volume after its last use, in seconds. */
+        volumeSeconds: unixSeconds.optional(),
         alive,
       }),
       refused.extend({ alive }),
@@ -221,21 +163,11 @@ export const channels = {
     caller: "consumer",
     requestBytes: 4 * MAX_HEADER_BYTES,
     request: z.object({
-      ...lease.shape,
-      /** The task key's seed, 32 secret bytes. */
-      key: hex32,
-      /** The spec's salt. */
-      salt: hex32,
-      /** Name of the sealed spec, which the node already has. */
-      spec: hex32,
-      /** Root of the inputs' tree. The node already has all its parts. */
-      inputs: hex32.optional(),
+      ...handOver,
       /** Name of the checkpoint bundle to continue from. The node already has all its parts. */
       checkpoint: hex32.optional(),
       /** Name of the output bundle whose files return to their places. The node already has all its parts. */
       output: hex32.optional(),
-      /** Names of the variables whose values must not appear in the log. */
-      secrets: z.array(z.string().max(128)).max(MAX_SECRETS).optional(),
       /** The run's other sites. After one was replaced, the client sends `start` again with the new members. */
       members: z
         .array(memberSchema)
@@ -243,6 +175,23 @@ export const channels = {
         .optional(),
     }),
     answer: runStatus,
+  },
+  /**
+   * Starts another task in the pods that a node keeps, without an order: see `rerunProblem`. It replaces the lease's log and
+   * result. Safe to repeat.
+   */
+  rerun: {
+    caller: "consumer",
+    requestBytes: 4 * MAX_HEADER_BYTES,
+    request: z.object({
+      ...handOver,
+      /** One more than the lease's `round`. */
+      round: count(2 ** 32).min(2),
+      specDigest: hex32,
+      /** True if the setup must run again although it has succeeded in these pods. */
+      setsUp: z.boolean(),
+    }),
+    answer: z.union([refused, runStatus]),
   },
   /** Asks for the state of a run. */
   status: { caller: "consumer", request: lease, answer: runStatus },
@@ -372,6 +321,7 @@ export const channels = {
     answer: z.object({ size: count(MAX_SEALED_BYTES) }),
     stream: "to-client",
   },
+  ...volumeChannels,
 } as const satisfies Record<string, ChannelDefinition>;
 
 export type ChannelKind = keyof typeof channels;

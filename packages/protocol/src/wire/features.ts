@@ -19,6 +19,12 @@ export const featureWords = {
   /** `resources.cuda` and `resources.interconnect`. */
   cuda: "choosing machines by their CUDA version",
   rdma: "RDMA between workers",
+  /** The channels of `volumeChannels`, `start.volumes`, and the spec's `mounts`. */
+  volumes: "volumes",
+  /** The spec's `keep`, the channel `rerun`, `status.round` and `status.keepsUntil`. */
+  keep: "keeping a machine",
+  /** `remoteInputs[].select`. */
+  "hub-paths": "parts of a repository of Hugging Face",
 } as const;
 export type Feature = keyof typeof featureWords;
 

@@ -1,4 +1,4 @@
-import type { Refusal } from "./channels.ts";
+import type { Refusal } from "./run-status.ts";
 
 /**
  * Why a node refuses an order, or ended a lease without a result, as text for people. `{needs}` and `{has}`
@@ -17,6 +17,7 @@ const words: Readonly<Record<string, string>> = {
   storage: "needs {needs} of storage, its largest machine has {has}",
   workers: "needs room for {needs} workers, the node has room for {has}",
   network: "needs to reach {needs} on the Internet, the node allows {has}",
+  "no-volumes": "needs volumes, and the node keeps none for this account now",
   busy: "all machines that fit are in use",
   "inputs-too-large": "has {needs} of inputs, the node takes {has}",
   "inputs-exceed-storage": "has {needs} of inputs, its storage holds {has}",
@@ -41,6 +42,10 @@ const words: Readonly<Record<string, string>> = {
   "not-running": "the run has ended, or is about to",
   "price-risen": "its price has risen since the order",
   "too-long": "the run would go on for {needs}, and {has} is the most",
+  // A kept machine
+  "not-kept": "the machine is no longer kept",
+  "other-pods": "the task's {has} differs from that of the kept machine",
+  "too-short": "the task needs {needs}, and the lease has {has} left",
   // The node
   "another-daemon": "the node signs nothing: another daemon uses its key",
   "chain-unreadable": "the node cannot read the chain",

@@ -12,7 +12,7 @@ const TASK = {
   refused: {
     service: "runs tasks that end, and no service",
     pool: "has no pools of workers",
-    volumes: "has no volumes that outlast a run",
+    volumes: "cannot reach SkyPilot's volumes; its own task files have `volumes`",
   },
 };
 const RESOURCES = {

@@ -1,0 +1,42 @@
+import { z } from "zod";
+import { keepingUnknown } from "../base/codecs.ts";
+import { pathProblem } from "../sealed/path.ts";
+
+const patterns = z.array(z.string().min(1).max(128)).min(1).max(16).optional();
+
+/** A part of a repository: the file or folder at `path`, and there only the files that match `include` and not `exclude`. */
+export const selectionSchema = keepingUnknown({
+  path: z
+    .string()
+    .max(255)
+    .refine((path) => path === "" || pathProblem(path) === undefined),
+  include: patterns,
+  exclude: patterns,
+});
+export type Selection = z.output<typeof selectionSchema>;
+
+/** Returns a file's path below a selection, which is empty for the selected file itself. Undefined if it is left out. */
+export function selectedPath(
+  file: string,
+  { path = "", include, exclude }: Partial<Selection> = {},
+): string | undefined {
+  if (file === path) return include === undefined ? "" : undefined;
+  if (path !== "" && !file.startsWith(`${path}/`)) return undefined;
+  const below = path === "" ? file : file.slice(path.length + 1);
+  const isIn = (pattern: string) =>
+    matches(pattern, below) || matches(`${pattern.replace(/\/$/, "")}/*`, below);
+  return (include?.some(isIn) ?? true) && !exclude?.some(isIn) ? below : undefined;
+}
+
+/** Matches as Hugging Face's `allow_patterns` do: `*` also stands for slashes. It never backtracks beyond the last `*`. */
+function matches(pattern: string, text: string): boolean {
+  const plain = pattern.replaceAll("**/", "*");
+  let [at, star, retry] = [0, -1, 0];
+  for (let read = 0; read < text.length; ) {
+    if (plain[at] === "*") [star, retry] = [at++, read];
+    else if (plain[at] === "?" || plain[at] === text[read]) [at, read] = [at + 1, read + 1];
+    else if (star < 0) return false;
+    else [at, read] = [star + 1, ++retry];
+  }
+  return /^\**$/.test(plain.slice(at));
+}

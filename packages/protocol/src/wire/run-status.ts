@@ -1,0 +1,98 @@
+import { z } from "zod";
+import { count, hex32, hexOf, openEnum, printable, unixSeconds } from "../base/codecs.ts";
+import { MAX_WORKERS } from "../base/units.ts";
+import { MAX_LEASES } from "../chain/order.ts";
+import { resultStatementSchema } from "../chain/result.ts";
+import { siteLinkSchema } from "./sites.ts";
+
+export const bytes = count(2 ** 53 - 1);
+export const lease = z.object({
+  taskId: hex32,
+  /** The lease's position in the task. */
+  index: count(MAX_LEASES - 1),
+});
+export type LeaseRef = z.output<typeof lease>;
+
+/** Why a node refuses an order: a reason for `refusalWords`, and the values behind it. */
+export const refusal = z.object({
+  reason: z.string().regex(/^[a-z][a-z0-9-]{0,63}$/),
+  needs: printable(128).optional(),
+  has: printable(128).optional(),
+});
+export type Refusal = z.output<typeof refusal>;
+
+/**
+ * Why a run ended, where its outcome does not say it, such as `idle` or `task-disk-full`. `by` names who ended it,
+ * such as `command` or `app`. Readers show values that they do not know as text.
+ */
+export const endReason = z.object({ reason: refusal.shape.reason, by: printable(64).optional() });
+export type EndReason = z.output<typeof endReason>;
+
+/** A bundle on the node: its name, its total sealed size in bytes, and when it was created. */
+const bundle = z.object({ digest: hex32, size: bytes, takenAt: unixSeconds });
+export type BundleInfo = z.output<typeof bundle>;
+
+/** The state of a worker. `lost`: its pod is gone, and a new one is being created. */
+export const workerStates = ["pending", "waiting", "running", "ended", "failed", "lost"] as const;
+/** `unknown`: a state of a newer release. */
+export type WorkerState = (typeof workerStates)[number] | "unknown";
+
+/** Whether a worker cannot run a command now. */
+export const isAbsent = ({ state }: { readonly state: WorkerState }): boolean =>
+  state === "pending" || state === "lost";
+
+/** The state of a run at its node.
+ * - `waiting`: the node has not seen the hire on chain, or has no key
+ * - `starting`: the inputs enter the pod
+ * - `running`: the command runs
+ * - `ending`: the command has ended, and its result is being sealed
+ * - `over`: the result can be fetched, or the node left without one
+ */
+export const runPhases = ["waiting", "starting", "running", "ending", "over"] as const;
+/** `unknown`: a phase of a newer release. The run is not over. */
+export type RunPhase = (typeof runPhases)[number] | "unknown";
+
+export const runStatus = z.object({
+  phase: openEnum(runPhases),
+  /** When the command began, Unix time. */
+  startedAt: unixSeconds.optional(),
+  /** Number of times that the command was started. */
+  attempt: count(2 ** 32),
+  /** By rank. */
+  workers: z.array(openEnum(workerStates)).max(MAX_WORKERS),
+  /** When a worker last wrote to its log, Unix time. */
+  lastLogAt: unixSeconds.optional(),
+  /** Unix time up to which the node is paid in advance. */
+  fundedUntil: unixSeconds.optional(),
+  /** Time by which the node has moved the command's time limit, in seconds. Missing without an extension. */
+  extendedSeconds: unixSeconds.optional(),
+  /** Unix time at which the provider will end the commands, because it drains its machines. */
+  drainAt: unixSeconds.optional(),
+  /** The newest checkpoint that the node has taken. */
+  checkpoint: bundle.optional(),
+  /** The checkpoint before `checkpoint`. */
+  previousCheckpoint: bundle.optional(),
+  /** Bytes exchanged with the Internet. Missing if the task has no `network`. */
+  traffic: z.object({ sent: bytes, received: bytes }).optional(),
+  /** The links to the run's other providers. Missing if there are none. */
+  links: z
+    .array(siteLinkSchema)
+    .max(MAX_LEASES - 1)
+    .optional(),
+  /** The latest copy of /output. */
+  output: bundle.optional(),
+  result: z
+    .object({ statement: resultStatementSchema, signature: hexOf(65), deliveryBytes: bytes })
+    .optional(),
+  /** Why the node left without a result. */
+  left: refusal.optional(),
+  /** What the consumer gave with `stop`, or why the node ended the commands. */
+  ended: endReason.optional(),
+  /** Number of this run among those of a kept machine: see the channel `rerun`. Missing for the first. */
+  round: count(2 ** 32)
+    .min(2)
+    .optional(),
+  /** Unix time until which the node keeps the pods after the result, and is paid: see the spec's `keep`. */
+  keepsUntil: unixSeconds.optional(),
+});
+export type RunStatus = z.output<typeof runStatus>;
