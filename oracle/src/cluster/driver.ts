@@ -101,9 +101,9 @@ export interface LeaseObservation extends LeaseRef {
 
 /** The new time limit of a lease's commands, in seconds. */
 export interface ExtendOrder {
-  /** The time limit that was ordered. */
+  /** The pods' time before the extensions of this run. */
   readonly duration: number;
-  /** What all extensions have added. */
+  /** What those have added. 0: only the pods get more time. */
   readonly extendedSeconds: number;
   /** The most that the commands may run from now on. */
   readonly mostSeconds: number;
@@ -135,14 +135,21 @@ export interface Mesh {
   })[];
 }
 
-/** A tree below /input with a key of its own: data that this run did not get from its consumer's machine. */
+/** A tree below /input with a key of its own: data that outlives the run. */
 export interface KeyedTree {
   readonly root: Digest;
-  /** Its place below /input. All its paths begin with it. */
+  /** Its place below /input. All its paths begin with it. Empty: it has the consumer's own inputs. */
   readonly to: string;
   /** 32 secret bytes. */
   readonly seed: Hex;
   readonly salt: Hex;
+}
+
+/** A folder of the workers that outlives the run: see `VolumeKey`. */
+export interface VolumeOrder extends Pick<KeyedTree, "seed" | "salt"> {
+  readonly folder: string;
+  /** What a new pod begins with. */
+  readonly from?: Omit<KeyedTree, "to"> | undefined;
 }
 
 /** What runs in the prepared pods. */
@@ -162,6 +169,9 @@ export interface RunOrder {
   readonly outputs?: readonly (Digest | undefined)[] | undefined;
   /** Names of the variables whose values the agents mask in the log. */
   readonly masked?: readonly string[] | undefined;
+  readonly volumes?: readonly VolumeOrder[] | undefined;
+  /** Set from the second run in the same pods on. */
+  readonly round?: Readonly<Record<"number" | "firstAttempt" | "setup", number>> | undefined;
   /** Seconds until the commands get SIGTERM. Their output can still be read afterwards. */
   readonly runSeconds: number;
   /** Minimum number of workers for the start. Default: all. */
@@ -181,7 +191,8 @@ export type LogBytes = { readonly offset: number; readonly bytes: AsyncIterable<
 
 /** What a snapshot should contain. */
 export interface SnapshotWish {
-  readonly folder: "output" | "checkpoint";
+  /** `output`, `checkpoint`, or that of a `VolumeOrder`. */
+  readonly folder: string;
   readonly maxBytes: number;
   readonly have?: readonly Digest[];
 }

@@ -202,7 +202,7 @@ class KubernetesDriver implements ClusterDriver {
   extend(key: LeaseRef, { duration, ...limit }: ExtendOrder, signal: AbortSignal): Promise<void> {
     return this.guard("extend the commands", async () => {
       await this.leases.extend(key, duration + limit.extendedSeconds, signal);
-      await this.tellAll(key, "/extend", limit, signal);
+      if (limit.extendedSeconds > 0) await this.tellAll(key, "/extend", limit, signal);
     });
   }
 

@@ -15,6 +15,11 @@ import { z } from "zod";
 const image = z.string().regex(/^\S+@sha256:[0-9a-f]{64}$/, "expected host/name@sha256:<64 hex>");
 const seconds = z.int().min(1);
 const port = z.int().min(0).max(65_535);
+const duration = (example: string) =>
+  z
+    .string()
+    .refine((text) => tried(() => parseSeconds(text)) !== undefined, `expected a duration such as ${example}`)
+    .transform(parseSeconds);
 const bytes = z.int().min(0);
 const wei = z.string().regex(/^\d+$/, "expected a text of digits");
 /** A price in tokens per hour, converted to base units. */
@@ -104,10 +109,7 @@ export const oracleConfigSchema = z.strictObject({
     .array(z.string().min(1))
     .default([])
     .describe("Keys of taints that do not keep a machine from sale, beside `nvidia.com/gpu`."),
-  maxDuration: z
-    .string()
-    .refine((text) => tried(() => parseSeconds(text)) !== undefined, "expected a duration such as 72h")
-    .transform(parseSeconds)
+  maxDuration: duration("72h")
     .optional()
     .describe("The longest run, with its extensions, such as `72h`. Default: 30 days at a time."),
   runtimeClass: z
@@ -163,8 +165,19 @@ export const oracleConfigSchema = z.strictObject({
     .describe("Share of the ordered vCPUs that a pod requests from Kubernetes. Its limit stays as ordered."),
   imageHosts: z
     .array(z.string())
-    .default(["docker.io", "ghcr.io", "quay.io", "nvcr.io"])
-    .describe("Registries that tasks may use."),
+    .default([
+      ...["docker.io", "ghcr.io", "quay.io", "nvcr.io", "registry.gitlab.com"],
+      ...[
+        "public.ecr.aws",
+        "*.dkr.ecr.*.amazonaws.com",
+        "gcr.io",
+        "*.gcr.io",
+        "*.pkg.dev",
+        "mcr.microsoft.com",
+        "*.azurecr.io",
+      ],
+    ])
+    .describe("Registries that tasks may use. `*` stands for one name between dots."),
   maxImageBytes: bytes
     .default(64 * 1024 ** 3)
     .describe("Maximum compressed size of a task's image, in bytes."),
@@ -174,6 +187,19 @@ export const oracleConfigSchema = z.strictObject({
     .describe(
       "Maximum size of models, datasets and files from the Internet on the node's disk, in bytes. All tasks share them.",
     ),
+  volumes: z
+    .strictObject({
+      keep: duration("7d").prefault("7d").describe("How long a volume stays after its last use."),
+      maxBytes: z
+        .int()
+        .min(0)
+        .default(512 * 1024 ** 3)
+        .describe(
+          "Room for all volumes, in bytes. One consumer's named volumes get a quarter. 0: the node keeps none.",
+        ),
+    })
+    .prefault({})
+    .describe("What the node keeps for consumers between runs: inputs, caches and named volumes."),
   internet: z
     .strictObject({
       allow: z

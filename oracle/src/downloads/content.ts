@@ -1,12 +1,14 @@
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Expired, type Get, nameOf, Unfit } from "./get.ts";
+import { Expired, type Get, Limited, nameOf, Unfit } from "./get.ts";
 import type { RemoteFile } from "./listing.ts";
 
 const RETRY_MS = 200;
 const MAX_RETRY_MS = 60_000;
 /** Maximum number of times to renew a file's link without receiving a byte. */
 const MOST_LINKS = 3;
+/** Larger files come in ranges of this size, in bytes: Hugging Face does not send its largest ones whole. */
+const RANGE_BYTES = 8 * 2 ** 30;
 
 export interface Reading {
   readonly get: Get;
@@ -15,6 +17,8 @@ export interface Reading {
   /** Called with each problem that another attempt may solve, and with undefined when bytes come again. */
   readonly onProblem: (problem: string | undefined) => void;
   readonly signal: AbortSignal;
+  /** Default: `RANGE_BYTES`. */
+  readonly rangeBytes?: number;
 }
 
 /** Repeats work until it succeeds. Throws if `signal` aborts, or if the error is `Unfit`. Both name the source. */
@@ -32,9 +36,23 @@ export async function untilDone<T>(
       signal.throwIfAborted();
       const why = `${(error as Error).message} (${source})`;
       if (error instanceof Unfit) throw new Unfit(why);
-      onProblem(why);
-      await sleep(wait, undefined, { signal });
+      await backOff(error, why, wait, { onProblem, signal });
     }
+  }
+}
+
+/** Waits before the next try. A rate limit says how long, and the countdown tells the client that the node has not stalled. */
+async function backOff(
+  error: unknown,
+  why: string,
+  ms: number,
+  { onProblem, signal }: Pick<Reading, "onProblem" | "signal">,
+): Promise<void> {
+  onProblem(why);
+  if (!(error instanceof Limited)) return sleep(ms, undefined, { signal });
+  for (let left = error.seconds; left > 0; left--) {
+    onProblem(`waiting ${left} s: ${why}`);
+    await sleep(1_000, undefined, { signal });
   }
 }
 
@@ -43,7 +61,7 @@ export async function untilDone<T>(
  * checks the file's size and hash, and throws `Unfit` if it is another one.
  */
 export async function* contentOf(file: RemoteFile, reading: Reading): AsyncGenerator<Buffer, void, void> {
-  const { get, renew, onProblem, signal } = reading;
+  const { get, renew, onProblem, signal, rangeBytes = RANGE_BYTES } = reading;
   const { hash: expected, size, etag } = file;
   const hash = expected && createHash(expected.kind).update(expected.head ?? "");
   const isETag = expected?.kind === "md5";
@@ -52,7 +70,8 @@ export async function* contentOf(file: RemoteFile, reading: Reading): AsyncGener
   let links = 0;
   for (let wait = RETRY_MS; at !== size; ) {
     try {
-      const answer = await get({ url: file.url, offset: at, etag, signal });
+      const last = size !== undefined && size > rangeBytes ? Math.min(size, at + rangeBytes) - 1 : undefined;
+      const answer = await get({ url: file.url, offset: at, last, etag, signal });
       // The ETag of an object that its owner's key encrypts looks like an MD5 but is not one.
       if (isETag && String(answer.headers["x-amz-server-side-encryption"]).startsWith("aws:kms"))
         isHashed = false;
@@ -70,7 +89,7 @@ export async function* contentOf(file: RemoteFile, reading: Reading): AsyncGener
         yield fresh;
       }
       if (size === undefined || at === size) break;
-      throw new Error(`it ended after ${at} of ${size} bytes`);
+      if (at - 1 !== last) throw new Error(`it ended after ${at} of ${size} bytes`);
     } catch (error) {
       signal.throwIfAborted();
       const why = `${(error as Error).message} (${nameOf(file.url)})`;
@@ -80,8 +99,7 @@ export async function* contentOf(file: RemoteFile, reading: Reading): AsyncGener
         await renew(file);
         continue;
       }
-      onProblem(why);
-      await sleep(wait, undefined, { signal });
+      await backOff(error, why, wait, reading);
       wait = Math.min(2 * wait, MAX_RETRY_MS);
     }
   }

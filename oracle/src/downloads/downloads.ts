@@ -153,7 +153,7 @@ export class Downloads {
   private job(input: RemoteInput, consumer: Address, token: string | undefined): Job {
     const { now, blobs } = this.options;
     const owner = ownerOf(input, consumer);
-    const name = [owner, input.from, input.to, token].join(" ");
+    const name = [owner, input.from, input.to, JSON.stringify(input.select), token].join(" ");
     const job = this.jobs.get(name) ?? this.begin(input, owner, token);
     this.jobs.set(name, job);
     // Touch the parts once an hour, because the store deletes unused ones, and a large file may take days.
@@ -163,7 +163,7 @@ export class Downloads {
     return job;
   }
 
-  private begin({ from, to }: RemoteInput, owner: string, token: string | undefined): Job {
+  private begin({ from, to, select }: RemoteInput, owner: string, token: string | undefined): Job {
     const startedAt = this.options.now();
     const job: Job = {
       ...{ from, startedAt, askedAt: startedAt, done: 0, total: 0 },
@@ -173,7 +173,7 @@ export class Downloads {
     const id = ++this.lastId;
     this.byId.set(id, job);
     const scope = owner === PUBLIC ? "" : `${owner} `;
-    const order = { id, from, to, token, scope, mtime: startedAt * 1000, ...this.keyOf(owner) };
+    const order = { id, from, to, select, token, scope, mtime: startedAt * 1000, ...this.keyOf(owner) };
     this.fetch(job, order)
       .catch((error: unknown) => {
         if (job.ended.signal.aborted) return;

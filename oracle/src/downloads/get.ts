@@ -1,12 +1,13 @@
 import { Agent, type IncomingMessage, request } from "node:http";
-import { request as requestSecurely, Agent as SecureAgent } from "node:https";
+import { request as requestSecurely } from "node:https";
 import { isIP } from "node:net";
-import { isPublicAddress, openLookup } from "@dekuper/protocol/node";
+import { guardedAgent, isPublicAddress, openLookup } from "@dekuper/protocol/node";
 
 export const HUB = "https://huggingface.co";
 /** Maximum time without a byte, in milliseconds. */
 const SILENCE_MS = 30_000;
 const MAX_REDIRECTS = 5;
+const MOST_WAIT_SECONDS = 600;
 const MAIL_PORT = "25";
 /** What a server may answer if it is busy or has a fault: try again. */
 const isPassing = (status: number) => status === 408 || status === 425 || status === 429 || status >= 500;
@@ -17,11 +18,23 @@ export class Unfit extends Error {}
 /** A link to a private file that is no longer valid. */
 export class Expired extends Error {}
 
+/** The server wants no request for a while. */
+export class Limited extends Error {
+  readonly seconds: number;
+
+  constructor(seconds: number) {
+    super("its rate limit is reached");
+    this.seconds = Math.min(seconds, MOST_WAIT_SECONDS);
+  }
+}
+
 export interface Wanted {
   /** A link may hold a signature: see `nameOf`. */
   readonly url: string;
   /** Bytes to leave out at the beginning. */
   readonly offset?: number;
+  /** Offset of the last byte that is wanted. Default: the file's. */
+  readonly last?: number | undefined;
   /** The version that a bucket must have. */
   readonly etag?: string | undefined;
   /** A token for Hugging Face. No other host gets it, also after a redirect. */
@@ -41,26 +54,27 @@ export function publicGet(own: ReadonlySet<string> = new Set()): Get {
   const refuse = (host: string, address: string) =>
     new Unfit(`${host} leads to ${address}, which tasks may not reach`);
   const kept = { keepAlive: true, lookup: openLookup(isOpen, refuse), timeout: SILENCE_MS };
-  const [agent, secureAgent] = [new Agent(kept), new SecureAgent(kept)];
+  const [agent, secure] = [new Agent(kept), guardedAgent(kept.lookup, kept)];
 
   const ask = async (url: URL, headers: Record<string, string>, signal: AbortSignal) => {
     const host = url.hostname.replace(/^\[|\]$/g, "");
     if (isIP(host) > 0 && !isOpen(host)) throw refuse(url.host, host); // such a host is not looked up
     if (url.port === MAIL_PORT) throw new Unfit("port 25 is closed for all tasks");
+    if (url.protocol === "https:") await secure.check(host);
     const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
     const asked =
       url.protocol === "https:"
-        ? requestSecurely(url, { agent: secureAgent, headers, signal })
+        ? requestSecurely(url, { agent: secure.agent, headers, signal })
         : request(url, { agent, headers, signal });
     asked.setTimeout(SILENCE_MS, () => asked.destroy(new Error(`it was silent for ${SILENCE_MS / 1000} s`)));
     asked.once("response", resolve).once("error", reject).end();
     return promise;
   };
 
-  return async ({ url: address, offset = 0, etag, token, signal }) => {
+  return async ({ url: address, offset = 0, last, etag, token, signal }) => {
     const headers = {
       "user-agent": "dekuper",
-      ...(offset > 0 && { range: `bytes=${offset}-` }),
+      ...((offset > 0 || last !== undefined) && { range: `bytes=${offset}-${last ?? ""}` }),
       ...(etag !== undefined && { "if-match": `"${etag}"` }),
     };
     let url = new URL(address);
@@ -69,6 +83,7 @@ export function publicGet(own: ReadonlySet<string> = new Set()): Get {
       const answer = await ask(url, { ...headers, ...login }, signal);
       const { statusCode = 0, headers: said } = answer;
       if (statusCode === 200 || statusCode === 206) return answer;
+      const code = etag !== undefined && statusCode < 500 ? await errorCodeOf(answer) : undefined;
       answer.destroy();
       if (statusCode >= 300 && statusCode < 400 && said.location !== undefined) {
         url = new URL(said.location, url);
@@ -76,13 +91,28 @@ export function publicGet(own: ReadonlySet<string> = new Set()): Get {
         continue;
       }
       if (statusCode === 412) throw new Unfit("it has changed since the task was read");
-      if (statusCode === 403 && etag !== undefined) throw new Expired("the link to it has expired");
+      if (code === "InvalidObjectState") throw new Unfit("it is archived: restore it first");
+      // A link also ends with the temporary keys that have signed it.
+      if ((statusCode === 403 && etag !== undefined) || code === "ExpiredToken")
+        throw new Expired("the link to it has expired");
+      const seconds = Number(/\bt=(\d+)/.exec(String(said.ratelimit))?.[1] ?? said["retry-after"]);
+      if (statusCode === 429 && seconds > 0) throw new Limited(seconds);
       throw isPassing(statusCode)
         ? new Error(`it answered ${statusCode}`)
         : new Unfit(`it answered ${statusCode}`);
     }
     throw new Unfit(`it leads elsewhere more than ${MAX_REDIRECTS} times`);
   };
+}
+
+/** Reads the code of a bucket's error from the beginning of its answer. */
+async function errorCodeOf(answer: IncomingMessage): Promise<string | undefined> {
+  let text = "";
+  for await (const bytes of answer) {
+    text += bytes;
+    if (text.length > 1024) break;
+  }
+  return /<Code>(\w+)</.exec(text)?.[1];
 }
 
 /** The address of a file as errors show it: without the query, which may let others read the file. */

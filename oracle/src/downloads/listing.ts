@@ -1,5 +1,5 @@
 import { text } from "node:stream/consumers";
-import { type InputLinks, linkTo, pathProblem } from "@dekuper/protocol";
+import { type InputLinks, linkTo, pathProblem, type Selection, selectedPath } from "@dekuper/protocol";
 import { z } from "zod";
 import { type Get, HUB, nameOf, Unfit } from "./get.ts";
 
@@ -29,8 +29,9 @@ export type AskLinks = (first: number) => Promise<InputLinks>;
 export async function filesOf(
   from: string,
   { get, links, signal }: { readonly get: Get; readonly links: AskLinks; readonly signal: AbortSignal },
+  select?: Selection,
 ): Promise<RemoteFile[]> {
-  if (from.startsWith("hf://")) return repositoryFiles(from.slice("hf://".length), get, signal);
+  if (from.startsWith("hf://")) return repositoryFiles(from.slice("hf://".length), get, signal, select);
   const [url = "", sum = ""] = from.split("#");
   const [kind, hex = ""] = sum.split("=");
   if (kind === "sha256") return [{ path: "", url, hash: { kind, hex }, key: `sha256:${hex}` }];
@@ -82,11 +83,23 @@ const hubPageSchema = z.array(
   ]),
 );
 
-async function repositoryFiles(source: string, get: Get, signal: AbortSignal): Promise<RemoteFile[]> {
+async function repositoryFiles(
+  source: string,
+  get: Get,
+  signal: AbortSignal,
+  select?: Selection,
+): Promise<RemoteFile[]> {
   const [name = "", commit = ""] = source.split("@");
   const kind = name.startsWith("datasets/") ? "" : "models/";
   const files: RemoteFile[] = [];
-  let url: string | undefined = `${HUB}/api/${kind}${name}/tree/${commit}?recursive=true`;
+  // The path may be that of a file, which cannot be listed.
+  const folder =
+    select?.path
+      .split("/")
+      .slice(0, select.include ? undefined : -1)
+      .filter(Boolean) ?? [];
+  const tree = [commit, ...folder].map(encodeURIComponent).join("/");
+  let url: string | undefined = `${HUB}/api/${kind}${name}/tree/${tree}?recursive=true`;
   const asked = new Set<string>();
   while (url !== undefined) {
     if (asked.size === MAX_PAGES) throw new Unfit(`${name} has too many files`);
@@ -98,8 +111,10 @@ async function repositoryFiles(source: string, get: Get, signal: AbortSignal): P
     if (!page.success) throw new Unfit(`the answer for ${name} is no listing`);
     for (const { path, oid, size, lfs } of page.data.filter((entry) => entry !== undefined)) {
       const hex = lfs?.oid ?? oid;
+      const below = selectedPath(path, select);
+      if (below === undefined) continue;
       files.push({
-        path: checked(path),
+        path: checked(below),
         url: `${HUB}/${name}/resolve/${commit}/${path.split("/").map(encodeURIComponent).join("/")}`,
         size,
         // For small files the hub has git's own hash.
@@ -109,6 +124,7 @@ async function repositoryFiles(source: string, get: Get, signal: AbortSignal): P
     }
     url = nextPageOf(String(answer.headers.link ?? ""), url);
   }
+  if (select !== undefined && files.length === 0) throw new Unfit(`${name} has none of the wanted files`);
   return distinct(files);
 }
 

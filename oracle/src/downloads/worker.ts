@@ -5,6 +5,7 @@ import {
   type Digest,
   type InputLinks,
   type SealedPart,
+  type Selection,
   sealIndex,
   TaskKey,
   type TreeIndex,
@@ -27,6 +28,7 @@ export interface FetchOrder {
   /** Address of the remote input. */
   readonly from: string;
   readonly to: string;
+  readonly select?: Selection | undefined;
   /** The consumer's token for Hugging Face, if the input needs one. */
   readonly token: string | undefined;
   /** The key that seals it. */
@@ -113,7 +115,9 @@ async function fetchInput(order: FetchOrder, signal: AbortSignal): Promise<Fetch
     };
     const [source = ""] = from.split("#");
     const links = (first: number) => daemon.links({ id, first }, signal);
-    const files = await untilDone(source, { onProblem, signal }, () => filesOf(from, { get, signal, links }));
+    const files = await untilDone(source, { onProblem, signal }, () =>
+      filesOf(from, { get, signal, links }, order.select),
+    );
     const keyOf = (file: RemoteFile) => `${scope}${file.key}`;
     const stored = new Map<string, StoredFile>();
     for (let at = 0; at < files.length; at += LOOKED_UP_AT_ONCE) {

@@ -6,6 +6,7 @@ import type {
   Order,
   Refusal,
   ResultStatement,
+  VolumeKey,
   WorkerState,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
@@ -45,6 +46,19 @@ export interface LeaseSecrets {
   readonly output?: Digest | undefined;
   /** Names of the variables whose values are masked in the log. */
   readonly masked?: readonly string[] | undefined;
+  readonly volumes?: readonly VolumeKey[] | undefined;
+}
+
+/** A later run in the pods of a lease. It has taken the place of the one before. */
+export interface Round {
+  /** From 2. */
+  readonly number: number;
+  readonly specDigest: Digest;
+  readonly firstAttempt: number;
+  /** The round whose setup holds. */
+  readonly setup: number;
+  /** What extensions had added to the lease when it began, in seconds. */
+  readonly extendedBefore: number;
 }
 
 /** A worker's folder in a bundle. */
@@ -149,7 +163,12 @@ export interface LeaseRecord {
   readonly output?: StoredBundle;
   /** The newest checkpoint of which a client has a copy. */
   readonly kept?: Digest;
+  /** The root that each volume of the pods had at its last copy, by id. Null: it was empty. */
+  readonly volumes?: Readonly<Record<Hex, Digest | null>>;
+  readonly round?: Round;
   readonly result?: SignedResult;
+  /** Chain time until which the pods stay after the result, Unix seconds. Missing once they are released. */
+  readonly keepsUntil?: number | undefined;
   /** When a client had the whole delivery, Unix seconds. */
   readonly fetchedAt?: number;
   /** Why the node ends the lease without a result. */

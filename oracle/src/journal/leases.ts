@@ -7,6 +7,7 @@ import type {
   Facts,
   LeaseRecord,
   LeaseSecrets,
+  Round,
   SignedResult,
   SignedTerms,
   Step,
@@ -226,15 +227,59 @@ export class LeaseJournal {
     lease: LeaseRef,
     result: SignedResult,
     { trees, logs }: { readonly trees: readonly Digest[]; readonly logs: readonly Digest[] },
+    keepsUntil?: number,
   ): void {
     this.db.transaction(() => {
       if (this.find(lease)?.result !== undefined) return;
       const { delivery } = result.statement;
-      this.change(lease, () => ({ result }));
+      this.change(lease, ({ stopCause }) => ({ result, ...(keepsUntil && !stopCause && { keepsUntil }) }));
       this.parts.add(lease, "delivery", delivery, [delivery, ...logs]);
       this.parts.deliver(lease, trees);
     });
     this.did("result");
+  }
+
+  /** The pods are no longer kept. */
+  recordRelease(lease: LeaseRef): void {
+    this.change(lease, () => ({ keepsUntil: undefined }));
+    this.did("released");
+  }
+
+  /** Puts another run in the place of the one that has ended. `at` in Unix seconds of the chain's time. */
+  recordRound(
+    lease: LeaseRecord,
+    round: Round,
+    next: Pick<LeaseRecord, "envelope" | "key">,
+    at: number,
+  ): void {
+    const { taskId, index, order, pools, quote, hiredAt, fetched, volumes } = lease;
+    const kept = { pools, quote, hiredAt, fetched, volumes };
+    const facts = {
+      ...kept,
+      steps: ["hired"],
+      attempt: round.firstAttempt,
+      strikes: 0,
+      restartedAt: at,
+      round,
+    };
+    this.db.transaction(() => {
+      this.db.run(
+        "UPDATE leases SET terms = ?, facts = ?, sealed_key = ? WHERE task_id = ? AND lease_index = ?",
+        ...[
+          toJson({ order, envelope: next.envelope }),
+          toJson(facts),
+          sealText(this.secret, toJson(next.key)),
+          taskId,
+          index,
+        ],
+      );
+      for (const kind of ["output", "checkpoint", "delivery"] as const) this.parts.keepOnly(lease, kind, []);
+    });
+    this.did("round");
+  }
+
+  recordVolume(lease: LeaseRef, id: Digest, root: Digest | null): void {
+    this.change(lease, ({ volumes }) => ({ volumes: { ...volumes, [id]: root } }));
   }
 
   /** The consumer's client has read this part. */

@@ -56,7 +56,7 @@ export class PartJournal {
   inputsOf({ taskId, index }: LeaseRef): readonly Digest[] {
     return this.db
       .all(
-        "SELECT digest FROM lease_parts WHERE task_id = ? AND lease_index = ? AND kind = 'input'",
+        "SELECT DISTINCT digest FROM lease_parts WHERE task_id = ? AND lease_index = ? AND kind = 'input'",
         taskId,
         index,
       )

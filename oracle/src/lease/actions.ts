@@ -11,9 +11,9 @@ import { zeroHash } from "viem";
 import type { HiredLease } from "../chain/leases.ts";
 import type { LeaseObservation } from "../cluster/driver.ts";
 import type { LeaseRecord, LeaseSecrets, RestartCause, StopCause } from "../journal/leases.ts";
-import { REFUSED_SECONDS } from "../plan/lease.ts";
+import { isRestart, REFUSED_SECONDS } from "../plan/lease.ts";
 import type { LeaseAction } from "../plan/plan.ts";
-import { lastSeconds } from "../plan/run.ts";
+import { extensionOf, lastSeconds } from "../plan/run.ts";
 import { printable } from "../service/log.ts";
 import type { LeaseActionDeps } from "./action-deps.ts";
 import { placesOf } from "./places.ts";
@@ -58,13 +58,17 @@ export class LeaseActions {
       case "stop":
         return this.stop(action.cause, record, signal);
       case "save":
+        await this.deps.volumes.save(record, placesOf(context.seen)[0], limit).catch(() => undefined); // the copy before stays
         await snapshots.save(record, placesOf(context.seen), signal);
         return journal.recordSaved(record, record.attempt);
       case "restart":
         return journal.recordRestart(record, this.now(), restartCauseOf(context.seen));
       case "seal":
-        if (context.seen !== undefined) await sealResult(record, context.seen, this.deps, limit);
+        if (context.seen !== undefined)
+          await sealResult(record, context.seen, this.deps, limit, () => this.keepsUntil(context));
         return;
+      case "unkeep":
+        return journal.recordRelease(record);
       case "leave":
         await this.copyLast(context, signal);
         return journal.recordLeft(record, action.left);
@@ -75,7 +79,7 @@ export class LeaseActions {
       }
       case "release":
       case "tearDown":
-        await snapshots.stop(record);
+        await Promise.all([snapshots.stop(record), this.deps.volumes.stop(record)]);
         await driver[action.kind](record, signal);
         // Otherwise the lease is not over, and gets new pods.
         if (result !== undefined || record.left !== undefined) journal.mark(record, "torn_down");
@@ -97,14 +101,15 @@ export class LeaseActions {
   }
 
   private async run({ record, terms, seen }: LeaseContext, limit: SilenceLimit): Promise<void> {
-    const { driver, journal, material, downloads, logs, snapshots, blobs, clock, signal } = this.deps;
-    const { key, attempt, envelope } = record;
+    const { driver, journal, material, downloads, logs, snapshots, volumes, blobs, clock, signal } =
+      this.deps;
+    const { key, attempt, envelope, round } = record;
     if (key === undefined || terms === undefined || seen === undefined) return;
     const startedAt = Math.floor(clock.now() / 1000);
     const hasBegun = seen.attempt >= attempt && (seen.stage === "running" || seen.stage === "ended");
     if (!hasBegun) {
       const secrets = record.resume === undefined ? key : { ...key, checkpoint: record.resume };
-      await snapshots.stop(record); // the pods may change places
+      await Promise.all([snapshots.stop(record), volumes.stop(record)]); // the pods may change places
       try {
         const spec = await material.spec(record, secrets);
         if (!(await this.fetchPrivate(record, spec.env.HF_TOKEN, limit.signal))) return;
@@ -112,23 +117,28 @@ export class LeaseActions {
         const { checkpoint: bundle } = secrets;
         const checkpoint =
           bundle && (await material.treesOf(bundle, secrets)).filter((root) => root !== undefined);
+        const inputs = await volumes.keepInputs(record);
         const run = {
           attempt,
+          round,
           spec,
           seed: key.seed,
-          inputs: key.inputs,
+          inputs: inputs === undefined ? key.inputs : undefined,
+          volumes: seen.features?.includes("volumes") ? volumes.open(record) : [],
           trees: [
             ...downloads.placed(record, journal.find(record)?.fetched ?? []),
             ...(spec.runInputs ?? []).map(({ tree, to, seed, salt }) => ({ root: tree, to, seed, salt })),
+            ...(inputs === undefined ? [] : [inputs]),
           ],
           ...(checkpoint === undefined ? {} : { checkpoint }),
           outputs: await this.outputsOf(record, key),
           masked: key.masked,
           runSeconds: Math.min(spec.duration, this.secondsLeft(record, terms)),
           // The first attempt needs all workers that were sold. Later ones continue with those that are left.
-          fewest: attempt === 1 ? envelope.workers : fewestOf(envelope),
+          fewest: isRestart(record) ? fewestOf(envelope) : envelope.workers,
           site: record.site,
         };
+        if (round?.extendedBefore) await this.extend({ record, terms, seen }, limit.signal, 0);
         await driver.run(record, run, limit.watchParts(blobs), limit.signal);
       } catch (error) {
         if (!isUnusable(error)) throw error;
@@ -140,15 +150,28 @@ export class LeaseActions {
     logs.follow(record, seen.workers, signal); // at once: the consumer waits for the first line
   }
 
-  private async extend({ record, terms }: LeaseContext, signal: AbortSignal): Promise<void> {
+  private async extend(
+    { record, terms }: LeaseContext,
+    signal: AbortSignal,
+    extendedSeconds: number = extensionOf(terms, record),
+  ): Promise<void> {
     if (terms?.extendedSeconds === undefined) return;
-    const { extendedSeconds } = terms;
+    const { envelope, round } = record;
     const order = {
-      duration: record.envelope.duration,
+      duration: round
+        ? record.order.duration + round.extendedBefore
+        : envelope.duration + (envelope.keep ?? 0),
       extendedSeconds,
       mostSeconds: this.secondsLeft(record, terms),
     };
     await this.deps.driver.extend?.(record, order, signal);
+  }
+
+  /** Returns until when the pods wait for another run, if the task wants that and all are there. */
+  private keepsUntil({ record, terms, seen }: LeaseContext): number | undefined {
+    const { keep } = record.envelope;
+    if (keep === undefined || terms === undefined || seen?.stage !== "ended") return undefined;
+    return this.now() + Math.min(keep, this.secondsLeft(record, terms));
   }
 
   /** Returns how long commands can run from now on, so that their result is handed over within the lease. */

@@ -60,8 +60,8 @@ export class Extensions {
     const { health, capacity, reader, signal } = this.deps;
     const { rates, consumers, maxDuration } = this.deps.settings();
     const { envelope, pools, consumer, stopCause, run, result, left } = record;
-    if ((stopCause ?? run ?? result ?? left) !== undefined || seen?.stage === "ended")
-      return { reason: "not-running" };
+    const hasEnded = (stopCause ?? run ?? result ?? left) !== undefined || seen?.stage === "ended";
+    if (hasEnded && record.keepsUntil === undefined) return { reason: "not-running" };
     const problem = health.problems.find(({ reason }) => !OF_NEW_ORDERS.has(reason));
     if (problem !== undefined) return { reason: problem.reason };
     if (terms === undefined || seen?.features === undefined) return { reason: "not-ready" };

@@ -9,7 +9,7 @@ const SILENT_MS = 30_000;
 
 export interface LogCaptureDeps {
   readonly driver: Pick<ClusterDriver, "readLog">;
-  readonly logs: Pick<LogStore, "append" | "end" | "setSource" | "size" | "sourceOf" | "whole">;
+  readonly logs: Pick<LogStore, "append" | "end" | "remove" | "setSource" | "size" | "sourceOf" | "whole">;
   /** Called with errors of streams and of the disk. They do not stop other logs. */
   readonly onFailure?: (log: LogId, error: unknown) => void;
   /** Default: 30 s. */
@@ -68,6 +68,12 @@ export class LogCapture {
     if (newest === 0) return undefined;
     this.noteWrite(lease, newest);
     return newest;
+  }
+
+  /** Deletes the logs of commands that have ended. */
+  clear(lease: LeaseRef, workers: number): void {
+    for (let rank = 0; rank < workers; rank++) this.deps.logs.remove(logOf(lease, { rank }));
+    this.forget(lease);
   }
 
   forget(lease: LeaseRef): void {

@@ -11,7 +11,7 @@ import {
   type TaskSpec,
 } from "@dekuper/protocol";
 import { hexToBytes } from "viem";
-import type { LeaseRecord, LeaseSecrets } from "../journal/leases.ts";
+import type { LeaseRecord, LeaseSecrets, Round } from "../journal/leases.ts";
 import type { PartJournal } from "../journal/parts.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 
@@ -29,8 +29,14 @@ export class Material {
    * Opens a task's spec. Throws `BLOB_NOT_FOUND` if it is not here, `BLOB_CORRUPT` if the key does not open it or it is not the
    * one that was ordered, and `MESSAGE_INVALID` if it is not valid.
    */
-  async spec({ order }: Pick<LeaseRecord, "order">, secrets: LeaseSecrets): Promise<TaskSpec> {
-    return decodeSpec(await keyOf(secrets).open(await this.blobs.read(secrets.spec)), order.specDigest);
+  async spec(
+    { order, round }: Pick<LeaseRecord, "order"> & { readonly round?: Pick<Round, "specDigest"> },
+    secrets: LeaseSecrets,
+  ): Promise<TaskSpec> {
+    return decodeSpec(
+      await keyOf(secrets).open(await this.blobs.read(secrets.spec)),
+      (round ?? order).specDigest,
+    );
   }
 
   /**
@@ -41,6 +47,7 @@ export class Material {
     const { spec, inputs, checkpoint, output } = secrets;
     const names = new Set([spec, ...this.parts.inputsOf(lease)]);
     if (inputs !== undefined) names.add(inputs);
+    for (const { from } of secrets.volumes ?? []) if (from !== undefined) names.add(from.root);
     for (const bundle of [checkpoint, output])
       if (bundle !== undefined)
         for (const name of [bundle, ...(await this.treesOf(bundle, secrets))])

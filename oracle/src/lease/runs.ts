@@ -60,8 +60,8 @@ export class Runs implements Pick<Answers, "start" | "status" | "stop" | "extend
     const isOver = record.isClosed || record.result !== undefined || record.left !== undefined;
     const { members = [] } = named;
     if (record.key === undefined && !isOver) {
-      const { key: seed, salt, spec, inputs, checkpoint, output, secrets: masked } = named;
-      await this.take(record, { seed, salt, spec, inputs, checkpoint, output, masked }, members);
+      const { key: seed, salt, spec, inputs, checkpoint, output, secrets: masked, volumes } = named;
+      await this.take(record, { seed, salt, spec, inputs, checkpoint, output, masked, volumes }, members);
     } else if (record.site !== undefined && !isDeepStrictEqual(record.members, members))
       this.deps.journal.recordMembers(record, record.site, members);
     this.deps.hurry();
@@ -77,13 +77,18 @@ export class Runs implements Pick<Answers, "start" | "status" | "stop" | "extend
     const terms = this.deps.termsOf(lease);
     const fundedUntil = terms?.fundedUntil;
     // A command that has not started will get the whole extension.
-    const extendedSeconds = (steps.has("started") ? this.deps.seen(lease) : terms)?.extendedSeconds;
+    const { round, keepsUntil } = record;
+    const applied = (this.deps.seen(lease)?.extendedSeconds ?? 0) + (round?.extendedBefore ?? 0) || undefined;
+    const extendedSeconds =
+      steps.has("started") && keepsUntil === undefined ? applied : terms?.extendedSeconds;
     const traffic = (run ?? this.deps.seen(lease))?.traffic;
     const drainAt = (result ?? left) === undefined ? this.deps.drainAt?.() : undefined;
     return {
       phase: phaseOf(record),
       ...(drainAt === undefined ? {} : { drainAt }),
-      attempt: steps.has("started") ? attempt : attempt - 1,
+      attempt: attempt - (round?.firstAttempt ?? 1) + Number(steps.has("started")),
+      ...(round && { round: round.number }),
+      ...(keepsUntil && { keepsUntil }),
       workers: [...(run?.workers ?? workerStatesOf(this.deps.seen(lease), envelope.workers))],
       ...(startedAt === undefined ? {} : { startedAt }),
       ...(lastLogAt === undefined ? {} : { lastLogAt }),
@@ -100,10 +105,11 @@ export class Runs implements Pick<Answers, "start" | "status" | "stop" | "extend
     };
   }
 
-  /** Stops the commands. The node delivers their output so far. */
+  /** Stops the commands. The node delivers their output so far, and keeps no pods. */
   async stop({ why, ...lease }: RequestOf<"stop">, caller: Caller): Promise<RunStatus> {
     const record = this.find(lease, caller);
     if (!record.isClosed && record.result === undefined) this.deps.journal.recordStop(lease, "consumer", why);
+    else if (record.keepsUntil !== undefined) this.deps.journal.recordRelease(lease);
     this.deps.hurry();
     return this.status(lease, caller);
   }

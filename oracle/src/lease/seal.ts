@@ -13,12 +13,13 @@ import { workerStatesOf } from "./worker-states.ts";
 /** Exit code after SIGTERM. */
 const TERMINATED = 128 + 15;
 
-/** Stores the checkpoints, outputs and logs of all workers, then signs the result. Afterwards the pods are no longer needed. */
+/** Stores the checkpoints, outputs and logs of all workers, then signs the result. `keepsUntil`: see `LeaseRecord`. */
 export async function sealResult(
   record: LeaseRecord,
   seen: LeaseObservation,
   deps: LeaseActionDeps,
   limit: SilenceLimit,
+  keepsUntil?: () => number | undefined,
 ): Promise<void> {
   const { journal, snapshots, logs, blobs, clock } = deps;
   const { key, envelope } = record;
@@ -28,6 +29,7 @@ export async function sealResult(
   const { run = ended } = journal.find(record) ?? {};
   await snapshots.lastCheckpoint(record, placesOf(seen), limit);
   const output = await snapshots.lastOutput(record, placesOf(seen), limit);
+  await deps.volumes.save(record, placesOf(seen)[0], limit);
   const resultOf = async (rank: number) => {
     limit.touch();
     const log = await logs.finish(record, seen.workers[rank] ?? { rank }, limit.signal);
@@ -37,7 +39,7 @@ export async function sealResult(
   };
   const delivery = await sealDelivery(keyOf(key), envelope.workers, resultOf, blobs);
   const result = await signResult({ ...record, inputs: key.inputs }, run, delivery, deps);
-  journal.recordResult(record, result, delivery);
+  journal.recordResult(record, result, delivery, keepsUntil?.());
 }
 
 /** Ends the log of a worker whose pod the kubelet has deleted for its full disk. */

@@ -38,7 +38,7 @@ export class WorkerSessions implements Sessions, Pick<Answers, "stats"> {
   /** Throws `WRONG_STATE` if the run has ended, and `notYet`, if given, while its commands have not started. */
   private running(lease: LeaseRef, rank: number, caller: Caller, notYet: ErrorCode | undefined): LeaseRef {
     const record = this.runs.find(lease, caller);
-    const phase = phaseOf(record);
+    const phase = record.keepsUntil === undefined ? phaseOf(record) : "running";
     const { workers } = record.envelope;
     if (phase === "over" || phase === "ending") throw new DekuperError("WRONG_STATE", "The run has ended.");
     if (phase !== "running" && notYet !== undefined)

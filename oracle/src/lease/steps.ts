@@ -9,13 +9,14 @@ import type { TransactionQueue } from "../chain/transactions.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
 import type { Links } from "../links/links.ts";
 import type { LeaseFacts } from "../plan/facts.ts";
-import { planLease } from "../plan/lease.ts";
+import { bytesAtStart, planLease } from "../plan/lease.ts";
 import { isClaimDue, moneyOf } from "../plan/money.ts";
 import type { LeaseAction, Plan } from "../plan/plan.ts";
 import type { Ledger } from "../sales/ledger.ts";
 import type { Health } from "../service/health.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 import type { Metrics } from "../service/metrics.ts";
+import type { LeaseVolumes } from "../volumes/lease-volumes.ts";
 import type { LeaseActions } from "./actions.ts";
 import type { ChainView } from "./chain-view.ts";
 import type { ClusterView } from "./cluster-view.ts";
@@ -33,6 +34,7 @@ export interface LeaseStepsDeps {
   readonly actions: LeaseActions;
   readonly logs: Pick<LogCapture, "follow" | "forget">;
   readonly snapshots: Pick<Snapshots, "consider" | "settled">;
+  readonly volumes: Pick<LeaseVolumes, "consider" | "settled">;
   /** Missing if the node has no links to other providers. */
   readonly links: Pick<Links, "consider" | "isReady" | "cutOffAt" | "forget" | "settled"> | undefined;
   readonly ledger: Pick<Ledger, "hired">;
@@ -88,8 +90,13 @@ export class LeaseSteps {
 
   /** Resolves when no step is in progress. */
   async settled(): Promise<void> {
-    const { snapshots, links } = this.deps;
-    await Promise.allSettled([...this.busy.values(), snapshots.settled(), links?.settled()]);
+    const { snapshots, volumes, links } = this.deps;
+    await Promise.allSettled([
+      ...this.busy.values(),
+      snapshots.settled(),
+      volumes.settled(),
+      links?.settled(),
+    ]);
   }
 
   /** Writes down a new hire. */
@@ -111,6 +118,10 @@ export class LeaseSteps {
     const { health, clock, cluster, journal } = this.deps;
     const { stopCause, run, result, left } = record;
     const isDue = clock.now() / 1000 >= (health.drain?.by ?? Number.POSITIVE_INFINITY);
+    if (isDue && record.keepsUntil !== undefined) {
+      journal.recordRelease(record);
+      return journal.find(record) ?? record;
+    }
     if (
       !isDue ||
       (stopCause ?? run ?? result ?? left) !== undefined ||
@@ -186,13 +197,16 @@ export class LeaseSteps {
 
   /** Background work while commands run: logs, snapshots, and a warning when money runs low. */
   private attend(record: LeaseRecord, { terms, cluster }: LeaseFacts, signal: AbortSignal): void {
-    const { logs, snapshots, reader, log } = this.deps;
+    const { logs, snapshots, volumes, reader, log } = this.deps;
     const isRunning =
       cluster.isReachable && cluster.lease?.stage === "running" && record.steps.has("started");
     if (!isRunning || terms === undefined) return;
     const seen = this.deps.cluster.find(record);
     logs.follow(record, seen?.workers ?? [], signal);
-    if (seen?.attempt === record.attempt) snapshots.consider(record, placesOf(seen), signal);
+    if (seen?.attempt === record.attempt) {
+      snapshots.consider(record, placesOf(seen), signal);
+      volumes.consider(record, placesOf(seen)[0], signal);
+    }
     const { warnAt } = moneyOf(terms, record.order);
     const isShort = warnAt !== undefined && reader.now() >= warnAt && terms.paidUntil >= warnAt;
     const key = leaseName(record);
@@ -245,7 +259,10 @@ export class LeaseSteps {
 /** Returns the most that a worker opens before an attempt. Saved files may fill its storage. */
 function bytesToOpen({ envelope, attempt, key }: LeaseRecord): number {
   const hasSaved = attempt > 1 || (key?.output ?? key?.checkpoint) !== undefined;
-  return hasSaved ? envelope.resources.storageMiB * 2 ** 20 : envelope.inputBytes;
+  return Math.max(
+    hasSaved ? envelope.resources.storageMiB * 2 ** 20 : 0,
+    bytesAtStart({ envelope, ...(key && { key }) }),
+  );
 }
 
 function describe(plan: Plan): string {

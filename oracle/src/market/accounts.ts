@@ -4,6 +4,7 @@ import { leaseName } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseJournal } from "../journal/leases.ts";
 import type { ReadPolicy } from "../peer/peer.ts";
+import type { VolumeStore } from "../volumes/volume-store.ts";
 
 /** How long to cache a balance, in milliseconds, and the maximum number of cached balances. */
 const FRESH_MS = 3_000;
@@ -53,12 +54,13 @@ export class Accounts {
 export function readPolicyOf(
   journal: Pick<LeaseJournal, "find" | "ofConsumer" | "parts" | "recordRead">,
   accounts: Accounts,
+  volumes?: Pick<VolumeStore, "readerOf" | "isOf">,
 ): ReadPolicy {
   return {
     consumerOf: (lease) => journal.find(lease)?.consumer,
-    readerOf: (part) => journal.parts.readerOf(part),
+    readerOf: (part) => journal.parts.readerOf(part) ?? volumes?.readerOf(part),
     onRead: (part) => journal.recordRead(part),
-    isOutput: (tree, part) => journal.parts.isOutput(tree, part),
+    isOutput: (tree, part) => journal.parts.isOutput(tree, part) || volumes?.isOf(tree, part) === true,
     isCustomer: async (consumer) =>
       journal.ofConsumer(consumer).some(({ hiredAt }) => hiredAt !== undefined) ||
       (await accounts.freeOf(consumer)) > 0n,

@@ -22,6 +22,7 @@ import type { Answers, Caller } from "../peer/peer.ts";
 import { choicesFor } from "../plan/prices.ts";
 import { type Offer, planOffer, planTerms, type SellingFacts } from "../plan/quote.ts";
 import { printable } from "../service/log.ts";
+import type { VolumeService } from "../volumes/volume-service.ts";
 import type { Accounts } from "./accounts.ts";
 import type { Capacity } from "./capacity.ts";
 import type { ImageChecker } from "./images.ts";
@@ -36,6 +37,7 @@ export interface DeskDeps {
   readonly accounts: Pick<Accounts, "freeOf">;
   readonly capacity: Pick<Capacity, "read">;
   readonly images: Pick<ImageChecker, "find" | "check">;
+  readonly volumes: Pick<VolumeService, "offerFor" | "hasRoom">;
   readonly slots: Pick<Slots, "choose">;
   readonly pods: Pick<
     WaitingPods,
@@ -72,7 +74,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
   }
 
   /** Makes an offer. Does not ask the image's registry, because strangers could make this node send requests to others. */
-  async offer({ envelope }: RequestOf<"offer">): Promise<AnswerOf<"offer">> {
+  async offer({ envelope, volumes }: RequestOf<"offer">): Promise<AnswerOf<"offer">> {
     const judged = await this.judge(envelope);
     if ("refused" in judged) return this.refuse(judged.refused);
     const image = await this.deps.images.find(envelope.image, this.deps.signal);
@@ -85,6 +87,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
       hasImage: image.isHere,
       features: [...(this.deps.pods.features() ?? FEATURES)],
       ...links,
+      ...(volumes && this.deps.volumes.offerFor(volumes)),
     };
   }
 
@@ -154,6 +157,8 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     if (consumer !== undefined && consumers?.includes(consumer) === false)
       return { refused: { reason: "not-served" } };
     this.requireFeatures(envelope);
+    if (envelope.mounts !== undefined && !this.deps.volumes.hasRoom(consumer))
+      return { refused: { reason: "no-volumes" } };
     const blocked = problem();
     if (blocked !== undefined) return { refused: { reason: blocked } };
     try {

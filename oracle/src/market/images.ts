@@ -15,7 +15,7 @@ export interface ImageCheckerDeps {
     readonly maxImageBytes: number;
   };
   /** Asks the image's registry. Default: at public addresses only. */
-  readonly find?: (image: string, signal: AbortSignal) => Promise<RegistryImage>;
+  readonly find?: (image: string, signal: AbortSignal, isHere: boolean) => Promise<RegistryImage>;
 }
 
 /** How long to cache the list of the machines' images, in milliseconds. */
@@ -60,7 +60,7 @@ export class ImageChecker {
     const { imageHosts, isLocalNetwork } = this.deps.settings;
     const { host } = parseImage(image);
     const isLocal = host === "localhost";
-    if (isLocal ? !isLocalNetwork : !imageHosts.includes(host))
+    if (isLocal ? !isLocalNetwork : !imageHosts.some((pattern) => isHostOf(pattern, host)))
       return { refused: { reason: "image-host", needs: host } };
     try {
       const { names, isComplete } = await this.clusterImages(signal);
@@ -79,7 +79,7 @@ export class ImageChecker {
   async check(image: string, signal: AbortSignal): Promise<ImageAnswer> {
     const found = await this.find(image, signal);
     if ("refused" in found || parseImage(image).host === "localhost") return found;
-    const known = await this.ofRegistry(image, signal);
+    const known = await this.ofRegistry(image, found.isHere, signal);
     return "refused" in known ? known : found;
   }
 
@@ -95,22 +95,29 @@ export class ImageChecker {
   }
 
   /** Returns the cached answer for an image, or asks again if it is too old. */
-  private async ofRegistry(image: string, signal: AbortSignal): Promise<ImageAnswer> {
+  private async ofRegistry(image: string, isHere: boolean, signal: AbortSignal): Promise<ImageAnswer> {
     const known = this.known.get(image);
     if (known !== undefined && this.deps.clock.now() < known.until) return known.answer;
     const running = this.asked.get(image);
     if (running !== undefined) return running;
     if (this.asked.size >= MAX_ASKED) return refused("image-unchecked");
-    const asked = this.ask(image, known?.failures ?? 0, signal).finally(() => this.asked.delete(image));
+    const asked = this.ask(image, isHere, known?.failures ?? 0, signal).finally(() =>
+      this.asked.delete(image),
+    );
     this.asked.set(image, asked);
     return asked;
   }
 
-  private async ask(image: string, failures: number, signal: AbortSignal): Promise<ImageAnswer> {
-    const { find = findImage, settings } = this.deps;
+  private async ask(
+    image: string,
+    isHere: boolean,
+    failures: number,
+    signal: AbortSignal,
+  ): Promise<ImageAnswer> {
+    const { find = askRegistry, settings } = this.deps;
     try {
       const limited = AbortSignal.any([signal, AbortSignal.timeout(REGISTRY_TIMEOUT_MS)]);
-      const found = await find(image, limited);
+      const found = await find(image, limited, isHere);
       const { maxImageBytes } = settings;
       if (found.kind === "missing") return this.remember(image, refused("image-missing"), REFUSED_SECONDS);
       if (found.kind === "other-platform")
@@ -140,6 +147,15 @@ export class ImageChecker {
     if (this.known.size > MAX_KNOWN && oldest !== undefined) this.known.delete(oldest);
     return answer;
   }
+}
+
+const askRegistry = (image: string, signal: AbortSignal, isHere: boolean) =>
+  findImage(image, signal, undefined, isHere);
+
+/** Each `*` stands for one name between dots. */
+function isHostOf(pattern: string, host: string): boolean {
+  const [wanted, names] = [pattern.split("."), host.split(".")];
+  return wanted.length === names.length && wanted.every((name, at) => name === "*" || name === names[at]);
 }
 
 const refused = (reason: string): ImageAnswer => ({ refused: { reason } });

@@ -1,3 +1,4 @@
+import type { LeaseRef } from "@dekuper/protocol";
 import { HireWatch } from "../chain/hires.ts";
 import { LeaseActions } from "../lease/actions.ts";
 import { ChainView } from "../lease/chain-view.ts";
@@ -5,11 +6,13 @@ import { Extensions } from "../lease/extensions.ts";
 import { LogCapture } from "../lease/log-capture.ts";
 import { LeaseLoop } from "../lease/loop.ts";
 import { Material } from "../lease/material.ts";
+import { Reruns } from "../lease/reruns.ts";
 import { Runs } from "../lease/runs.ts";
 import { Snapshots } from "../lease/snapshots.ts";
 import { LeaseSteps } from "../lease/steps.ts";
 import { errorFields } from "../service/log.ts";
 import { keepUp } from "../service/upkeep.ts";
+import { LeaseVolumes } from "../volumes/lease-volumes.ts";
 import type { NodeLinks } from "./links.ts";
 import type { Market } from "./market.ts";
 import type { Base, Chain, Cluster } from "./parts.ts";
@@ -19,9 +22,9 @@ export function runLeases(
   base: Base,
   chain: Chain,
   cluster: Cluster,
-  { waiting, downloads, capacity }: Market,
+  { waiting, downloads, capacity, volumeService }: Market,
   nodeLinks: NodeLinks | undefined,
-): Runs {
+): { readonly runs: Runs; readonly reruns: Reruns } {
   const { config, network, node, state, log, life } = base;
   const { driver, view } = cluster;
   const { deployment } = network;
@@ -36,7 +39,13 @@ export function runLeases(
   life.onStop(() => logs.stop());
   const snapshots = new Snapshots({ ...shared, intervalMs: config.snapshotInterval * 1000 });
   const material = new Material(blobs, journal.parts);
-  const actions = new LeaseActions({ ...shared, logs, material, downloads, snapshots });
+  const volumes = new LeaseVolumes({
+    ...shared,
+    volumes: state.volumes,
+    settings: config.volumes,
+    intervalMs: 4 * config.snapshotInterval * 1000,
+  });
+  const actions = new LeaseActions({ ...shared, logs, material, downloads, snapshots, volumes });
   const hires = new HireWatch(chain.reader, deployment, node);
   const leases = new ChainView({ ...shared, hires });
   const steps = new LeaseSteps({
@@ -45,6 +54,7 @@ export function runLeases(
     actions,
     logs,
     snapshots,
+    volumes,
     links: nodeLinks?.links,
     keepFinishedPods: config.keepFinishedPods,
     onChange: () => loop.wake(),
@@ -52,16 +62,18 @@ export function runLeases(
   const loop = new LeaseLoop({ ...shared, chain: leases, steps, waiting, pollMs: config.pollInterval });
   if (nodeLinks !== undefined) nodeLinks.onChange = () => loop.wake();
   life.run(loop.run(signal));
-  life.run(keepUp({ ...shared, logs: state.logs }, signal));
-  return new Runs({
-    ...shared,
-    material,
-    logs,
+  life.run(keepUp({ ...shared, logs: state.logs, volumes: volumeService }, signal));
+  const asked = {
+    ...{ ...shared, material, logs },
+    termsOf: (lease: LeaseRef) => leases.termsOf(lease),
+    hurry: () => loop.hurry(),
+  };
+  const runs = new Runs({
+    ...asked,
     extensions: new Extensions({ ...shared, capacity }),
     drainAt: () => base.health.drain?.by,
-    termsOf: (lease) => leases.termsOf(lease),
     seen: (lease) => view.find(lease),
     linksOf: (lease) => nodeLinks?.links.statusOf(lease) ?? [],
-    hurry: () => loop.hurry(),
   });
+  return { runs, reruns: new Reruns({ ...asked, runs, wake: () => loop.wake() }) };
 }

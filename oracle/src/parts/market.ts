@@ -7,6 +7,7 @@ import { ImageChecker } from "../market/images.ts";
 import { Slots } from "../market/slots.ts";
 import { WaitingPods } from "../market/waiting-pods.ts";
 import { printable } from "../service/log.ts";
+import { VolumeService } from "../volumes/volume-service.ts";
 import { ownAddressesOf } from "./cluster.ts";
 import type { NodeLinks } from "./links.ts";
 import type { Base, Chain, Cluster } from "./parts.ts";
@@ -56,7 +57,14 @@ export function openMarket(
     },
   });
   life.onStop(() => waiting.settled());
+  const volumeService = new VolumeService({
+    volumes: state.volumes,
+    blobs,
+    journal,
+    settings: config.volumes,
+  });
   const desk = new Desk({
+    volumes: volumeService,
     ...shared,
     accounts,
     capacity,
@@ -72,5 +80,5 @@ export function openMarket(
     onRefusal: (reason) => metrics.refusals.inc({ reason }),
     signal: life.signal,
   });
-  return { accounts, capacity, downloads, waiting, desk };
+  return { accounts, capacity, downloads, waiting, desk, volumeService };
 }

@@ -7,7 +7,6 @@ import {
   TOKEN_DECIMALS,
 } from "@dekuper/protocol";
 import { formatUnits, type Hex } from "viem";
-import type { Runs } from "../lease/runs.ts";
 import { WorkerSessions } from "../lease/sessions.ts";
 import { readPolicyOf } from "../market/accounts.ts";
 import { Presence } from "../market/presence.ts";
@@ -17,6 +16,7 @@ import type { Answers } from "../peer/peer.ts";
 import type { PeerNode } from "../peer/peer-node.ts";
 import { createPeerNode } from "../peer/peer-node.ts";
 import { isLoopback } from "../peer/reach/addresses.ts";
+import type { runLeases } from "./leases.ts";
 import type { NodeLinks } from "./links.ts";
 import { allowedBy, type Market } from "./market.ts";
 import type { Base, Chain, Cluster } from "./parts.ts";
@@ -27,14 +27,14 @@ export async function openPeer(
   { queue, directory }: Chain,
   { driver }: Cluster,
   market: Market,
-  runs: Runs,
+  { runs, reruns }: ReturnType<typeof runLeases>,
   links: NodeLinks | undefined,
 ): Promise<PeerNode> {
   const { config, network, state, clock, log, life, metrics, health, ledger } = base;
   const { deployment } = network;
-  const { accounts, desk } = market;
+  const { accounts, desk, volumeService } = market;
   const { leases: journal, blobs } = state;
-  const readPolicy = readPolicyOf(journal, accounts);
+  const readPolicy = readPolicyOf(journal, accounts, state.volumes);
   const count: CountPeer = (event, by = 1) => metrics.peer.inc({ event }, by);
   const { partsHost: host, partsPort: port } = config;
   const parts = await startPartServer({
@@ -62,6 +62,10 @@ export async function openPeer(
     },
     quote: (request, caller) => desk.quote(request, caller),
     start: (request, caller) => runs.start(request, caller),
+    rerun: (request, caller) => reruns.rerun(request, caller),
+    volumes: (request, caller) => volumeService.volumes(request, caller),
+    discard: (request, caller) => volumeService.discard(request, caller),
+    reuse: (request, caller) => volumeService.reuse(request, caller),
     status: (request, caller) => runs.status(request, caller),
     stop: (request, caller) => runs.stop(request, caller),
     extend: (request, caller) => runs.extend(request, caller),

@@ -19,6 +19,7 @@ import type { BlobStore } from "../store/blob-store.ts";
 import { createBlobStore, quotasFor } from "../store/blob-store.ts";
 import type { LogStore } from "../store/log-store.ts";
 import { createLogStore } from "../store/log-store.ts";
+import { VolumeStore, volumeTables } from "../volumes/volume-store.ts";
 
 /** Everything that the daemon keeps on disk, and the operator's key. */
 export interface State {
@@ -30,6 +31,7 @@ export interface State {
   readonly leases: LeaseJournal;
   readonly transactions: TransactionJournal;
   readonly sales: Database;
+  readonly volumes: VolumeStore;
   readonly blobs: BlobStore;
   readonly logs: LogStore;
   readonly linkKeys: LinkKeys;
@@ -52,6 +54,8 @@ export async function openState(
   keepDeployment(db, deployment);
   const sales = new Database(stateDir, salesTables);
   life.onStop(() => sales.close());
+  const volumes = new Database(stateDir, volumeTables);
+  life.onStop(() => volumes.close());
   const blobs = await createBlobStore({
     dir: join(stateDir, "blobs"),
     quotas: quotasFor(config.maxInputBytes),
@@ -69,6 +73,7 @@ export async function openState(
     leases: new LeaseJournal(db, secretFor("journal"), now, onStep),
     transactions: new TransactionJournal(db, now),
     sales,
+    volumes: new VolumeStore(volumes),
     blobs,
     secretFor,
     logs,

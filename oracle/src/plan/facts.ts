@@ -35,7 +35,9 @@ export type RecordFacts = Pick<
   | "checkpoint"
   | "savedAttempt"
   | "run"
+  | "round"
   | "result"
+  | "keepsUntil"
   | "left"
 >;
 

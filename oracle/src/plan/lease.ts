@@ -1,4 +1,4 @@
-import { loadingSeconds } from "@dekuper/protocol";
+import { cacheBytesOf, loadingSeconds } from "@dekuper/protocol";
 import type { ChainLease } from "../chain/leases.ts";
 import type { LeaseFacts, RecordFacts, Seconds, SeenLease } from "./facts.ts";
 import { act, done, leave, type Plan, wait } from "./plan.ts";
@@ -17,6 +17,7 @@ export const REORG_SECONDS = 60;
  */
 export function planLease(facts: LeaseFacts, now: Seconds): Plan {
   const { chain, record } = facts;
+  if (record.keepsUntil !== undefined) return isKept(facts, now) ? wait("kept") : act("unkeep");
   if (record.result !== undefined || record.left !== undefined) return planEnd(facts);
   if (isGone(chain, record)) return leave(chain.kind === "over" ? "lease-over" : "order-vanished");
   return record.steps.has("started") ? planRun(facts, now) : planStart(facts, now);
@@ -26,6 +27,15 @@ export function planLease(facts: LeaseFacts, now: Seconds): Plan {
 function isGone(chain: ChainLease, { quote }: Pick<RecordFacts, "quote">): boolean {
   if (chain.kind === "over") return true;
   return chain.kind === "absent" && chain.at > (quote?.expiry ?? 0) + REORG_SECONDS;
+}
+
+/** Tells whether the pods of a lease with a result still wait for another run. */
+function isKept(facts: LeaseFacts, now: Seconds): boolean {
+  const { chain, record, cluster } = facts;
+  const isLost = cluster.isReachable && (cluster.lease?.stage ?? "gone") === "gone";
+  return (
+    now < (record.keepsUntil ?? 0) && !isLost && !isGone(chain, record) && causeOf(facts, now) === undefined
+  );
 }
 
 /** No command is running any more: claim the last pay, and free the machines. */
@@ -40,12 +50,23 @@ function planEnd({ chain, record, cluster, node }: LeaseFacts): Plan {
   return isGone(chain, record) ? done : wait(chain.kind === "unknown" ? "chain-unreadable" : "mined");
 }
 
+/** Tells whether the run has had an attempt before this one. */
+export const isRestart = ({ attempt, round }: Pick<RecordFacts, "attempt" | "round">): boolean =>
+  attempt > (round?.firstAttempt ?? 1);
+
+/** Returns the most that a worker opens before a run's first attempt, apart from saved files. Volumes may fill its storage. */
+export function bytesAtStart({ envelope, key }: Pick<RecordFacts, "envelope" | "key">): number {
+  const { mounts, resources, inputBytes } = envelope;
+  const caches = key?.volumes === undefined ? 0 : cacheBytesOf(resources);
+  return (mounts === undefined ? inputBytes : resources.storageMiB * 2 ** 20) + caches;
+}
+
 /** The attempt has not begun. */
 function planStart(facts: LeaseFacts, now: Seconds): Plan {
   const { chain, terms, record, cluster } = facts;
   const since = Math.max(record.hiredAt ?? 0, record.restartedAt ?? 0);
   const lease = cluster.isReachable ? cluster.lease : undefined;
-  if (record.attempt > 1 && lease !== undefined && lease.stage !== "gone" && !lease.terminating) {
+  if (isRestart(record) && lease !== undefined && lease.stage !== "gone" && !lease.terminating) {
     // Earlier attempts may have written something.
     const cause = causeOf(facts, now);
     if (cause !== undefined) return planStopped(facts, lease, cause, now);
@@ -53,7 +74,7 @@ function planStart(facts: LeaseFacts, now: Seconds): Plan {
   if (record.stopCause !== undefined) return leave("stopped");
   if (terms !== undefined && now >= terms.endsAt) return leave("stopped");
   if (terms !== undefined && now >= terms.fundedUntil) return leave("out-of-money");
-  const loading = record.key === undefined ? 0 : Math.floor(loadingSeconds(record.envelope.inputBytes));
+  const loading = record.key === undefined ? 0 : Math.floor(loadingSeconds(bytesAtStart(record)));
   if (now >= since + START_SECONDS + loading)
     return leave(record.key === undefined ? "no-key" : "not-started");
   if (chain.kind !== "hired") return wait(chain.kind === "absent" ? "hire" : "chain-unreadable");
@@ -70,7 +91,7 @@ function planWorkers({ record, node }: LeaseFacts, lease: SeenLease | undefined,
     if (isLate) return lost(reason);
     return terminating ? wait("workers") : act("tearDown");
   }
-  const mayBegin = stage !== "pending" || (record.attempt > 1 && isEnough(record, lease));
+  const mayBegin = stage !== "pending" || (isRestart(record) && isEnough(record, lease));
   if (!mayBegin) return isLate && reason !== undefined ? leave("pod-refused", reason) : wait("workers");
   if (terminating) return wait("workers");
   if (record.key === undefined) return stage === "ready" ? wait("key") : act("tearDown");

@@ -44,7 +44,8 @@ export function moneyOf({ paidUntil, fundedUntil, endsAt }: Funds, { prepaid, du
 
 /** Tells whether to claim now. The node claims during every step of a lease, because handing over the result is also paid. */
 export function isClaimDue({ chain, record, node }: LeaseFacts, now: Seconds): boolean {
-  if (chain.kind !== "hired" || record.result !== undefined || record.left !== undefined) return false;
+  const isOver = (record.result ?? record.left) !== undefined && record.keepsUntil === undefined;
+  if (chain.kind !== "hired" || isOver) return false;
   if (!node.maySign || node.isClaiming || node.isCompleting) return false;
   const { claimAt } = moneyOf(chain, record.order);
   return now >= claimAt && claimAt < chain.endsAt;

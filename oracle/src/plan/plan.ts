@@ -11,6 +11,7 @@ import type { StopCause } from "../journal/leases.ts";
  * - `restart`: count another attempt, which goes on from the last checkpoint
  * - `seal`: store outputs and logs, and sign the result
  * - `leave`: note why there is no result
+ * - `unkeep`: stop keeping the pods for another run
  * - `complete`: send the last claim
  * - `release`, `tearDown`: free the machines; after `release` the finished pods can still be looked at
  */
@@ -23,6 +24,7 @@ export type LeaseAction =
         | "save"
         | "restart"
         | "seal"
+        | "unkeep"
         | "complete"
         | "release"
         | "tearDown";
@@ -40,6 +42,7 @@ export type WaitReason =
   | "workers"
   | "links"
   | "running"
+  | "kept"
   | "mined";
 
 /** The next safe step, or what the lease waits for, or that nothing is left to do. */

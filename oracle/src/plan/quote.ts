@@ -50,7 +50,8 @@ export type Offer =
  * its pods wait already. The image is checked separately.
  */
 export function planOffer(envelope: Envelope, node: SellingFacts, only?: readonly string[]): Offer {
-  const { resources, inputBytes, duration } = envelope;
+  const { resources, inputBytes } = envelope;
+  const duration = envelope.duration + (envelope.keep ?? 0);
   const { isolation, maxDuration = duration } = node;
   const machines = priced(node.machines, node.rates);
   if (node.problem !== undefined) return { refused: { reason: node.problem } };
@@ -97,7 +98,7 @@ function mostThatFit(envelope: Envelope & Need, { free, owed }: Pick<SellingFact
 /** Returns why a node does not sign a price for an order. `ratePerHour` and `free` (the consumer's balance) in token base units. */
 export function planTerms(
   order: Pick<Order, "duration" | "prepaid">,
-  envelope: Pick<Envelope, "duration">,
+  envelope: Pick<Envelope, "duration" | "keep">,
   ratePerHour: bigint,
   free: bigint,
 ): Refusal | undefined {

@@ -58,10 +58,15 @@ export function planRun(facts: LeaseFacts, now: Seconds): Plan {
   if (stage !== "running" || lease.terminating) return planLost(record, lease);
   if (cause === undefined) {
     const plan = planRunning(record, lease, pendingFor);
-    const isExtended = (facts.terms?.extendedSeconds ?? 0) > (lease.extendedSeconds ?? 0);
+    const isExtended = extensionOf(facts.terms, record) > (lease.extendedSeconds ?? 0);
     return plan.kind === "wait" && isExtended ? act("extend") : plan;
   }
   return now < (record.stopSentAt ?? 0) + STOP_SECONDS ? wait("workers") : stop(cause);
+}
+
+/** Returns the time that extensions have added since the run began, in seconds. */
+export function extensionOf(terms: HiredLease | undefined, { round }: Pick<RecordFacts, "round">): number {
+  return (terms?.extendedSeconds ?? 0) - (round?.extendedBefore ?? 0);
 }
 
 /** Returns why the commands must stop now: the consumer stopped them, they are no longer paid, or they wait for others in vain. */

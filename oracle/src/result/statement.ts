@@ -23,7 +23,8 @@ export async function signResult(
     order,
     inputs,
     stopCause,
-  }: Pick<LeaseRecord, "taskId" | "index" | "order" | "stopCause"> & Pick<LeaseSecrets, "inputs">,
+    round,
+  }: Pick<LeaseRecord, "taskId" | "index" | "order" | "stopCause" | "round"> & Pick<LeaseSecrets, "inputs">,
   run: EndedRun,
   delivery: Pick<SealedDelivery, "digest" | "size">,
   { account, deployment }: { readonly account: PrivateKeyAccount; readonly deployment: Deployment },
@@ -36,7 +37,7 @@ export async function signResult(
     startedAt: run.startedAt,
     endedAt: run.endedAt,
     image: run.imageDigest,
-    spec: order.specDigest,
+    spec: (round ?? order).specDigest,
     inputs: inputs ?? zeroHash,
     delivery: delivery.digest,
   };

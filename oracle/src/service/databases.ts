@@ -5,6 +5,7 @@ import type { Tables } from "../journal/tables.ts";
 import { salesTables } from "../sales/tables.ts";
 import { logTables } from "../store/log-store.ts";
 import { partTables } from "../store/part-index.ts";
+import { volumeTables } from "../volumes/volume-store.ts";
 
 /** Returns every database of a state folder, and the folder in which it lies. */
 export function databasesIn(
@@ -16,5 +17,6 @@ export function databasesIn(
     { folder: join(stateDir, "logs"), tables: logTables },
     { folder: stateDir, tables: downloadTables },
     { folder: stateDir, tables: salesTables },
+    { folder: stateDir, tables: volumeTables },
   ];
 }

@@ -3,6 +3,7 @@ import type { LeaseJournal } from "../journal/leases.ts";
 import type { PartJournal } from "../journal/parts.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import type { LogStore } from "../store/log-store.ts";
+import type { VolumeService } from "../volumes/volume-service.ts";
 import { errorFields, type OracleLog } from "./log.ts";
 
 export interface UpkeepDeps {
@@ -11,6 +12,7 @@ export interface UpkeepDeps {
   readonly journal: Pick<LeaseJournal, "sweep"> & {
     readonly parts: Pick<PartJournal, "wanted" | "prepared">;
   };
+  readonly volumes?: Pick<VolumeService, "tidy">;
   readonly clock: Clock;
   readonly log: Pick<OracleLog, "warn">;
 }
@@ -30,10 +32,11 @@ export async function keepUp(deps: UpkeepDeps, signal: AbortSignal): Promise<voi
 }
 
 /** One round. */
-export async function tidy({ blobs, logs, journal, clock }: UpkeepDeps): Promise<void> {
+export async function tidy({ blobs, logs, journal, volumes, clock }: UpkeepDeps): Promise<void> {
   const now = clock.now();
   const seconds = Math.floor(now / 1000);
   await blobs.retain(journal.parts.wanted(now), seconds + HOLD_SECONDS);
+  await blobs.retain((await volumes?.tidy(seconds)) ?? [], seconds + HOLD_SECONDS);
   await blobs.touch(journal.parts.prepared()); // an upload may take longer than unused parts stay
   await blobs.sweep(seconds);
   await logs.sweep(seconds);

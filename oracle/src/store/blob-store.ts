@@ -187,10 +187,19 @@ export class BlobStore {
     this.index.setTouched(names, Math.max(0, until - this.quotas.looseSeconds));
   }
 
+  /** Returns the sealed bytes of those parts that are here. */
+  sizesOf(names: readonly Digest[]): ReadonlyMap<Digest, number> {
+    return this.index.sizesOf(names);
+  }
+
+  async freeBytes(): Promise<number> {
+    const { bavail, bsize } = await statfs(this.dir);
+    return bavail * bsize;
+  }
+
   /** Throws `DISK_FULL` unless the disk has room for so many more bytes. */
   async requireDisk(size: number): Promise<void> {
-    const { bavail, bsize } = await statfs(this.dir);
-    if (bavail * bsize - size < this.quotas.minFreeBytes)
+    if ((await this.freeBytes()) - size < this.quotas.minFreeBytes)
       throw new DekuperError("DISK_FULL", "The node's disk is nearly full.");
   }
 

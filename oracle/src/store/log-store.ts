@@ -121,6 +121,12 @@ export class LogStore {
     return pod === null ? undefined : { pod, base };
   }
 
+  /** Deletes a log, so that the next run in the same pods has its own. */
+  remove(log: LogId): void {
+    this.db.run("DELETE FROM logs WHERE name = ?", nameOf(log));
+    this.db.sync();
+  }
+
   /** Marks the log as complete. Readers that follow it end. */
   async end(log: LogId): Promise<void> {
     this.db.run(

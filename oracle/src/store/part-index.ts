@@ -79,6 +79,11 @@ export class PartIndex {
     return this.db.all(`${sql} RETURNING name`, now, JSON.stringify(names)).map(nameOf);
   }
 
+  sizesOf(names: readonly Digest[]): Map<Digest, number> {
+    const sql = "SELECT name, size FROM parts WHERE name IN (SELECT value FROM json_each(?))";
+    return new Map(this.db.all(sql, JSON.stringify(names)).map((row) => [nameOf(row), row.size as number]));
+  }
+
   setTouched(names: readonly Digest[], touched: number): void {
     this.db.run(
       "UPDATE parts SET touched = ? WHERE name IN (SELECT value FROM json_each(?))",

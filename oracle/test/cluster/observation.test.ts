@@ -238,7 +238,10 @@ describe("commands that an agent has ended", () => {
 
 describe("agents of other releases", () => {
   const two = aLease([aPod(0), aPod(1)]);
-  const current = { ...atWait, features: ["restore", "mask-secrets", "extend", "of-a-later-release"] };
+  const current = {
+    ...atWait,
+    features: ["restore", "mask-secrets", "extend", "volumes", "keep", "of-a-later-release"],
+  };
 
   it("take away the features that one of them lacks", () => {
     assert.equal(observe(two).features, undefined);

@@ -153,6 +153,7 @@ describe("a worker's pod", () => {
     const writable = jobOf().main.volumeMounts?.filter(({ readOnly }) => readOnly !== true);
     assert.deepEqual(writable?.map(({ mountPath }) => mountPath).toSorted(), [
       "/checkpoint",
+      "/dekuper/cache",
       "/dev/shm",
       "/input",
       "/output",

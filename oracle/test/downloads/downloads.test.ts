@@ -30,6 +30,11 @@ describe("a node's downloads", () => {
     assert.deepEqual(found.buckets, { texts: ["/data/1", "/data/1"], requests: 2, areKeysEqual: false });
   });
 
+  it("get new links when temporary keys have expired, and say that an archived file must be restored", () => {
+    assert.equal(found.renewed, "/data/1");
+    assert.match(found.archived ?? "", /archived: restore it first/);
+  });
+
   it("never connect to a private address, nor follow a server that leads there", () => {
     assert.match(found.refusals[0] ?? "", /127\.0\.0\.1.*which tasks may not reach/);
     assert.match(found.refusals[1] ?? "", /10\.0\.0\.1.*which tasks may not reach/);

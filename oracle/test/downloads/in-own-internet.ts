@@ -18,6 +18,8 @@ export interface Findings {
     readonly requests: number;
     readonly areKeysEqual: boolean;
   };
+  readonly renewed: string | undefined;
+  readonly archived: string | undefined;
   /** Why downloads from a private address, and by way of a public one, were refused. */
   readonly refusals: readonly string[];
   readonly full: {
@@ -39,6 +41,12 @@ const bodyOf = (path: string) => {
 const server = createServer(async ({ url = "" }, response) => {
   const path = url.split("?")[0] ?? "";
   requests.set(path, (requests.get(path) ?? 0) + 1);
+  const code = /^\/(ExpiredToken|InvalidObjectState)\//.exec(path)?.[1];
+  if (code !== undefined && requests.get(path) === 1)
+    return void response
+      .writeHead(code === "ExpiredToken" ? 400 : 403)
+      .end(`<Error><Code>${code}</Code></Error>`);
+  if (code !== undefined) return void response.end("/data/1");
   if (path === "/away") response.writeHead(302, { location: "http://10.0.0.1/" });
   response.write(bodyOf(path));
   if (path.startsWith("/slow")) await passHoursAfterFirstPart();
@@ -113,6 +121,11 @@ const buckets = {
   areKeysEqual: own[0]?.seed === own[1]?.seed,
 };
 
+const inBucket = (name: string) =>
+  fetched({ from: `http://${site}/${name}#listing=${"00".repeat(32)}`, to: "x" });
+const renewed = (await inBucket("ExpiredToken")).texts?.["x/1"];
+const archived = (await inBucket("InvalidObjectState")).refused?.has;
+
 const refusals: string[] = [];
 for (const input of [file("/a", "127.0.0.1"), file("/away")])
   refusals.push((await fetched(input)).refused?.has ?? "");
@@ -133,7 +146,7 @@ await blobs.retain(parts, now + 1_000);
 await pass();
 const besideTask = (await fetched(file("/next-10MiB"))).refused?.reason;
 const full = { isOldHere, isNewHere, tooLarge, besideTask };
-const findings: Findings = { slowBytes, shared, buckets, refusals, full };
+const findings: Findings = { slowBytes, shared, buckets, renewed, archived, refusals, full };
 process.stdout.write(JSON.stringify(findings));
 await downloads.stop();
 await blobs.close();

@@ -36,7 +36,7 @@ function running(t: TestContext, given: { checkpoint?: Digest } = {}) {
       await parts.put(bytes32(0x70 + rank), new Uint8Array());
       if (faults.shift()) throw new Error("the connection broke");
       clock.now += clock.takesMs;
-      return folders[folder][rank];
+      return folders[folder as keyof typeof folders][rank];
     },
   };
   const stored = new Map<Digest, Uint8Array>();

@@ -198,6 +198,7 @@ export class MemoryCluster implements ClusterDriver {
     for (const root of checkpoint) await open("checkpoint", root);
     this.received.set(leaseName(key), files);
     this.started.push(leaseName(key));
+    if (order.round?.firstAttempt === attempt) for (const worker of lease.workers) worker.log = "";
     Object.assign(lease, { attempt, key: taskKey, extendedSeconds: undefined });
     for (const worker of lease.workers) {
       worker.isOut = worker.state === "lost";
@@ -209,7 +210,7 @@ export class MemoryCluster implements ClusterDriver {
   }
 
   async extend(key: LeaseRef, { extendedSeconds }: ExtendOrder): Promise<void> {
-    Object.assign(this.leases.get(leaseName(key)) ?? {}, { extendedSeconds });
+    if (extendedSeconds > 0) Object.assign(this.leases.get(leaseName(key)) ?? {}, { extendedSeconds });
     this.hint();
   }
 
@@ -220,11 +221,11 @@ export class MemoryCluster implements ClusterDriver {
   async snapshot(
     key: LeaseRef,
     _rank: number,
-    { folder }: { readonly folder: "output" | "checkpoint" },
+    { folder }: { readonly folder: string },
     parts: Parts,
   ): Promise<Snapshot | undefined> {
     const taskKey = this.leases.get(leaseName(key))?.key;
-    const texts = this[folder];
+    const texts = { output: this.output, checkpoint: this.checkpoint }[folder] ?? {};
     if (taskKey === undefined || Object.keys(texts).length === 0) return undefined;
     return storeTree(taskKey, Object.entries(texts), parts);
   }

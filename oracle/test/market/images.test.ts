@@ -31,7 +31,7 @@ function aChecker(world: {
     },
     settings: {
       isLocalNetwork: state.isLocalNetwork ?? true,
-      imageHosts: ["ghcr.io"],
+      imageHosts: ["ghcr.io", "*.pkg.dev"],
       maxImageBytes: 1_000,
     },
     find: (image) => {
@@ -184,4 +184,11 @@ describe("an image of a registry", () => {
     await check(named(0));
     assert.equal(state.asked.length, 258, "the oldest is not");
   });
+});
+
+it("a star in imageHosts stands for one name between dots", async () => {
+  const { find } = aChecker({});
+  assert.deepEqual(await find(`eu-docker.pkg.dev/a/b@${digest}`), elsewhere);
+  for (const needs of ["pkg.dev", "a.b.pkg.dev", "a.pkg.dev.example.org"])
+    assert.deepEqual(await find(`${needs}/a/b@${digest}`), { refused: { reason: "image-host", needs } });
 });

@@ -34,7 +34,7 @@ describe("upkeep", () => {
       },
       sweep: async () => {
         did.push("sweep");
-        if (did.length < 4) throw new Error("the disk is full");
+        if (did.length < 5) throw new Error("the disk is full");
         stop.abort();
         return 0;
       },
@@ -47,12 +47,13 @@ describe("upkeep", () => {
           parts: { wanted: () => [bytes32(1), bytes32(2)], prepared: () => [bytes32(3)] },
           sweep: () => 0,
         },
+        volumes: { tidy: async () => [bytes32(4)] },
         clock: { now: () => 0, sleep: async () => undefined },
         log: { warn: (_, event) => warned.push(event) },
       },
       stop.signal,
     );
-    const round = ["hold 2", "touch 1", "sweep"];
+    const round = ["hold 2", "hold 1", "touch 1", "sweep"];
     assert.deepEqual(did, [...round, ...round]);
     assert.deepEqual(warned, ["upkeep-failed"]);
   });

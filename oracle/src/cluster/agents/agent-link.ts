@@ -205,6 +205,7 @@ export class AgentLink {
       for (;;) {
         const { value, done } = await Promise.race([lines.next(), broken]);
         if (done) throw new Error("the agent ended the connection");
+        silence.refresh(); // HTTP/2 reads a real socket by itself, without `data` events
         const state = agentStateSchema.parse(JSON.parse(value));
         if (this.session === undefined) onConnect();
         this.hear(session, state);

@@ -59,7 +59,10 @@ export class Agents {
       const link = new AgentLink(open, () => this.onChange(namespace));
       const address = pod.status?.podIP;
       if (this.isDirect && address !== undefined) link.direct = new DirectWay(address, this.network);
-      this.followed.set(uid, { namespace, rank: rankOf(pod), link, sessions: new SessionLink(open) });
+      const sessions = new SessionLink(
+        async (signal) => (await link.direct?.tunnel(link, signal)) ?? open(signal),
+      );
+      this.followed.set(uid, { namespace, rank: rankOf(pod), link, sessions });
     }
   }
 

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { DekuperError, inParallel, type LeaseRef, ranksOfSite } from "@dekuper/protocol";
+import { cacheBytesOf, DekuperError, inParallel, type LeaseRef, ranksOfSite } from "@dekuper/protocol";
 import type { Parts, RunOrder } from "../driver.ts";
 import { graceMiBOf } from "../objects/resources.ts";
 import type { AgentLink } from "./agent-link.ts";
@@ -34,7 +34,13 @@ export async function startAttempt(
   const { attempt, spec, seed, inputs, trees: others, checkpoint, runSeconds, processes, site = 0 } = order;
   const rest = workers.filter(({ state }) => state.attempt < attempt);
   await Promise.all(rest.map(({ link }) => endCommand(link, spec.grace, signal)));
-  const trees = { attempt, seed, salt: spec.salt, trees: others, inputs, checkpoint };
+  const { volumes = [], round: { number: round, firstAttempt = 1, setup } = {} } = order;
+  const trees = { attempt, round, seed, salt: spec.salt, trees: others, inputs, checkpoint, volumes };
+  const caches = volumes.flatMap(({ folder }) => /^cache\/(.*)/.exec(folder)?.[1] ?? []);
+  const forAgent = {
+    ...(caches.length > 0 && { DEKUPER_CACHES: caches.join(" ") }),
+    ...(setup !== undefined && setup > 1 && { DEKUPER_SETUP_ROUND: `-${setup}` }),
+  };
   await inParallel(rest, PODS_AT_A_TIME, (worker) => {
     const place = workers.indexOf(worker);
     const root = order.outputs?.[place];
@@ -53,7 +59,11 @@ export async function startAttempt(
       const body = {
         attempt,
         command: spec.setup === undefined ? spec.command : [AGENT, "setup", ...spec.command],
-        env: environmentOf(spec, { taskId, attempt, rank, addresses, site }),
+        round,
+        env: {
+          ...environmentOf(spec, { taskId, attempt: attempt - firstAttempt + 1, rank, addresses, site }),
+          ...forAgent,
+        },
         rank,
         workers: addresses,
         runSeconds,
@@ -61,6 +71,7 @@ export async function startAttempt(
         processes,
         storageBytes: spec.resources.storageMiB * 2 ** 20,
         graceBytes: graceMiBOf(spec.resources) * 2 ** 20,
+        cacheBytes: cacheBytesOf(spec.resources),
         secrets: order.masked,
         slots: spec.resources.gpus || spec.resources.vCpus,
       };

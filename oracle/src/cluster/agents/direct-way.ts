@@ -2,8 +2,10 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { Agent, type IncomingMessage, request as send } from "node:http";
 import { connect } from "node:net";
+import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
 import { type AgentCaller, AgentRefusal, type AgentRequest } from "./agent-request.ts";
+import { openTunnel } from "./tunnel.ts";
 
 /** TCP port of the agents. */
 export const AGENT_PORT = 29_399;
@@ -73,6 +75,14 @@ export class DirectWay {
     if (statusCode < 400) return { headers, bytes: answer };
     const { error } = JSON.parse(await text(answer)) as { error: string };
     throw new AgentRefusal(statusCode, error);
+  }
+
+  /** Opens a connection that is as good as the link's own. Returns undefined if there can be none. */
+  async tunnel(link: AgentCaller, signal: AbortSignal): Promise<Duplex | undefined> {
+    this.token ??= this.open(link).catch(() => undefined);
+    if ((await this.token) === undefined) return undefined;
+    const until = AbortSignal.any([signal, AbortSignal.timeout(REACH_MS)]);
+    return openTunnel(link, { host: this.address, port: AGENT_PORT }, until).catch(() => undefined);
   }
 
   /**

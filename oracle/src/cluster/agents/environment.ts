@@ -1,4 +1,5 @@
 import type { TaskSpec } from "@dekuper/protocol";
+import { hubVariables } from "./hub-variables.ts";
 import { proxyVariables } from "./proxy-variables.ts";
 import type { Variable, WorkerPlace } from "./variable.ts";
 
@@ -142,6 +143,7 @@ export function environmentOf(spec: TaskSpec, place: WorkerPlace): Record<string
   return {
     ...valuesOf(usualVariables),
     ...valuesOf(spec.network === undefined ? [] : proxyVariables),
+    ...hubVariables(spec),
     ...spec.env,
     ...valuesOf(ownVariables),
     ...(spec.setup === undefined ? {} : { DEKUPER_SETUP: spec.setup }),

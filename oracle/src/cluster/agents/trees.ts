@@ -1,6 +1,6 @@
 import { DekuperError, type Digest, inParallel } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import type { KeyedTree, Parts } from "../driver.ts";
+import type { KeyedTree, Parts, VolumeOrder } from "../driver.ts";
 import type { AgentLink } from "./agent-link.ts";
 
 /** Number of pods that receive data at the same time, and of parts of 8 MiB in transit to each. Together they limit the memory. */
@@ -22,6 +22,8 @@ export interface TreesOrder {
   /** Root of the tree for /output, if there is one. The agent opens it only if the pod is new at this `place`. */
   readonly output?: readonly Digest[];
   readonly place?: number;
+  readonly volumes?: readonly VolumeOrder[] | undefined;
+  readonly round?: number | undefined;
 }
 
 /** Sends sealed parts to a pod. The agent refuses parts that it has already. */

@@ -12,8 +12,11 @@ const PREPARE_SECONDS = 3_600;
 export const ENDLESS = 2 ** 31 - 1;
 
 /** Returns the maximum lifetime of a lease's pods, in seconds. */
-export function lastsSeconds({ duration }: Pick<PodOrder["envelope"], "duration">): number {
-  return PREPARE_SECONDS + duration + CLAIM_SECONDS;
+export function lastsSeconds({
+  duration,
+  keep = 0,
+}: Pick<PodOrder["envelope"], "duration" | "keep">): number {
+  return PREPARE_SECONDS + duration + keep + CLAIM_SECONDS;
 }
 
 export const POD_GROUP_API = "scheduling.k8s.io/v1beta1";

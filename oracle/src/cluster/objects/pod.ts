@@ -50,6 +50,13 @@ const folders: readonly V1VolumeMount[] = [
   { name: "checkpoint", mountPath: taskPaths.checkpoint },
 ];
 
+/** Has the caches that outlive a run. The agent links their usual places to it. */
+const caches: V1VolumeMount = { name: "cache", mountPath: "/dekuper/cache" };
+
+/** The named volumes: at the task's paths, or for the helper by their numbers. */
+const namedVolumes = ({ mounts = [] }: PodOrder["envelope"], isHelper = false): V1VolumeMount[] =>
+  mounts.map((path, at) => ({ name: `volume-${at}`, mountPath: isHelper ? `/dekuper/volume/${at}` : path }));
+
 /** Hides all GPUs. Otherwise an image with `NVIDIA_VISIBLE_DEVICES=all` would see every GPU (NVIDIA k8s-device-plugin 1605). */
 const NO_GPUS = { name: "NVIDIA_VISIBLE_DEVICES", value: "void" } as const;
 
@@ -87,6 +94,8 @@ function podSpec(order: PodOrder, place: Place, options: PodOptions): V1PodSpec 
   const serve = agentContainer(names.helper, order.envelope.image, [AGENT, "serve"], helper, [
     { ...mounts.bin, readOnly: true },
     ...folders,
+    caches,
+    ...namedVolumes(order.envelope, true),
   ]);
   // The agent reports the worker as ready only if the task's container has these GPUs.
   if (resources.gpus > 0) serve.env?.push({ name: "DEKUPER_GPUS", value: String(resources.gpus) });
@@ -187,7 +196,10 @@ function mainContainer({ envelope }: PodOrder, resources: Room, options: PodOpti
     command: [AGENT, "run"],
     // Commands start in the folder with their files, so that `torchrun train.py` works as beside the task file.
     ...(envelope.inputBytes > 0 || envelope.remoteInputs ? { workingDir: taskPaths.input } : {}),
-    env: envelope.resources.gpus === 0 ? [NO_GPUS] : [],
+    env: [
+      ...(envelope.resources.gpus === 0 ? [NO_GPUS] : []),
+      ...(envelope.mounts ? [{ name: "DEKUPER_VOLUMES", value: envelope.mounts.join(":") }] : []),
+    ],
     securityContext: locked,
     resources,
     volumeMounts: [
@@ -197,13 +209,16 @@ function mainContainer({ envelope }: PodOrder, resources: Room, options: PodOpti
       // Many programs look up their user's name, and images have no entry for ours.
       ...(options.userNamespaces ? [] : [fromLink("passwd", "/etc/passwd")]),
       ...folders,
+      caches,
+      ...namedVolumes(envelope),
       { name: "tmp", mountPath: "/tmp" },
       { name: "shm", mountPath: "/dev/shm" },
     ],
   };
 }
 
-function volumes({ envelope: { resources } }: PodOrder, headroomMiB: number): V1Volume[] {
+function volumes({ envelope }: PodOrder, headroomMiB: number): V1Volume[] {
+  const { resources } = envelope;
   const disk = (name: string, sizeMiB: number): V1Volume => ({
     name,
     emptyDir: { sizeLimit: `${sizeMiB}Mi` },
@@ -218,6 +233,7 @@ function volumes({ envelope: { resources } }: PodOrder, headroomMiB: number): V1
     disk("output", limitMiB),
     disk("checkpoint", limitMiB),
     disk("tmp", limitMiB),
+    ...[caches, ...namedVolumes(envelope)].map(({ name }) => disk(name, limitMiB)),
     { name: "shm", emptyDir: { medium: "Memory", sizeLimit: `${shmMiBOf(resources)}Mi` } },
   ];
 }

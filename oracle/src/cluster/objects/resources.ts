@@ -21,7 +21,7 @@ export const helperRoom = {
 /**
  * How far the kubelet's limits on a pod's files lie above the ordered storage. The kubelet deletes a pod with all its files
  * if one of its counts finds too many, even if they have been removed since. So the agent enforces the storage, and the
- * kubelet only backs it up. This covers `graceMiBOf`, and what a fast disk takes in while the agent counts.
+ * kubelet only backs it up. This covers `graceMiBOf`, `cacheBytesOf`, and what a fast disk takes in while the agent counts.
  */
 export const STORAGE_HEADROOM_MIB = 32 * 1024;
 

@@ -1,0 +1,101 @@
+import {
+  type AnswerOf,
+  envelopeOf,
+  formatSeconds,
+  type Refusal,
+  type RequestOf,
+  rerunProblem,
+} from "@dekuper/protocol";
+import type { ChainReader } from "../chain/reader.ts";
+import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
+import type { Answers, Caller } from "../peer/peer.ts";
+import { lastSeconds } from "../plan/run.ts";
+import type { Health } from "../service/health.ts";
+import type { LogCapture } from "./log-capture.ts";
+import type { Material } from "./material.ts";
+import type { Runs, RunsDeps } from "./runs.ts";
+
+export interface RerunsDeps extends Pick<RunsDeps, "termsOf" | "hurry"> {
+  readonly runs: Pick<Runs, "find" | "status">;
+  readonly journal: Pick<LeaseJournal, "find" | "recordRound">;
+  readonly material: Pick<Material, "spec" | "retain">;
+  readonly logs: Pick<LogCapture, "clear">;
+  readonly reader: Pick<ChainReader, "now">;
+  readonly health: Pick<Health, "drain">;
+  /** Plans the lease's next step at once. */
+  readonly wake: () => void;
+}
+
+/** Starts other tasks in the pods that a lease keeps. */
+export class Reruns implements Pick<Answers, "rerun"> {
+  private readonly deps: RerunsDeps;
+
+  constructor(deps: RerunsDeps) {
+    this.deps = deps;
+  }
+
+  /** Throws as `start` does for data that is missing or cannot be opened. Then the lease stays as it is. */
+  async rerun({ taskId, index, ...request }: RequestOf<"rerun">, caller: Caller): Promise<AnswerOf<"rerun">> {
+    const { runs } = this.deps;
+    const record = runs.find({ taskId, index }, caller);
+    const isRepeated = record.round?.specDigest === request.specDigest;
+    const refused = isRepeated ? undefined : await this.begin(record, request);
+    return refused === undefined ? runs.status({ taskId, index }, caller) : { refused };
+  }
+
+  private async begin(
+    record: LeaseRecord,
+    request: Omit<RequestOf<"rerun">, "taskId" | "index">,
+  ): Promise<Refusal | undefined> {
+    const { journal, material, logs, reader, health, termsOf, hurry, wake } = this.deps;
+    const {
+      round: number,
+      specDigest,
+      key: seed,
+      salt,
+      spec: sealed,
+      inputs,
+      secrets: masked,
+      volumes,
+    } = request;
+    const isKept = (now: LeaseRecord | undefined) =>
+      now?.keepsUntil !== undefined &&
+      reader.now() < now.keepsUntil &&
+      number === (now.round?.number ?? 1) + 1;
+    if (record.key === undefined || !isKept(record)) return { reason: "not-kept" };
+    if (health.drain !== undefined) return { reason: "draining" };
+    const key = { seed, salt, spec: sealed, inputs, masked, volumes };
+    const [kept, spec] = await Promise.all([
+      material.spec(record, record.key),
+      material.spec({ ...record, round: { specDigest } }, key),
+    ]);
+    const isTooLarge = spec.inputBytes > spec.resources.storageMiB * 2 ** 20;
+    const difference = rerunProblem(kept, spec) ?? (isTooLarge ? "size" : undefined);
+    if (difference !== undefined) return { reason: "other-pods", has: difference };
+    await material.retain(record, key);
+    const terms = termsOf(record);
+    const left = (terms?.endsAt ?? 0) - reader.now() - lastSeconds(record.order.duration);
+    if (left < spec.duration) {
+      hurry(); // an extension may just have been mined
+      return {
+        reason: "too-short",
+        needs: formatSeconds(spec.duration),
+        has: formatSeconds(Math.max(0, left)),
+      };
+    }
+    const now = journal.find(record);
+    if (now === undefined || !isKept(now)) return { reason: "not-kept" };
+    const setup = request.setsUp || spec.setup !== kept.setup ? number : (record.round?.setup ?? 1);
+    const round = {
+      number,
+      specDigest,
+      firstAttempt: now.attempt + 1,
+      setup,
+      extendedBefore: terms?.extendedSeconds ?? 0,
+    };
+    logs.clear(record, record.envelope.workers);
+    journal.recordRound(now, round, { envelope: envelopeOf(spec), key }, reader.now());
+    wake();
+    return undefined;
+  }
+}

@@ -1,0 +1,165 @@
+import type { Digest, KeptVolume, VolumeKey } from "@dekuper/protocol";
+import type { Address, Hex } from "viem";
+import type { Database } from "../journal/database.ts";
+import type { Row, Tables } from "../journal/tables.ts";
+
+/** Times in Unix seconds. `is_named`: the node must keep it until `kept_until`; others may go earlier. */
+const schema = `
+  CREATE TABLE volumes (
+    number INTEGER PRIMARY KEY, consumer TEXT NOT NULL, id TEXT NOT NULL, label TEXT NOT NULL, is_named INTEGER NOT NULL,
+    root TEXT, bytes INTEGER NOT NULL DEFAULT 0, task_id TEXT NOT NULL, saved_at INTEGER NOT NULL, kept_until INTEGER NOT NULL,
+    UNIQUE (id, consumer)
+  ) STRICT;
+  CREATE INDEX volumes_by_consumer ON volumes (consumer, id);
+  CREATE TABLE volume_parts (
+    volume INTEGER NOT NULL REFERENCES volumes ON DELETE CASCADE, digest TEXT NOT NULL, size INTEGER NOT NULL,
+    kept_until INTEGER NOT NULL, PRIMARY KEY (volume, digest)
+  ) STRICT, WITHOUT ROWID;
+  CREATE INDEX volume_parts_by_digest ON volume_parts (digest);
+`;
+export const volumeTables: Tables = { file: "volumes.sqlite", schema, version: 1, synchronous: "FULL" };
+
+/** A new state of a volume. */
+export interface Saving extends Pick<VolumeKey, "id" | "label"> {
+  readonly consumer: Address;
+  readonly taskId: Hex;
+  readonly isNamed: boolean;
+  readonly root?: Digest | undefined;
+  /** Sealed bytes by name. */
+  readonly parts: ReadonlyMap<Digest, number>;
+  /** True if the earlier parts stay too, each for its own time. */
+  readonly isAdded?: boolean;
+  readonly savedAt: number;
+  readonly keptUntil: number;
+}
+
+const ONE = "(SELECT number FROM volumes WHERE consumer = ? AND id = ?)";
+const MEASURE = "UPDATE volumes SET bytes = (SELECT total(size) FROM volume_parts WHERE volume = number)";
+
+/** Records which sealed parts belong to which volume. The node has a volume's key only while a run uses it. */
+export class VolumeStore {
+  private readonly db: Database;
+
+  constructor(db: Database) {
+    this.db = db;
+  }
+
+  save(saving: Saving): void {
+    const { consumer, id, label, isNamed, root = null, taskId, savedAt, keptUntil, parts } = saving;
+    const { db } = this;
+    db.transaction(() => {
+      db.run(
+        `INSERT INTO volumes (consumer, id, label, is_named, root, task_id, saved_at, kept_until) VALUES (?, ?, ?, ?, ?, ?, ?, ?)
+         ON CONFLICT DO UPDATE SET root = excluded.root, task_id = excluded.task_id, saved_at = excluded.saved_at,
+           kept_until = max(kept_until, excluded.kept_until)`,
+        ...[consumer, id, label, Number(isNamed), root, taskId, savedAt, keptUntil],
+      );
+      if (saving.isAdded !== true) db.run(`DELETE FROM volume_parts WHERE volume = ${ONE}`, consumer, id);
+      db.run(
+        `INSERT OR REPLACE INTO volume_parts SELECT ${ONE}, value ->> 0, value ->> 1, ? FROM json_each(?)`,
+        ...[consumer, id, keptUntil, JSON.stringify([...parts])],
+      );
+      db.run(`${MEASURE} WHERE number = ${ONE}`, consumer, id);
+    });
+  }
+
+  /** Never shortens the time. */
+  keepUntil(consumer: Address, id: Hex, until: number): void {
+    this.db.run(
+      `UPDATE volumes SET kept_until = max(kept_until, ?) WHERE number = ${ONE}`,
+      until,
+      consumer,
+      id,
+    );
+  }
+
+  find(consumer: Address, id: Hex): KeptVolume | undefined {
+    const row = this.db.get(`SELECT * FROM volumes WHERE number = ${ONE}`, consumer, id);
+    return row && volumeOf(row);
+  }
+
+  /** Returns at most `most` volumes of a consumer, by id. */
+  list(
+    consumer: Address,
+    { ids, after = "" }: { ids?: readonly Hex[] | undefined; after?: string | undefined },
+    most: number,
+  ): KeptVolume[] {
+    return this.db
+      .all(
+        `SELECT * FROM volumes WHERE consumer = ?1 AND id > ?2 AND (?3 IS NULL OR id IN (SELECT value FROM json_each(?3)))
+         ORDER BY id LIMIT ?4`,
+        ...[consumer, after, ids === undefined ? null : JSON.stringify(ids), most],
+      )
+      .map(volumeOf);
+  }
+
+  partsOf(consumer: Address, id: Hex): Digest[] {
+    return this.db.all(`SELECT digest FROM volume_parts WHERE volume = ${ONE}`, consumer, id).map(digestOf);
+  }
+
+  remove(consumer: Address, id: Hex): void {
+    this.db.run("DELETE FROM volumes WHERE consumer = ? AND id = ?", consumer, id);
+  }
+
+  bytesOf(ids: readonly Hex[]): number {
+    const sql = "SELECT total(bytes) AS bytes FROM volumes WHERE id IN (SELECT value FROM json_each(?))";
+    return Number(this.db.get(sql, JSON.stringify(ids))?.bytes);
+  }
+
+  /** Returns the bytes of the named volumes, of one consumer or of all. */
+  namedBytes(consumer?: Address): number {
+    const sql = "SELECT total(bytes) AS bytes FROM volumes WHERE is_named AND (?1 IS NULL OR consumer = ?1)";
+    return Number(this.db.get(sql, consumer ?? null)?.bytes);
+  }
+
+  /** Returns who may read a part. Only named volumes count: their parts come from pods, while consumers choose the names of inputs. */
+  readerOf(part: Digest): Address | undefined {
+    const sql =
+      "SELECT consumer FROM volumes JOIN volume_parts ON volume = number WHERE digest = ? AND is_named";
+    return this.db.get(sql, part)?.consumer as Address | undefined;
+  }
+
+  /** Tells whether a part belongs to the named volume with this root. */
+  isOf(root: Digest, part: Digest): boolean {
+    const sql =
+      "SELECT 1 FROM volumes JOIN volume_parts ON volume = number WHERE digest = ? AND root = ? AND is_named";
+    return this.db.get(sql, part, root) !== undefined;
+  }
+
+  /** Returns the parts of all volumes. */
+  wanted(): Digest[] {
+    return this.db.all("SELECT DISTINCT digest FROM volume_parts").map(digestOf);
+  }
+
+  /**
+   * Removes what has expired. While the rest exceeds `maxBytes`, it removes caches and inputs: the least recently used
+   * one of the consumer who has most.
+   */
+  sweep(now: number, maxBytes: number): void {
+    const { db } = this;
+    db.run("DELETE FROM volumes WHERE kept_until < ?", now);
+    const inputs = "SELECT number FROM volumes WHERE root IS NULL";
+    if (db.run(`DELETE FROM volume_parts WHERE kept_until < ? AND volume IN (${inputs})`, now) > 0)
+      db.run(`${MEASURE} WHERE root IS NULL`);
+    const next = `SELECT number FROM volumes WHERE NOT is_named
+      ORDER BY total(bytes) OVER (PARTITION BY consumer) DESC, kept_until LIMIT 1`;
+    while (this.bytes > maxBytes && db.run(`DELETE FROM volumes WHERE number = (${next})`) > 0);
+  }
+
+  /** Sealed bytes of all volumes. */
+  get bytes(): number {
+    return Number(this.db.get("SELECT total(bytes) AS bytes FROM volumes")?.bytes);
+  }
+}
+
+const digestOf = (row: Row): Digest => row.digest as Digest;
+
+const volumeOf = (row: Row): KeptVolume => ({
+  id: row.id as Hex,
+  label: row.label as Hex,
+  ...(row.root !== null && { root: row.root as Digest }),
+  bytes: row.bytes as number,
+  taskId: row.task_id as Hex,
+  savedAt: row.saved_at as number,
+  keptUntil: row.kept_until as number,
+});

@@ -1,0 +1,61 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { pad } from "viem";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { Database } from "../../src/journal/database.ts";
+import { type Saving, VolumeStore, volumeTables } from "../../src/volumes/volume-store.ts";
+
+const hex = (number: number) => pad(`0x${number.toString(16)}`);
+const [ann, bob] = [pad("0xa", { size: 20 }), pad("0xb", { size: 20 })];
+
+function aStore() {
+  const store = new VolumeStore(new Database(scratchFolder(), volumeTables));
+  const save = (id: number, parts: readonly number[], more: Partial<Saving> = {}) =>
+    store.save({
+      ...{
+        consumer: ann,
+        id: hex(id),
+        label: "0x01",
+        taskId: hex(0),
+        isNamed: false,
+        savedAt: 0,
+        keptUntil: 100,
+      },
+      parts: new Map(parts.map((part) => [hex(part), 10])),
+      ...more,
+    });
+  const ids = (consumer = ann) => store.list(consumer, {}, 9).map(({ id }) => Number(id));
+  return { store, save, ids };
+}
+
+describe("the volumes of a node", () => {
+  it("forget each part of the inputs at its own time", () => {
+    const { store, save } = aStore();
+    save(1, [1, 2], { isAdded: true });
+    save(1, [2, 3], { isAdded: true, keptUntil: 200 });
+    store.sweep(150, 1_000);
+    assert.deepEqual([store.wanted().map(Number), store.find(ann, hex(1))?.bytes], [[2, 3], 20]);
+    store.sweep(201, 1_000);
+    assert.deepEqual(store.wanted(), []);
+  });
+
+  it("drop the oldest caches of the greediest consumer for room, and never a named one before its time", () => {
+    const { store, save, ids } = aStore();
+    save(1, [1, 2], { isNamed: true, root: hex(1), keptUntil: 50 });
+    save(2, [3, 4], { keptUntil: 90 });
+    save(3, [5]);
+    save(4, [6, 7], { consumer: bob, keptUntil: 60 });
+    store.sweep(0, 50);
+    assert.deepEqual([ids(), ids(bob)], [[1, 3], [4]]);
+    store.sweep(0, 0);
+    assert.deepEqual([ids(), ids(bob)], [[1], []]);
+  });
+
+  it("let nobody read a part by naming it as an input", () => {
+    const { store, save } = aStore();
+    save(1, [1, 2], { isNamed: true, root: hex(1) });
+    save(1, [2, 3], { consumer: bob, isAdded: true });
+    assert.deepEqual([store.readerOf(hex(2)), store.readerOf(hex(3))], [ann, undefined]);
+    assert.deepEqual([store.isOf(hex(1), hex(2)), store.isOf(hex(1), hex(3))], [true, false]);
+  });
+});
