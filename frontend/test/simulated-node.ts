@@ -155,6 +155,11 @@ export async function startSimulatedNode(
     },
     measure: async () => ({ bytesPerSecond: 12_500_000, roundTripMs: 50 }),
     kept: async () => ({}),
+    // It keeps nothing between runs.
+    rerun: async () => ({ refused: { reason: "not-kept" } }),
+    volumes: async () => ({ volumes: [], hasMore: false }),
+    discard: async () => ({}),
+    reuse: async () => ({ has: "" }),
     extend: async ({ taskId, index, endsAt }, { consumer }) => {
       const lease = leaseOf(taskId, consumer);
       const { startedAt = 0 } = (await market.task(taskId)) ?? {};

@@ -70,6 +70,7 @@ export { findSavedWork, type SavedWork, type SavedWorkOptions } from "./resume/f
 export { type ResumeFacts, type ResumeOptions, resumeTask } from "./resume/resume-task.ts";
 export { type ExtendedRun, type ExtendOptions, type ExtensionCost, extendRun } from "./runs/extend.ts";
 export { listRuns, type NamedRun } from "./runs/list-runs.ts";
+export { type RerunOptions, rerun, whyNotKept } from "./runs/rerun.ts";
 export {
   type HiredLease,
   type LeaseAt,
@@ -91,6 +92,9 @@ export { isSameWork, type Work } from "./task/same-work.ts";
 export { imageOf, type PreparedTask, prepareTask } from "./task/task.ts";
 export type { TaskWarning } from "./task/warning.ts";
 export { callWebhook, type RunNews } from "./task/webhook.ts";
+export type { LeaseVolumes, VolumeName } from "./volumes/keys.ts";
+export { type FoundVolumes, listVolumes, removeVolumes, type Volume } from "./volumes/list.ts";
+export { locateVolumes, type Project } from "./volumes/project.ts";
 export { endWords, stopWords } from "./watch/end-words.ts";
 export { stopRun } from "./watch/stop.ts";
 export { watchRun } from "./watch/watch.ts";

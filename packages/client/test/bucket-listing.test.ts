@@ -66,7 +66,7 @@ describe("the listing of a bucket", async () => {
     "a token repeats": [{ "": first, next: page(file("d/2"), "next") }, /repeats the token/],
     "the store begins again": [{ "": first, next: page(file("d/1")) }, /repeats "d\/1"/],
     "a body ends early": [{ "": first, next: page(file("d/2")).slice(0, -30) }, /cut off/],
-    "a connection breaks": [{ "": first, next: breaksOff }, /cut off/],
+    "a connection breaks": [{ "": first, next: breaksOff }, /does not answer: aborted/],
     "a page is a web page": [{ "": first, next: "<html>Sign in</html>" }, /no listing/],
     "a page is empty": [{ "": first, next: "" }, /no listing/],
     "a page has fewer files than it counts": [
@@ -90,6 +90,6 @@ it("links are signed as AWS's own library signs them", async (context) => {
     AWS_SESSION_TOKEN: "to+k/en==",
   });
   const { signatures } = await bucket.linksTo(["train/a b+c(1)ü.bin"]);
-  // botocore 1.45.6, generate_presigned_url
-  deepEqual(signatures, ["c2b7fb7645c969552463ad960c5e3543a86e69d475652fae44e419c09b7754f5"]);
+  // botocore 1.45.6, S3SigV4QueryAuth on the same query
+  deepEqual(signatures, ["073d10018da188274253d7529c1fb06233f35307ec4bcf525fefbdd988a792b4"]);
 });

@@ -10,11 +10,15 @@ const hub = (async (url: string) => {
   asked.push(url);
   if (url.includes("secret")) return new Response("", { status: 401 });
   if (url.endsWith("gated-for-me/auth-check")) return new Response("", { status: 403 });
+  if (url.includes("main%2F")) return new Response("", { status: 404 });
   if (url.includes("busy")) return new Response("", { status: 429 });
   return Response.json({
     sha: commit,
     gated: url.includes("gated") && "auto",
-    siblings: [{ size: 3 }, { size: 4 }],
+    siblings: [
+      { rfilename: "model.safetensors", size: 3 },
+      { rfilename: "original/model.pth", size: 4 },
+    ],
   });
 }) as typeof fetch;
 async function read(inputs: string) {
@@ -43,6 +47,37 @@ describe("inputs on the Internet", () => {
     assert.equal(closedTo(wanted, ["huggingface"])?.needs, "a.org");
   });
 
+  it("may be a file, a folder or a pattern of a repository, and only that counts", async () => {
+    const parts = async (input: string) => {
+      const [{ to, select, privateBytes } = {}] = await read(`[${input}]\nenv: [HF_TOKEN]`);
+      return [to, select, privateBytes];
+    };
+    assert.deepEqual(await parts("hf://models/org/gated@main/original"), [
+      "original",
+      { path: "original" },
+      4,
+    ]);
+    assert.deepEqual(await parts("hf://org/gated/original/model.pth"), [
+      "model.pth",
+      { path: "original/model.pth" },
+      4,
+    ]);
+    assert.deepEqual(await parts('"hf://org/gated/*.safetensors"'), [
+      "gated",
+      { path: "", include: ["*.safetensors"] },
+      3,
+    ]);
+    assert.deepEqual(await parts("{ from: hf://org/gated, exclude: original }"), [
+      "gated",
+      { path: "", exclude: ["original"] },
+      3,
+    ]);
+    await assert.rejects(parts("hf://org/gated/none"), {
+      code: "INPUT_MISSING",
+      message: /has no file at none/,
+    });
+  });
+
   it("wait for the hire if they are gated, and only if the task passes the token on", async () => {
     await assert.rejects(read("[hf://org/gated]"), { message: /it is gated/, hint: /env: \[HF_TOKEN\]/ });
     const inputs = await read("[hf://org/gated, hf://org/open]\nenv: [HF_TOKEN]");
@@ -63,7 +98,7 @@ describe("inputs on the Internet", () => {
     await assert.rejects(read("[https://a.org/x]"), { message: /digest at the end, #sha256=.*sha256sum/ });
     const known =
       "hf://ORG/NAME, hf://datasets/ORG/NAME, s3://BUCKET/FOLDER, run://RUN/FOLDER, git+https://HOST/REPOSITORY, or https://... with #sha256=<64 hex>";
-    for (const from of ["gs://bucket/x", "hf://org/name/too/deep"])
+    for (const from of ["gs://bucket/x", "hf://org/a name"])
       await assert.rejects(read(`[${from}]`), {
         code: "TASK_FILE_INVALID",
         message: `inputs: got ${from}, expected ${known}.`,

@@ -38,6 +38,7 @@ export async function startS3(host = "127.0.0.1"): Promise<S3Server> {
       AWS_ENDPOINT_URL: endpoint,
       AWS_ACCESS_KEY_ID: "someone",
       AWS_SECRET_ACCESS_KEY: "secret",
+      AWS_EC2_METADATA_DISABLED: "true",
       HOME: "/nonexistent",
     },
     request,

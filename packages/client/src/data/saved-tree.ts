@@ -55,7 +55,8 @@ export async function openTrees(
   return trees;
 }
 
-async function openTree(key: TaskKey, root: Digest, read: Read, node?: Address): Promise<SavedTree> {
+/** `openTrees` for one tree. */
+export async function openTree(key: TaskKey, root: Digest, read: Read, node?: Address): Promise<SavedTree> {
   const lists: TreePart[] = [];
   const readList: Read = async (name) => {
     const bytes = await read(name);

@@ -25,7 +25,7 @@ export async function sendTask(
   task: Pick<PreparedTask, "sealedSpec" | "inputs" | "borrowed"> &
     Partial<Pick<PreparedTask, "spec">> &
     Restoring,
-  options: SendOptions = {},
+  options: SendOptions & { readonly more?: readonly UnnamedPart[] | undefined } = {},
 ): Promise<void> {
   const { sealedSpec, inputs, borrowed = [] } = task;
   const saved = await leaseDataOf(task, lease.index);
@@ -33,7 +33,7 @@ export async function sendTask(
     links,
     node,
     lease,
-    [sealedSpec, ...saved.parts, ...borrowed, ...(inputs?.contents ?? [])],
+    [sealedSpec, ...saved.parts, ...borrowed, ...(inputs?.contents ?? []), ...(options.more ?? [])],
     options,
   );
   if (inputs === undefined) return;

@@ -10,7 +10,7 @@ import {
 import { expand, readDotenv } from "../env/dotenv.ts";
 import { isSecret } from "../env/is-secret.ts";
 import type { EnvFiles } from "../env/task-variables.ts";
-import { invalid } from "../task/task.ts";
+import { invalid } from "../task/checks.ts";
 import type { TaskWarning } from "../task/warning.ts";
 import { readSettingsFile, whyUnreadable } from "./settings-file.ts";
 

@@ -3,8 +3,8 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { DekuperError } from "@dekuper/protocol";
-import { invalid } from "../task/task.ts";
-import type { Env } from "./bucket/login.ts";
+import { invalid } from "../task/checks.ts";
+import type { Env } from "./bucket/address.ts";
 import { type CopiedResult, isLog, type ResultCopy } from "./result-files.ts";
 
 /** Time limit for the first answer of Hugging Face, in milliseconds. */

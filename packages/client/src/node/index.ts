@@ -19,3 +19,5 @@ export { openPartLine } from "./part-line.ts";
 export { readRecord, tryReadRecord, writeRecord } from "./record-file.ts";
 /** @internal */
 export { readSettingsFile } from "./settings-file.ts";
+/** @internal */
+export { projectNameOf } from "./task-file.ts";

@@ -1,6 +1,6 @@
 import { readdir, stat } from "node:fs/promises";
 import { join, relative, sep } from "node:path";
-import type { Env } from "./bucket/login.ts";
+import type { Env } from "./bucket/address.ts";
 import { OWN_FOLDER } from "./folder-state.ts";
 
 /** A file of a result on this machine. */

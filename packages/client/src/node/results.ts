@@ -1,13 +1,13 @@
-import type { Env } from "./bucket/login.ts";
-import { checkBucketTarget, copyToBucket } from "./bucket/results.ts";
+import type { Env } from "./bucket/address.ts";
 import { checkHubTarget, copyToHub } from "./hub-results.ts";
 import { type CopiedResult, type ResultCopy, resultFiles } from "./result-files.ts";
 
+const buckets = () => import("./bucket/results.ts");
 const isHub = (address: string) => address.startsWith("hf://");
 
 /** Checks before anything is paid that a result can go to `output.to`. Throws `TASK_FILE_INVALID`, `LOGIN_MISSING` or `BUCKET_REFUSED`. */
-export function checkTarget(address: string, env?: Env, signal?: AbortSignal): Promise<void> {
-  return (isHub(address) ? checkHubTarget : checkBucketTarget)(address, env, signal);
+export async function checkTarget(address: string, env?: Env, signal?: AbortSignal): Promise<void> {
+  return (isHub(address) ? checkHubTarget : (await buckets()).checkBucketTarget)(address, env, signal);
 }
 
 /**
@@ -18,5 +18,5 @@ export async function copyResult(
   options: Omit<ResultCopy, "files"> & { readonly folder: string },
 ): Promise<CopiedResult> {
   const files = await resultFiles(options.folder);
-  return (isHub(options.to) ? copyToHub : copyToBucket)({ ...options, files });
+  return (isHub(options.to) ? copyToHub : (await buckets()).copyToBucket)({ ...options, files });
 }

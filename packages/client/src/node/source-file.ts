@@ -9,6 +9,8 @@ const SMALL_BYTES = 64 * 1024;
 const LEAST_SPARSE_BYTES = 2 ** 20;
 /** Unit of `Stats.blocks`, in bytes. */
 const BLOCK_BYTES = 512;
+/** The coarsest clock of file systems, in milliseconds. A file that is younger may change again without a new date. */
+const CLOCK_TICK_MS = 2_000;
 const zeros = Buffer.alloc(MAX_PART_BYTES);
 /** Number of bytes to search for the end of a script's first line. */
 const FIRST_LINE_BYTES = 256;
@@ -17,13 +19,16 @@ const FIRST_LINE_BYTES = 256;
 export function fileOn(
   absolute: string,
   path: string,
-  { size, mode, mtimeMs, blocks }: Pick<Stats, "size" | "mode" | "mtimeMs" | "blocks">,
+  facts: Pick<Stats, "size" | "mode" | "mtimeMs" | "blocks"> & Partial<Pick<Stats, "ctimeMs" | "ino">>,
 ): SourceFile {
+  const { size, mode, mtimeMs, blocks, ino, ctimeMs = Number.POSITIVE_INFINITY } = facts;
+  const isSettled = Date.now() - ctimeMs > CLOCK_TICK_MS;
   const room = Math.min(size, blocks * BLOCK_BYTES);
   const isSparse = size >= LEAST_SPARSE_BYTES && room < size;
   return {
     path,
     onDisk: absolute,
+    ...(isSettled && { version: `${absolute} ${ino} ${size} ${mtimeMs} ${ctimeMs}` }),
     size,
     mode: mode & 0o777,
     mtime: Math.max(0, Math.floor(mtimeMs)),

@@ -16,9 +16,11 @@ import type { TokenInfo } from "../chain/account.ts";
 import { variablesOf } from "../env/task-variables.ts";
 import type { EarlierRuns } from "../task/run-inputs.ts";
 import { imageNameOf, imageOf, type PreparedTask, prepareTask } from "../task/task.ts";
+import { locateVolumes } from "../volumes/project.ts";
 import { dockerLogin } from "./docker-login.ts";
 import { readEnvFiles } from "./env-files.ts";
 import { factsOf, readInputs } from "./inputs.ts";
+import { partMemo } from "./part-memo.ts";
 import { checkTarget } from "./results.ts";
 import { readSettingsFile, whyUnreadable } from "./settings-file.ts";
 import { fetchedInputsOf } from "./sources/fetched-inputs.ts";
@@ -50,6 +52,10 @@ function parseAt(path: string, text: string, duration?: string): TaskFile {
   return parseTaskFile(text, base, own === "" || GENERIC.test(own) ? basename(dir) : own, context);
 }
 
+/** Returns the default name of a task file's project: that of its folder. */
+export const projectNameOf = (path: string): string =>
+  basename(dirname(resolve(path))).slice(0, 63) || "root";
+
 /** Reads a task file, resolves its image, and finds its inputs: ready to be ordered. */
 export async function loadTask(from: {
   readonly path: string;
@@ -64,9 +70,11 @@ export async function loadTask(from: {
   readonly runs?: Omit<EarlierRuns, "key"> | undefined;
   /** Salt of an earlier run whose data this one continues with: see `replaceRun`. Default: a random one. */
   readonly salt?: Hex | undefined;
+  /** A folder in which this machine notes what it has sent. With it, nodes keep the project's inputs and caches for its next run. */
+  readonly memoFolder?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }): Promise<PreparedTask> {
-  const { path, network, key, signal } = from;
+  const { path, network, key, memoFolder, signal } = from;
   const text = from.file === undefined ? await textOf(path) : "";
   const read = from.file ?? parseAt(path, text);
   const folder = dirname(resolve(path));
@@ -90,9 +98,11 @@ export async function loadTask(from: {
       remoteInputs,
       runInputs,
       sealer: threadSealer,
+      project: memoFolder !== undefined || read.volumes !== undefined ? projectNameOf(path) : undefined,
+      memoOf: memoFolder === undefined ? undefined : (own) => partMemo(memoFolder, own),
     });
     return {
-      ...task,
+      ...(from.runs ? await locateVolumes(task, { ...from.runs, key, signal }) : task),
       warnings: [...(task.warnings ?? []), ...(inputs.warnings ?? [])],
       inputFacts: factsOf(inputs),
       signInputs,

@@ -18,11 +18,13 @@ import type { Links } from "../peer/links.ts";
 import { isCut } from "../peer/retries.ts";
 import type { ProviderChoice } from "../task/provider-choice.ts";
 import { type Shape, shapesOf, spreadOver } from "../task/spread.ts";
-import { type Candidate as Asked, askInWaves, askingOrder } from "./asking.ts";
+import type { Project } from "../volumes/project.ts";
+import { type Candidate as Asked, askInWaves, askingOrder, split } from "./asking.ts";
 import { chosenNodes, type NodeSource } from "./chosen-nodes.ts";
 import { type Limits, payable, rateOfAll, tooDear } from "./limits.ts";
 import type { DeclinedOffer, FoundOffer } from "./offer.ts";
 import { readProviderRecords } from "./provider-records.ts";
+import { isPassedOver, ranked } from "./ranking.ts";
 import { connect, type Way } from "./ways.ts";
 
 /** Ask more nodes if there are fewer offers than this. */
@@ -30,6 +32,7 @@ const ENOUGH = 3;
 /** How long to wait for more offers after the first one, in milliseconds. It passes in ticks, so that a stall of this process does not use it up. */
 const GRACE_MS = 800;
 const TICK_MS = 20;
+const RECENT = 3;
 /** How long a node may take to answer, in milliseconds. */
 const ANSWER_MS = 12_000;
 
@@ -53,7 +56,10 @@ export interface FoundOffers {
 interface Search {
   readonly market: NodeSource & Pick<Market, "token"> & Parameters<typeof readProviderRecords>[0];
   readonly links: Pick<Links, "ask" | "isSilent"> & Partial<Pick<Links, "fileRoute">>;
-  readonly task: Limits & { readonly choice?: ProviderChoice | undefined };
+  readonly task: Limits & {
+    readonly choice?: ProviderChoice | undefined;
+    readonly project?: Project | undefined;
+  };
   /** Nodes that the run has already. The new ones must reach them. */
   readonly members?: readonly Address[] | undefined;
   /** Nodes to leave out. */
@@ -164,11 +170,12 @@ async function askForOffers(from: Search, shape: Shape): Promise<Pick<FoundOffer
     const { address, provider, offer, paid, workers } = candidate;
     answers.set(candidate, { words: "did not answer in time", isForNow: true });
     try {
+      const volumes = task.project?.idsAt(address);
       const inTime = AbortSignal.any([until, AbortSignal.timeout(ANSWER_MS)]);
       const { alive, ...answer } = await links.ask(
         address,
         "offer",
-        { envelope: { ...envelope, workers } },
+        { envelope: { ...envelope, workers }, ...(volumes?.length && { volumes }) },
         inTime,
       );
       const words =
@@ -206,11 +213,17 @@ async function askForOffers(from: Search, shape: Shape): Promise<Pick<FoundOffer
   const onHint = () => {
     ticks = 0;
   };
-  await askInWaves(askingOrder(candidates, links), { ask: askOne, isEnough, onHint, until });
+  // The nodes of the last runs may have the project's data.
+  const recent = task.project === undefined ? [] : [...(records?.keys() ?? [])].slice(-RECENT);
+  const order = split(
+    askingOrder(candidates, links),
+    ({ address }) => recent.includes(address) && !links.isSilent(address),
+  );
+  await askInWaves(order.flat(), { ask: askOne, isEnough, onHint, until });
   clearInterval(grace);
   search.abort();
   signal?.throwIfAborted();
-  const offers = [...answers.values()].filter(isOffer).sort(byRate);
+  const offers = ranked([...answers.values()].filter(isOffer), task.spec.duration);
   for (const [{ address: node, provider }, answer] of answers)
     if (!isOffer(answer)) declined.push({ node, provider, ...answer });
   return { offers, declined };
@@ -222,12 +235,3 @@ function affordable({ spec, rateCap, budget }: Limits, envelope: Envelope, rateO
   const counts = limits.flatMap((most) => (most === undefined ? [] : [most / rateOfOne]));
   return Math.max(fewestOf(envelope), Math.min(envelope.workers, ...counts.map(Number)));
 }
-
-const compare = (left: bigint, right: bigint) => (left < right ? -1 : left > right ? 1 : 0);
-const isPassedOver = ({ record }: FoundOffer) => record?.isPassedOver === true;
-/** Sorts offers by the price of one worker, then by the number of workers. */
-const byRate = (left: FoundOffer, right: FoundOffer) =>
-  Number(isPassedOver(left)) - Number(isPassedOver(right)) ||
-  compare(left.ratePerHour * BigInt(right.workers), right.ratePerHour * BigInt(left.workers)) ||
-  right.workers - left.workers ||
-  Number(right.hasImage) - Number(left.hasImage);

@@ -1,8 +1,9 @@
 import { DekuperError } from "@dekuper/protocol";
 import { bytesToHex } from "viem";
-import { taskKeyOf } from "../account/keys.ts";
+import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
 import { pause } from "../peer/retries.ts";
-import { type LeaseAt, membersFor, type Run } from "../runs/run.ts";
+import { type HiredLease, type LeaseAt, membersFor, type Run } from "../runs/run.ts";
+import { volumeKeysOf } from "../volumes/keys.ts";
 import { isUnreadable } from "../watch/answers.ts";
 import type { StartOptions } from "./start-options.ts";
 
@@ -45,6 +46,19 @@ async function hasKey({ links }: HandOverOptions, { node, ...lease }: LeaseAt): 
   );
 }
 
+/** Returns what the node of a lease needs to start the run's command. */
+export async function handOverOf(key: SpendingKey, run: Run, lease: HiredLease) {
+  const { taskId, index, node, sealedSpec, volumes, inputs = run.inputs?.root } = lease;
+  const { salt } = run.spec;
+  return {
+    ...{ taskId, index, salt, spec: sealedSpec },
+    key: bytesToHex(taskKeyOf(key, salt).reveal()),
+    ...(inputs && { inputs }),
+    ...(run.secrets && { secrets: [...run.secrets] }),
+    ...(volumes && { volumes: await volumeKeysOf(key, node, volumes) }),
+  };
+}
+
 /**
  * Gives the task's key to the node of one site, and tells it who the run's other nodes are. Repeats this until the
  * node confirms, or its lease is over. Throws the node's error after three minutes. Safe to repeat: a node only
@@ -56,16 +70,12 @@ export async function giveKey(
 ): Promise<void> {
   const lease = run.leases[site];
   if (lease === undefined) return;
-  const { taskId, index, node, sealedSpec, checkpoint, output } = lease;
-  const { salt } = run.spec;
+  const { taskId, index, node, checkpoint, output } = lease;
   const members = membersFor(run, site);
   const request = {
-    ...{ taskId, index, salt, spec: sealedSpec },
-    key: bytesToHex(taskKeyOf(key, salt).reveal()),
-    ...(run.inputs && { inputs: run.inputs.root }),
+    ...(await handOverOf(key, run, lease)),
     ...(checkpoint && { checkpoint }),
     ...(output && { output }),
-    ...(run.secrets && { secrets: [...run.secrets] }),
     ...(members.length > 0 && { members }),
   };
   const until = Date.now() + HAND_OVER_MS;

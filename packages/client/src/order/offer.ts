@@ -20,6 +20,10 @@ export interface FoundOffer {
   readonly record?: ProviderRecord | undefined;
   /** What the node can do: see `featureWords`. Missing if it runs release 0.1.0. */
   readonly features?: readonly string[] | undefined;
+  /** Sealed bytes of the project's inputs, caches and volumes that the node has. */
+  readonly keptBytes?: number | undefined;
+  /** How long it keeps them after a run, in seconds. Missing if it keeps none. */
+  readonly volumeSeconds?: number | undefined;
   /** Set for a node that the run would hire, if files cannot go to an open port. */
   readonly files?: FileRoute | undefined;
 }

@@ -16,6 +16,7 @@ import type { HiredLease, Run, RunStore } from "../runs/run.ts";
 import { isSameSpec, isSameWork, type Work } from "../task/same-work.ts";
 import { shapesOf } from "../task/spread.ts";
 import type { PreparedTask } from "../task/task.ts";
+import { volumesAt } from "../volumes/project.ts";
 import { type Agreed, type AgreeOptions, agree } from "./agree.ts";
 import { handOver } from "./hand-over.ts";
 import { payable, rateOfAll } from "./limits.ts";
@@ -35,9 +36,7 @@ export async function startRun(options: StartOptions): Promise<Run> {
   const run = await orderLeases(options, async (task, leases) => {
     const [{ taskId }] = leases;
     const { order, spec } = task;
-    const tree = await task.inputs?.sealed();
-    const files = task.inputs && (await inputDigestsOf(task.inputs));
-    const inputs = tree && files && { root: tree.root, content: tree.content, files };
+    const inputs = await recordedInputs(task, leases[0]);
     const consumer = options.key.account.address;
     const secrets = task.secrets?.length ? { secrets: task.secrets } : {};
     const { choice, budget } = task;
@@ -97,20 +96,48 @@ export async function orderLeases(
   });
 }
 
-function leaseOf(
-  { spec, sealedSpec }: PreparedTask,
+/** Returns a task's inputs as a node gets them. */
+function inputsFor(
+  { inputs, project }: PreparedTask,
+  { node, volumes }: Pick<HiredLease, "node" | "volumes">,
+) {
+  return volumes?.isCached ? project?.inputsAt(node)?.tree : inputs;
+}
+
+/** Describes the inputs that a lease has got, for the run's record. */
+export async function recordedInputs(
+  task: PreparedTask,
+  lease: Pick<HiredLease, "node" | "volumes">,
+): Promise<Run["inputs"]> {
+  const sent = inputsFor(task, lease);
+  const tree = await sent?.sealed();
+  return sent && tree && { root: tree.root, content: tree.content, files: await inputDigestsOf(sent) };
+}
+
+async function leaseOf(
+  task: PreparedTask,
   { offer, quote }: Agreed,
   lease: { readonly taskId: Hex; readonly index: number },
   { checkpoint, output, parts }: LeaseData,
-): HiredLease {
-  const { node, provider, workers, features } = offer;
+): Promise<HiredLease> {
+  const { spec, sealedSpec, project } = task;
+  const { node, provider, workers, features, keptBytes = 0 } = offer;
+  const volumes = volumesAt(project, offer);
+  const inputs = project && (await inputsFor(task, { node, volumes })?.sealed())?.root;
+  const moved = project?.named.map(({ newest }) => newest?.bytes ?? 0) ?? [];
+  const restoredBytes = [...parts.map(({ size }) => size), ...moved].reduce(
+    (sum, size) => sum + size,
+    keptBytes,
+  );
   const { ratePerHour, expiry: orderBefore } = quote;
   const { duration } = spec;
   return {
     ...{ ...lease, node, provider, workers, duration, ratePerHour, orderBefore, sealedSpec: sealedSpec.name },
     ...(checkpoint && { checkpoint }),
     ...(output && { output }),
-    ...(parts.length > 0 && { restoredBytes: parts.reduce((sum, { size }) => sum + size, 0) }),
+    ...(restoredBytes > 0 && { restoredBytes }),
+    ...(volumes && { volumes }),
+    ...(inputs && { inputs }),
     ...(features && { features }),
   };
 }

@@ -9,10 +9,13 @@ import {
   missingFeatures,
   refusalWords,
 } from "@dekuper/protocol";
+import type { SpendingKey } from "../account/keys.ts";
 import { sendTask } from "../data/send.ts";
 import type { Links } from "../peer/links.ts";
 import { isCut, pause } from "../peer/retries.ts";
 import type { PreparedTask } from "../task/task.ts";
+import { volumesAt } from "../volumes/project.ts";
+import { sendProject } from "../volumes/send.ts";
 import type { FoundOffer } from "./offer.ts";
 import type { StartProgress } from "./start-options.ts";
 
@@ -31,12 +34,14 @@ const LAG_MS = 15_000;
 const KEEP_MS = 20_000;
 
 export interface Preparation {
-  readonly links: Pick<Links, "ask" | "put">;
+  readonly links: Pick<Links, "ask" | "put"> & Partial<Pick<Links, "get">>;
+  /** Needed for a task with a `project`, as is `links.get`. */
+  readonly key?: SpendingKey;
   readonly offer: FoundOffer;
   readonly lease: LeaseRef;
   readonly task: Pick<
     PreparedTask,
-    "order" | "spec" | "sealedSpec" | "inputs" | "borrowed" | "signInputs" | "secrets"
+    "order" | "spec" | "sealedSpec" | "inputs" | "borrowed" | "signInputs" | "secrets" | "project"
   >;
   readonly onProgress?: ((progress: StartProgress) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -105,7 +110,7 @@ class Upload {
   }
 
   private async send(): Promise<void> {
-    const { links, offer, lease, task, onProgress, signal } = this.from;
+    const { links, key, offer, lease, task, onProgress, signal } = this.from;
     const { node, provider } = offer;
     const options = {
       signal,
@@ -114,7 +119,9 @@ class Upload {
         onProgress?.({ step: "sending", node, provider, sent, total });
       },
     };
-    await sendTask(links, node, lease, task, options);
+    const volumes = volumesAt(task.project, offer);
+    if (volumes === undefined || key === undefined) await sendTask(links, node, lease, task, options);
+    else await sendProject({ links: links as Links, key, node, lease, task, volumes }, options);
   }
 }
 
@@ -125,9 +132,10 @@ async function waitUntilReady(from: Preparation, upload: Upload): Promise<void> 
   let inputLinks: InputLinks | undefined;
   let began = Date.now();
   const mostMs = offer.hasImage ? READY_MS.withImage : READY_MS.withoutImage;
-  // Only the node knows the size of its downloads, but they fit into the task's storage.
+  // Only the node knows the size of its downloads and volumes, but they fit into the task's storage.
   const { envelope } = request;
-  const mostBytes = envelope.remoteInputs ? envelope.resources.storageMiB * 2 ** 20 : envelope.inputBytes;
+  const isOpenEnded = (envelope.remoteInputs ?? envelope.mounts ?? task.project) !== undefined;
+  const mostBytes = isOpenEnded ? envelope.resources.storageMiB * 2 ** 20 : envelope.inputBytes;
   let said = "";
   let reachedAt = began;
   for (let wait = FIRST_POLL_MS; ; wait = Math.min(POLL_MS, wait + wait / 40)) {

@@ -39,6 +39,7 @@ export function providerRecordsOf(runs: readonly RunSummary[], now: number): Map
     const { runs = 0, failed = 0 } = records.get(node) ?? {};
     const hasFailed = state !== "completed";
     const isPassedOver = hasFailed && now < endedAt + PASSED_OVER_SECONDS;
+    records.delete(node); // so that the nodes of the last runs come last
     records.set(node, { runs: runs + 1, failed: failed + Number(hasFailed), isPassedOver });
   }
   return records;

@@ -16,6 +16,7 @@ import type { Run } from "../runs/run.ts";
 import { withChoice } from "../task/provider-choice.ts";
 import { taskOfRun } from "../task/same-work.ts";
 import { type PreparedTask, sealedWork } from "../task/task.ts";
+import { locateVolumes } from "../volumes/project.ts";
 import { isClockStopped } from "../watch/stop.ts";
 import { split } from "./asking.ts";
 import { findOffers } from "./find.ts";
@@ -54,7 +55,8 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const { market, links, key, run, site = 0, signal } = options;
   const lost = run.leases[site];
   if (lost === undefined) throw new RangeError(`The run has no site ${site}.`);
-  const task = await taskOfRun(run, options.task, signal);
+  const runs = { all: async () => [run] };
+  const task = await locateVolumes(await taskOfRun(run, options.task, signal), { ...options, runs });
   const tree = await task.inputs?.sealed(signal);
   const isSame = tree?.content === run.inputs?.content && listingsOf(task).join() === listingsOf(run).join();
   if (task.spec.salt !== run.spec.salt || !isSame)
@@ -120,6 +122,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
     }
     return orderLeases({ ...options, task: next, offers: others, members }, async (_, [lease]) => ({
       ...run,
+      round: undefined,
       leases: run.leases.with(site, lease),
       orders: [...run.orders, lease.taskId],
     }));

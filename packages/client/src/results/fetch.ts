@@ -6,6 +6,7 @@ import {
   type RunStatus,
   resultDigest,
   resultSigner,
+  specDigest,
 } from "@dekuper/protocol";
 import { type Address, type Hex, isAddressEqual } from "viem";
 import type { SpendingKey } from "../account/keys.ts";
@@ -14,7 +15,7 @@ import { type Delivered, download } from "../data/download.ts";
 import type { ResultSink } from "../data/sink.ts";
 import type { Links } from "../peer/links.ts";
 import { isCut, pause } from "../peer/retries.ts";
-import type { LeaseAt, Run, RunRef } from "../runs/run.ts";
+import type { HiredLease, LeaseAt, Run, RunRef } from "../runs/run.ts";
 import { endWords } from "../watch/end-words.ts";
 import { decisive } from "../watch/whole-status.ts";
 
@@ -36,6 +37,10 @@ export interface FetchedRun extends Delivered, SignedResult {
   readonly unconfirmed?: readonly Address[] | undefined;
   /** Why the run ended, if its node says more than the outcome. It is not signed. */
   readonly ended?: EndReason | undefined;
+  /** Unix time until which the node keeps the machine. The chain gets only the last result, when that time is over. */
+  readonly keepsUntil?: number | undefined;
+  /** Number of the run on a kept machine. Missing for the first. */
+  readonly round?: number | undefined;
 }
 
 type Result = NonNullable<RunStatus["result"]>;
@@ -56,7 +61,7 @@ export async function fetchRun(options: {
   readonly links: Pick<Links, "ask" | "get" | "openPart">;
   readonly key: SpendingKey;
   /** With its spec, the result can be no larger than that allows. */
-  readonly run: RunRef & Partial<Pick<Run, "spec" | "inputs">>;
+  readonly run: RunRef & Partial<Pick<Run, "spec" | "inputs" | "round">>;
   readonly sink: ResultSink;
   /** Bytes of files done so far and in all. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
@@ -84,7 +89,9 @@ export async function fetchRun(options: {
       open: links.openPart,
       onProgress,
     });
-    const onChain = found.map(({ lease, result }) => checkOnChain(market, lease, result, until));
+    const onChain = found.map(({ lease, result, ...rest }) =>
+      checkOnChain(market, lease, result, until, rest),
+    );
     const [delivered, ...confirmed] = await Promise.all([downloading, ...onChain]);
     const unconfirmed = found.flatMap(({ lease }, at) => (confirmed[at] ? [] : [lease.node]));
     const missing = run.leases.filter((lease) => !found.some((one) => one.lease === lease));
@@ -96,7 +103,7 @@ export async function fetchRun(options: {
       signature: result.signature,
     }));
     const decides = decisive(results);
-    const ended = found[results.indexOf(decides)]?.ended;
+    const { ended, keepsUntil, round } = found[results.indexOf(decides)] ?? {};
     return {
       ...delivered,
       ...decides,
@@ -104,6 +111,8 @@ export async function fetchRun(options: {
       missing: missing.map(({ node }) => node),
       ...(unconfirmed.length > 0 && { unconfirmed }),
       ...(ended && { ended }),
+      ...(keepsUntil && { keepsUntil }),
+      ...(round && { round }),
     };
   } catch (error) {
     failed.abort(error);
@@ -120,11 +129,13 @@ export async function fetchRun(options: {
 export async function signedResults(
   market: Pick<Market, "network" | "run">,
   links: Pick<Links, "ask">,
-  run: RunRef & Partial<Pick<Run, "inputs">>,
+  run: RunRef & Partial<Pick<Run, "inputs" | "spec" | "round">>,
   signal: AbortSignal,
 ): ReturnType<typeof resultsOf> {
   const found = await resultsOf(market, links, run, signal);
-  await Promise.all(found.map(({ lease, result }) => requireSigned(market, lease, run, result)));
+  await Promise.all(
+    found.map(({ lease, result, round }) => requireSigned(market, lease, run, result, round)),
+  );
   return found;
 }
 
@@ -140,6 +151,8 @@ async function resultsOf(
     readonly lease: LeaseAt;
     readonly result: Result;
     readonly ended: EndReason | undefined;
+    readonly keepsUntil: number | undefined;
+    readonly round: number | undefined;
   }[]
 > {
   let silence: unknown;
@@ -162,21 +175,25 @@ async function resultsOf(
     states.find((each) => isMissing(each) && each.status.phase !== "over") ?? states.find(isMissing);
   if (missing !== undefined && (missing.status.phase !== "over" || states.every(isMissing)))
     throw noResult(missing.status);
-  return states.flatMap(({ site, lease, status }) =>
-    status.result ? { site, lease, result: status.result, ended: status.ended } : [],
+  return states.flatMap(({ site, lease, status: { result, ended, keepsUntil, round } }) =>
+    result ? { site, lease, result, ended, keepsUntil, round } : [],
   );
 }
 
 async function requireSigned(
   { network }: Pick<Market, "network">,
-  { taskId, index, node }: LeaseAt,
-  { inputs }: Partial<Pick<Run, "inputs">>,
+  lease: LeaseAt & Pick<HiredLease, "inputs">,
+  run: Partial<Pick<Run, "inputs" | "spec" | "round">>,
   { statement, signature }: Result,
+  round: number | undefined,
 ): Promise<void> {
+  const { taskId, index, node, inputs = run.inputs?.root } = lease;
+  if (run.spec !== undefined && round !== run.round) throw differs("round", round ?? 1, run.round ?? 1);
+  if (run.spec !== undefined && round !== undefined && statement.spec !== specDigest(run.spec))
+    throw differs("spec", statement.spec, specDigest(run.spec));
   if (statement.taskId !== taskId) throw differs("task", statement.taskId, taskId);
   if (statement.index !== index) throw differs("lease", statement.index, index);
-  if (inputs !== undefined && statement.inputs !== inputs.root)
-    throw differs("inputs", statement.inputs, inputs.root);
+  if (inputs !== undefined && statement.inputs !== inputs) throw differs("inputs", statement.inputs, inputs);
   const signer = await resultSigner(network.deployment, statement, signature);
   if (signer === undefined || !isAddressEqual(signer, node)) throw differs("signer", signer, node);
 }
@@ -190,8 +207,9 @@ export async function checkOnChain(
   { taskId, index }: LeaseAt,
   { statement }: Result,
   signal: AbortSignal,
+  { keepsUntil, round }: Pick<RunStatus, "keepsUntil" | "round"> = {},
 ): Promise<boolean> {
-  const until = Date.now() + MINE_MS;
+  const until = keepsUntil === undefined ? Date.now() + MINE_MS : 0;
   let lease = await market.lease(taskId, index);
   while (lease !== undefined && Date.now() < Math.min(until, lease.endsAt * 1000 + MINE_MS)) {
     await pause(POLL_MS, signal);
@@ -199,7 +217,9 @@ export async function checkOnChain(
   }
   const { order, leases } = await market.run(taskId);
   const result = leases[index]?.result;
-  if (statement.spec !== order.specDigest) throw differs("spec", statement.spec, order.specDigest);
+  // Only the first run on a kept machine has an order.
+  if (round === undefined && statement.spec !== order.specDigest)
+    throw differs("spec", statement.spec, order.specDigest);
   if (lease !== undefined) return false;
   const digest = resultDigest(statement);
   if (digest !== result) throw differs("statement", digest, result);

@@ -26,6 +26,8 @@ export interface ExtendOptions {
   readonly seconds: number;
   /** Called before any node is asked. Returns whether to go on. Default: only within the run's `budget`. */
   readonly confirm?: ((cost: ExtensionCost) => Promise<boolean>) | undefined;
+  /** True for a machine that is kept: it has no command whose time limit could move. */
+  readonly isKept?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -66,7 +68,7 @@ export async function extendRun(options: ExtendOptions): Promise<ExtendedRun> {
   const signed = await Promise.all(leases.map((lease) => signedBy(options, lease)));
   signal?.throwIfAborted();
   const sent = await market.extendLeases(signed);
-  const confirmed = await Promise.all(leases.map((lease) => isApplied(options, lease)));
+  const confirmed = await Promise.all(leases.map((lease) => options.isKept || isApplied(options, lease)));
   const endsAt = Math.min(...signed.map(({ extension }) => extension.endsAt));
   return { ...sent, ...cost, endsAt, isConfirmed: confirmed.every(Boolean) };
 }

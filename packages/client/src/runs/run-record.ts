@@ -10,7 +10,10 @@ import type { HiredLease, Run, RunStore } from "./run.ts";
 
 /** The fields of a run record that are checked. All others pass as they are. */
 export interface RunRecord
-  extends Pick<Run, "taskId" | "orders" | "consumer" | "order" | "spec" | "inputs" | "secrets" | "choice"> {
+  extends Pick<
+    Run,
+    "taskId" | "orders" | "consumer" | "order" | "spec" | "inputs" | "secrets" | "choice" | "round"
+  > {
   readonly leases: readonly (Omit<HiredLease, "ratePerHour"> & { readonly ratePerHour: string })[];
   readonly budget?: string | undefined;
   /** The spec's `needs`. Release 0.1.0 would take a record with this field inside `spec` for no run. */
@@ -32,6 +35,7 @@ export const RUN_RECORD: RecordFormat<RunRecord> = {
     secrets: "array?",
     choice: "object?",
     budget: "string?",
+    round: "number?",
   },
 };
 

@@ -9,6 +9,7 @@ import {
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { ProviderChoice } from "../task/provider-choice.ts";
+import type { LeaseVolumes } from "../volumes/keys.ts";
 
 /** The contents of a run's input files, so that a later run can tell which have changed. */
 export interface InputDigests {
@@ -46,8 +47,11 @@ export interface HiredLease extends LeaseAt {
   readonly checkpoint?: Digest | undefined;
   /** Name of the output whose files the workers find again. */
   readonly output?: Digest | undefined;
-  /** Sealed bytes of both. */
+  /** Sealed bytes of both, and of its volumes. */
   readonly restoredBytes?: number | undefined;
+  readonly volumes?: LeaseVolumes | undefined;
+  /** Root of the inputs' tree at this node, if the run has a project. */
+  readonly inputs?: Digest | undefined;
   /** What the node could do when it was hired. Missing if it or the client ran release 0.1.0. */
   readonly features?: readonly string[] | undefined;
   /** Unix time until which the order can be mined. If the chain has no task by then, the order failed. */
@@ -69,6 +73,8 @@ export interface Run extends RunRef {
   readonly secrets?: readonly string[] | undefined;
   /** Which providers the run may have. It holds for replacements too. */
   readonly choice?: ProviderChoice | undefined;
+  /** Set from the second run on a kept machine on: see `rerun`. `spec` and `inputs` are then those of that run. */
+  readonly round?: number | undefined;
   /** The task's `budget`, in token base units. */
   readonly budget?: bigint | undefined;
 }

@@ -17,9 +17,12 @@ export function releasedWorkOf(from: {
   readonly file: Pick<TaskFile, "command" | "setup" | "output">;
   readonly spec: TaskSpec;
   readonly folder: (SourceFolder & { readonly asReleased?: SourceFolder | undefined }) | undefined;
+  /** True if the task's own tree is packed in another way than `treeOf` does. */
+  readonly isSteady?: boolean;
   readonly treeOf: (folder: SourceFolder) => FolderTree;
 }): ReleasedWork {
   const { file, spec, folder, treeOf } = from;
+  const released = folder?.asReleased ?? (from.isSteady ? folder : undefined);
   return {
     spec: {
       ...spec,
@@ -27,7 +30,7 @@ export function releasedWorkOf(from: {
       ...(file.setup !== undefined && { setup: [file.setup].flat().join("\n") }),
       output: file.output?.maxSize === undefined ? { maxBytes: OUTPUT_BYTES } : spec.output,
     },
-    ...(folder?.asReleased && { inputs: treeOf(folder.asReleased) }),
+    ...(released && { inputs: treeOf(released) }),
   };
 }
 

@@ -107,7 +107,9 @@ async function outputOf(
       "WRONG_STATE",
       `A provider of run ${run.taskId} has delivered nothing, so its output is incomplete.`,
     );
-  await Promise.all(results.map(({ lease, result }) => checkOnChain(market, lease, result, signal)));
+  await Promise.all(
+    results.map(({ lease, result, ...rest }) => checkOnChain(market, lease, result, signal, rest)),
+  );
   const contents = new Map<Digest, TreePart>();
   const data: WorkerData[] = [];
   let taskKey: TaskKey | undefined;

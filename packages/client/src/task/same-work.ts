@@ -73,7 +73,7 @@ export async function taskOfRun<Task extends Work>(
 ): Promise<Task> {
   const inputs = task.asReleased?.inputs;
   if (inputs === undefined || (await contentOf(task, signal)) === (await contentOf(run, signal))) return task;
-  return { ...task, inputs };
+  return { ...task, inputs, project: undefined };
 }
 
 async function contentOf({ inputs }: Work, signal?: AbortSignal): Promise<Digest | undefined> {

@@ -18,7 +18,6 @@ import {
   parseSeconds,
   parseVCpus,
   partOf,
-  pathProblem,
   privateBytesOf,
   type RegistryLogin,
   type RemoteInput,
@@ -28,8 +27,8 @@ import {
   type TaskFile,
   type TaskKey,
   type TaskSpec,
+  type TreeOptions,
   type TreePart,
-  taskSpecSchema,
   templates,
   type WantedLinks,
 } from "@dekuper/protocol";
@@ -39,8 +38,9 @@ import type { TokenInfo } from "../chain/account.ts";
 import { scriptSetup } from "../command/interpreter.ts";
 import { commandOf } from "../command/task-command.ts";
 import { commandWarnings } from "../command/warnings.ts";
-import { parentsOf } from "../data/layout.ts";
 import { type EnvFiles, reviewVariables, variablesOf } from "../env/task-variables.ts";
+import { type Project, projectOf } from "../volumes/project.ts";
+import { checked, invalid, requireApart, requireDistinct } from "./checks.ts";
 import type { InputFacts } from "./input-facts.ts";
 import { type MissingNetwork, missingNetworkOf } from "./missing-network.ts";
 import { choiceOf, type ProviderChoice } from "./provider-choice.ts";
@@ -59,6 +59,8 @@ export interface PreparedTask {
   readonly inputs?: FolderTree | undefined;
   /** Parts of earlier runs' outputs in /input. */
   readonly borrowed?: readonly TreePart[] | undefined;
+  /** What it shares with other runs. Missing if it shares nothing. */
+  readonly project?: Project | undefined;
   /** Summary of the inputs, if they were read from a disk. */
   readonly inputFacts?: InputFacts | undefined;
   /** Bucket or repository that gets a copy of the result. */
@@ -120,6 +122,10 @@ export async function prepareTask(from: {
   readonly envFiles?: EnvFiles | undefined;
   /** Salt of an earlier task whose data this one continues with: see `replaceRun`. Default: a random one. */
   readonly salt?: Hex | undefined;
+  /** Name of the project, unless the file has one. Without any, nodes keep nothing for the next run. */
+  readonly project?: string | undefined;
+  /** Remembers the parts of unchanged files. Default: all are read. */
+  readonly memoOf?: ((key: TaskKey) => TreeOptions["memo"]) | undefined;
   /** Seals the inputs. Default: this thread. */
   readonly sealer?: ((key: TaskKey) => SealPieces) | undefined;
 }): Promise<PreparedTask> {
@@ -130,8 +136,15 @@ export async function prepareTask(from: {
   const salt = from.salt ?? bytesToHex(crypto.getRandomValues(new Uint8Array(32)));
   const taskKey = taskKeyOf(key, salt);
   const hasInputs = folder !== undefined && Object.values(folder).some((entries) => entries.length > 0);
-  const treeOf = (files: SourceFolder) => new FolderTree(taskKey, files, from.sealer?.(taskKey));
-  const inputs = hasInputs ? treeOf(folder) : undefined;
+  const mounts = Object.entries(file.volumes ?? {});
+  const name = file.project ?? from.project ?? (mounts.length > 0 ? file.name : undefined);
+  const isSteady = hasInputs && name !== undefined;
+  const treeOf = (files: SourceFolder, own = taskKey, options: TreeOptions = {}) =>
+    new FolderTree(own, files, from.sealer?.(own), options);
+  const inputs = hasInputs ? treeOf(folder, taskKey, { isSteady }) : undefined;
+  const keptTreeOf = hasInputs
+    ? (own: TaskKey) => treeOf(folder, own, { isSteady, memo: from.memoOf?.(own) })
+    : undefined;
   const gpu = parseGpu(file.resources.gpu ?? 0);
   const template = templates[file.template ?? "container"];
   const image = from.image ?? imageOf(file, network);
@@ -140,6 +153,9 @@ export async function prepareTask(from: {
   const setup = file.setup === undefined ? undefined : [file.setup].flat().join("\n");
   const storageMiB = orDefault(file.resources.storage, parseMiB, DEFAULT_STORAGE_MIB);
   const { needs, ...hardware } = hardwareOf(file.resources, gpu.count);
+  if (mounts.length > 0) needs.push("volumes");
+  if (file.keep !== undefined) needs.push("keep");
+  if (from.remoteInputs?.some(({ select }) => select !== undefined)) needs.push("hub-paths");
   const spec = checked({
     version: 1,
     salt,
@@ -162,6 +178,11 @@ export async function prepareTask(from: {
     ...(needs.length > 0 && { needs }),
     ...spreadOf(file),
     duration: parseSeconds(file.resources.duration),
+    ...(file.keep !== undefined && { keep: parseSeconds(file.keep) }),
+    ...(mounts.length > 0 && {
+      volumes: mounts.map(([name]) => name),
+      mounts: mounts.map(([, path]) => path),
+    }),
     grace: orDefault(file.grace, parseSeconds, DEFAULT_GRACE_SECONDS),
     idle: orDefault(file.idle, parseSeconds, 0),
     inputBytes: (inputs?.room ?? 0) + (from.runInputs?.size ?? 0) + privateBytesOf(from.remoteInputs),
@@ -186,8 +207,9 @@ export async function prepareTask(from: {
       ...warnings,
     ],
     secrets,
-    asReleased: releasedWorkOf({ file, spec, folder, treeOf }),
+    asReleased: releasedWorkOf({ file, spec, folder, treeOf, isSteady }),
     inputs,
+    ...(name !== undefined && { project: projectOf(name, file, key, keptTreeOf) }),
     borrowed: from.runInputs?.parts,
     choice: choiceOf(file),
     ...(file.notify !== undefined && { notify: webhookOf(file.notify, from.env) }),
@@ -277,84 +299,6 @@ export function imageNameOf(file: TaskFile): string {
   );
 }
 
-/** The fields' names in the task file. */
-const fieldOfSpec: Readonly<Record<string, string>> = {
-  "resources.shmMiB": "resources.shm",
-  "resources.memoryMiB": "resources.memory",
-  "resources.storageMiB": "resources.storage",
-};
-
-/** Checks a spec against its schema. Every node would refuse a spec that fails here. */
-function checked(unchecked: unknown): TaskSpec {
-  const parsed = taskSpecSchema.safeParse(unchecked);
-  if (parsed.success) return withPassableTexts(parsed.data);
-  const issue = parsed.error.issues[0];
-  const field = issue?.path.join(".").replace(/^command\.\d+$/, "command") ?? "(whole file)";
-  if (issue?.code === "too_big" && issue.origin === "string")
-    throw invalid(
-      field,
-      "too long a text",
-      `at most ${issue.maximum} characters; move it into a file in inputs`,
-    );
-  const expected = issue?.message.replace(/^expected /, "") ?? "another";
-  throw invalid(fieldOfSpec[field] ?? field, "a value that nodes refuse", expected);
-}
-
-/** Programs get their arguments and variables as UTF-8 that ends at the first zero byte. */
-function withPassableTexts(spec: TaskSpec): TaskSpec {
-  const texts = [
-    ["command", spec.command.join(" ")],
-    ["setup", spec.setup ?? ""],
-    ...Object.entries(spec.env).map(([name, value]) => [`env.${name}`, value]),
-  ];
-  const [field] = texts.find(([, text = ""]) => text.includes("\0") || /\p{Surrogate}/u.test(text)) ?? [];
-  if (field === undefined) return spec;
-  throw invalid(
-    field,
-    "a character that programs cannot receive",
-    "single quotes around a text with backslashes",
-  );
-}
-
-/** Checks that the paths in `places` overlap neither each other nor the local files. */
-function requireApart(places: readonly string[], files: SourceFolder["files"]): void {
-  const isWithin = (path: string, folder: string) => path === folder || path.startsWith(`${folder}/`);
-  for (const [number, place] of places.entries()) {
-    const others = [...places.filter((_, other) => other !== number), ...files.map(({ path }) => path)];
-    const other = others.find((path) => isWithin(path, place) || isWithin(place, path));
-    if (other !== undefined)
-      throw invalid(
-        "inputs",
-        `${place} and ${other}`,
-        "places apart; `{ from: ..., to: NAME }` gives another one",
-      );
-  }
-}
-
-function requireDistinct({ files, links = [], folders = [] }: SourceFolder): void {
-  const entries = [...files, ...links, ...folders];
-  const paths = new Set<string>();
-  for (const { path } of entries) {
-    const problem = pathProblem(path);
-    if (problem !== undefined)
-      throw new DekuperError("PATH_INVALID", `inputs: ${JSON.stringify(path)}: ${problem}.`);
-    if (paths.has(path)) throw invalid("inputs", `${path} twice`, "each path under /input once");
-    paths.add(path);
-  }
-  const leaves = new Set([...files, ...links].map(({ path }) => path));
-  for (const { path } of entries) {
-    const parent = parentsOf(path).find((part) => leaves.has(part));
-    if (parent !== undefined) throw invalid("inputs", `${parent} as a file and as a folder`, "one of them");
-  }
-}
-
-/** Makes the error for a wrong field of a task file. */
-export function invalid(field: string, got: string, expected: string): DekuperError {
-  return new DekuperError("TASK_FILE_INVALID", `${field}: got ${got}, expected ${expected}.`, {
-    details: { field, got, expected },
-  });
-}
-
 function orDefault<Value, Read, Fallback>(
   value: Value | undefined,
   read: (value: Value) => Read,
@@ -375,6 +319,9 @@ function hardwareOf({ cuda, interconnect }: TaskFile["resources"], gpus: number)
   return {
     ...(cuda !== undefined && { cuda: `${major}.${minor}` }),
     ...(interconnect !== undefined && { interconnect }),
-    needs: [...(cuda === undefined ? [] : ["cuda"]), ...(interconnect === undefined ? [] : [interconnect])],
+    needs: [
+      ...(cuda === undefined ? [] : ["cuda"]),
+      ...(interconnect === undefined ? [] : [interconnect]),
+    ] as string[],
   };
 }

@@ -123,7 +123,7 @@ export class LeaseWatch {
     if (!this.isAway) {
       await Promise.race([this.logs.ended(), pause(LOG_MS, this.signal)]);
       await copies.finish(site, lease, this.status);
-      await this.requireEnd();
+      if (!this.isKept) await this.requireEnd();
     }
     const hasOthers = this.options.run.leases.length > 1;
     if (hasOthers && this.status?.result?.statement.outcome === "CutOff" && !this.isStopping) {
@@ -135,6 +135,12 @@ export class LeaseWatch {
       return { status: this.status, isLost: this.isLost, why };
     const isLost = this.status?.result === undefined && (this.isLost || isProvidersFault(this.status));
     return { status: this.status, isLost, why };
+  }
+
+  /** Tells whether the node rightly goes on being paid after the result. */
+  private get isKept(): boolean {
+    const { spec } = this.options.run;
+    return this.status?.keepsUntil !== undefined && (spec === undefined || spec.keep !== undefined);
   }
 
   /** Tells whether the node has answered, or has failed to. */

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { Bucket, encodeKey } from "../../src/node/bucket/bucket.ts";
+import { encodeKey } from "../../src/node/bucket/address.ts";
+import { Bucket } from "../../src/node/bucket/bucket.ts";
 import { startS3 } from "../s3-server.ts";
 
 it("a listing has all files of several pages, whatever their names are", async (context) => {

@@ -8,7 +8,8 @@ import {
   remoteInputsSchema,
 } from "@dekuper/protocol";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
-import { Bucket, encodeKey, placeOf } from "../../src/node/bucket/bucket.ts";
+import { encodeKey } from "../../src/node/bucket/address.ts";
+import { Bucket, placeOf } from "../../src/node/bucket/bucket.ts";
 import { checkTarget, copyResult } from "../../src/node/results.ts";
 import { fetchedInputsOf } from "../../src/node/sources/fetched-inputs.ts";
 import { type S3Server, startS3 } from "../s3-server.ts";
@@ -78,7 +79,7 @@ describe("inputs from a bucket", () => {
     await assert.rejects(read("[s3://my-data/tra]", s3.env), { code: "INPUT_MISSING" });
     await assert.rejects(read("[s3://My_Data]", s3.env), { code: "TASK_FILE_INVALID" });
     const { AWS_ACCESS_KEY_ID: _, ...stranger } = s3.env;
-    await assert.rejects(read("[s3://my-data]", { ...stranger, PATH: "" }), { code: "LOGIN_MISSING" });
+    await assert.rejects(checkTarget("s3://my-data", stranger), { code: "LOGIN_MISSING" });
   });
 
   it("become several pages of links if there are many, each as large as a request may be", async () => {

@@ -1,9 +1,22 @@
-import { open } from "node:fs/promises";
-import { DekuperError } from "@dekuper/protocol";
-import { AwsClient, AwsV4Signer } from "aws4fetch";
+import { createReadStream } from "node:fs";
+import { globalAgent } from "node:http";
+import { globalAgent as globalSecureAgent } from "node:https";
+import {
+  AbortMultipartUploadCommand,
+  CreateMultipartUploadCommand,
+  DeleteObjectCommand,
+  GetObjectCommand,
+  ListObjectsV2Command,
+  PutObjectCommand,
+  S3Client,
+  S3ServiceException,
+} from "@aws-sdk/client-s3";
+import { Upload } from "@aws-sdk/lib-storage";
+import { getSignedUrl } from "@aws-sdk/s3-request-presigner";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { type Env, encodeKey } from "./address.ts";
 import { type BucketFile, IncompleteListing, listFiles } from "./listing.ts";
-import { type BucketLogin, bucketLogin, type Env } from "./login.ts";
-import { textOf } from "./xml.ts";
+import { type BucketLogin, bucketLogin, loginMissing } from "./login.ts";
 
 /** How long links are valid, in seconds. */
 const LINK_SECONDS = 3_600;
@@ -11,40 +24,28 @@ const LINK_SECONDS = 3_600;
 const PART_BYTES = 16 * 2 ** 20;
 const MOST_PARTS = 10_000;
 const REGION_MS = 20_000;
-/** Maximum number of retries if the bucket is busy. */
-const RETRIES = 5;
+const SILENCE_MS = 120_000;
+/** Maximum number of tries if the bucket is busy, or a connection breaks. */
+const TRIES = 6;
 
-/** `s3://bucket/some/path` as bucket and path. Throws `TASK_FILE_INVALID`. */
-export function parseBucketAddress(
-  text: string,
-  field: string,
-): { readonly name: string; readonly path: string } {
-  const [, name, path = ""] = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:\/(.*))?$/.exec(text) ?? [];
-  if (name !== undefined) return { name, path };
-  const expected = "s3://bucket/folder";
-  throw new DekuperError("TASK_FILE_INVALID", `${field}: got ${text}, expected ${expected}.`, {
-    details: { field, got: text, expected },
-  });
-}
-
-/** A bucket in S3 or a compatible store, opened with the consumer's own login. */
+/** A bucket in S3 or a compatible store, opened with the consumer's own login. Import this file only when it is needed: AWS's library is large. */
 export class Bucket {
   private readonly name: string;
   private readonly login: BucketLogin;
   /** Where its files lie, without a slash at the end. */
   private readonly base: string;
-  private readonly client: AwsClient;
+  private readonly client: S3Client;
   private readonly signal: AbortSignal | undefined;
 
   private constructor(name: string, login: BucketLogin, base: string, signal?: AbortSignal) {
     this.name = name;
     this.login = login;
     this.base = base;
-    this.client = new AwsClient({ ...login, service: "s3", retries: RETRIES });
     this.signal = signal;
+    this.client = clientOf(base, login);
   }
 
-  /** Finds out where the bucket is. Throws `LOGIN_MISSING`. */
+  /** Finds out where the bucket is. Without a login, only a public one can be read. Throws `LOGIN_MISSING`. */
   static async open(name: string, env?: Env, signal?: AbortSignal): Promise<Bucket> {
     const login = await bucketLogin(env);
     const { base, region } = await placeOf(name, login, signal);
@@ -57,143 +58,166 @@ export class Bucket {
 
   /** The first files whose keys begin with a prefix, in order. Throws `BUCKET_REFUSED` if some may be missing. */
   async list(prefix: string, most: number): Promise<BucketFile[]> {
-    const page = async (query: URLSearchParams): Promise<string> =>
-      (await this.ask("", { query })).text().catch((cause: unknown) => {
-        this.signal?.throwIfAborted();
-        throw new IncompleteListing("a page is cut off", { cause });
-      });
+    const { name, client } = this;
+    const page = (ContinuationToken: string | undefined) =>
+      client.send(
+        new ListObjectsV2Command({ Bucket: name, Prefix: prefix, EncodingType: "url", ContinuationToken }),
+        this.options,
+      );
     return listFiles(page, prefix, most).catch((cause: unknown) => {
-      if (!(cause instanceof IncompleteListing)) throw cause;
-      const { name } = this;
-      const message = `s3://${name}/${prefix}: the listing is not complete: ${cause.message}.`;
-      throw new DekuperError("BUCKET_REFUSED", message, {
-        details: { bucket: name, key: prefix, reason: "IncompleteListing" },
-        hint: "Try again. If it fails again, check that AWS_ENDPOINT_URL names a store that has ListObjectsV2.",
-        cause,
-      });
+      const isCut = (cause as Partial<S3ServiceException>).$metadata?.httpStatusCode === 200;
+      if (!(cause instanceof IncompleteListing) && !isCut) throw this.refused("", cause);
+      const why = isCut ? "a page is cut off, or is no listing" : (cause as Error).message;
+      throw new DekuperError(
+        "BUCKET_REFUSED",
+        `s3://${name}/${prefix}: the listing is not complete: ${why}.`,
+        {
+          details: { bucket: name, key: prefix, reason: "IncompleteListing" },
+          hint: "Try again. If it fails again, check that AWS_ENDPOINT_URL names a store that has ListObjectsV2.",
+          cause,
+        },
+      );
     });
   }
 
   /** Tells whether a file can be read without a login. Throws `BUCKET_REFUSED` if the bucket does not answer. */
   async isPublic(key: string): Promise<boolean> {
     const { signal = null } = this;
-    const url = this.addressOf(key);
-    const answer = await fetch(url, { signal, redirect: "manual" }).catch((cause: unknown) => {
-      signal?.throwIfAborted();
-      throw this.refused(key, `${new URL(url).host} does not answer`, "", cause);
-    });
+    const answer = await this.ask(key, fetch(this.addressOf(key), { signal, redirect: "manual" }));
     await answer.body?.cancel();
     return answer.ok;
   }
 
-  /** Makes an empty file. */
-  async putEmpty(key: string): Promise<void> {
-    await this.ask(key, { method: "PUT", body: "" });
+  /** Checks the right to write a file, and leaves none: it begins an upload, and gives it up. */
+  async requireWritable(Key: string): Promise<void> {
+    if (this.login.credentials === undefined) throw loginMissing(this.login.profile);
+    const file = { Bucket: this.name, Key };
+    const { UploadId } = await this.ask(
+      Key,
+      this.client.send(new CreateMultipartUploadCommand(file), this.options),
+    );
+    await this.client
+      .send(new AbortMultipartUploadCommand({ ...file, UploadId }), this.options)
+      .catch(() => undefined);
   }
 
-  async remove(key: string): Promise<void> {
-    await this.ask(key, { method: "DELETE" });
+  /** Makes an empty file. */
+  async putEmpty(Key: string): Promise<void> {
+    await this.ask(
+      Key,
+      this.client.send(new PutObjectCommand({ Bucket: this.name, Key, Body: "" }), this.options),
+    );
+  }
+
+  async remove(Key: string): Promise<void> {
+    await this.ask(Key, this.client.send(new DeleteObjectCommand({ Bucket: this.name, Key }), this.options));
   }
 
   /** Signs links to files. They differ in their path and signature only. */
   async linksTo(keys: readonly string[]): Promise<{ readonly query: string; readonly signatures: string[] }> {
-    const datetime = new Date().toISOString().replace(/[:-]|\.\d{3}/g, "");
-    const cache = new Map<string, ArrayBuffer>();
-    let query = "";
-    const signatures: string[] = [];
-    for (const key of keys) {
-      const url = `${this.addressOf(key)}?X-Amz-Expires=${LINK_SECONDS}`;
-      const shared = { service: "s3", signQuery: true, datetime, cache };
-      const signed = await new AwsV4Signer({ ...this.login, ...shared, url, method: "GET" }).sign();
-      signatures.push(signed.url.searchParams.get("X-Amz-Signature") ?? "");
-      signed.url.searchParams.delete("X-Amz-Signature");
-      query = signed.url.search.slice(1);
+    // Stores ignore these parameters: see `linkTo`.
+    if (this.login.credentials === undefined)
+      return { query: "X-Public-Algorithm=none", signatures: keys.map(() => "0".repeat(64)) };
+    const signing = { expiresIn: LINK_SECONDS, signingDate: new Date() };
+    // Temporary keys must not be renewed between two links.
+    const credentials = await this.ask("", this.client.config.credentials());
+    const signer = clientOf(this.base, { ...this.login, credentials });
+    const links: string[][] = [];
+    for (const Key of keys) {
+      const link = getSignedUrl(signer, new GetObjectCommand({ Bucket: this.name, Key }), signing);
+      links.push(new URL(await this.ask(Key, link)).search.slice(1).split("&"));
     }
-    return { query, signatures };
+    const isSignature = (pair: string) => pair.startsWith("X-Amz-Signature=");
+    const query = links[0]?.filter((pair) => !isSignature(pair)).join("&") ?? "";
+    return { query, signatures: links.map((pairs) => pairs.find(isSignature)?.split("=")[1] ?? "") };
   }
 
   /** Uploads a file of `size` bytes, a large one in parts. It appears whole or not at all. */
-  async put(key: string, path: string, size: number, onSent: (bytes: number) => void): Promise<void> {
-    const file = await open(path, "r");
-    try {
-      const send = async (offset: number, length: number, query?: URLSearchParams) => {
-        const body = new Uint8Array(length);
-        for (let filled = 0; filled < length; ) {
-          const { bytesRead } = await file.read(body, filled, length - filled, offset + filled);
-          if (bytesRead === 0) throw new Error(`${path} became shorter while it was copied.`);
-          filled += bytesRead;
-        }
-        const answer = await this.ask(key, { method: "PUT", body, ...(query && { query }) });
-        onSent(length);
-        return answer.headers.get("etag") ?? "";
-      };
-      if (size <= PART_BYTES) return void (await send(0, size));
-      const begun = await this.ask(key, { method: "POST", query: new URLSearchParams({ uploads: "" }) });
-      const uploadId = textOf(await begun.text(), "UploadId");
-      const query = (more = {}) => new URLSearchParams({ ...more, uploadId });
-      try {
-        const length = Math.max(PART_BYTES, Math.ceil(size / MOST_PARTS));
-        let parts = "";
-        for (let number = 1, offset = 0; offset < size; number++, offset += length) {
-          const etag = await send(
-            offset,
-            Math.min(length, size - offset),
-            query({ partNumber: `${number}` }),
-          );
-          parts += `<Part><PartNumber>${number}</PartNumber><ETag>${etag}</ETag></Part>`;
-        }
-        const body = `<CompleteMultipartUpload>${parts}</CompleteMultipartUpload>`;
-        const ended = await (await this.ask(key, { method: "POST", query: query(), body })).text();
-        // S3 may find a fault after it has begun its answer.
-        if (textOf(ended, "ETag") === "")
-          throw this.refused(key, textOf(ended, "Message") || "it kept no file");
-      } catch (error) {
-        await this.ask(key, { method: "DELETE", query: query() }).catch(() => undefined); // parts cost money
-        throw error;
-      }
-    } finally {
-      await file.close();
-    }
+  async put(Key: string, path: string, size: number, onSent: (bytes: number) => void): Promise<void> {
+    const upload = new Upload({
+      client: this.client,
+      params: { Bucket: this.name, Key, Body: createReadStream(path), ContentLength: size },
+      partSize: Math.max(PART_BYTES, Math.ceil(size / MOST_PARTS)),
+    });
+    let sent = 0;
+    upload.on("httpUploadProgress", ({ loaded = sent }) => {
+      onSent(loaded - sent);
+      sent = loaded;
+    });
+    const abort = () => void upload.abort();
+    this.signal?.throwIfAborted();
+    this.signal?.addEventListener("abort", abort);
+    await this.ask(Key, upload.done()).finally(() => this.signal?.removeEventListener("abort", abort));
   }
 
-  private refused(key: string, why: string, reason = "", cause?: unknown): DekuperError {
-    const { name } = this;
+  private get options(): { abortSignal?: AbortSignal } {
+    return this.signal ? { abortSignal: this.signal } : {};
+  }
+
+  private ask<Answer>(key: string, request: Promise<Answer>): Promise<Answer> {
+    return request.catch((cause: unknown) => Promise.reject(this.refused(key, cause)));
+  }
+
+  /** Makes the error for a failed request, with the bucket's own message. */
+  private refused(key: string, cause: unknown): unknown {
+    const { name, login, signal } = this;
+    if (signal?.aborted) return signal.reason;
+    if (isDekuperError(cause)) return cause;
+    if (cause instanceof Error && cause.name.endsWith("ProviderError"))
+      return loginMissing(login.profile, cause);
+    const answer = cause instanceof S3ServiceException ? cause : undefined;
+    if (login.credentials === undefined && answer?.$metadata.httpStatusCode === 403)
+      return loginMissing(login.profile);
+    const why = answer
+      ? `${answer.name}: ${answer.message.replace(/\.$/, "")}`
+      : `${new URL(this.base).host} does not answer: ${cause instanceof Error ? cause.message.split("\n")[0] : cause}`;
     return new DekuperError("BUCKET_REFUSED", `s3://${name}/${key}: ${why}.`, {
-      details: { bucket: name, key, ...(reason && { reason }) },
+      details: { bucket: name, key, ...(answer && { reason: answer.name }) },
       cause,
     });
   }
+}
 
-  /** Sends a request. Throws `BUCKET_REFUSED` with the bucket's error message. */
-  private async ask(
-    key: string,
-    {
-      query,
-      ...request
-    }: { method?: string; query?: URLSearchParams; body?: Uint8Array<ArrayBuffer> | string } = {},
-  ): Promise<Response> {
-    const { signal = null } = this;
-    const url = `${this.addressOf(key)}${query === undefined ? "" : `?${query}`}`;
-    const answer = await this.client.fetch(url, { ...request, signal }).catch((cause: unknown) => {
-      signal?.throwIfAborted();
-      throw this.refused(key, `${new URL(url).host} does not answer`, "", cause);
-    });
-    if (answer.ok) return answer;
-    const text = await answer.text();
-    const reason = textOf(text, "Code");
-    const why = [reason, textOf(text, "Message").replace(/\.$/, "")].filter(Boolean).join(": ");
-    throw this.refused(key, why || `the answer is ${answer.status}`, reason);
-  }
+function clientOf(base: string, { credentials, region }: BucketLogin): S3Client {
+  const scheme = { name: "sigv4", signingName: "s3", signingRegion: region, disableDoubleEncoding: true };
+  return new S3Client({
+    region,
+    endpointProvider: () => ({
+      url: new URL(base),
+      properties: { authSchemes: [{ ...scheme, properties: {} }] },
+    }),
+    ...(credentials
+      ? { credentials }
+      : {
+          credentials: { accessKeyId: "", secretAccessKey: "" },
+          signer: { sign: async (request) => request },
+        }),
+    maxAttempts: TRIES,
+    // Many compatible stores refuse the checksums that AWS's library would add.
+    requestChecksumCalculation: "WHEN_REQUIRED",
+    responseChecksumValidation: "WHEN_REQUIRED",
+    // Node's own agents follow HTTPS_PROXY, if the program has asked for that.
+    requestHandler: { httpAgent: globalAgent, httpsAgent: globalSecureAgent, socketTimeout: SILENCE_MS },
+  });
 }
 
 /** Returns a bucket's address and region. AWS tells the region of any bucket without a login. */
 export async function placeOf(
   name: string,
-  { endpoint, region: usual }: Pick<BucketLogin, "endpoint" | "region">,
+  {
+    endpoint,
+    region: usual,
+    isVirtualHosted,
+  }: Pick<BucketLogin, "endpoint" | "region"> & Partial<BucketLogin>,
   signal?: AbortSignal,
   request: typeof fetch = fetch,
 ): Promise<{ readonly base: string; readonly region: string }> {
-  if (endpoint !== undefined) return { base: `${endpoint.replace(/\/+$/, "")}/${name}`, region: usual };
+  const store = endpoint?.replace(/\/+$/, "");
+  if (store !== undefined)
+    return {
+      base: isVirtualHosted ? store.replace("://", `://${name}.`) : `${store}/${name}`,
+      region: usual,
+    };
   const until = AbortSignal.any([AbortSignal.timeout(REGION_MS), ...(signal ? [signal] : [])]);
   const asked = { method: "HEAD", redirect: "manual", signal: until } as const;
   const answer = await request(`https://s3.amazonaws.com/${name}`, asked).catch(() => undefined);
@@ -203,9 +227,3 @@ export async function placeOf(
   // The wildcard certificate does not cover bucket names with a dot.
   return { base: name.includes(".") ? `https://${host}/${name}` : `https://${name}.${host}`, region };
 }
-
-/** A key as addresses and signatures write it. */
-export const encodeKey = (key: string): string =>
-  encodeURIComponent(key)
-    .replaceAll("%2F", "/")
-    .replace(/[!'()*]/g, (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`);

@@ -1,4 +1,4 @@
-import { elementsOf, textOf } from "./xml.ts";
+import type { _Object, ListObjectsV2Output } from "@aws-sdk/client-s3";
 
 /** A file in a bucket. */
 export interface BucketFile {
@@ -26,18 +26,18 @@ interface Page {
 
 /**
  * Returns the first `most` files whose keys begin with `prefix`. Throws `IncompleteListing` if some may be missing.
- * @param ask sends ListObjectsV2 with a query, and returns the answer's body
+ * @param ask sends ListObjectsV2, from a token on
  */
 export async function listFiles(
-  ask: (query: URLSearchParams) => Promise<string>,
+  ask: (token: string | undefined) => Promise<ListObjectsV2Output>,
   prefix: string,
   most: number,
 ): Promise<BucketFile[]> {
   const files: BucketFile[] = [];
   const [keys, tokens] = [new Set<string>(), new Set<string>()];
-  const query = new URLSearchParams({ "list-type": "2", "encoding-type": "url", prefix });
+  let token: string | undefined;
   for (let emptyPages = 0; ; ) {
-    const { entries, next } = readPage(await ask(query));
+    const { entries, next } = readPage(await ask(token));
     for (const entry of entries) {
       const shown = JSON.stringify(entry.key);
       if (!entry.key.startsWith(prefix)) throw new IncompleteListing(`it has ${shown} of another folder`);
@@ -51,35 +51,32 @@ export async function listFiles(
     emptyPages = entries.length === 0 ? emptyPages + 1 : 0;
     if (emptyPages > MAX_EMPTY_PAGES) throw new IncompleteListing("its empty pages do not end");
     tokens.add(next);
-    query.set("continuation-token", next);
+    token = next;
   }
 }
 
-function readPage(xml: string): Page {
-  const root = /<(ListBucketResult|ListObjectsV2Response|ListBucketResponse)[\s>]/.exec(xml)?.[1];
-  if (root === undefined) throw new IncompleteListing("the answer is no listing");
-  if (!xml.trimEnd().endsWith(`</${root}>`)) throw new IncompleteListing("a page is cut off");
+function readPage(page: ListObjectsV2Output): Page {
+  const { Contents = [], KeyCount, IsTruncated, Name } = page;
+  if ((IsTruncated ?? KeyCount ?? Name ?? Contents[0]) === undefined)
+    throw new IncompleteListing("the answer is no listing");
   // A store that does not know `encoding-type` sends the keys as they are.
-  const isEncoded = textOf(xml, "EncodingType") === "url";
-  const entries = elementsOf(xml, "Contents").map((entry) => readEntry(entry, isEncoded));
-  const count = Number(textOf(xml, "KeyCount"));
-  if (count > entries.length)
-    throw new IncompleteListing(`a page announces ${count} files and has ${entries.length}`);
-  const truncated = textOf(xml, "IsTruncated").trim().toLowerCase();
-  const next = textOf(xml, "NextContinuationToken") || undefined;
-  if (next === undefined && truncated === "true")
+  const entries = Contents.map((entry) => readEntry(entry, page.EncodingType === "url"));
+  if ((KeyCount ?? 0) > entries.length)
+    throw new IncompleteListing(`a page announces ${KeyCount} files and has ${entries.length}`);
+  const next = page.NextContinuationToken || undefined;
+  if (next === undefined && IsTruncated === true)
     throw new IncompleteListing("a page is not the last, but has no token for the next");
-  if (next === undefined && truncated !== "false" && entries.length >= FULL_PAGE)
+  if (next === undefined && IsTruncated === undefined && entries.length >= FULL_PAGE)
     throw new IncompleteListing("a full page does not say whether it is the last");
-  return { entries, next: truncated === "false" ? undefined : next };
+  return { entries, next: IsTruncated === false ? undefined : next };
 }
 
-function readEntry(xml: string, isEncoded: boolean): BucketFile {
-  const [key, size] = [textOf(xml, "Key"), textOf(xml, "Size").trim()];
-  if (key === "" || !/^\d+$/.test(size)) throw new IncompleteListing("a file has no key or no size");
-  const etag = textOf(xml, "ETag").replace(/^"|"$/g, "");
+function readEntry({ Key: key, Size: size, ETag = "" }: _Object, isEncoded: boolean): BucketFile {
+  if (!key || size === undefined || !Number.isSafeInteger(size))
+    throw new IncompleteListing("a file has no key or no size");
+  const etag = ETag.replace(/^"|"$/g, "");
   try {
-    return { key: isEncoded ? decodeURIComponent(key.replaceAll("+", " ")) : key, size: Number(size), etag };
+    return { key: isEncoded ? decodeURIComponent(key.replaceAll("+", " ")) : key, size, etag };
   } catch {
     throw new IncompleteListing(`the key ${JSON.stringify(key)} is not encoded as the page says`);
   }

@@ -1,83 +1,83 @@
-import { execFile } from "node:child_process";
-import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { DekuperError, tryParseJson } from "@dekuper/protocol";
+import type { S3ClientConfig } from "@aws-sdk/client-s3";
+import { fromIni } from "@aws-sdk/credential-provider-ini";
+import { defaultProvider } from "@aws-sdk/credential-provider-node";
+import { DekuperError } from "@dekuper/protocol";
+import { parseKnownFiles } from "@smithy/core/config";
+import type { Env } from "./address.ts";
 
-/** Names and values of the environment. */
-export type Env = Readonly<Record<string, string | undefined>>;
-
-/** Credentials for S3 and compatible stores. */
+/** How this machine reaches S3 or a compatible store. */
 export interface BucketLogin {
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-  readonly sessionToken?: string;
+  readonly profile: string;
+  /** Temporary ones renew themselves. Missing if there is no login. */
+  readonly credentials?: NonNullable<S3ClientConfig["credentials"]>;
   readonly region: string;
   /** Where buckets answer that are not at AWS. */
   readonly endpoint?: string;
+  /** True if the bucket's name belongs in front of the endpoint's host. */
+  readonly isVirtualHosted: boolean;
 }
-
-/** Time limit for the `aws` command, in milliseconds. */
-const COMMAND_MS = 30_000;
 
 /**
- * The login that other programs use for buckets on this machine: `AWS_*` variables, the files in `~/.aws`, or what the `aws` command
- * makes of them, such as a single sign-on (https://docs.aws.amazon.com/cli/latest/userguide/cli-configure-files.html). Throws
- * `LOGIN_MISSING`.
+ * Finds the login that the `aws` command would use (https://docs.aws.amazon.com/sdkref/latest/guide/standardized-credentials.html).
+ * Throws `LOGIN_MISSING` if one is configured and does not work.
  */
 export async function bucketLogin(env: Env = process.env): Promise<BucketLogin> {
-  const profile = env.AWS_PROFILE || "default";
+  const named = env.AWS_PROFILE || env.AWS_DEFAULT_PROFILE;
+  const profile = named || "default";
   const own = (file: string) => join(env.HOME || homedir(), ".aws", file);
-  const config = await sectionOf(env.AWS_CONFIG_FILE || own("config"), profile);
-  const kept = await sectionOf(env.AWS_SHARED_CREDENTIALS_FILE || own("credentials"), profile);
-  const region = env.AWS_REGION || env.AWS_DEFAULT_REGION || config.region || "us-east-1";
-  const endpoint = env.AWS_ENDPOINT_URL_S3 || env.AWS_ENDPOINT_URL || config.endpoint_url;
-  const keys =
-    keysOf(env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY, env.AWS_SESSION_TOKEN) ??
-    [kept, config]
-      .map((one) => keysOf(one.aws_access_key_id, one.aws_secret_access_key, one.aws_session_token))
-      .find((one) => one !== undefined) ??
-    (await askCommand(profile, env));
-  if (keys !== undefined) return { ...keys, region, ...(endpoint && { endpoint }) };
-  throw new DekuperError("LOGIN_MISSING", `There is no login for buckets in AWS_* or profile ${profile}.`, {
-    details: { profile },
-    hint: "Run `aws configure`, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
-  });
-}
-
-type Keys = Pick<BucketLogin, "accessKeyId" | "secretAccessKey" | "sessionToken">;
-
-const keysOf = (
-  accessKeyId: string | undefined,
-  secretAccessKey: string | undefined,
-  sessionToken: string | undefined,
-): Keys | undefined =>
-  accessKeyId && secretAccessKey
-    ? { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) }
-    : undefined;
-
-/** The settings of a profile. Indented lines belong to other settings. */
-async function sectionOf(path: string, profile: string): Promise<Record<string, string | undefined>> {
-  const found: Record<string, string> = {};
-  let isWanted = false;
-  for (const line of (await readFile(path, "utf8").catch(() => "")).split(/\r?\n/)) {
-    const section = /^\s*\[\s*(?:profile\s+)?(.+?)\s*\]/.exec(line)?.[1];
-    if (section !== undefined) isWanted = section === profile;
-    const [, key, value] = /^(\w+)\s*=\s*(.*?)\s*$/.exec(line) ?? [];
-    if (isWanted && key !== undefined && value !== undefined) found[key] = value;
+  const files = {
+    filepath: env.AWS_SHARED_CREDENTIALS_FILE || own("credentials"),
+    configFilepath: env.AWS_CONFIG_FILE || own("config"),
+    ignoreCache: true,
+  };
+  const sections = await parseKnownFiles(files);
+  const settings = sections[profile] ?? {};
+  const region = env.AWS_REGION || env.AWS_DEFAULT_REGION || settings.region || "us-east-1";
+  const endpoint =
+    env.AWS_ENDPOINT_URL_S3 ||
+    env.AWS_ENDPOINT_URL ||
+    sections[`services.${settings.services}`]?.["s3.endpoint_url"] ||
+    settings.endpoint_url;
+  const place = {
+    profile,
+    region,
+    ...(endpoint && { endpoint }),
+    isVirtualHosted: settings["s3.addressing_style"] === "virtual",
+  };
+  const {
+    AWS_ACCESS_KEY_ID: accessKeyId,
+    AWS_SECRET_ACCESS_KEY: secretAccessKey,
+    AWS_SESSION_TOKEN: sessionToken,
+  } = env;
+  if (accessKeyId && secretAccessKey)
+    return { ...place, credentials: { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) } };
+  const hasLogin = Object.keys(settings).some((name) =>
+    /^(aws_access|role_|sso_|credential_|login_)/.test(name),
+  );
+  const isConfigured = hasLogin || (Boolean(named) && sections[profile] === undefined);
+  // The role of a container or of an instance is for AWS alone.
+  if (!isConfigured && endpoint) return place;
+  const init = { ...files, profile, clientConfig: { region } };
+  const credentials = isConfigured ? fromIni(init) : defaultProvider(init);
+  try {
+    await credentials();
+    return { ...place, credentials };
+  } catch (cause) {
+    if (!isConfigured) return place;
+    throw loginMissing(profile, cause);
   }
-  return found;
 }
 
-/** Undefined if the command does not exist or knows no login. */
-function askCommand(profile: string, env: Env): Promise<Keys | undefined> {
-  return new Promise((resolve) => {
-    const args = ["configure", "export-credentials", "--format", "process", "--profile", profile];
-    execFile("aws", args, { env: { ...process.env, ...env }, timeout: COMMAND_MS }, (error, answer) => {
-      if (error) return resolve(undefined);
-      const { AccessKeyId, SecretAccessKey, SessionToken } =
-        tryParseJson<Record<string, string>>(answer) ?? {};
-      resolve(keysOf(AccessKeyId, SecretAccessKey, SessionToken));
-    });
+export function loginMissing(profile: string, cause?: unknown): DekuperError {
+  const words =
+    cause instanceof Error
+      ? `The login of profile ${profile} does not work: ${cause.message.replace(/\.$/, "")}.`
+      : `There is no login for buckets in AWS_* or profile ${profile}.`;
+  return new DekuperError("LOGIN_MISSING", words, {
+    details: { profile },
+    hint: "Run `aws configure` or `aws sso login`, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
+    cause,
   });
 }

@@ -1,21 +1,18 @@
-import { isDekuperError } from "@dekuper/protocol";
 import { type CopiedResult, isLog, type ResultCopy, type ResultFile } from "../result-files.ts";
-import { Bucket, parseBucketAddress } from "./bucket.ts";
-import type { Env } from "./login.ts";
+import { type Env, parseBucketAddress } from "./address.ts";
+import { Bucket } from "./bucket.ts";
 
 /** Number of files that are copied at the same time. */
 const AT_ONCE = 4;
 
 /**
- * Checks before anything is paid that a bucket exists and that there is a login for it. A login that may only write is fine. Throws
+ * Checks before anything is paid that a bucket exists and that the login may write there. Throws
  * `TASK_FILE_INVALID`, `LOGIN_MISSING` or `BUCKET_REFUSED`.
  */
 export async function checkBucketTarget(address: string, env?: Env, signal?: AbortSignal): Promise<void> {
   const { name, path } = parseBucketAddress(address, "output.to");
   const bucket = await Bucket.open(name, env, signal);
-  await bucket.list(path, 1).catch((error: unknown) => {
-    if (!isDekuperError(error) || error.details.reason !== "AccessDenied") throw error;
-  });
+  await bucket.requireWritable([path, "log"].filter(Boolean).join("/"));
 }
 
 /** Copies the files of a result into a bucket, with the user's own login. Throws `BUCKET_REFUSED`. */

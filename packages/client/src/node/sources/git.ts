@@ -3,7 +3,7 @@ import { lstat, lutimes, mkdir, mkdtemp, readdir, rename, rm, stat, utimes } fro
 import { homedir } from "node:os";
 import { basename, join, relative } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
-import { invalid } from "../../task/task.ts";
+import { invalid } from "../../task/checks.ts";
 import { isLfsPointer, lfsPointersError } from "../inputs/lfs.ts";
 import { GitError, runGit } from "../run-git.ts";
 import type { Checkout, SentSource } from "./source.ts";

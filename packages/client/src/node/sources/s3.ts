@@ -1,4 +1,4 @@
-import { Bucket, parseBucketAddress } from "../bucket/bucket.ts";
+import { parseBucketAddress } from "../bucket/address.ts";
 import { pinBucketInput } from "../bucket/inputs.ts";
 import type { FetchedSource } from "./source.ts";
 
@@ -8,6 +8,7 @@ export const s3Source: FetchedSource = {
   usage: "s3://BUCKET/FOLDER",
   pin: async (input, { env, signal }) => {
     const { name, path } = parseBucketAddress(input.from.replace(/\/+$/, ""), "inputs");
+    const { Bucket } = await import("../bucket/bucket.ts");
     return pinBucketInput(input, await Bucket.open(name, env, signal), { name, path, lister: "aws s3 ls" });
   },
 };

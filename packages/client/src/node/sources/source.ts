@@ -5,6 +5,8 @@ import type { EarlierRuns, RunInputs } from "../../task/run-inputs.ts";
 export interface WrittenInput {
   readonly from: string;
   readonly to?: string | undefined;
+  readonly include?: string[] | undefined;
+  readonly exclude?: string[] | undefined;
 }
 
 /** What a source may use. */

@@ -1,0 +1,156 @@
+import {
+  DekuperError,
+  formatAmount,
+  HAND_OVER_SECONDS,
+  type Refusal,
+  refusalWords,
+  rerunProblem,
+  specDigest,
+} from "@dekuper/protocol";
+import { mostCostOf } from "../chain/runs.ts";
+import { sendTask } from "../data/send.ts";
+import { handOverOf } from "../order/hand-over.ts";
+import { recordedInputs } from "../order/order.ts";
+import type { StartOptions } from "../order/start-options.ts";
+import { isCut, pause } from "../peer/retries.ts";
+import { fitted, type PreparedTask } from "../task/task.ts";
+import { sendProject } from "../volumes/send.ts";
+import { extendRun } from "./extend.ts";
+import type { HiredLease, Run } from "./run.ts";
+
+export interface RerunOptions
+  extends Pick<StartOptions, "market" | "links" | "key" | "store" | "task" | "onProgress" | "signal"> {
+  /** The run whose machine is kept. Fetch its result first: the node keeps only the newest. */
+  readonly run: Run;
+}
+
+const ANSWER_MS = 10_000;
+/** Time for a node to see an extension, or to answer again, in milliseconds. */
+const PATIENCE_MS = 30_000;
+const POLL_MS = 200;
+/** Files that installers read without being told their names. */
+const MANIFESTS =
+  /(^|\/)(requirements[^/]*\.txt|pyproject\.toml|uv\.lock|setup\.(py|cfg)|environment\.ya?ml)$/;
+
+/** Returns the field of the task file for which a task cannot use the machine that a run keeps, or undefined if it can. */
+export function whyNotKept(run: Run, task: PreparedTask): string | undefined {
+  const [lease] = run.leases;
+  const { spec, choice, rateCap, project } = task;
+  if (lease === undefined || run.spec.keep === undefined) return "keep";
+  // A task with a range of workers takes those that are there.
+  const fits =
+    spec.minWorkers !== undefined &&
+    spec.minWorkers === run.spec.minWorkers &&
+    spec.workers >= run.spec.workers;
+  const secretsOf = ({ spec, secrets = [] }: Pick<Run, "spec" | "secrets">) =>
+    JSON.stringify([secrets.toSorted().map((name) => [name, spec.env[name]]), spec.login?.username]);
+  const isSameProject =
+    lease.volumes === undefined ||
+    (lease.volumes.project === project?.name && (project.isCached || !lease.volumes.isCached));
+  return (
+    rerunProblem(run.spec, fits ? { ...spec, workers: run.spec.workers } : spec) ??
+    (secretsOf(run) === secretsOf(task) ? undefined : "secrets") ??
+    (isSameProject ? undefined : "project") ??
+    (JSON.stringify(choice) === JSON.stringify(run.choice) ? undefined : "choice of providers") ??
+    (rateCap === undefined || lease.ratePerHour <= rateCap ? undefined : "rate")
+  );
+}
+
+/**
+ * Starts a task in the pods that a run keeps, without an order: see `whyNotKept`. It extends the lease if that is too short, within
+ * the task's `budget`, which counts for all runs of the lease. The returned run replaces the earlier one under the same id.
+ * Throws `WRONG_STATE` if the machine cannot be used, and `NOT_ALLOWED` for the budget. Then the earlier run is as it was.
+ */
+export async function rerun(options: RerunOptions): Promise<Run> {
+  const { links, key, store, run, onProgress, signal } = options;
+  const [kept] = run.leases;
+  const problem = whyNotKept(run, options.task);
+  if (problem !== undefined || kept === undefined) throw declined({ reason: "other-pods", has: problem });
+  const task = await fitted(key, options.task, 1, run.spec.workers);
+  const { node, provider, volumes, taskId, index } = kept;
+  const lease = { taskId, index };
+  const sending = {
+    signal,
+    onProgress: (sent: number, total: number) =>
+      onProgress?.({ step: "sending", node, provider, sent, total }),
+  };
+  await (volumes
+    ? sendProject({ links, key, node, lease, task, volumes, isRerun: true }, sending)
+    : sendTask(links, node, lease, task, sending));
+  const [inputs] = await Promise.all([recordedInputs(task, kept), requireTime({ ...options, task }, kept)]);
+  const { spec, sealedSpec, secrets, budget } = task;
+  const { checkpoint: _checkpoint, output: _output, restoredBytes: _restored, ...same } = kept;
+  const hired = { ...same, duration: spec.duration, sealedSpec: sealedSpec.name, inputs: inputs?.root };
+  const round = (run.round ?? 1) + 1;
+  const next: Run = { ...run, leases: [hired], spec, inputs, secrets, budget, round };
+  const request = {
+    ...(await handOverOf(key, next, hired)),
+    round,
+    specDigest: specDigest(spec),
+    setsUp: mustSetUp(run, next),
+  };
+  await store.save(next);
+  for (const end = Date.now() + PATIENCE_MS; ; await pause(POLL_MS, signal)) {
+    const until = AbortSignal.any([AbortSignal.timeout(ANSWER_MS), ...(signal ? [signal] : [])]);
+    const answer = await links.ask(node, "rerun", request, until).catch(async (error: unknown) => {
+      if (isCut(error) && Date.now() < end) return undefined;
+      if (!isCut(error) && signal?.aborted !== true) await store.save(run);
+      throw error;
+    });
+    if (answer === undefined) continue;
+    if (!("refused" in answer)) break;
+    if (answer.refused.reason === "too-short" && Date.now() < end) continue;
+    await store.save(run);
+    throw declined(answer.refused);
+  }
+  onProgress?.({ step: "started", taskId, node });
+  return next;
+}
+
+/** Makes the lease last for the task's time limit. An extension adds the time to keep too, so that the next runs need none. */
+async function requireTime(
+  { market, links, run, task, signal }: RerunOptions,
+  { taskId, index }: HiredLease,
+): Promise<void> {
+  const { budget, spec } = task;
+  const [lease, head, order] = await Promise.all([
+    market.lease(taskId, index),
+    market.head(),
+    budget && market.run(taskId),
+  ]);
+  if (lease === undefined) throw declined({ reason: "not-kept" });
+  const now = Math.max(Number(head.timestamp), Math.floor(Date.now() / 1000));
+  const missing = now + spec.duration + HAND_OVER_SECONDS - lease.endsAt;
+  const confirm = async ({ atMost }: { readonly atMost: bigint }): Promise<boolean> => {
+    if (budget === undefined || atMost <= budget) return true;
+    const token = await market.token();
+    throw new DekuperError(
+      "NOT_ALLOWED",
+      `With this run the kept machine may cost ${formatAmount(atMost, token)} in all, and the budget is ${formatAmount(budget, token)}.`,
+      {
+        details: { atMost, budget },
+        hint: "Raise `budget` or lower `duration`. After `dekuper stop`, the next run has a budget of its own.",
+      },
+    );
+  };
+  if (missing <= 0) return void (order && (await confirm({ atMost: mostCostOf(order) })));
+  if ((await market.revision()) < 2) throw declined({ reason: "lease-over" });
+  await extendRun({ market, links, run, seconds: missing + (spec.keep ?? 0), confirm, signal, isKept: true });
+}
+
+/** Tells whether a file has changed that the setup names, or that installers read. */
+function mustSetUp(before: Run, next: Run): boolean {
+  const { setup } = next.spec;
+  const relevant = ({ inputs }: Run) =>
+    JSON.stringify(
+      inputs?.files?.digests.filter(
+        ([path]) => MANIFESTS.test(path) || setup?.includes(path.split("/").at(-1) ?? path),
+      ),
+    );
+  return setup !== undefined && relevant(before) !== relevant(next);
+}
+
+const declined = (refusal: Refusal): DekuperError =>
+  new DekuperError("WRONG_STATE", `The kept machine cannot be used: ${refusalWords(refusal)}.`, {
+    details: { reason: refusal.reason },
+  });

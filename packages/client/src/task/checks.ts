@@ -1,0 +1,87 @@
+import {
+  DekuperError,
+  pathProblem,
+  type SourceFolder,
+  type TaskSpec,
+  taskSpecSchema,
+} from "@dekuper/protocol";
+import { parentsOf } from "../data/layout.ts";
+
+/** The fields' names in the task file. */
+const fieldOfSpec: Readonly<Record<string, string>> = {
+  mounts: "volumes",
+  "resources.shmMiB": "resources.shm",
+  "resources.memoryMiB": "resources.memory",
+  "resources.storageMiB": "resources.storage",
+};
+
+/** Checks a spec against its schema. Every node would refuse a spec that fails here. */
+export function checked(unchecked: unknown): TaskSpec {
+  const parsed = taskSpecSchema.safeParse(unchecked);
+  if (parsed.success) return withPassableTexts(parsed.data);
+  const issue = parsed.error.issues[0];
+  const field = issue?.path.join(".").replace(/^command\.\d+$/, "command") ?? "(whole file)";
+  if (issue?.code === "too_big" && issue.origin === "string")
+    throw invalid(
+      field,
+      "too long a text",
+      `at most ${issue.maximum} characters; move it into a file in inputs`,
+    );
+  const expected = issue?.message.replace(/^expected /, "") ?? "another";
+  throw invalid(fieldOfSpec[field] ?? field, "a value that nodes refuse", expected);
+}
+
+/** Programs get their arguments and variables as UTF-8 that ends at the first zero byte. */
+function withPassableTexts(spec: TaskSpec): TaskSpec {
+  const texts = [
+    ["command", spec.command.join(" ")],
+    ["setup", spec.setup ?? ""],
+    ...Object.entries(spec.env).map(([name, value]) => [`env.${name}`, value]),
+  ];
+  const [field] = texts.find(([, text = ""]) => text.includes("\0") || /\p{Surrogate}/u.test(text)) ?? [];
+  if (field === undefined) return spec;
+  throw invalid(
+    field,
+    "a character that programs cannot receive",
+    "single quotes around a text with backslashes",
+  );
+}
+
+/** Checks that the paths in `places` overlap neither each other nor the local files. */
+export function requireApart(places: readonly string[], files: SourceFolder["files"]): void {
+  const isWithin = (path: string, folder: string) => path === folder || path.startsWith(`${folder}/`);
+  for (const [number, place] of places.entries()) {
+    const others = [...places.filter((_, other) => other !== number), ...files.map(({ path }) => path)];
+    const other = others.find((path) => isWithin(path, place) || isWithin(place, path));
+    if (other !== undefined)
+      throw invalid(
+        "inputs",
+        `${place} and ${other}`,
+        "places apart; `{ from: ..., to: NAME }` gives another one",
+      );
+  }
+}
+
+export function requireDistinct({ files, links = [], folders = [] }: SourceFolder): void {
+  const entries = [...files, ...links, ...folders];
+  const paths = new Set<string>();
+  for (const { path } of entries) {
+    const problem = pathProblem(path);
+    if (problem !== undefined)
+      throw new DekuperError("PATH_INVALID", `inputs: ${JSON.stringify(path)}: ${problem}.`);
+    if (paths.has(path)) throw invalid("inputs", `${path} twice`, "each path under /input once");
+    paths.add(path);
+  }
+  const leaves = new Set([...files, ...links].map(({ path }) => path));
+  for (const { path } of entries) {
+    const parent = parentsOf(path).find((part) => leaves.has(part));
+    if (parent !== undefined) throw invalid("inputs", `${parent} as a file and as a folder`, "one of them");
+  }
+}
+
+/** Makes the error for a wrong field of a task file. */
+export function invalid(field: string, got: string, expected: string): DekuperError {
+  return new DekuperError("TASK_FILE_INVALID", `${field}: got ${got}, expected ${expected}.`, {
+    details: { field, got, expected },
+  });
+}
