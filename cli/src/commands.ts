@@ -13,6 +13,10 @@ const duration = [
   "--duration <time>",
   "time limit of this run, such as 2h; files of SkyPilot and dstack need it",
 ] as const;
+const keep = [
+  "--keep <time>",
+  "keep the machine this long after the end, such as 15m; the project's next run starts there",
+] as const;
 const providers = [
   ["--only <node>", "hire only this node, by its address; can be repeated", REPEATED],
   ["--never <node>", "never hire this node; can be repeated", REPEATED],
@@ -32,7 +36,7 @@ export const consumerCommands: readonly Entry[] = [
   {
     usage: "plan <file> [arguments...]",
     about: "show which providers can run a task or a script, and what it costs",
-    options: [gpu, env, duration, ...providers, resume],
+    options: [gpu, env, duration, keep, ...providers, resume],
     load: async () => (await import("./consumer/plan.ts")).plan,
   },
   {
@@ -42,6 +46,7 @@ export const consumerCommands: readonly Entry[] = [
       gpu,
       env,
       duration,
+      keep,
       ...providers,
       ["--dry-run", "show the price and hire no provider, like `dekuper plan`"],
       to,
@@ -107,6 +112,20 @@ export const consumerCommands: readonly Entry[] = [
     load: async () => (await import("./consumer/forward.ts")).forward,
   },
   {
+    usage: "notebook",
+    about: "open JupyterLab on a GPU, with the files of this folder",
+    options: [
+      ["--gpu <gpus>", "which GPUs, such as H100; 0 for none (default: 1)"],
+      env,
+      ["--duration <time>", "time limit (default: 2h)"],
+      ...providers,
+      ["--port <number>", "port on this machine (default: 8888, or a free one)"],
+      to,
+    ],
+    more: "The first call writes notebook.task.yaml, which sets the image, the setup and the inputs. What you save comes back while you work. Ctrl-C does not stop it, and the same command connects again.",
+    load: async () => (await import("./consumer/notebook.ts")).notebook,
+  },
+  {
     usage: "stats [run]",
     about: "show what each worker uses: processors, memory, disk, GPUs (default: the newest run)",
     options: [["--worker <number>", "only one worker, from 0 (default: all)"]],
@@ -134,6 +153,21 @@ export const consumerCommands: readonly Entry[] = [
       ["--previous", "download the checkpoint before the newest one instead"],
     ],
     load: async () => (await import("./consumer/fetch.ts")).fetch,
+  },
+];
+
+export const volumeCommands: readonly Entry[] = [
+  {
+    usage: "list",
+    about: "list the volumes, inputs and caches that providers keep for you",
+    isDefault: true,
+    load: async () => (await import("./consumer/volumes.ts")).list,
+  },
+  {
+    usage: "remove <name...>",
+    about: "delete volumes at all providers; `cache:` stands for the inputs and all caches",
+    options: [["--project <name>", "their project (default: the name of this folder)"]],
+    load: async () => (await import("./consumer/volumes.ts")).remove,
   },
 ];
 

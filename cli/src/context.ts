@@ -137,6 +137,11 @@ export class CommandContext {
     });
   }
 
+  /** The same session with other flags. */
+  with(flags: object): CommandContext {
+    return Object.assign(Object.create(this) as CommandContext, { options: { ...this.options, ...flags } });
+  }
+
   async close(): Promise<void> {
     this.progress.clear();
     const session = await this.opened?.catch(() => undefined);

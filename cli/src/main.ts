@@ -12,6 +12,8 @@ const SAME_SIGNAL_MS = 1_000;
 
 /** Runs one command line and returns the exit code. */
 export async function main(argv: readonly string[]): Promise<number> {
+  if (/(^|,)https?_proxy/i.test(Object.keys(process.env).join()))
+    (await import("@dekuper/protocol/node")).useProxy();
   const interrupt = new AbortController();
   let firstAt = 0;
   const onSignal = () => {

@@ -1,5 +1,11 @@
 import { Command } from "commander";
-import { accountCommands, consumerCommands, networkCommands, nodeCommands } from "./commands.ts";
+import {
+  accountCommands,
+  consumerCommands,
+  networkCommands,
+  nodeCommands,
+  volumeCommands,
+} from "./commands.ts";
 import type { Runtime } from "./context.ts";
 import { marketCommands } from "./market/commands.ts";
 import { type Entry, handle, REPEATED } from "./run.ts";
@@ -29,6 +35,8 @@ export function buildProgram(runtime: Runtime): Command {
     });
   program.commandsGroup("Run tasks:");
   addCommands(program, consumerCommands, runtime);
+  const volume = program.command("volume").description("folders that providers keep between your runs");
+  addCommands(volume, volumeCommands, runtime);
   const account = program.command("account").description("your money and your spending key");
   addCommands(account, accountCommands, runtime);
   const market = program

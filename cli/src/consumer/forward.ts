@@ -71,7 +71,7 @@ function readPorts(text: string): { readonly localPort: number; readonly port: n
 }
 
 /** Returns once the run has ended, or the signal has fired. */
-async function untilOver(
+export async function untilOver(
   { links }: Session,
   { node, ...lease }: LeaseAt,
   signal: AbortSignal,
@@ -79,6 +79,6 @@ async function untilOver(
   while (!signal.aborted) {
     await sleep(LOOK_MS, undefined, { signal }).catch(() => undefined);
     const status = await links.ask(node, "status", lease, signal).catch(() => undefined);
-    if (status?.phase === "over" || status?.phase === "ending") return;
+    if (status?.phase === "over" && status.keepsUntil === undefined) return;
   }
 }

@@ -5,6 +5,7 @@ import { printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 import { keepingOf } from "../running/keeping.ts";
+import { keptUntilOf } from "../running/kept-machine.ts";
 
 /** `dekuper list` */
 export const list: Handler = async (context) => {
@@ -38,7 +39,9 @@ export const list: Handler = async (context) => {
         runs.map((run) => [
           run.name,
           shortId(run.taskId),
-          stateOf(out, run, keepingOf(session, run.taskId)?.outcome),
+          run.state === "running" && keptUntilOf(session, run.taskId)
+            ? out.paint("cyan", "kept")
+            : stateOf(out, run, keepingOf(session, run.taskId)?.outcome),
           formatSeconds((run.endedAt ?? now) - run.orderedAt),
           formatCost(run.paid, session.token),
           formatTime(run.orderedAt),

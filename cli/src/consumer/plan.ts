@@ -1,6 +1,7 @@
 import type { Handler } from "../run.ts";
 import { Briefing, briefingJson } from "../running/briefing.ts";
 import { askProviders, problemOf, readTask } from "../running/find-offers.ts";
+import { keptPlanWords, keptUntilOf } from "../running/kept-machine.ts";
 import { runLine, runningUnder } from "../running/namesakes.ts";
 import { offersJson } from "../running/offers.ts";
 import { lastRunOf } from "../running/project.ts";
@@ -22,7 +23,8 @@ export const plan: Handler<ScriptOptions & { readonly resume?: boolean | undefin
     ? await resumedTask(context, { path, file, earlier: await lastRunOf(session, path, name) })
     : { task: read, resume: undefined };
   const [found, running] = await Promise.all([askProviders(context, task), runningUnder(session, name)]);
-  const problem = problemOf(found);
+  const kept = options.resume ? undefined : await keptPlanWords(session, task, path);
+  const problem = kept === undefined ? problemOf(found) : undefined;
   const unused = options.resume ? undefined : await unusedWorkWords(session, path, name);
   const briefing = new Briefing(context);
   if (context.out.json) briefing.brief(found, resume);
@@ -33,11 +35,13 @@ export const plan: Handler<ScriptOptions & { readonly resume?: boolean | undefin
       running: running.map(({ run }) => run.taskId),
       problem: problem?.toJSON() ?? null,
     },
-    exitCode: found.offers.length === 0 ? 1 : 0,
+    exitCode: found.offers.length === 0 && kept === undefined ? 1 : 0,
     print: (out) => {
       briefing.plan(found, resume);
-      if (running.length > 0) out.paragraph("\nStill running under this name:", "yellow");
-      for (const { run, record } of running) out.paragraph(runLine(session, run, record !== undefined));
+      if (kept !== undefined) out.paragraph(`\n${kept}`, "cyan");
+      const others = running.filter(({ run }) => kept === undefined || !keptUntilOf(session, run.taskId));
+      if (others.length > 0) out.paragraph("\nStill running under this name:", "yellow");
+      for (const { run, record } of others) out.paragraph(runLine(session, run, record !== undefined));
       if (unused !== undefined) out.paragraph(`\n${unused}`, "yellow");
       const command = runCommand(args, options);
       if (problem === undefined) return out.next(options.resume ? withResume(command) : command);

@@ -32,10 +32,15 @@ export interface SavedResult extends FetchedRun {
 /** Maximum number of files to list on a terminal. */
 const LISTED = 20;
 
-/** Returns the default folder for a run's result: `./NAME-1234abcd`. */
-export function defaultFolder({ name, taskId }: { readonly name: string; readonly taskId: Hex }): string {
+/** Returns the default folder for a run's result: `./NAME-1234abcd`. Later runs on a kept machine add their number. */
+export function defaultFolder(run: {
+  readonly name: string;
+  readonly taskId: Hex;
+  readonly round?: number | undefined;
+}): string {
+  const { name, taskId, round } = run;
   const safe = /^[a-z0-9][a-z0-9-]*$/.test(name) ? name : "run";
-  return `${safe}-${taskId.slice(2, 10)}`;
+  return `${safe}-${taskId.slice(2, 10)}${round === undefined ? "" : `-${round}`}`;
 }
 
 /**
@@ -60,7 +65,7 @@ export async function saveResult(
   if (own !== undefined) await claimFolder(session, own, sink.folder);
   const fetched = await fetchRun({ market, links, key, run: own ?? run, sink, onProgress, signal });
   const name = own?.spec.name ?? "run";
-  const copiedTo = copyTo && `${copyTo}/${defaultFolder({ name, taskId: run.taskId })}`;
+  const copiedTo = copyTo && `${copyTo}/${defaultFolder({ name, taskId: run.taskId, round: fetched.round })}`;
   let isLogWithheld = false;
   if (copiedTo) {
     const onProgress = (done: number, total: number) =>
@@ -72,6 +77,7 @@ export async function saveResult(
     folder: sink.folder,
     isSettled: fetched.results.some(({ statement }) => statement.outcome !== "CutOff"), // a cut-off run can resume
     outcome: fetched.statement.outcome,
+    keepsUntil: fetched.keepsUntil,
   });
   progress.clear();
   return {
@@ -99,6 +105,8 @@ export function resultJson(result: SavedResult, { deployment }: Network) {
     ...(problem && { problem: problem.toJSON() }),
     ...(result.missing.length > 0 && { missing: result.missing }),
     ...(result.unconfirmed && { unconfirmed: result.unconfirmed }),
+    ...(result.keepsUntil && { machineKeptUntil: result.keepsUntil }),
+    ...(result.round && { round: result.round }),
     statement: resultTypedData(deployment, statement),
     signature,
     ...(results.length > 1 && {
@@ -124,7 +132,7 @@ export function printResult(out: Terminal, result: SavedResult): void {
       `${plural(files.length, "file")} and the log, as the ${results.length === 1 ? "provider" : "providers"} signed them`,
     ],
   ]);
-  if (result.unconfirmed !== undefined)
+  if (result.unconfirmed !== undefined && result.keepsUntil === undefined)
     out.paragraph("The provider has signed this result, but has not recorded it on the chain.", "yellow");
   if (result.isLogWithheld)
     out.paragraph("The copy is public, so the log stayed here. To copy it too: output.publicLog.", "yellow");

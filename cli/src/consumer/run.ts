@@ -9,6 +9,7 @@ import { detach, FOLLOWED_RUN } from "../running/detach.ts";
 import { findRun, handleOf, named } from "../running/find-run.ts";
 import { followAll } from "../running/follow-all.ts";
 import { keep, keepHere, keepingOf } from "../running/keeping.ts";
+import { keptWords } from "../running/kept-machine.ts";
 import { isResumable, resumeAdvice, withResume } from "../running/resume-offer.ts";
 import { learnEnd } from "../running/run-notes.ts";
 import { type StartOptions, startOrFollow } from "../running/start.ts";
@@ -23,6 +24,7 @@ interface Options extends ScriptOptions, StartOptions {
   readonly detach?: boolean;
   readonly sweep?: readonly string[];
   readonly metric?: string;
+  readonly keep?: string;
 }
 
 /** `dekuper run FILE` */
@@ -35,6 +37,8 @@ export const run: Handler<Options> = async (context, args, options) => {
       context.progress.clear();
       context.out.note(line);
     });
+  if (options.sweep !== undefined && options.keep !== undefined)
+    throw new DekuperError("USAGE", "--keep goes with one run, and not with --sweep.");
   if (options.sweep !== undefined) return sweep(context, wanted, save, { ...options, sweep: options.sweep });
   const rest = await startOrFollow(
     context,
@@ -45,7 +49,9 @@ export const run: Handler<Options> = async (context, args, options) => {
         return () => logs(context, [start.run.taskId], { follow: !options.detach });
       const { run: started, task, told } = start;
       if (start.isAsWritten) await save();
-      const known = keepingOf(session, started.taskId)?.folder || defaultFolder(named(started));
+      const known =
+        keepingOf(session, started.taskId)?.folder ||
+        defaultFolder({ ...named(started), round: started.round });
       const kept = { file: wanted.path, task, folder: resolve(options.to ?? known) };
       if (options.detach === true) {
         const answer = await detach(context, session, { ...kept, run: started }, told);
@@ -74,7 +80,10 @@ async function followToEnd(
   const node = leases[0]?.node;
   const name = await handleOf(session, named(last));
   const ended = learnEnd(session, taskId, over.status?.ended);
-  const resume = (await isResumable(session, last, over.status)) ? withResume(again) : undefined;
+  const resume =
+    !over.status?.keepsUntil && (await isResumable(session, last, over.status))
+      ? withResume(again)
+      : undefined;
   if (over.status?.result === undefined) {
     // A lost run can go on later, from its checkpoint.
     if (!over.isLost) keep(session, taskId, { folder: kept.folder, isSettled: true });
@@ -85,7 +94,9 @@ async function followToEnd(
   }
   if (over.isLost) context.out.note(over.words);
   const result = await saveResult(context, session, last, kept.folder, task.copyTo, task.publicLog);
-  const { paid } = await findRun(session, taskId);
+  const onChain = await findRun(session, taskId);
+  const { paid } = onChain;
+  const { keepsUntil } = result;
   const fetchedAt = Math.floor(Date.now() / 1000);
   const keptUntil = Math.min(fetchedAt + KEPT_FETCHED_SECONDS, result.statement.endedAt + KEPT_SECONDS);
   return {
@@ -109,10 +120,12 @@ async function followToEnd(
       out.line();
       const reuse = `run://${name} is an input for other runs until ${formatTime(keptUntil)}`;
       printFields(out, [
-        ["paid", `${formatCost(paid, token)} to ${provider}`],
+        ["paid", keepsUntil === undefined ? `${formatCost(paid, token)} to ${provider}` : undefined],
         ["resume", resume && resumeAdvice(result.statement.outcome)],
-        ["reuse", result.files.length > 0 ? reuse : undefined],
+        ["reuse", result.files.length > 0 && keepsUntil === undefined ? reuse : undefined],
+        ["kept", keepsUntil === undefined ? undefined : keptWords(session, onChain, keepsUntil)],
       ]);
+      if (keepsUntil !== undefined) return out.next(again, `dekuper shell ${name}`, `dekuper stop ${name}`);
       const hasFailed = resultExitCode(result) !== 0;
       out.next(...(resume ? [resume] : hasFailed ? [again] : []), `dekuper show ${name}`);
     },

@@ -45,6 +45,16 @@ export async function installationOf(
   );
 }
 
+/** Adds packages to an installation. */
+export function withPackages(
+  { setup = `${GET_UV}\n` }: Partial<Installation> = {},
+  packages: string,
+): Installation {
+  // With a lock file, they go into the environment that it has made.
+  const target = setup.includes("/activate") ? "" : "--system ";
+  return { setup: `${setup}uv pip install --quiet ${target}${packages}\n`, network: [ANY_INDEX] };
+}
+
 function hostsIn(text: string): string[] {
   const hosts = [...text.matchAll(/https?:\/\/(?:[^@/\s"]*@)?((?:[a-z0-9_-]+\.)+[a-z][a-z0-9-]*)/gi)];
   return [...new Set(hosts.map(([, host = ""]) => host.toLowerCase()))].sort();

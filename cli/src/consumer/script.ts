@@ -11,10 +11,10 @@ import { type ProviderFlags, providerWords } from "../running/provider-flags.ts"
 import type { NamedTask } from "../running/start.ts";
 import { type TaskFlags, taskFlagWords } from "../running/task-flags.ts";
 import { pythonStarter, resourcesFor } from "./script-defaults.ts";
-import { type Installation, installationOf } from "./script-packages.ts";
+import { type Installation, installationOf, withPackages } from "./script-packages.ts";
 
 /** Templates for scripts, by file extension. */
-const TEMPLATES: Readonly<Record<string, string>> = { ".py": "pytorch", ".sh": "batch" };
+const TEMPLATES: Readonly<Record<string, string>> = { ".py": "pytorch", ".ipynb": "pytorch", ".sh": "batch" };
 
 /** What `scriptStarter` returns, at the beginning of a saved command. */
 const STARTER = /^(sh|"\$\(command -v [^)]*\)"( -\S+( pipefail)?)*) $/;
@@ -22,7 +22,7 @@ const STARTER = /^(sh|"\$\(command -v [^)]*\)"( -\S+( pipefail)?)*) $/;
 const SEARCHED_BYTES = 256 * 1024;
 
 /** If one of these is beside a script, its folder is a project, and the whole folder is sent. Otherwise the script and its modules are. */
-const PROJECT = [".git", "pyproject.toml", "requirements.txt", "setup.py", "environment.yml"];
+export const PROJECT = [".git", "pyproject.toml", "requirements.txt", "setup.py", "environment.yml"];
 
 /** Command-line options for a script. */
 export interface ScriptOptions {
@@ -62,12 +62,19 @@ export async function findTask(
     if (error.code !== "ENOENT") throw error;
   });
   const source = await beginningOf(named);
-  const commandOf = (program: string) => [program, ...[script, ...args].map(quoted)].join(" ");
+  // papermill saves the notebook with its outputs after each cell, and takes parameters such as `-p lr 0.1`.
+  const words =
+    ext === ".ipynb"
+      ? [script, `/output/${script}`, "--log-output", "--no-progress-bar", "-k", "python3"]
+      : [script];
+  const commandOf = (program: string) =>
+    [ext === ".ipynb" ? "papermill" : program, ...[...words, ...args].map(quoted)].join(" ");
   if (before === undefined) {
     const command = commandOf(ext === ".py" ? pythonStarter(source, wish.count) : scriptStarter(source));
     const nodes = wish.count > 0 ? await market?.nodes() : undefined;
     const machines: Machine[] = nodes?.flatMap(({ offer }) => offer?.machines ?? []) ?? [];
-    const installation = ext === ".py" ? await installationOf(dirname(named), beside) : undefined;
+    const own = ext === ".sh" ? undefined : await installationOf(dirname(named), beside);
+    const installation = ext === ".ipynb" ? withPackages(own, "papermill ipykernel") : own;
     const inputs = PROJECT.some((mark) => beside.includes(mark)) ? ["."] : await withModules(named, beside);
     const text = textOf(
       newTask({ name, script, inputs, template, command }, resourcesFor(wish, machines), installation),
@@ -113,14 +120,14 @@ function withStarter(
   return STARTER.test(command.slice(0, at)) ? `${starter} ${command.slice(at)}` : undefined;
 }
 
-function textOf(document: Document, { command, gpu }: Changes): string {
+export function textOf(document: Document, { command, gpu }: Changes): string {
   if (command !== undefined) document.set("command", command);
   if (gpu !== undefined) document.setIn(["resources", "gpu"], gpu);
   return document.toString({ lineWidth: 0 });
 }
 
 /** Writes changes into a task file's text. Throws `USAGE` if that would change another value too. */
-function changed(path: string, before: string, saved: TaskFile, changes: Changes): NamedTask {
+export function changed(path: string, before: string, saved: TaskFile, changes: Changes): NamedTask {
   const { command = saved.command, gpu } = changes;
   const wanted = { ...saved, command, resources: { ...saved.resources, ...(gpu !== undefined && { gpu }) } };
   try {
@@ -174,14 +181,14 @@ export async function saveTask({ path, text }: NamedTask, note: (line: string) =
 async function withModules(script: string, beside: readonly string[]): Promise<string[]> {
   const names = new Set([basename(script)]);
   for (const name of names) {
-    const text = name.endsWith(".py") ? await readFile(join(dirname(script), name), "utf8") : "";
-    for (const [, module] of text.matchAll(/^\s*(?:from|import) +(\w+)/gm))
+    const text = /\.(py|ipynb)$/.test(name) ? await readFile(join(dirname(script), name), "utf8") : "";
+    for (const [, module] of text.matchAll(/^\s*"?(?:from|import) +(\w+)/gm))
       for (const other of beside) if (other === module || other === `${module}.py`) names.add(other);
   }
   return [...names];
 }
 
-function newTask(
+export function newTask(
   task: Record<"name" | "script" | "template" | "command", string> & { inputs: string[] },
   resources: object,
   installation: Installation | undefined,

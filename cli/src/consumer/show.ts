@@ -28,6 +28,7 @@ import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 import { findRun, handleOf } from "../running/find-run.ts";
 import { followerOf, type Keeping, keepingOf } from "../running/keeping.ts";
+import { keptWords } from "../running/kept-machine.ts";
 import { isRunning } from "../running/namesakes.ts";
 import { resumeCommandOf } from "../running/resume-offer.ts";
 import { learnEnd, notesOf } from "../running/run-notes.ts";
@@ -72,6 +73,7 @@ export const show: Handler<{ payments?: boolean }> = async (context, [text = ""]
   const figures = folder === undefined ? new Map() : await readFigures(join(folder, "output"));
   const result = status?.result;
   const outcome = result?.statement.outcome ?? keeping?.outcome;
+  const isKept = status?.keepsUntil !== undefined;
   const ended = learnEnd(session, run.taskId, status?.ended);
   const [name, resume, shortfall] = await Promise.all([
     handleOf(session, run),
@@ -109,7 +111,10 @@ export const show: Handler<{ payments?: boolean }> = async (context, [text = ""]
       printFields(out, [
         ["run", out.bold(run.name)],
         ["id", run.taskId],
-        ["state", `${stateOf(out, run, outcome)}${detailOf(run, status, { outcome, ended })}`],
+        [
+          "state",
+          `${isKept ? out.paint("cyan", "kept") : stateOf(out, run, outcome)}${detailOf(run, status, { outcome, ended })}`,
+        ],
         ...run.leases.map(({ node }, site) => {
           const name = `${names[site] ?? "unnamed"} (${shortAddress(node)})`;
           return [
@@ -125,6 +130,7 @@ export const show: Handler<{ payments?: boolean }> = async (context, [text = ""]
         ["extended", extended > 0 ? `by ${formatSeconds(extended)}` : undefined],
         ["restarts", restarts > 0 ? `${restarts}` : undefined],
         ["paid", `${amount(run.paid)} at ${amount(run.ratePerHour)} an hour${prepaid}`],
+        ["kept", status?.keepsUntil === undefined ? undefined : keptWords(session, run, status.keepsUntil)],
         ["balance", shortfall && shortfallWords(shortfall, token)],
         ["internet", trafficWords(status)],
         ["followed by", follower === undefined ? undefined : `process ${follower}`],
@@ -141,6 +147,7 @@ export const show: Handler<{ payments?: boolean }> = async (context, [text = ""]
       );
       if (!isComplete)
         out.line(out.dim("--payments adds each payment. It reads the chain's logs, which may take long."));
+      if (isKept) return out.next(`dekuper shell ${name}`, `dekuper stop ${name}`);
       out.next(...(resume === undefined ? [] : [resume]), ...nextOf(run, name, keeping));
     },
   };

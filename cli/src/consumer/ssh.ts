@@ -22,6 +22,7 @@ export const proxy: Handler = async (context, [host = ""]) => {
     .replace(/\.dekuper$/, "")
     .split(".")
     .reverse();
+  await context.session(); // one that the copy below opened would never be closed
   // The terminal belongs to ssh.
   const silent: CommandContext = Object.assign(Object.create(context), {
     progress: context.quietly().progress,

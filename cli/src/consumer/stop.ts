@@ -25,6 +25,7 @@ export const stop: Handler<{ now?: boolean }> = async (context, [text = ""], { n
   const name = nameOf({ ...run, name: fullName });
   const isOver = stopped === undefined && (run.state === "completed" || run.state === "left");
   const isFollowed = followerOf(keepingOf(session, run.taskId)) !== undefined;
+  const isKept = keepingOf(session, run.taskId)?.keepsUntil !== undefined;
   if (!isOver && stopped === undefined)
     context.progress.step(now ? `stopping the clock of ${name}` : `ending ${name} and saving its output`);
   if (stopped === undefined) await endRun(context, run, { reason: "requested", now });
@@ -37,7 +38,7 @@ export const stop: Handler<{ now?: boolean }> = async (context, [text = ""], { n
       out.line(isOver && !isFollowed ? `${name} has ended already.` : `${name} is stopped.`);
       if (others.length > 0) out.line("Still running under this name:");
       for (const other of others) out.paragraph(runLine(session, other.run, other.record !== undefined));
-      out.next(state === "left" ? `dekuper show ${handle}` : `dekuper fetch ${handle}`);
+      out.next(state === "left" || isKept ? `dekuper show ${handle}` : `dekuper fetch ${handle}`);
     },
   };
 };

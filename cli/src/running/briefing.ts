@@ -2,6 +2,7 @@ import { commandWords, networkWords, type PreparedTask, warningsOf } from "@deku
 import type { CommandContext } from "../context.ts";
 import { hiredOf, type Offers, shortfallWith } from "./offers.ts";
 import { balanceWarning, leftOutWords, printPlan, waysWords } from "./print-plan.ts";
+import { projectFields, silenceWarning } from "./project-fields.ts";
 import { type ResumeFacts, resumeFields } from "./resume.ts";
 
 /** What the user must know before a hire, as JSON. The keys are documented in docs/guides/costs.md. */
@@ -54,7 +55,10 @@ export class Briefing {
   #linesOf(found: Offers, resume: ResumeFacts | undefined) {
     const { task, ways } = found;
     const { command, warnings } = briefingJson(task, found);
-    const fields = resume === undefined ? [] : resumeFields(resume);
+    const shared = projectFields(task, hiredOf(found)?.chosen[0]).filter(
+      ([label]) => label !== "stays there",
+    );
+    const fields = [...(resume === undefined ? [] : resumeFields(resume)), ...shared];
     const facts = [
       `Command:${command.includes("\n") ? `\n${command.replace(/^/gm, "  ")}` : ` ${command}`}`,
       ...fields.map(([label, text]) => `${label.replace(/^./, (first) => first.toUpperCase())}: ${text}`),
@@ -64,6 +68,7 @@ export class Briefing {
     const risks = [
       ...(task.missingNetwork === undefined ? [] : [networkWords(task.missingNetwork)]),
       ...warnings.map(({ message }) => message),
+      ...[silenceWarning(task) ?? []].flat(),
     ];
     return [
       ...facts.map((text) => ({ text, isWarning: false })),

@@ -24,6 +24,8 @@ export async function endRun(
   if (run.state === "completed" || run.state === "left") return;
   await stopRun({ market, links, run, now, why, signal: context.signal });
   noteRun(session, taskId, { isStopped: true });
+  if (keeping?.keepsUntil !== undefined)
+    return void unlessNewer(session, () => keep(session, taskId, { ...keeping, keepsUntil: undefined }));
   const folder = reason === "replaced" ? (keeping?.folder ?? "") : "";
   if (!isFollowed) unlessNewer(session, () => keep(session, taskId, { folder, isSettled: true }));
 }

@@ -1,3 +1,4 @@
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   afterStopping,
@@ -42,6 +43,7 @@ export async function readTask(
     runs: session,
     env,
     salt,
+    memoFolder: join(session.folder, "sent"),
     signal,
   });
   return { ...task, choice: withChoice(task.choice, flags) };

@@ -15,6 +15,8 @@ export interface Keeping {
   readonly isSettled: boolean;
   /** How the command ended, if this machine has the result. */
   readonly outcome?: Outcome | undefined;
+  /** Unix time until which its machine waits for another run, if this machine has the result. */
+  readonly keepsUntil?: number | undefined;
   /** The process that follows the run. */
   readonly follower?: ProcessIdentity | undefined;
   /** What the follower prints, if it runs in the background. */
@@ -28,6 +30,7 @@ const KEEPING: RecordFormat<Keeping> = {
     folder: "string",
     isSettled: "boolean",
     outcome: "string?",
+    keepsUntil: "number?",
     follower: "object?",
     logFile: "string?",
   },

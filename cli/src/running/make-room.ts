@@ -3,6 +3,7 @@ import { FEATURES, lowestRateOf } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { endRun } from "./end-run.ts";
 import { askProviders, waitForProvider } from "./find-offers.ts";
+import { keepingOf } from "./keeping.ts";
 import type { Offers } from "./offers.ts";
 
 /** Maximum time to wait for a node's answer, in milliseconds. */
@@ -63,7 +64,14 @@ export async function stopReplaced(context: CommandContext, runs: readonly Named
   if (runs.length === 0) return;
   const ids = runs.map(({ taskId }) => taskId.slice(0, 10));
   context.progress.step(`ending ${ids.join(", ")} and saving the output`);
+  const session = await context.session();
+  const wereKept = runs.map(({ taskId }) => keepingOf(session, taskId)?.keepsUntil !== undefined);
   await Promise.all(runs.map((run) => endRun(context, run, { reason: "replaced" })));
   context.progress.clear();
-  for (const id of ids) context.out.tell(`Stopped run ${id}. \`dekuper fetch ${id}\` brings its output.`);
+  for (const [at, id] of ids.entries())
+    context.out.tell(
+      wereKept[at]
+        ? `Released the machine of run ${id}.`
+        : `Stopped run ${id}. \`dekuper fetch ${id}\` brings its output.`,
+    );
 }

@@ -7,7 +7,7 @@ import {
   type Way,
   warningsOf,
 } from "@dekuper/client";
-import { HAND_OVER_SECONDS, parseImage, privateBytesOf } from "@dekuper/protocol";
+import { HAND_OVER_SECONDS, parseImage, privateBytesOf, type RemoteInput } from "@dekuper/protocol";
 import {
   formatBytes,
   formatCost,
@@ -20,6 +20,7 @@ import {
 import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { costWith, hiredOf, type Offers, shortfallWith } from "./offers.ts";
+import { projectFields, silenceWarning } from "./project-fields.ts";
 
 /** Maximum number of offers to show on a terminal. */
 const SHOWN = 8;
@@ -79,6 +80,7 @@ export function printPlan(
   const warnings = [
     task.missingNetwork && networkWords(task.missingNetwork),
     ...warningsOf(task, hiredOf(found)?.chosen ?? []).map(({ message }) => message),
+    silenceWarning(task),
     balanceWarning(found),
   ];
   for (const warning of warnings) {
@@ -86,6 +88,14 @@ export function printPlan(
     out.line();
     out.paragraph(warning, "yellow");
   }
+}
+
+function fetchedWords({ from, select }: RemoteInput): string {
+  const { path, include, exclude } = select ?? {};
+  const address = [from.replace(/([@=]\w{8})\w+$/, "$1"), path, include?.join(" and ")]
+    .filter(Boolean)
+    .join("/");
+  return exclude === undefined ? address : `${address} without ${exclude.join(" and ")}`;
 }
 
 function recordWords({ runs, failed }: ProviderRecord): string {
@@ -108,11 +118,12 @@ function printOffers(out: Terminal, found: Offers, more: readonly (readonly [str
     ["command", commandWords(task)],
     ...more,
     ...(task.inputFacts === undefined ? [] : inputFields(task.inputFacts)),
-    ["fetches", spec.remoteInputs?.map(({ from }) => from.replace(/([@=]\w{8})\w+$/, "$1")).join(", ")],
+    ["fetches", spec.remoteInputs?.map(fetchedWords).join(", ")],
     [
       "paid time",
       paidBytes > 0 ? `downloading ${formatBytes(paidBytes)} of that, which needs your HF_TOKEN` : undefined,
     ],
+    ...projectFields(task, hired?.chosen[0]),
     ["reaches", spec.network?.join(", ")],
     [
       "output",

@@ -11,6 +11,7 @@ import { readTask } from "./find-offers.ts";
 import { goOnWith, goOnWithEnded } from "./go-on.ts";
 import { type Hiring, hire, present } from "./hire.ts";
 import { followerOf, keepingOf } from "./keeping.ts";
+import { keptUntilOf, runOnKept } from "./kept-machine.ts";
 import { offersAfter, stopReplaced } from "./make-room.ts";
 import { claimName } from "./name-claim.ts";
 import { namesakesOf } from "./namesakes.ts";
@@ -94,11 +95,19 @@ async function decide(
 ): Promise<Start> {
   const session = await context.session();
   if (given === "both") return hired(context, wanted, task, { ...options, isAdded: true });
+  const again = options.resume ? undefined : await runOnKept(context, task, wanted.path, options.to);
+  if (again !== undefined) {
+    for (const { message } of task.warnings ?? []) context.out.tell(message, "yellow");
+    return { kind: "own", run: again, task, told: briefingJson(task), isAsWritten: true };
+  }
   const [first, ...rest] = await namesakesOf(session, task, context.signal);
   if (first === undefined) {
     const ended = given || options.resume ? undefined : await goOnWithEnded(context, task, wanted.path);
     return ended ? followed(ended, task, options) : hired(context, wanted, task, options);
   }
+  // Its result is here, and it only waits for a task that it can take.
+  if (rest.length === 0 && keptUntilOf(session, first.run.taskId) !== undefined)
+    return hired(context, wanted, task, { ...options, replaces: first.run });
   const { choice, other } = await choose(context, [first, ...rest], given);
   if (choice === "both") return hired(context, wanted, task, { ...options, isAdded: true });
   if (choice === "replace") return hired(context, wanted, task, { ...options, replaces: other.run });

@@ -1,5 +1,12 @@
 import { readTaskFile } from "@dekuper/client/node";
-import { DekuperError, isVariableName, parseSeconds, type TaskFile } from "@dekuper/protocol";
+import {
+  DekuperError,
+  formatSeconds,
+  isVariableName,
+  MAX_KEEP_SECONDS,
+  parseSeconds,
+  type TaskFile,
+} from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
 
@@ -11,19 +18,22 @@ export interface TaskFlags {
   /** Each is `NAME=VALUE`, or a `NAME` of the user's own environment. */
   readonly env?: readonly string[] | undefined;
   readonly duration?: string | undefined;
+  readonly keep?: string | undefined;
 }
 
 type Context = Pick<CommandContext, "options" | "env">;
 
 export function taskFlagsOf({ options, env: own }: Context): TaskFlags {
-  const { env, duration }: TaskFlags = { ...JSON.parse(own[TASK_FLAGS] ?? "{}"), ...options };
-  return { env, duration };
+  const { env, duration, keep }: TaskFlags = { ...JSON.parse(own[TASK_FLAGS] ?? "{}"), ...options };
+  // `dekuper demo --keep` has no value.
+  return { env, duration, keep: typeof keep === "string" ? keep : undefined };
 }
 
-export function taskFlagWords({ env = [], duration }: TaskFlags): string[] {
+export function taskFlagWords({ env = [], duration, keep }: TaskFlags): string[] {
   return [
     ...env.flatMap((flag) => ["--env", quoted(flag)]),
     ...(duration === undefined ? [] : ["--duration", quoted(duration)]),
+    ...(keep === undefined ? [] : ["--keep", quoted(keep)]),
   ];
 }
 
@@ -33,11 +43,28 @@ export async function withTaskFlags(
   path: string,
   known?: TaskFile,
 ): Promise<TaskFile | undefined> {
-  const { env = [], duration } = taskFlagsOf(context);
-  if (env.length === 0 && duration === undefined) return known;
+  const { env = [], duration, keep } = taskFlagsOf(context);
+  if (env.length === 0 && (duration ?? keep) === undefined) return known;
+  if (keep !== undefined && keep !== "0" && !isKeepTime(keep))
+    throw new DekuperError(
+      "USAGE",
+      `--keep: got ${keep}, expected a time such as 15m, at most ${formatSeconds(MAX_KEEP_SECONDS)}, or 0.`,
+    );
   if (duration !== undefined) parseSeconds(duration); // the error must not name a line of the file
-  const file = withEnvFlags(known ?? (await readTaskFile(path, { duration })), env, context.env);
+  const read = known ?? (await readTaskFile(path, { duration }));
+  const file = {
+    ...withEnvFlags(read, env, context.env),
+    ...(keep !== undefined && { keep: keep === "0" ? undefined : keep }),
+  };
   return duration === undefined ? file : { ...file, resources: { ...file.resources, duration } };
+}
+
+function isKeepTime(text: string): boolean {
+  try {
+    return parseSeconds(text) <= MAX_KEEP_SECONDS;
+  } catch {
+    return false;
+  }
 }
 
 /** Adds `--env` flags to a task's variables. Throws `USAGE` or `ENV_MISSING`. */

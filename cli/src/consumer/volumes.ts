@@ -1,0 +1,93 @@
+import { listVolumes, removeVolumes, type Volume } from "@dekuper/client";
+import { projectNameOf } from "@dekuper/client/node";
+import { DekuperError } from "@dekuper/protocol";
+import type { CommandContext } from "../context.ts";
+import { formatBytes, formatTime, plural, shortAddress } from "../output/format.ts";
+import { printTable } from "../output/table.ts";
+import type { Terminal } from "../output/terminal.ts";
+import type { Handler } from "../run.ts";
+
+type Shown = Volume & { readonly provider: string };
+
+/** How users name a volume. Named ones have no colon. */
+const nameOf = ({ kind, name }: Volume): string => (kind === "named" ? name : `cache:${name}`);
+
+async function find(context: CommandContext): Promise<{ volumes: Shown[]; silent: string[] }> {
+  const session = await context.session();
+  context.progress.step("asking the providers of your runs");
+  const { volumes, silent } = await listVolumes({ ...session, signal: context.signal });
+  const providerOf = async (node: Volume["node"]) =>
+    (await session.market.node(node)).offer?.name || shortAddress(node);
+  const nodes = [...new Set(volumes.map(({ node }) => node))];
+  const names = await Promise.all(nodes.map(providerOf));
+  context.progress.clear();
+  return {
+    volumes: volumes.map((volume) => ({ ...volume, provider: names[nodes.indexOf(volume.node)] ?? "" })),
+    silent: await Promise.all(silent.map(providerOf)),
+  };
+}
+
+function printSilent(out: Terminal, silent: readonly string[]): void {
+  if (silent.length > 0) out.paragraph(`No answer from ${silent.join(", ")}, which may have more.`, "yellow");
+}
+
+/** `dekuper volume list` */
+export const list: Handler = async (context) => {
+  const { volumes, silent } = await find(context);
+  return {
+    json: { volumes, silent },
+    print: (out) => {
+      if (volumes.length === 0) out.line("No provider keeps anything for you.");
+      else
+        printTable(
+          out,
+          [
+            { title: "PROJECT" },
+            { title: "VOLUME" },
+            { title: "SIZE", right: true },
+            { title: "PROVIDER" },
+            { title: "KEPT UNTIL" },
+          ],
+          volumes
+            .toSorted(
+              (one, other) =>
+                one.project.localeCompare(other.project) || nameOf(one).localeCompare(nameOf(other)),
+            )
+            .map((volume) => [
+              volume.project,
+              `${nameOf(volume)}${volume.isOutdated ? " (old)" : ""}`,
+              formatBytes(volume.bytes),
+              volume.provider,
+              formatTime(volume.keptUntil),
+            ]),
+        );
+      printSilent(out, silent);
+    },
+  };
+};
+
+/** `dekuper volume remove NAME...` */
+export const remove: Handler<{ project?: string }> = async (context, names, options) => {
+  const { project = projectNameOf("task.yaml") } = options;
+  const { volumes, silent } = await find(context);
+  const isCalled = (volume: Volume, name: string) =>
+    volume.project === project && (name === "cache:" ? volume.kind !== "named" : nameOf(volume) === name);
+  const unknown = names.find((name) => !volumes.some((volume) => isCalled(volume, name)));
+  if (unknown !== undefined)
+    throw new DekuperError("NOT_FOUND", `The project ${project} has no volume ${unknown}.`, {
+      details: { project, volume: unknown },
+      hint: "`dekuper volume list` shows your volumes, and --project names another project.",
+    });
+  const removed = volumes.filter((volume) => names.some((name) => isCalled(volume, name)));
+  const bytes = formatBytes(removed.reduce((sum, volume) => sum + volume.bytes, 0));
+  if (removed.some(({ kind }) => kind === "named"))
+    await context.confirm(`Delete ${names.join(", ")} of ${project} for ever, with ${bytes}?`);
+  await removeVolumes((await context.session()).links, removed, context.signal);
+  return {
+    json: { removed, silent },
+    print: (out) => {
+      out.line(`Removed ${plural(new Set(removed.map(nameOf)).size, "volume")} with ${bytes}.`);
+      printSilent(out, silent);
+    },
+  };
+};

@@ -1,0 +1,44 @@
+import type { FoundOffer, PreparedTask } from "@dekuper/client";
+import { formatBytes, formatSeconds, formatTime } from "../output/format.ts";
+
+/** Describes where each named volume comes from, and what the hired provider keeps. */
+export function projectFields(
+  { project, spec }: PreparedTask,
+  hired: FoundOffer | undefined,
+): [string, string][] {
+  const fields: [string, string][] = (project?.named ?? []).map(({ name, newest }, at) => {
+    const moves =
+      newest && hired && newest.node !== hired.node ? "; it moves here from another provider" : "";
+    const state = newest
+      ? `${formatBytes(newest.bytes)}, saved ${formatTime(newest.savedAt)}${moves}`
+      : "new and empty";
+    return ["volume", `${name} at ${spec.mounts?.[at]}: ${state}`];
+  });
+  const { keptBytes = 0, volumeSeconds, provider } = hired ?? {};
+  if (project !== undefined && volumeSeconds !== undefined) {
+    const what = [
+      ...(project.isCached ? ["inputs", "caches"] : []),
+      ...(project.named.length > 0 ? ["volumes"] : []),
+    ];
+    const kept = `${new Intl.ListFormat("en").format(what)} of the project ${project.name}`;
+    if (keptBytes > 0)
+      fields.push([
+        "reuses",
+        `${formatBytes(keptBytes)} that ${provider} has from earlier runs; only changes travel`,
+      ]);
+    fields.push([
+      "stays there",
+      `${kept}, encrypted, for ${formatSeconds(volumeSeconds)} after their last use`,
+    ]);
+  }
+  if (spec.keep !== undefined)
+    fields.push(["keeps", `the machine for ${formatSeconds(spec.keep)} after the end, at the same price`]);
+  return fields;
+}
+
+/** Warns that a newer copy of a volume may exist. */
+export function silenceWarning({ project }: PreparedTask): string | undefined {
+  const silent = project?.silent ?? [];
+  if (silent.length === 0) return undefined;
+  return `No answer from ${silent.join(", ")}, which you have hired before. If a run of another machine has left a volume there, this run lacks that.`;
+}
