@@ -19,6 +19,7 @@ const PACKAGES = [
   "python3-pip",
   "python3-venv",
   "python3-torch",
+  "libopenblas0-openmp", // or torch gets the reference BLAS, which is many times slower
   "openmpi-bin",
   "python3-click",
   "python3-jsonschema",
