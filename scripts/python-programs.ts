@@ -15,17 +15,32 @@ export function pythonPrograms(name: string, requirements: string): string {
   );
 }
 
+const OF_THE_IMAGE = [
+  ...["--no-deps", "--python-version=3.13"],
+  ...["2014", "_2_24", "_2_28"].map((libc) => `--platform=manylinux${libc}_x86_64`),
+];
+
 /** Does the same for the Python of the test image, without dependencies. Returns a folder for `PYTHONPATH`. */
 export function pythonPackages(name: string, requirements: string): string {
-  const platforms = ["2014", "_2_24", "_2_28"].map((libc) => `--platform=manylinux${libc}_x86_64`);
-  const options = ["--no-deps", "--no-compile", "--python-version=3.13", ...platforms, "--target"];
+  const options = [...OF_THE_IMAGE, "--no-compile", "--target"];
   return join(
     install(name, requirements, (folder) => [...options, join(folder, "site")]),
     "site",
   );
 }
 
-function install(name: string, requirements: string, more: (folder: string) => readonly string[]): string {
+/** Downloads the wheels for that Python instead. Returns their folder. */
+export function pythonWheels(name: string, requirements: string): string {
+  const options = (folder: string) => [...OF_THE_IMAGE, "--dest", join(folder, "wheels")];
+  return join(install(name, requirements, options, "download"), "wheels");
+}
+
+function install(
+  name: string,
+  requirements: string,
+  more: (folder: string) => readonly string[],
+  verb = "install",
+): string {
   const hash = createHash("sha256").update(readFileSync(requirements)).digest("hex").slice(0, 12);
   const folder = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "dekuper", `${name}-${hash}`);
   const ready = join(folder, "ready");
@@ -36,7 +51,7 @@ function install(name: string, requirements: string, more: (folder: string) => r
     console.log(`Installing ${name}, once.`);
     const options = ["--quiet", "--disable-pip-version-check", "--require-hashes", ...more(folder)];
     run("python3", ["-m", "venv", "--clear", folder]);
-    run(join(folder, "bin/pip"), ["install", ...options, "--requirement", requirements]);
+    run(join(folder, "bin/pip"), [verb, ...options, "--requirement", requirements]);
     writeFileSync(ready, "");
   }
   return folder;

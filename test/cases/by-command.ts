@@ -47,9 +47,15 @@ export function testByCommand(
     await servers.s3.request("/mine/train/a%20b%2B.csv", { method: "PUT", body: "rows\n" });
     execFileSync("sh", ["-c", REPOSITORY], { cwd: state.dir, env: { PATH: process.env.PATH } });
     const code = `git+file://${state.dir}/code@v1`;
-    const inputs = ["hf://org/tiny", "s3://mine/train", linkTo("files.example.org/words"), code];
+    const inputs = [
+      "hf://org/tiny",
+      "hf://org/tiny/onnx",
+      "s3://mine/train",
+      linkTo("files.example.org/words"),
+      code,
+    ];
     const command =
-      "cat tiny/config.json tiny/onnx/weights 'train/a b+.csv' words code/main.py > /output/all";
+      "cat ~/.cache/huggingface/hub/models--org--tiny/snapshots/*/config.json onnx/weights 'train/a b+.csv' words code/main.py > /output/all";
     await logOf(run("gather", { inputs, command }));
     const log = await logOf(run("next", { inputs: ["run://gather/all"], command: "cat all" }));
     assert.match(log, /^\{\}\nweights\nrows\nfiles.example.org\/words\ncode\n/);

@@ -41,15 +41,19 @@ async function runCase(
   if (existsSync(join(path, "next", "task.yaml"))) await runCase(join(path, "next"), network, env);
 }
 
-/** Starts a market, and declares a test for each folder in `folders` that has a `task.yaml`. `more` declares other tests. */
-export async function describeCases(folders: readonly string[], more?: typeof testByCommand): Promise<void> {
+/** Starts a market, and declares a test for each folder in `folders` that has a `task.yaml`. `more` declares other tests, and `pages` adds to the sites. */
+export async function describeCases(
+  folders: readonly string[],
+  more?: typeof testByCommand,
+  pages?: object,
+): Promise<void> {
   const cases = folders
     .flatMap((folder) => readdirSync(folder).map((name) => join(folder, name)))
     .filter((path) => existsSync(join(path, "task.yaml")));
   await enterOwnNetwork();
   await using stack = new AsyncDisposableStack();
   const network = stack.use(await NetworkFixture.open({ providers: 1, images: ["busybox", "torch"] }));
-  const servers = await openServers(network, stack);
+  const servers = await openServers(network, stack, pages);
   const opened = stack.move();
 
   describe("a realistic job", { concurrency: 4, timeout: 1_200_000 }, () => {

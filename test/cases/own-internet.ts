@@ -45,14 +45,14 @@ export async function enterOwnNetwork(): Promise<void> {
 }
 
 /** Starts sites, buckets and a registry that client, daemon and pods reach at public addresses. `env` is for the consumer. */
-export async function openServers(network: NetworkFixture, stack: AsyncDisposableStack) {
+export async function openServers(network: NetworkFixture, stack: AsyncDisposableStack, more: object = {}) {
   const { state, record } = network;
   const provider = record.providers[0] as Required<LocalProvider>;
   const stateDir = provider.clusterDir;
   const { index = 0 } = Object.values(readMachine().clusters).find((one) => one.stateDir === stateDir) ?? {};
   ip(`route add ${SITE} via ${clusterAddresses(index).node}\n`);
   const close = (server: { close(): Promise<void> }) => server.close();
-  const sites = stack.adopt(await openInternet(stateDir, names, pages), close);
+  const sites = stack.adopt(await openInternet(stateDir, names, { ...pages, ...more }), close);
   const registry = stack.adopt(await openRegistry(stateDir), close);
   const s3 = stack.adopt(await startS3(BUCKETS), close);
   const trust = { NODE_EXTRA_CA_CERTS: state.path("trusted.pem") };

@@ -11,7 +11,10 @@ with zipfile.ZipFile(sys.stdout.buffer, "w") as wheel:
 
 /** What the sites of the cases hold: a public and a private model, a repository that takes a commit, and a Python package. */
 export const pages = {
-  [`${MODELS}/org/tiny/revision/main`]: { sha: COMMIT },
+  [`${MODELS}/org/tiny/revision/main`]: {
+    sha: COMMIT,
+    siblings: [{ rfilename: "config.json" }, { rfilename: "onnx/weights" }],
+  },
   [`${MODELS}/org/tiny/tree/${COMMIT}?recursive=true`]: [
     { type: "file", path: "config.json", size: 3, oid: hash("sha1", "blob 3\0{}\n") },
     { type: "file", path: "onnx/weights", size: 8, lfs: { oid: hash("sha256", "weights\n") } },

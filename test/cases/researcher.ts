@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { it } from "node:test";
 import { freePort } from "../../devnet/market/src/processes.ts";
+import { followGuide } from "../end-to-end/guides.ts";
 import { start, startProgram } from "../lib/command-line.ts";
 import { root } from "../lib/run-suite.ts";
 import { until } from "../lib/until.ts";
@@ -30,6 +31,10 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
     );
     assert.match(await logOf(run), /^loss 0.25, tqdm 99, hub 99, torch 2\.6, lr 3e-4, 2 threads$/m);
     assert.doesNotMatch(run.stderr(), /needs the Internet/);
+  });
+
+  it("follows the guide on the next run", async () => {
+    await followGuide("next-run.md", state.path("next-run"), (await aConsumer()).env);
   });
 
   it("tells a webhook that a run in the background has failed", async (t) => {

@@ -8,14 +8,10 @@ import { root } from "../lib/run-suite.ts";
 
 const folder = join(root, "docs", "guides");
 /** Guides that take minutes. The integration tests run the same trainings, and `test/cases` the same kinds of inputs. */
-export const slowGuides: readonly string[] = [
-  "data.md",
-  "fine-tuning.md",
-  "looking-inside.md",
-  "many-workers.md",
-];
+export const slowGuides: readonly string[] = ["data.md", "looking-inside.md", "many-workers.md"];
 export const quickGuides: readonly string[] = readdirSync(folder).filter(
-  (name) => !slowGuides.includes(name) && name !== "found-a-market.md", // `test/chain` follows that one
+  (name) =>
+    !slowGuides.includes(name) && !["found-a-market.md", "fine-tuning.md", "next-run.md"].includes(name), // `test/chain` and `test/cases` follow these
 );
 
 /** A fenced block. It may stand in a list, and its first line may name a file: ```yaml count.yaml. */

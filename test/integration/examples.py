@@ -48,9 +48,9 @@ sys.path.append(str(HERE / "train-across"))
 
 run("ddp-alone", "train-ddp/train.py")
 run("ddp-four", "train-ddp/train.py", processes=4)
-run("tune-whole", "fine-tune/tune.py", STEPS=70)
+run("tune-whole", "tiny-lm/tune.py", STEPS=70)
 for steps in (50, 70):
-    run("tune-resumed", "fine-tune/tune.py", STEPS=steps)
+    run("tune-resumed", "tiny-lm/tune.py", STEPS=steps)
 for syncs in (1, 2):
     run("across", "train-across/train.py", providers=2, SYNCS=syncs, LOCAL_STEPS=5)
 runpy.run_path("lost-providers.py")

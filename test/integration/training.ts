@@ -22,7 +22,7 @@ export function testTorch(network: NetworkFixture, provider: LocalProvider): voi
     before(async () => {
       const inputs = [
         ...["examples.py", "lost-providers.py"].map((name) => join(import.meta.dirname, name)),
-        ...["train-ddp", "fine-tune", "train-across"].map((name) => join(root, "examples", name)),
+        ...["train-ddp", "tiny-lm", "train-across"].map((name) => join(root, "examples", name)),
       ];
       const run = await network.start({
         at,
@@ -40,7 +40,7 @@ export function testTorch(network: NetworkFixture, provider: LocalProvider): voi
       assert.ok((four[19]?.value ?? 1) < (four[0]?.value ?? 0) / 4, "it learns");
     });
 
-    it("fine-tune goes on from its checkpoint, with the same loss as without a break", () => {
+    it("tiny-lm goes on from its checkpoint, with the same loss as without a break", () => {
       assert.match(examples.log, /^going on at step 51$/m);
       assert.equal(curve("tune-whole").length, 7);
       assertClose(curve("tune-resumed"), curve("tune-whole"));

@@ -107,6 +107,7 @@ async function runCommand(
     env: {
       ...process.env,
       ...suite.env,
+      AWS_EC2_METADATA_DISABLED: "true",
       FORCE_COLOR: "0",
       NO_COLOR: "1",
       NODE_COMPILE_CACHE: COMPILED,

@@ -21,7 +21,7 @@ export interface TestInternet {
 /**
  * Gives a cluster an Internet of its own: a resolver that knows these names, and a public address where a server answers on ports
  * 80, 443 and 18080. Nothing of it can be seen outside the cluster's network namespace.
- * @param pages by host and path: bytes as latin1, JSON, or an https address to redirect to
+ * @param pages by host and path: bytes as latin1, `{ file }` for those of a file, other JSON, or an https address to redirect to
  */
 export async function openInternet(
   stateDir: string,

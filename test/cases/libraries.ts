@@ -1,0 +1,97 @@
+import assert from "node:assert/strict";
+import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
+import type { Run } from "@dekuper/client";
+import { followGuide } from "../end-to-end/guides.ts";
+import { startProgram } from "../lib/command-line.ts";
+import { root } from "../lib/run-suite.ts";
+import { until } from "../lib/until.ts";
+import { consumerAt, logOf, type testByCommand } from "./by-command.ts";
+import { INDEX } from "./mirrors.ts";
+
+const notebookOf = (...source: string[]) =>
+  JSON.stringify({
+    ...{ nbformat: 4, nbformat_minor: 4, metadata: { language_info: { name: "python" } } },
+    cells: source.map((source, at) => ({
+      ...{ cell_type: "code", source, outputs: [], execution_count: null },
+      metadata: at === 0 ? { tags: ["parameters"] } : {},
+    })),
+  });
+
+/** Other people's packages and a real model, from the tests' own index and hub. */
+export const testLibraries: typeof testByCommand = (network, servers) => {
+  const { state } = network;
+  const aConsumer = async (name: string) => {
+    const { env: own } = await consumerAt(network, servers);
+    const env = { ...own, DEKUPER_TASK_FLAGS: JSON.stringify({ env: [`UV_DEFAULT_INDEX=${INDEX}`] }) };
+    const cwd = state.path(name);
+    const dekuper = (...args: string[]) =>
+      startProgram(process.execPath, [join(root, "cli", "bin", "dekuper.mjs"), ...args, "--yes"], {
+        cwd,
+        env,
+      });
+    return { env, cwd, dekuper };
+  };
+
+  it("tunes a real model as the guide says, then again from the cache and over the loss of its pod", async () => {
+    const { env, cwd, dekuper } = await aConsumer("tuning");
+    await followGuide("fine-tuning.md", cwd, env);
+    const [first = ""] = globSync("fine-tune-*", { cwd });
+    const logIn = (folder: string) => readFileSync(join(cwd, folder, "log"), "utf8");
+    assert.match(logIn(first), /Downloading transformers/);
+
+    assert.ok(existsSync(join(cwd, first, "output/adapter/adapter_model.safetensors")));
+
+    const flags = ["--env", `UV_DEFAULT_INDEX=${INDEX}`, "--env", "STEPS=100000", "--to", "again"];
+    const again = dekuper("run", "examples/fine-tune/task.yaml", ...flags);
+    const saved = () => globSync("again/output/checkpoints/*/trainer_state.json", { cwd }).length > 0;
+    await until("a checkpoint is here", () => saved() || again.child.exitCode !== null);
+    const [{ taskId, leases }] = JSON.parse(await logOf(dekuper("list", "--json")));
+    await network.killWorker({ taskId, leases: [{ ...leases[0], workers: 1 }] } as unknown as Run, 0);
+    await again.until(/going on from[\s\S]*\{'loss'[\s\S]*\{'loss'/);
+    await logOf(dekuper("stop", "fine-tune"));
+    await again.ended;
+    const log = again.stdout();
+    assert.doesNotMatch(log, /Downloading transformers/);
+    const [before = [], after = []] = log
+      .split(/^going on from checkpoints\/checkpoint-\d+$/m)
+      .map((text) => [...text.matchAll(/^\{'loss': ([\d.]+)/gm)].map(([, loss]) => Number(loss)));
+    assert.ok(after.length >= 2 && Math.max(...after) < (before[0] ?? 0), log);
+    assert.match(await logOf(dekuper("show")), /loss/);
+  });
+
+  it("runs a notebook as a job, and opens JupyterLab with one command", async (t) => {
+    const { cwd, dekuper, env } = await aConsumer("lab");
+    mkdirSync(cwd);
+    writeFileSync(join(cwd, "sums.ipynb"), notebookOf("n = 1", "print('sum', n + 40)"));
+    const words = ["run", "sums.ipynb", "--yes", "--to", "done", "--", "-p", "n", "2"];
+    const job = startProgram(process.execPath, [join(root, "cli", "bin", "dekuper.mjs"), ...words], {
+      cwd,
+      env,
+    });
+    assert.match(await logOf(job), /^sum 42$/m);
+    assert.match(readFileSync(join(cwd, "done/output/sums.ipynb"), "utf8"), /sum 42\\n/);
+
+    const open = async () => {
+      const lab = dekuper("notebook", "--port", "0", "--to", "saved", "--env", `UV_DEFAULT_INDEX=${INDEX}`);
+      t.after(() => lab.child.kill());
+      await lab.until(/lab\?token=\w+\n/);
+      const { origin, search } = new URL(lab.stdout().trim());
+      return { lab, origin, search };
+    };
+    const { lab, origin, search } = await open();
+    t.after(() => dekuper("stop", "notebook", "--now").ended);
+    assert.equal((await fetch(`${origin}/api/contents`)).status, 403);
+    assert.match(await (await fetch(`${origin}/lab${search}`)).text(), /JupyterLab/);
+    assert.match(await (await fetch(`${origin}/api/contents${search}`)).text(), /sums\.ipynb/);
+    const body = JSON.stringify({ type: "file", format: "text", content: "an idea" });
+    assert.ok((await fetch(`${origin}/api/contents/notes.txt${search}`, { method: "PUT", body })).ok);
+    assert.match(await logOf(dekuper("stats", "notebook")), /GPU MEMORY\nworker-0 .* 0% /);
+    lab.child.kill("SIGINT");
+    await lab.ended;
+    assert.equal((await open()).search, search);
+    assert.equal(JSON.parse(await logOf(dekuper("list", "--json"))).length, 2);
+    await until("the file is back", () => existsSync(join(cwd, "saved/output/notes.txt")));
+  });
+};

@@ -1,0 +1,148 @@
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
+import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import { startProgram } from "../lib/command-line.ts";
+import { filesWith } from "../lib/leftovers.ts";
+import type { NetworkFixture } from "../lib/network-fixture.ts";
+import { root } from "../lib/run-suite.ts";
+import { until } from "../lib/until.ts";
+
+const USUAL = { name: "loop", template: "batch", cpu: 1, memory: "64Mi", storage: "128Mi", duration: "20m" };
+
+/** Makes a project of a new account, in a folder that is called the same for each. */
+async function aProject(network: NetworkFixture) {
+  const own = await network.consumer();
+  const cwd = join(own.stateDir, "project");
+  mkdirSync(cwd);
+  const write = (name: string, content: string | Buffer) => writeFileSync(join(cwd, name), content);
+  const dekuper = async (args: readonly string[], exitCode = 0) => {
+    const words = [join(root, "cli", "bin", "dekuper.mjs"), "--yes", ...args];
+    const command = startProgram(process.execPath, words, { cwd, env: { DEKUPER_STATE: own.stateDir } });
+    assert.equal(await command.ended, exitCode, command.stderr() + command.stdout());
+    return { text: command.stdout(), notes: command.stderr() };
+  };
+  const json = async (args: readonly string[], exitCode = 0) =>
+    JSON.parse((await dekuper([...args, "--json"], exitCode)).text);
+  const run = async (task: object, flags: readonly string[] = [], exitCode = 0) => {
+    write("task.yaml", JSON.stringify({ ...USUAL, ...task }));
+    const result = await json(["run", "task.yaml", "--wait", ...flags], exitCode);
+    return { ...result, log: readFileSync(result.logPath, "utf8") };
+  };
+  return { own, cwd, write, dekuper, json, run };
+}
+
+const only = ({ operator }: LocalProvider) => ["--only", operator.address];
+
+/** The project's next run: what it need not send, what it finds, and the machine that waits for it. */
+export function testNextRun(network: NetworkFixture, first: LocalProvider, second: LocalProvider): void {
+  it("keeps inputs, caches and a volume for the project alone, and moves only the volume to another provider", async () => {
+    const { own, cwd, write, dekuper, json, run } = await aProject(network);
+    write("data.bin", randomBytes(24 * 2 ** 20));
+    const script = `cat /data/runs ~/.cache/pip/wheel ~/.cache/huggingface/hub/model ~/.cache/huggingface/token 2>/dev/null
+      echo "run $1" >> /data/runs; echo wheel > ~/.cache/pip/wheel; echo model > ~/.cache/huggingface/hub/model
+      echo token > ~/.cache/huggingface/token; wc -c < data.bin`;
+    const task = { inputs: ["data.bin", "job.sh"], volumes: { "my-secret-data": "/data" } };
+    const runAt = async (provider: LocalProvider, word: string) => {
+      write("job.sh", `${script} # ${word}\n`);
+      return (await run({ ...task, command: `sh job.sh ${word}` }, only(provider))).log;
+    };
+    assert.equal(await runAt(first, "one"), "25165824\n");
+    const parts = join(first.nodeDir ?? "", "state", "blobs", "parts");
+    const large = () =>
+      readdirSync(parts).filter(
+        (name) => statSync(join(parts, name), { throwIfNoEntry: false })?.size === 8 * 2 ** 20 + 81,
+      );
+    const before = large();
+    assert.match(
+      (await dekuper(["plan", "task.yaml", ...only(first)])).text,
+      /^reuses +2\d(\.\d)? MiB that /m,
+    );
+    assert.equal(await runAt(first, "two"), "run one\nwheel\nmodel\n25165824\n");
+    assert.deepEqual([before.length >= 3, large()], [true, before]);
+    assert.equal(await runAt(second, "three"), "run one\nrun two\n25165824\n");
+    assert.match(await runAt(first, "four"), /^run one\nrun two\nrun three\nwheel\n/);
+    const salts = (await own.session.runs.all()).map(({ spec }) => spec.salt);
+    assert.equal(new Set(salts).size, 4);
+    assert.deepEqual(await filesWith(first.nodeDir ?? "", "my-secret-data"), []);
+
+    const stranger = await aProject(network);
+    const looks = { volumes: task.volumes, command: "ls /data ~/.cache/pip/" };
+    assert.doesNotMatch((await stranger.run(looks, only(first))).log, /runs|wheel/);
+
+    const listed = async () =>
+      (await json(["volume", "list"])).volumes.map(
+        ({ name, isOutdated }: never) => `${name}${isOutdated ? " old" : ""}`,
+      );
+    assert.deepEqual(
+      (await listed()).filter((name: string) => name.startsWith("my")),
+      ["my-secret-data", "my-secret-data old"],
+    );
+    await dekuper(["volume", "remove", "my-secret-data", "cache:"]);
+    assert.deepEqual(await listed(), []);
+    rmSync(join(cwd, "data.bin"));
+  });
+}
+
+export function testKeptMachine(network: NetworkFixture, provider: LocalProvider): void {
+  it("keeps its machine after a failure, and the next runs start there without an order", async () => {
+    const { own, cwd, write, dekuper, json, run } = await aProject(network);
+    const task = {
+      inputs: ["."],
+      setup: "cat needs.txt >> /tmp/set-up; mkdir -p built",
+      command: "sh job.sh",
+    };
+    const flags = ["--keep", "30m", ...only(provider)];
+    write("needs.txt", "torch\n");
+    write("old.txt", "");
+    write("job.sh", "echo first; echo 1 > /output/one; echo 1 > state; hostname -i > /tmp/pod; exit 3\n");
+    const one = await run(task, flags, 3);
+    assert.ok(one.machineKeptUntil > Date.now() / 1000);
+    assert.match((await dekuper(["list"])).text, /^loop .* kept /m);
+    assert.equal((await dekuper(["shell", "loop", "--", "cat", "/output/one"])).text, "1\n");
+
+    rmSync(join(cwd, "old.txt"));
+    write("job.sh", "echo second $ATTEMPT; ls . /output; cat /tmp/set-up; echo 2 > /output/two\n");
+    const two = await run(task, flags);
+    assert.deepEqual([two.taskId, two.round], [one.taskId, 2]);
+    assert.equal(two.log, "second 1\n.:\nbuilt\njob.sh\nneeds.txt\nstate\n\n/output:\ntorch\n");
+    assert.deepEqual(
+      two.files.map(({ path }: never) => path),
+      ["two"],
+    );
+    assert.equal(readFileSync(one.logPath, "utf8"), "first\n");
+
+    assert.match((await dekuper(["plan", "task.yaml", ...flags])).text, /hires nobody: it uses the machine/);
+    assert.match((await dekuper(["show"])).text, /^state +kept\..*has cost 0\.0[1-9] dUSD so far/ms);
+    assert.match((await dekuper(["volume", "remove", "cache:"], 1)).notes, /uses the volume/);
+    assert.match((await dekuper(["run", "task.yaml", "--keep", "soon"], 2)).notes, /--keep: got soon/);
+
+    write("needs.txt", "peft\n");
+    write("job.sh", "cat /tmp/set-up\n");
+    const three = await run(task, only(provider));
+    assert.deepEqual(
+      [three.taskId, three.log, three.machineKeptUntil],
+      [one.taskId, "torch\npeft\n", undefined],
+    );
+    await until("the lease is over", async () => (await own.session.market.lease(one.taskId)) === undefined);
+    assert.deepEqual(
+      (await json(["list"])).map(({ state }: never) => state),
+      ["completed"],
+    );
+    assert.match((await dekuper(["cp", "loop:job.sh", "copy"], 1)).notes, /has ended/);
+  });
+
+  it("releases a kept machine that its next run does not fit", async () => {
+    const { own, run } = await aProject(network);
+    const one = await run({ command: "true", keep: "30m" }, only(provider));
+    const two = await run({ command: "true", keep: "30m", memory: "128Mi" }, [
+      "--keep",
+      "0",
+      ...only(provider),
+    ]);
+    assert.deepEqual([two.taskId === one.taskId, two.machineKeptUntil], [false, undefined]);
+    assert.equal(await own.session.market.lease(one.taskId), undefined);
+  });
+}
