@@ -17,6 +17,8 @@ export async function openBareNamespace(kubeconfig: string): Promise<Kubectl> {
     return (await running).stdout;
   };
   await kubectl(["create", "namespace", NAMESPACE]);
+  // `kubectl create job` cannot tolerate the taint of machines with GPUs.
+  await kubectl(["taint", "nodes", "--all", "nvidia.com/gpu-"]);
   return kubectl;
 }
 

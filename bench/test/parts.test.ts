@@ -12,10 +12,10 @@ test("the name of a bench selects all its parts, and that of a part only the par
   assert.deepEqual(namesOf("across/link", "across"), namesOf("across"));
 });
 
-test("without a name, all eight benches run", () => {
+test("without a name, all benches run", () => {
   assert.deepEqual(
     namesOf(),
-    namesOf("latency", "gas", "chain", "scale", "training", "data", "nat", "across"),
+    namesOf("latency", "loop", "gas", "chain", "scale", "training", "data", "nat", "across"),
   );
 });
 

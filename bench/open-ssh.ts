@@ -1,0 +1,40 @@
+import { execFileSync } from "node:child_process";
+import { mkdirSync } from "node:fs";
+import { freePort } from "../devnet/market/src/processes.ts";
+import { startProgram } from "../test/lib/command-line.ts";
+
+/** An sshd on loopback, and the words that reach it. */
+export interface OpenSsh extends AsyncDisposable {
+  readonly ssh: readonly string[];
+  readonly host: string;
+}
+
+/** Installing Debian's package would start a service on all addresses, so it is only unpacked. */
+const UNPACK = `apt-get download -qq openssh-server libwrap0 2>/dev/null; for file in *.deb; do dpkg -x "$file" .; done
+  for key in host user; do ssh-keygen -q -t ed25519 -N "" -f $key; done
+  printf 'root:x:0:0::/:/bin/sh\\nsshd:x:65534:65534::/:/bin/false\\n' > passwd`;
+const SERVE = `mount --bind passwd /etc/passwd; mount -t tmpfs run /run; mkdir -m 755 /run/sshd
+  if [ -d usr/lib/openssh ]; then mount --bind usr/lib/openssh /usr/lib/openssh; fi
+  LD_LIBRARY_PATH=$(echo "$PWD"/usr/lib/*-linux-gnu) exec "$PWD/usr/sbin/sshd" -De -f /dev/null -h "$PWD/host" \\
+    -o "ListenAddress 127.0.0.1:$0" -o "AuthorizedKeysFile $PWD/user.pub" -o "StrictModes no" -o "PasswordAuthentication no"`;
+
+/** Starts OpenSSH's server with its files in a new folder. */
+export async function startOpenSsh(cwd: string): Promise<OpenSsh> {
+  mkdirSync(cwd);
+  execFileSync("sh", ["-ec", UNPACK], { cwd });
+  const port = `${await freePort()}`;
+  const server = startProgram("unshare", ["--mount", "sh", "-ec", SERVE, port], { cwd });
+  await server.until(/listening/);
+  const options = ["StrictHostKeyChecking=no", `UserKnownHostsFile=${cwd}/known`].flatMap((option) => [
+    "-o",
+    option,
+  ]);
+  return {
+    ssh: ["ssh", "-F", "none", "-p", port, "-i", `${cwd}/user`, ...options],
+    host: "root@127.0.0.1",
+    [Symbol.asyncDispose]: async () => {
+      server.child.kill();
+      await server.ended;
+    },
+  };
+}
