@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import type { Market } from "@dekuper/client";
@@ -17,18 +18,36 @@ async function taskOf(files: Record<string, string>, gpu?: string, machines: obj
 }
 
 describe("the new task file of a Python script", () => {
+  it("opens the hosts that pip names, and all hosts if it cannot know them", async (t) => {
+    const networkOf = async (text: string, name = "requirements.txt") =>
+      (await taskOf({ [name]: text })).network;
+    const usual = (await networkOf("peft")) ?? [];
+    const help = execFileSync("python3", ["-I", "-m", "pip", "--isolated", "install", "--help"], {
+      env: { ...process.env, PIP_CONFIG_FILE: "/dev/null" },
+    });
+    assert.ok(usual.length === 2 && `${help}`.includes(`https://${usual[0]}/simple`), `${usual}`);
+    assert.deepEqual(await networkOf("a @ git+https://github.com/a/b"), [...usual, "github"]);
+    const project = '[project]\n[project.urls]\nhome = "https://example.org"\n';
+    assert.deepEqual(await networkOf(project, "pyproject.toml"), usual);
+    for (const text of ["-i https://index.example.org\na", "-r base.txt"])
+      assert.deepEqual(await networkOf(text), ["*"]);
+    t.mock.property(process, "env", { PATH: "/nonexistent" });
+    assert.deepEqual(await networkOf("peft"), ["*"]);
+  });
+
   it("installs the project's packages with uv", async () => {
+    const { network: usual } = await taskOf({ "requirements.txt": "a" });
     const lock =
       'source = { registry = "https://me:pw@Index.example.org/simple" }\nurl = "https://files.example.org/a.whl"';
     for (const [files, line, network] of [
-      [{ "requirements.txt": "peft\n" }, "uv pip install --system -r requirements.txt", ["*"]],
+      [{ "requirements.txt": "peft\n" }, "uv pip install --system -r requirements.txt", usual],
       [
         { "requirements.txt": "--no-index\n-f wheels # https://example.org\nloss" },
         "uv pip install --system --no-index -r requirements.txt",
         undefined,
       ],
-      [{ "pyproject.toml": "[project]\n" }, "uv pip install --system -r pyproject.toml", ["*"]],
-      [{ "pyproject.toml": "[build-system]\n[project]\n" }, "uv pip install --system -e .", ["*"]],
+      [{ "pyproject.toml": "[project]\n" }, "uv pip install --system -r pyproject.toml", usual],
+      [{ "pyproject.toml": "[build-system]\n[project]\n" }, "uv pip install --system -e .", usual],
       [
         { "pyproject.toml": "[project]", "requirements.txt": "a", "uv.lock": lock },
         "uv sync --frozen",

@@ -1,5 +1,8 @@
+import { execFile } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { promisify } from "node:util";
+import { closedTo } from "@dekuper/protocol";
 
 /** How a new task installs a project's Python packages, and the hosts that this needs. */
 export interface Installation {
@@ -8,8 +11,14 @@ export interface Installation {
 }
 
 const GET_UV = "command -v uv >/dev/null || python3 -m pip install --quiet uv";
-/** Each image or provider may have another default index, and an index sends on to other hosts. */
+/** An index sends on to hosts that are not known before. */
 const ANY_INDEX = "*";
+/** Sets that have all hosts of their packages. */
+const PACKAGE_SETS = ["github", "pytorch", "nvidia"];
+/** Lines that name another file of requirements. */
+const INCLUDES = /^\s*(-[rc]|--requirement|--constraint)/m;
+const PIP_HOSTS = "from pip._internal.models.index import PyPI as i; print(i.netloc, i.file_storage_domain)";
+const PIP_MS = 20_000;
 
 /** Finds `uv.lock`, `requirements.txt` or `pyproject.toml` among the names in a folder, in this order. */
 export async function installationOf(
@@ -34,13 +43,13 @@ export async function installationOf(
   if (lines !== "") {
     const isOffline = /^\s*--no-index\b/m.test(lines);
     return install(
-      isOffline ? hostsIn(lines) : [ANY_INDEX],
+      isOffline ? hostsIn(lines) : await packageHosts(lines),
       `uv pip install --system ${isOffline ? "--no-index " : ""}-r requirements.txt`,
     );
   }
   if (!/^\[project\]/m.test(project)) return undefined;
   return install(
-    [ANY_INDEX],
+    await packageHosts(project.replace(/^\[project\.urls\][\s\S]*?(?=^\[|$(?!\n))/m, "")),
     `uv pip install --system ${/^\[build-system\]/m.test(project) ? "-e ." : "-r pyproject.toml"}`,
   );
 }
@@ -53,6 +62,17 @@ export function withPackages(
   // With a lock file, they go into the environment that it has made.
   const target = setup.includes("/activate") ? "" : "--system ";
   return { setup: `${setup}uv pip install --quiet ${target}${packages}\n`, network: [ANY_INDEX] };
+}
+
+/** Returns the hosts of the default index, as this machine's pip knows them, and the sets of the addresses in a text. */
+async function packageHosts(text: string): Promise<string[]> {
+  const sets = hostsIn(text).map((host) => PACKAGE_SETS.find((set) => closedTo([host], [set]) === undefined));
+  if (INCLUDES.test(text) || sets.includes(undefined)) return [ANY_INDEX];
+  // With -I, Python imports nothing from the project.
+  const asked = promisify(execFile)("python3", ["-I", "-c", PIP_HOSTS], { timeout: PIP_MS });
+  const { stdout } = await asked.catch(() => ({ stdout: "" }));
+  if (!/^[a-z0-9.-]+ [a-z0-9.-]+\s*$/.test(stdout)) return [ANY_INDEX];
+  return [...stdout.trim().split(" "), ...new Set(sets.filter((set) => set !== undefined))];
 }
 
 function hostsIn(text: string): string[] {
