@@ -37,6 +37,31 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
     await followGuide("next-run.md", state.path("next-run"), (await aConsumer()).env);
   });
 
+  it("follows the guide on your tools", async (t) => {
+    const events: string[] = [];
+    const chat = createServer(async (request, response) => {
+      events.push(((await json(request)) as { event: string }).event);
+      response.end();
+    }).listen(0, "127.0.0.1");
+    t.after(() => chat.close().closeAllConnections());
+    await once(chat, "listening");
+    // OpenSSH does not take its settings from $HOME.
+    const HOME = state.path("tools-home");
+    mkdirSync(HOME);
+    writeFileSync(join(HOME, "ssh"), '#!/bin/sh\nexec /usr/bin/ssh -F "$HOME/.ssh/config" "$@"\n', {
+      mode: 0o755,
+    });
+    const place = state.path("tools");
+    await followGuide("your-tools.md", place, {
+      ...(await aConsumer()).env,
+      ...{ HOME, PATH: `${HOME}:${process.env.PATH}`, PYTHONPATH: join(root, "packages", "python") },
+      SLACK_WEBHOOK: `http://127.0.0.1:${(chat.address() as AddressInfo).port}`,
+    });
+    assert.equal(readFileSync(join(place, "back.py"), "utf8"), readFileSync(join(place, "fit.py"), "utf8"));
+    assert.match(readFileSync(join(place, "result", "log"), "utf8"), /step 3 loss 0\.125/);
+    assert.deepEqual(events, ["ended"]);
+  });
+
   it("tells a webhook that a run in the background has failed", async (t) => {
     const { run } = await aConsumer();
     const server = createServer().listen(0, "127.0.0.1");

@@ -11,7 +11,8 @@ const folder = join(root, "docs", "guides");
 export const slowGuides: readonly string[] = ["data.md", "looking-inside.md", "many-workers.md"];
 export const quickGuides: readonly string[] = readdirSync(folder).filter(
   (name) =>
-    !slowGuides.includes(name) && !["found-a-market.md", "fine-tuning.md", "next-run.md"].includes(name), // `test/chain` and `test/cases` follow these
+    !slowGuides.includes(name) &&
+    !["found-a-market.md", "fine-tuning.md", "next-run.md", "your-tools.md"].includes(name), // `test/chain` and `test/cases` follow these
 );
 
 /** A fenced block. It may stand in a list, and its first line may name a file: ```yaml count.yaml. */
@@ -25,7 +26,7 @@ export async function followGuide(
 ): Promise<void> {
   await mkdir(place);
   await cp(join(root, "examples"), join(place, "examples"), { recursive: true });
-  const path = [join(root, "node_modules", ".bin"), dirname(process.execPath), process.env.PATH];
+  const path = [join(root, "node_modules", ".bin"), dirname(process.execPath), env.PATH ?? process.env.PATH];
   const options = { cwd: place, env: { ...process.env, ...env, PATH: path.join(delimiter) } };
   let commands = 0;
   for (const [, indent = "", language, file, body = ""] of (
