@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { oracleConfigSchema } from "../../oracle/src/config/schema.ts";
 import { START_SECONDS } from "../../oracle/src/plan/lease.ts";
 import { CUT_OFF_SECONDS } from "../../oracle/src/plan/sites.ts";
 import * as protocol from "../../packages/protocol/src/index.ts";
@@ -65,6 +66,9 @@ describe("docs/protocol.md", () => {
       ),
       "A node keeps a fetched result for": inWords(protocol.KEPT_FETCHED_SECONDS),
       "A node keeps an unfetched result for": inWords(protocol.KEPT_SECONDS),
+      "A node keeps a project's inputs, caches and volumes, by default, for": inWords(
+        oracleConfigSchema.shape.volumes.parse(undefined).keep,
+      ),
       "Clients ignore nodes that were silent on the chain for": inWords(
         constantIn("packages/client/src/chain/nodes.ts", "ALIVE_SECONDS"),
       ),
