@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { rankTrials, taskOfTrial, trialsOf } from "@dekuper/client";
 import { environmentOf, parseTaskFile, readMetrics } from "@dekuper/protocol";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { readFigures } from "../src/output/figures.ts";
-import { compare, taskOfTrial, trialsOf } from "../src/running/trials.ts";
 
 describe("the trials of a sweep", () => {
   it("are every combination of the values", () => {
@@ -34,8 +34,8 @@ describe("the trials of a sweep", () => {
       trial({ lr: "2" }, ""),
       trial({ lr: "3" }, '{"step": 2, "loss": 2, "accuracy": 0.5}'),
     ];
-    const order = (metric?: string) => compare(trials, metric).ranked.map(({ values }) => values.lr);
-    assert.equal(compare(trials).metric, "loss");
+    const order = (metric?: string) => rankTrials(trials, metric).ranked.map(({ values }) => values.lr);
+    assert.equal(rankTrials(trials).metric, "loss");
     assert.deepEqual(order(), ["3", "1", "2"]);
     assert.deepEqual(order("accuracy")[0], "3");
   });
@@ -52,7 +52,7 @@ describe("the trials of a sweep", () => {
         values: {},
         figures: await readFigures(join(scratchFolder({ [path]: textOf(loss) }), "output")),
       }));
-      const { metric, ranked } = compare(await Promise.all(trials));
+      const { metric, ranked } = rankTrials(await Promise.all(trials));
       assert.deepEqual([metric, ...ranked.map(({ value }) => value)], ["loss", 0.25, 0.5, 0.75], path);
     }
   });

@@ -13,6 +13,7 @@ const ROOM = 0.8;
 export function resourcesFor(
   { count, model }: GpuWish,
   machines: readonly Machine[],
+  least = LEAST,
 ): { cpu: number; memory: string; storage: string; duration: string } {
   const fitting = machines.filter(
     (machine) => count > 0 && machine.gpus >= count && isGpuWanted(model, machine),
@@ -22,7 +23,7 @@ export function resourcesFor(
       .map((machine) => (ROOM * has(machine) * count) / machine.gpus)
       .sort((one, other) => one - other);
     const usual = shares[(shares.length - 1) >> 1] ?? Number.POSITIVE_INFINITY;
-    return Math.max(LEAST[kind], Math.floor(Math.min(count * FOR_EACH_GPU[kind], usual)));
+    return Math.max(least[kind], Math.floor(Math.min(count * FOR_EACH_GPU[kind], usual)));
   };
   return {
     cpu: amountOf("cpu", ({ vCpus }) => vCpus),

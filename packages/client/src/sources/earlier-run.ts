@@ -1,4 +1,4 @@
-import { runInputsOf } from "../../task/run-inputs.ts";
+import { runInputsOf } from "../task/run-inputs.ts";
 import type { FetchedSource } from "./source.ts";
 
 /** The output of an earlier run, or a path in it. */

@@ -1,7 +1,7 @@
 import { DekuperError, type MetricPoint, type TaskFile } from "@dekuper/protocol";
 
 /** Variables of one trial, from the command line. */
-export type Values = Readonly<Record<string, string>>;
+export type TrialValues = Readonly<Record<string, string>>;
 
 /** Maximum number of trials in a sweep. */
 const MAX_TRIALS = 256;
@@ -9,8 +9,8 @@ const MAX_TRIALS = 256;
 const HIGHER = /acc|auc|f1|score|reward|precision|recall|bleu|rouge|per_?sec|throughput/i;
 
 /** Returns every combination of values such as `lr=1e-3,1e-4`, in order. Throws `USAGE`. */
-export function trialsOf(sweeps: readonly string[]): readonly Values[] {
-  let trials: readonly Values[] = [{}];
+export function trialsOf(sweeps: readonly string[]): readonly TrialValues[] {
+  let trials: readonly TrialValues[] = [{}];
   for (const sweep of sweeps) {
     const [, name = "", list = ""] = /^([A-Za-z_]\w*)=(.+)$/s.exec(sweep) ?? [];
     const values = list.split(",").filter((value) => value !== "");
@@ -23,7 +23,7 @@ export function trialsOf(sweeps: readonly string[]): readonly Values[] {
 }
 
 /** The task of one trial, from 1. `lr` sets the variable LR if the file has one of that name. */
-export function taskOfTrial(file: TaskFile, number: number, values: Values): TaskFile {
+export function taskOfTrial(file: TaskFile, number: number, values: TrialValues): TaskFile {
   const nameIn = (item: string) => item.split("=")[0] ?? "";
   const own = Array.isArray(file.env) ? file.env.map(nameIn) : Object.keys(file.env ?? {});
   const variables = Object.entries(values).map(([name, value]) => {
@@ -40,18 +40,18 @@ export function taskOfTrial(file: TaskFile, number: number, values: Values): Tas
 }
 
 /** `lr=1e-3 epochs=4` */
-export const wordsOf = (values: Values) =>
+export const trialWords = (values: TrialValues) =>
   Object.entries(values)
     .map(([name, value]) => `${name}=${value}`)
     .join(" ");
 
 interface Measured {
-  readonly values: Values;
+  readonly values: TrialValues;
   readonly figures: ReadonlyMap<string, readonly MetricPoint[]>;
 }
 
 /** Ranks trials by the last value of a metric, the best first. Without `wanted`, it uses the first metric that a trial reported. */
-export function compare<Trial extends Measured>(trials: readonly Trial[], wanted?: string) {
+export function rankTrials<Trial extends Measured>(trials: readonly Trial[], wanted?: string) {
   const measured = trials.flatMap(({ figures, values }) => {
     const swept = new Set(Object.keys(values).map((name) => name.toLowerCase()));
     return [...figures.keys()].filter((name) => !swept.has(name.toLowerCase()));

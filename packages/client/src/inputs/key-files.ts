@@ -1,6 +1,3 @@
-import { sep } from "node:path";
-import { readNow } from "../source-file.ts";
-
 /** Folders with keys, and places of key files whose own names say too little. */
 const KEY_PLACES = [
   ...[".ssh", ".aws", ".gnupg", ".kube", ".azure", ".oci", ".password-store"],
@@ -29,7 +26,7 @@ const PRIVATE_KEY = /^-----BEGIN [A-Z0-9 ]*PRIVATE KEY( BLOCK)?-----/m;
 
 /** Tells whether a path is a usual place of keys, or lies in one. */
 export function isKeyPath(path: string, isFolder: boolean): boolean {
-  const names = path.toLowerCase().split(sep);
+  const names = path.toLowerCase().split(/[\\/]/);
   const whole = `/${names.join("/")}/`;
   if (KEY_PLACES.some((place) => whole.includes(`/${place}/`))) return true;
   const name = names.at(-1) ?? "";
@@ -38,10 +35,12 @@ export function isKeyPath(path: string, isFolder: boolean): boolean {
   return isEnv || (!isFolder && (KEY_NAMES.has(name) || PRIVATE_KEY_NAME.test(name)));
 }
 
+/** Tells whether `holdsKey` needs to see a file. */
+export const mayHoldKey = (name: string, size: number): boolean =>
+  size > 0 && size <= MAX_KEY_BYTES && (PEM_NAME.test(name) || SEARCHED.test(name));
+
 /** Tells whether a file is a private key in PEM, a Google service account, or a key file or keystore of Dekuper. */
-export function holdsKey(absolute: string, name: string, size: number): boolean {
-  if (size === 0 || size > MAX_KEY_BYTES || !(PEM_NAME.test(name) || SEARCHED.test(name))) return false;
-  const text = Buffer.from(readNow(absolute, size)).toString("latin1");
+export function holdsKey(name: string, text: string): boolean {
   const has = (...patterns: RegExp[]): boolean => patterns.every((pattern) => pattern.test(text));
   const isPem = PEM_NAME.test(name) ? has(PRIVATE_KEY) : text.trimStart().search(PRIVATE_KEY) === 0;
   return (

@@ -1,5 +1,4 @@
 import { DekuperError } from "@dekuper/protocol";
-import { readNow } from "../source-file.ts";
 
 /** A pointer of Git LFS is smaller than this, in bytes. Its three lines alone make it larger than `MIN_POINTER_BYTES`. */
 const MAX_POINTER_BYTES = 1024;
@@ -8,10 +7,11 @@ const POINTER =
   /^version https?:\/\/(git-lfs\.github\.com\/spec\/v1|hawser\.github\.com\/spec\/v1|git-media\.io\/v\/2)\r?\n(ext-.*\r?\n)*oid sha256:[0-9a-f]{64}\r?\nsize \d+\s*$/;
 
 /** Tells whether a file is the short text that git keeps in place of a file of Git LFS. */
-export function isLfsPointer(absolute: string, size: number): boolean {
-  if (size < MIN_POINTER_BYTES || size >= MAX_POINTER_BYTES) return false;
-  return POINTER.test(Buffer.from(readNow(absolute, size)).toString("latin1"));
-}
+export const isLfsPointer = (text: string): boolean => POINTER.test(text);
+
+/** Tells whether `isLfsPointer` needs to see a file. */
+export const mayBeLfsPointer = (size: number): boolean =>
+  size >= MIN_POINTER_BYTES && size < MAX_POINTER_BYTES;
 
 /** The error for pointers that would travel in place of their files. */
 export function lfsPointersError(paths: readonly string[], hint: string): DekuperError {

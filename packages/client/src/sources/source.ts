@@ -1,5 +1,5 @@
 import type { InputLinks, RemoteInput, TaskFile, WantedLinks } from "@dekuper/protocol";
-import type { EarlierRuns, RunInputs } from "../../task/run-inputs.ts";
+import type { EarlierRuns, RunInputs } from "../task/run-inputs.ts";
 
 /** One entry of a task file's `inputs`. */
 export interface WrittenInput {

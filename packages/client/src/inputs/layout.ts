@@ -1,7 +1,6 @@
-import { posix } from "node:path";
 import type { SourceFile, SourceFolder } from "@dekuper/protocol";
-import { parentsOf } from "../../data/layout.ts";
-import type { TaskWarning } from "../../task/warning.ts";
+import { parentsOf } from "../data/layout.ts";
+import type { TaskWarning } from "../task/warning.ts";
 
 /** A part of an input. `path` is relative to the input. Two entries with the same `source` are the same on this machine. */
 export type Entry = { readonly path: string; readonly source: string } & (
@@ -120,8 +119,22 @@ interface Movable extends Input {
   readonly own: string;
 }
 
-const targetOf = (link: string, path: string): string =>
-  posix.relative(`/${posix.dirname(link)}`, `/${path}`);
+/** Removes `.`, empty names, and `..` after a name from a relative path. */
+export function normalPath(path: string): string {
+  const names: string[] = [];
+  for (const name of path.split("/")) {
+    if (name === ".." && (names.at(-1) ?? "..") !== "..") names.pop();
+    else if (name !== "" && name !== ".") names.push(name);
+  }
+  return names.join("/");
+}
+
+function targetOf(link: string, path: string): string {
+  const [from, to] = [link.split("/").slice(0, -1), path.split("/")];
+  let shared = 0;
+  while (shared < from.length && from[shared] === to[shared]) shared++;
+  return [...from.slice(shared).fill(".."), ...to.slice(shared)].join("/");
+}
 
 /** Where an input's own path leads through a link that another input sends, the input belongs behind that link. */
 function throughLinks(inputs: readonly Input[]): Input[] {
@@ -135,8 +148,8 @@ function throughLinks(inputs: readonly Input[]): Input[] {
     for (let hops = 0; own !== undefined && hops < MAX_LINKS; hops++) {
       const link: string | undefined = [...parentsOf(own), own].find((path) => links.has(path));
       if (link === undefined) break;
-      const behind: string = posix.join(posix.dirname(link), links.get(link) ?? "", own.slice(link.length));
-      own = behind.replace(/^\.$|\/$/, "");
+      const behind: string = `${link}/../${links.get(link)}/${own.slice(link.length)}`;
+      own = normalPath(behind);
     }
     return { ...input, own, place: input.own === input.place ? (own ?? "") : input.place };
   });

@@ -1,4 +1,5 @@
 import { DekuperError, environmentOf, type Selection, selectedPath } from "@dekuper/protocol";
+import { refusalOf } from "./refusal.ts";
 import { type FetchedSource, lastNameOf, type PinnedInput } from "./source.ts";
 
 /** `hf://[TYPE/]ID[@REVISION][/PATH]`, as Hugging Face writes it. */
@@ -21,6 +22,8 @@ export const hubSource: FetchedSource = {
   usage: "hf://ORG/NAME, hf://datasets/ORG/NAME",
   suffix: /@(refs\/\w+\/)?[^/]*|\/[^/]*[*?].*/g,
   pin: async ({ from, to, include, exclude }, { file, env, signal, request = fetch }) => {
+    if (/^hf:\/\/(buckets|spaces)\//.test(from))
+      throw refusalOf(from, "a model or a data set, not a bucket or a Space");
     const [, kind = "", id = "", written = "main", rest = ""] = HUB.exec(from) ?? [];
     const repository = kind + id;
     const path = rest.replace(PATTERN, "");
