@@ -123,7 +123,9 @@ export type { Origin } from "./data/output-copy.ts";
 /** @internal */
 export type { Restore, Restoring } from "./data/restore.ts";
 /** @internal */
-export { isSecret, tokensIn } from "./env/is-secret.ts";
+export { logPath, OUTPUT } from "./data/sink.ts";
+/** @internal */
+export { hasSecretName, isSecret, tokensIn } from "./env/is-secret.ts";
 /** @internal */
 export type { EnvFiles } from "./env/task-variables.ts";
 /** @internal */
