@@ -59,12 +59,8 @@ export class MarketFixture {
   }
 
   /** Adds a node with this price, in base units. */
-  async addNode(
-    name: string,
-    vCpuHour: bigint,
-    { region, ...options }: SimulatedOptions & { readonly region?: string } = {},
-  ): Promise<SimulatedNode> {
-    const offer = { name, rates: { gpuHour: 0n, vCpuHour }, ...(region && { region }) };
+  async addNode(name: string, vCpuHour: bigint, options: SimulatedOptions = {}): Promise<SimulatedNode> {
+    const offer = { name, rates: { gpuHour: 0n, vCpuHour } };
     const node = await startSimulatedNode(attached(this.chain), offer, { slots: this.slots, ...options });
     this.nodes.push(node);
     return node;

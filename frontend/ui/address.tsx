@@ -1,3 +1,5 @@
+"use client";
+
 import { useState } from "react";
 import styles from "./address.module.css";
 import { shortHex } from "./short-hex.ts";

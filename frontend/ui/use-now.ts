@@ -1,3 +1,5 @@
+"use client";
+
 import { useEffect, useState } from "react";
 
 const seconds = () => Math.floor(Date.now() / 1_000);

@@ -1,3 +1,5 @@
+"use client";
+
 import {
   createMarket,
   type Market,

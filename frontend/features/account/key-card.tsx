@@ -1,3 +1,5 @@
+"use client";
+
 import type { SpendingKey } from "@dekuper/client";
 import { useState } from "react";
 import { HexText } from "../../ui/address.tsx";

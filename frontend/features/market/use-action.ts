@@ -1,8 +1,8 @@
+"use client";
+
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 
-const CHANGING = ["account", "commitments", "runs", "run"];
-
-/** Runs an action that changes data, reports its progress, and reads money and runs again afterwards. */
+/** Runs an action that changes data, reports its progress, and reloads everything afterwards. */
 export function useAction<input = void, output = unknown>(
   run: (input: input) => Promise<output>,
   onDone?: (output: output) => void,
@@ -11,8 +11,7 @@ export function useAction<input = void, output = unknown>(
   return useMutation({
     mutationFn: run,
     onSuccess: async (output) => {
-      await Promise.all(CHANGING.map((name) => queries.invalidateQueries({ queryKey: [name] })));
-      void queries.invalidateQueries({ queryKey: ["statement"] });
+      await queries.invalidateQueries({ predicate: (query) => query.queryKey[0] !== "network" });
       onDone?.(output);
     },
   });

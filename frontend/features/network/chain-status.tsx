@@ -1,11 +1,13 @@
-import { useHead } from "../market/market-queries.ts";
+"use client";
+
+import { useBlockNumber } from "wagmi";
 import styles from "./chain-status.module.css";
 import { useNetwork } from "./network-provider.tsx";
 
 /** The network's name; red when its RPC does not answer. */
 export function ChainStatus() {
   const network = useNetwork();
-  const isError = useHead().error !== null;
+  const { isError } = useBlockNumber({ watch: true });
   return (
     <div className={styles.status} data-bad={isError}>
       <span className={styles.dot} aria-hidden="true" />

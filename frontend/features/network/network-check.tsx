@@ -1,3 +1,5 @@
+"use client";
+
 import { isDekuperError } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import { ErrorNotice } from "../../ui/error-notice.tsx";

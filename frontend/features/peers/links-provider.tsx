@@ -1,12 +1,14 @@
-import { createLinks, type Links, type SpendingKey } from "@dekuper/client";
+"use client";
+
+import { createLinks, type Links } from "@dekuper/client";
 import { createContext, type ReactNode, use, useEffect, useState } from "react";
 import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 
 interface LinksOfPage {
   readonly links: Links;
-  /** The key that they act for. */
-  readonly key: SpendingKey | undefined;
+  /** Changes whenever the links are replaced after signing in or out, so that failed requests are repeated. */
+  readonly number: number;
 }
 
 const LinksContext = createContext<LinksOfPage | undefined>(undefined);
@@ -30,7 +32,7 @@ export function LinksProvider({ children }: { children: ReactNode }) {
   useEffect(() => {
     const webRtc = () => import("@libp2p/webrtc");
     const links = createLinks({ network: market.network, key, directory: market.directory, webRtc });
-    setValue({ links, key });
+    setValue((old) => ({ links, number: (old?.number ?? 0) + 1 }));
     return () => void links.stop();
   }, [market, key]);
   return value === undefined ? null : <LinksContext value={value}>{children}</LinksContext>;

@@ -1,7 +1,13 @@
+"use client";
+
 import Link from "next/link";
-import { useRouter } from "next/router";
+import { usePathname } from "next/navigation";
 import type { ReactNode } from "react";
 import { Logo } from "../../ui/logo.tsx";
+import { AccountButton } from "../key/account-button.tsx";
+import { ChainStatus } from "../network/chain-status.tsx";
+import { NetworkCheck } from "../network/network-check.tsx";
+import { StorageNotice } from "../storage/storage-notice.tsx";
 import styles from "./app-shell.module.css";
 import { ThemeToggle } from "./theme-toggle.tsx";
 
@@ -9,16 +15,12 @@ const pages = [
   ["/", "GPUs"],
   ["/submit", "New run"],
   ["/runs", "My runs"],
-  ["/provide", "Provide"],
-  ["/docs", "Docs"],
+  ["/account", "Account"],
 ] as const;
 
-/** The place in the header for what needs the market. */
-export const TOOLS_ID = "tools";
-
-/** The frame of every page. It is in the HTML. */
+/** The frame of every page. */
 export function AppShell({ children }: { children: ReactNode }) {
-  const path = useRouter().pathname;
+  const path = usePathname();
   const isCurrent = (href: string) => (href === "/" ? path === "/" : path.startsWith(href));
   return (
     <div className={styles.shell}>
@@ -44,11 +46,14 @@ export function AppShell({ children }: { children: ReactNode }) {
             ))}
           </nav>
           <div className={styles.tools}>
-            <div id={TOOLS_ID} className={styles.tools} />
+            <ChainStatus />
             <ThemeToggle />
+            <AccountButton />
           </div>
         </div>
       </header>
+      <NetworkCheck />
+      <StorageNotice />
       <main id="content" className={styles.main} tabIndex={-1}>
         {children}
       </main>

@@ -1,3 +1,5 @@
+"use client";
+
 import { useEffect, useSyncExternalStore } from "react";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { databaseProblem } from "./browser-store.ts";

@@ -1,3 +1,5 @@
+"use client";
+
 import {
   createContext,
   type ReactNode,
@@ -8,52 +10,60 @@ import {
   useSyncExternalStore,
 } from "react";
 import type { Hex } from "viem";
-import { useClient } from "../market/use-client.ts";
+import { useKey } from "../key/key-provider.tsx";
+import { useMarket } from "../market/market-provider.tsx";
+import { useLinks } from "../peers/links-provider.tsx";
+import { useRunStore } from "./run-store.ts";
 import { type RunView, UNKNOWN } from "./run-view.ts";
-import type { RunWatch } from "./run-watch.ts";
+import { RunWatches } from "./run-watches.ts";
 
-type Watches = (taskId: Hex) => RunWatch;
+const WatchesContext = createContext<RunWatches | undefined>(undefined);
 
-const WatchesContext = createContext<Watches | undefined>(undefined);
-
-/** Gives the watch of each run of this browser's key. Undefined before sign-in. */
-export function useWatches(): Watches | undefined {
+/** Returns the watches of all runs of this browser's key, or undefined before sign-in. */
+export function useWatches(): RunWatches | undefined {
   return use(WatchesContext);
 }
 
-/** Returns what is known of a run of this browser's key. Unless `follows`, it asks nobody. */
-export function useRunView(taskId: Hex, follows = true): RunView {
-  const watch = useWatches()?.(taskId);
-  useEffect(() => void (follows && watch?.follow()), [watch, follows]);
+/** Follows a run of this browser's key, and returns its view. Pass undefined for another account's run. */
+export function useRunView(taskId: Hex | undefined): RunView {
+  const watches = useWatches();
+  useEffect(() => {
+    if (taskId !== undefined) watches?.follow(taskId);
+  }, [watches, taskId]);
   const subscribe = useCallback(
-    (listener: () => void) => {
-      watch?.listeners.add(listener);
-      return () => watch?.listeners.delete(listener);
-    },
-    [watch],
+    (listener: () => void) =>
+      (taskId === undefined ? undefined : watches?.subscribe(taskId, listener)) ?? (() => undefined),
+    [watches, taskId],
   );
-  return useSyncExternalStore(subscribe, () => watch?.view ?? UNKNOWN);
+  return useSyncExternalStore(
+    subscribe,
+    () => (taskId === undefined ? undefined : watches?.view(taskId)) ?? UNKNOWN,
+    () => UNKNOWN,
+  );
 }
 
-/** Keeps the watches while the app is open, whichever page it shows. */
+/** Follows current runs on every page, so that the app can stop a provider whose command does not run. Takes back unclaimed money. */
 export function WatchesProvider({ children }: { children: ReactNode }) {
-  const client = useClient();
-  const [made, setMade] = useState<{ client: unknown; watches: Watches }>();
+  const market = useMarket();
+  const links = useLinks();
+  const store = useRunStore();
+  const { key } = useKey();
+  const [watches, setWatches] = useState<RunWatches>();
   useEffect(() => {
-    if (client === undefined) return;
-    const stopped = new AbortController();
-    const known = new Map<Hex, RunWatch>();
-    void import("./run-watch.ts").then(({ RunWatch }) => {
-      const watches: Watches = (taskId) => {
-        const watch = known.get(taskId) ?? new RunWatch(client, taskId, stopped.signal);
-        known.set(taskId, watch);
-        return watch;
-      };
-      setMade({ client, watches });
-    });
-    return () => stopped.abort();
-  }, [client]);
-  return (
-    <WatchesContext value={made?.client === client ? made?.watches : undefined}>{children}</WatchesContext>
-  );
+    if (key === undefined) {
+      setWatches(undefined);
+      return;
+    }
+    const watches = new RunWatches({ market, links, key, store });
+    setWatches(watches);
+    market
+      .runs(key.account.address)
+      .then((runs) => {
+        for (const { taskId, state } of runs) if (state === "running") watches.follow(taskId);
+        return market.reclaim();
+      })
+      .catch(() => undefined); // the pages say what is wrong with the chain
+    return () => watches.stop();
+  }, [market, links, store, key]);
+  return <WatchesContext value={watches}>{children}</WatchesContext>;
 }

@@ -183,8 +183,6 @@ export {
   type TreeRoot,
 } from "./sealed/tree.ts";
 /** @internal */
-export { isCurveFile } from "./task/curves/libraries.ts";
-/** @internal */
 export {
   closedTo,
   DESTINATIONS,
@@ -196,8 +194,7 @@ export {
 /** @internal */
 export { type GpuKind, gpuModelOf, isGpuWanted } from "./task/gpu.ts";
 /** @internal */
-/** @internal */
-export { isImageByDigest, parseTag } from "./task/image.ts";
+export { isImageByDigest } from "./task/image.ts";
 /** @internal */
 export {
   destinationsOf,
@@ -241,8 +238,7 @@ export {
   taskSpecSchema,
 } from "./task/spec.ts";
 /** @internal */
-/** @internal */
-export { taskDocumentOf, withLine } from "./task-file/read.ts";
+export { withLine } from "./task-file/read.ts";
 /** @internal */
 export {
   environmentOf,
