@@ -65,7 +65,7 @@ module.exports = {
       severity: "error",
       comment: "frontend/README.md: ui/ knows nothing of the market",
       from: { path: "^frontend/ui/" },
-      to: { path: "^frontend/(app|features)/" },
+      to: { path: "^frontend/(app|pages|features)/" },
     },
     {
       name: "the-browser-has-no-node",

@@ -1,22 +1,8 @@
 import { fileURLToPath } from "node:url";
 import type { NextConfig } from "next";
+import { SECURITY_HEADERS } from "./features/shell/security.ts";
 
-/**
- * `connect-src` names no host: the RPC and the nodes' WebSocket addresses come from the network file and the chain, at run time.
- * `'unsafe-inline'` for scripts is what Next's streamed page data needs without a server-made nonce; nothing here renders HTML from data.
- */
-const contentSecurityPolicy = [
-  "default-src 'self'",
-  "script-src 'self' 'unsafe-inline'",
-  "style-src 'self' 'unsafe-inline'",
-  "img-src 'self' data: blob:",
-  "font-src 'self'",
-  "connect-src 'self' https: http: wss: ws:",
-  "object-src 'none'",
-  "base-uri 'none'",
-  "form-action 'none'",
-  "frame-ancestors 'none'",
-].join("; ");
+const headers = Object.entries(SECURITY_HEADERS).map(([key, value]) => ({ key, value }));
 
 const config: NextConfig = {
   reactStrictMode: true,
@@ -28,22 +14,16 @@ const config: NextConfig = {
   turbopack: { root: fileURLToPath(new URL("..", import.meta.url)) },
   // A first `npm start` waits for the build, so it leaves out what no browser gets.
   experimental: {
+    optimizePackageImports: ["@dekuper/protocol", "@dekuper/client"],
+    turbopackSharedRuntime: false, // it needs an inline script
     turbopackSourceMaps: false,
     turbopackMinify: { server: false },
     turbopackFileSystemCacheForBuild: false,
   },
-  headers: async () => [
-    {
-      source: "/:path*",
-      headers: [
-        { key: "Content-Security-Policy", value: contentSecurityPolicy },
-        { key: "X-Content-Type-Options", value: "nosniff" },
-        { key: "Referrer-Policy", value: "no-referrer" },
-        { key: "Permissions-Policy", value: "camera=(), microphone=(), geolocation=(), payment=()" },
-        { key: "Cross-Origin-Opener-Policy", value: "same-origin-allow-popups" },
-      ],
-    },
-  ],
+  // Static files have no `app/network.json/route.ts`.
+  ...(process.env.DEKUPER_EXPORT === "true"
+    ? { output: "export", pageExtensions: ["tsx"] }
+    : { headers: async () => [{ source: "/:path*", headers }] }),
 };
 
 export default config;

@@ -17,7 +17,7 @@ const frontend: Inputs = [...client, "frontend"];
 const everything: Inputs = ["."];
 
 /** Groups that start clusters. */
-const onCluster = ["integration", "end-to-end", "cases", "releases", "chain", "provider"];
+const onCluster = ["integration", "end-to-end", "cases", "releases", "chain", "provider", "app"];
 
 const check = (group: string, name: string, command: Suite["command"], inputs?: Inputs): Suite => ({
   group,
@@ -111,7 +111,7 @@ const computing: readonly Suite[] = [
         "cli/src",
         "devnet/market/src",
       ],
-      ...["frontend/app", "frontend/features", "frontend/ui", "bench", "scripts"],
+      ...["frontend/app", "frontend/pages", "frontend/features", "frontend/ui", "bench", "scripts"],
     ],
     [...network, ...frontend, "bench", "scripts", ".dependency-cruiser.cjs"],
   ),
@@ -203,9 +203,13 @@ const tests: readonly Suite[] = [
     ...clusterTests(
       "a provider by Helm",
       ["test/provider/*.test.ts"],
-      [...network, "test/provider", "scripts", "docs"],
+      [...network, ...frontend, "test/provider", "scripts", "docs"],
     ),
     group: "provider",
+  },
+  {
+    ...clusterTests("the app with real pods", ["frontend/test/pods/*.test.ts"], [...network, ...frontend]),
+    group: "app",
   },
   clusterTests("embedded Kubernetes", ["devnet/kubernetes/test/integration/*.test.ts"], kubernetes),
   // The first two suites run dozens of commands at a time, and leave a third suite a tenth of a processor.

@@ -59,8 +59,12 @@ export class MarketFixture {
   }
 
   /** Adds a node with this price, in base units. */
-  async addNode(name: string, vCpuHour: bigint, options: SimulatedOptions = {}): Promise<SimulatedNode> {
-    const offer = { name, rates: { gpuHour: 0n, vCpuHour } };
+  async addNode(
+    name: string,
+    vCpuHour: bigint,
+    { region, ...options }: SimulatedOptions & { readonly region?: string } = {},
+  ): Promise<SimulatedNode> {
+    const offer = { name, rates: { gpuHour: 0n, vCpuHour }, ...(region && { region }) };
     const node = await startSimulatedNode(attached(this.chain), offer, { slots: this.slots, ...options });
     this.nodes.push(node);
     return node;

@@ -16,8 +16,8 @@ describe("the choice of providers", () => {
   const nodes = { trusted: "", broken: "", stranger: "" };
   before(async () => {
     nodes.trusted = market.node.address;
-    nodes.broken = (await market.addNode("Broken", 20_000n, { isBroken: true })).address;
-    nodes.stranger = (await market.addNode("Stranger", 10_000n)).address;
+    nodes.broken = (await market.addNode("Broken", 20_000n, { isBroken: true, region: "Paris, FR" })).address;
+    nodes.stranger = (await market.addNode("Stranger", 10_000n, { region: "Berlin, DE" })).address;
   });
   const plan = async (...args: string[]) => {
     const { offers, declined } = (await market.run(["plan", ...args, "--json"])).json<Plan>();
@@ -37,6 +37,15 @@ describe("the choice of providers", () => {
       "Broken is excluded by `never`",
       "Stranger is excluded by `never`",
       "Test GPUs",
+    ]);
+  });
+
+  it("keeps to the regions of the task file, which those of the flags replace", async () => {
+    const file = await market.task("placed", "true", { region: "DE", only: [nodes.broken, nodes.stranger] });
+    assert.deepEqual(await plan(file), ["Stranger", 'Broken has the region "Paris, FR", not DE']);
+    assert.deepEqual(await plan(file, "--region", "FR", "--region", "US"), [
+      "Broken",
+      'Stranger has the region "Berlin, DE", not FR or US',
     ]);
   });
 

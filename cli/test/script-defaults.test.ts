@@ -60,6 +60,21 @@ describe("the new task file of a Python script", () => {
     }
   });
 
+  it("lets uv download Python if a locked project may need another than the image has", async () => {
+    const networkOf = async (python: string, more = {}) => {
+      const lock = `version = 1\nrequires-python = "${python}"\nurl = "https://files.example.org/a.whl"`;
+      return (await taskOf({ "pyproject.toml": "[project]", "uv.lock": lock, ...more })).network;
+    };
+    for (const python of ["==3.10.*", ">=3.14", ">=3.9, <3.12"])
+      assert.deepEqual(await networkOf(python), ["files.example.org", "github"], python);
+    assert.deepEqual(await networkOf(">=3.9", { ".python-version": "3.9\n" }), [
+      "files.example.org",
+      "github",
+    ]);
+    for (const python of [">=3.9", ">=3.10, <4"])
+      assert.deepEqual(await networkOf(python), ["files.example.org"], python);
+  });
+
   it("installs and opens nothing if the project names no package", async () => {
     const { setup, network } = await taskOf({
       "requirements.txt": "# none\n",

@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { describe, it } from "node:test";
+import { rankTrials, taskOfTrial, trialsOf } from "@dekuper/client";
 import { environmentOf, parseTaskFile, readMetrics } from "@dekuper/protocol";
-import { compare, taskOfTrial, trialsOf } from "../src/running/trials.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { readFigures } from "../src/output/figures.ts";
 
 describe("the trials of a sweep", () => {
   it("are every combination of the values", () => {
@@ -31,9 +34,26 @@ describe("the trials of a sweep", () => {
       trial({ lr: "2" }, ""),
       trial({ lr: "3" }, '{"step": 2, "loss": 2, "accuracy": 0.5}'),
     ];
-    const order = (metric?: string) => compare(trials, metric).ranked.map(({ values }) => values.lr);
-    assert.equal(compare(trials).metric, "loss");
+    const order = (metric?: string) => rankTrials(trials, metric).ranked.map(({ values }) => values.lr);
+    assert.equal(rankTrials(trials).metric, "loss");
     assert.deepEqual(order(), ["3", "1", "2"]);
     assert.deepEqual(order("accuracy")[0], "3");
+  });
+
+  it("are ranked by the loss in their logs, or in their libraries' files", async () => {
+    const state = (loss: number) =>
+      JSON.stringify({ log_history: [1 - loss, loss].map((loss, step) => ({ grad_norm: 1, loss, step })) });
+    for (const [path, textOf] of [
+      ["log", (loss: number) => `step 1 loss ${1 - loss}\nstep 2 loss ${loss}\n`],
+      ["output/checkpoint-2/trainer_state.json", state],
+      ["output/logs/version_0/metrics.csv", (loss: number) => `step,loss\n1,${1 - loss}\n2,${loss}\n`],
+    ] as const) {
+      const trials = [0.5, 0.75, 0.25].map(async (loss) => ({
+        values: {},
+        figures: await readFigures(join(scratchFolder({ [path]: textOf(loss) }), "output")),
+      }));
+      const { metric, ranked } = rankTrials(await Promise.all(trials));
+      assert.deepEqual([metric, ...ranked.map(({ value }) => value)], ["loss", 0.25, 0.5, 0.75], path);
+    }
   });
 });

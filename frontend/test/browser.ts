@@ -7,6 +7,7 @@ import {
   type BrowserContext,
   type BrowserContextOptions,
   chromium,
+  type Locator,
   type Page,
 } from "playwright-core";
 
@@ -86,20 +87,39 @@ function scrollsSideways(page: Page): Promise<boolean> {
   return page.evaluate("document.documentElement.scrollWidth > document.documentElement.clientWidth");
 }
 
-/** On a phone in the dark and on a desktop in the light nothing sticks out and axe-core has no objection. */
-export async function looksRight(page: Page, name: string): Promise<void> {
+const VIEWS = [
+  [390, "light"],
+  [1280, "dark"],
+  [390, "dark"],
+  [1280, "light"],
+] as const;
+
+/**
+ * On a phone in the dark and on a desktop in the light nothing sticks out, axe-core has no objection, and `inView` needs no scrolling.
+ * `isThorough` looks at both in both.
+ */
+export async function looksRight(
+  page: Page,
+  name: string,
+  { isThorough = false, inView }: { isThorough?: boolean; inView?: Locator | undefined } = {},
+): Promise<void> {
   const folder = process.env.DEKUPER_SCREENSHOTS;
-  for (const [width, colorScheme] of [
-    [390, "dark"],
-    [1280, "light"],
-  ] as const) {
-    await page.setViewportSize({ width, height: 900 });
+  await page.mouse.move(0, 0);
+  for (const [width, colorScheme] of VIEWS.slice(isThorough ? 0 : 2)) {
+    const [view, height] = [`${name}-${width}-${colorScheme}`, 844];
+    await page.setViewportSize({ width, height });
     await page.emulateMedia({ colorScheme });
+    await page.evaluate(
+      "scrollTo(0, 0), new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))",
+    );
+    const found = await violations(page);
     if (folder !== undefined) {
       await mkdir(folder, { recursive: true });
-      await page.screenshot({ path: join(folder, `${name}-${width}.png`), fullPage: true });
+      await page.screenshot({ path: join(folder, `${view}.png`), fullPage: true });
     }
-    assert.equal(await scrollsSideways(page), false, `${name}, ${width} px`);
-    assert.deepEqual(await violations(page), [], `${name}, ${width} px`);
+    assert.deepEqual(found, [], view);
+    assert.equal(await scrollsSideways(page), false, view);
+    const box = await inView?.boundingBox();
+    assert.ok(box === undefined || (box !== null && box.y >= 0 && box.y + box.height <= height), view);
   }
 }

@@ -4,6 +4,8 @@ import type { Browser, Page } from "playwright-core";
 import { aNetwork } from "../../packages/client/test/builders.ts";
 import { launchBrowser, looksRight, newProfile } from "./browser.ts";
 import { serveDapp } from "./dapp-server.ts";
+import { firstViewKb } from "./scripts-size.ts";
+import { button, field } from "./task-path.ts";
 
 /** Its RPC does not answer. */
 const NETWORK = { ...aNetwork(), burnerKey: `0x${"6".repeat(64)}` };
@@ -39,30 +41,37 @@ describe("the dApp while the chain does not answer", () => {
     await looksRight(page, "no-chain");
   });
 
-  it("keeps a draft with its files over a reload, one for each template", async () => {
+  it("keeps a draft with its files over a reload, one for each example", async () => {
     await page.goto(`${dapp.url}/submit`);
-    await page.getByLabel("Script (sh)").fill("echo mine");
+    await field(page, "Command").fill("echo mine");
     const file = { name: "words.txt", mimeType: "text/plain", buffer: Buffer.from("forty-two") };
-    await page.getByLabel("Input files").setInputFiles([file]);
-    await page.getByText("/input/words.txt").waitFor();
+    await page.getByLabel("Add files").setInputFiles([file]);
+    await button(page, "Remove words.txt").waitFor();
+    await page.getByRole("radio", { name: "Shell" }).click();
+    await field(page, "run.sh").waitFor();
     await page.evaluate(STALL_DRAFTS);
-    await page.getByRole("radio", { name: /^Container/ }).check();
-    await page.getByLabel("Script (sh)").fill("echo another");
+    await field(page, "Command").fill("echo another");
     await page.reload();
-    assert.equal(await page.getByLabel("Script (sh)").inputValue(), "echo another");
-    await page.getByRole("radio", { name: /^Batch/ }).check();
-    assert.equal(await page.getByLabel("Script (sh)").inputValue(), "echo mine");
-    await page.getByText("/input/words.txt").waitFor();
+    assert.equal(await field(page, "Command").inputValue(), "echo another");
+    await page.getByRole("radio", { name: "Script" }).click();
+    await button(page, "Remove words.txt").waitFor();
+    assert.equal(await field(page, "Command").inputValue(), "echo mine");
   });
 
-  it("names each wrong field of a run", async () => {
-    await page.getByLabel("Name").fill("Not A Name");
-    await page.getByLabel("Memory").fill("lots");
-    await page.getByLabel("Stop after").fill("soon");
-    await page.getByRole("button", { name: /^Run/ }).click();
-    await page.getByText("Enter lower-case letters, digits and -, at most 63.").waitFor();
-    await page.getByText("Enter a size such as 500Mi or 64Gi.").waitFor();
-    await page.getByText("Enter a duration such as 90s, 30m, 6h or 1h30m.").waitFor();
+  it("shows task.yaml in the form, and the command for what needs a login", async () => {
+    await page.getByRole("radio", { name: "task.yaml" }).check();
+    await field(page, "task.yaml").fill("{ template: pytorch, timeout: 6h, inputs: [s3://bucket/data] }");
+    await page.getByText("This needs your login for AWS").waitFor();
+    await page.getByText("dekuper run task.yaml").waitFor();
+    assert.equal(await field(page, "Stop after").inputValue(), "6h");
+  });
+
+  it("names each mistake at its field", async () => {
+    await page.getByText("More options").click();
+    await field(page, "Memory").fill("lots");
+    await field(page, "Stop after").fill("soon");
+    await page.getByText("Expected a size such as 500Mi or 64Gi.", { exact: true }).waitFor();
+    await page.getByText("Expected a duration such as 90s, 30m, 6h or 1h30m.", { exact: true }).waitFor();
     await looksRight(page, "mistakes");
   });
 
@@ -85,9 +94,17 @@ describe("the dApp while the chain does not answer", () => {
     await page.getByText("NETWORK_UNKNOWN").waitFor();
   });
 
-  it("sends a content security policy", async () => {
-    const policy = (await fetch(dapp.url)).headers.get("content-security-policy") ?? "";
-    for (const rule of ["default-src 'self'", "object-src 'none'", "frame-ancestors 'none'"])
-      assert.ok(policy.includes(rule), rule);
+  it("runs no inline script, and does not work in a frame", async () => {
+    await page.evaluate(`document.body.append(
+      Object.assign(document.createElement("script"), { text: "window.ran = true" }),
+      Object.assign(document.createElement("iframe"), { src: "/submit" }))`);
+    await page.frameLocator("iframe").getByText("This app does not work inside another page.").waitFor();
+    assert.equal(await page.evaluate("window.ran"), undefined);
+  });
+
+  it("has its headline in the HTML, which names under 200 kB of script", async () => {
+    assert.match(await (await fetch(dapp.url)).text(), /<h1>Train on GPUs all over the world/);
+    const size = await firstViewKb(dapp.url);
+    assert.ok(size > 50 && size < 200, `${size} kB`);
   });
 });

@@ -11,7 +11,17 @@ import { launchBrowser, looksRight, newProfile } from "./browser.ts";
 import { serveDapp } from "./dapp-server.ts";
 import { type LocalMarket, startLocalMarket } from "./local-market.ts";
 import { type SimulatedNode, startSimulatedNode } from "./simulated-node.ts";
-import { endOfRun, openPage, orderRun } from "./task-path.ts";
+import {
+  button,
+  endOfRun,
+  field,
+  openDraft,
+  openPage,
+  openTab,
+  orderRun,
+  RUN,
+  stopRun,
+} from "./task-path.ts";
 import { injectWallet, type WalletWindow } from "./test-wallet.ts";
 
 const signs = scratchFolder();
@@ -64,6 +74,7 @@ describe("runs in a browser, against a node's real peer", () => {
 
   it("shows a provider that is online, with its price", async () => {
     await page.goto(dapp.url);
+    await button(page, "No GPU").click();
     const card = page.getByRole("article", { name: "simulated.farm" });
     await card.getByText("Online", { exact: true }).waitFor();
     assert.match(await card.innerText(), /16 vCPUs.*vCPU hour\s+0\.05 dUSD/s);
@@ -85,9 +96,11 @@ describe("runs in a browser, against a node's real peer", () => {
   });
 
   it("shows the files of a finished run, with its metrics as a table, also after a reload", async () => {
+    await openTab(page, "Files");
     await page.getByText("accuracy").waitFor();
     await page.reload();
     await page.getByText("accuracy").waitFor();
+    await openTab(page, "Log");
     assert.match(await page.getByRole("log").filter({ hasText: "step 6" }).innerText(), /step 1\n.*step 6/s);
     await looksRight(page, "done");
   });
@@ -101,12 +114,12 @@ describe("runs in a browser, against a node's real peer", () => {
     await looksRight(page, "failed");
     await page.getByRole("button", { name: "Fix and run again" }).click();
     await page.waitForURL(/\/submit$/);
-    assert.equal(await page.getByLabel("Script (sh)").inputValue(), script);
+    assert.equal(await field(page, "Command").inputValue(), script);
   });
 
   it("shows each worker with its log, the loss as a chart, and when one was lost", async () => {
     await orderRun(page, dapp.url, { name: "together", script: TOGETHER, workers: 2 });
-    await page.getByRole("log").getByText("worker-1 | rank 1 at step 11").waitFor();
+    await page.getByRole("log").getByText("1 | rank 1 at step 11").waitFor();
     const loss = page.getByRole("slider", { name: "loss, by step" });
     await loss.waitFor();
     await page.getByRole("heading", { name: /^Running for/ }).waitFor();
@@ -117,7 +130,6 @@ describe("runs in a browser, against a node's real peer", () => {
     await looksRight(page, "workers");
     await letGo("together");
     assert.equal(await endOfRun(page), "Failed with exit code 3");
-    await page.getByRole("button", { name: "Download log-1.txt" }).waitFor();
     const lines = page.getByRole("alert", { name: "Last lines of the log" });
     assert.match(await lines.filter({ hasText: "step 30" }).innerText(), /^worker-1:\n.*rank 1 at step 30$/s);
     await loss.press("Home");
@@ -131,33 +143,34 @@ describe("runs in a browser, against a node's real peer", () => {
     });
     await page.getByRole("log").getByText("written").waitFor();
     await page.getByRole("heading", { name: /^Running for/ }).waitFor();
-    await page.getByRole("button", { name: "Stop", exact: true }).click();
-    assert.equal(await endOfRun(page), "Stopped by you");
+    assert.equal(await stopRun(page), "Stopped by you");
     await page.getByText("The run was stopped by you in the app.").waitFor();
+    await openTab(page, "Files");
     await page.getByRole("button", { name: "Download half.txt" }).waitFor();
   });
 
   it("shows the command and its warnings before the order, and that the balance ends first", async () => {
     await openPage(page, dapp.url, "New run");
-    await page.getByLabel("Script (sh)").fill("python3 train.py\nsleep 3600\n");
+    await field(page, "Command").fill("python3 train.py\nsleep 3600\n");
     const limit = page.getByLabel("Stop after", { exact: true });
     await limit.fill("29d");
-    const price = page.getByRole("complementary", { name: "Price" });
+    const price = page.getByRole("region", { name: "Machine and price" });
     await price.getByRole("figure").getByText("python3 train.py").waitFor();
     await price.getByText("set -e").first().waitFor();
-    await price.getByText(/^Your balance ends before the run does/).waitFor();
+    await price.getByText(/^Your balance ends this run in/).waitFor();
     await looksRight(page, "warnings");
   });
 
-  it("starts a run from the keyboard, and its page repeats that the balance is short", async () => {
+  it("starts a run by Enter on its button but not in a field, and its page repeats that the balance is short", async () => {
     await page.goto(`${dapp.url}/submit`);
-    await page.getByRole("button", { name: /^Run for/ }).waitFor();
-    await page.getByLabel("Name").fill("by-keyboard");
-    await page.getByRole("button", { name: /^Run for/ }).waitFor();
-    await page.getByLabel("Name").press("Enter");
+    await button(page, RUN).click({ trial: true });
+    await field(page, "Name").press("Enter");
+    await field(page, "Name").fill("by-keyboard");
+    await button(page, RUN).click({ trial: true });
+    await button(page, RUN).press("Enter");
     await page.waitForURL(/\/runs\/0x/);
     await page.getByRole("heading", { name: /^Running for/ }).waitFor();
-    await page.getByText(/^Your balance ends before the run does/).waitFor();
+    await page.getByText(/^Your balance ends this run in/).waitFor();
   });
 
   it("lists all runs with their names and endings", async () => {
@@ -168,13 +181,14 @@ describe("runs in a browser, against a node's real peer", () => {
       ["together", "Failed with exit code 3"],
       ["too-slow", "Stopped by you"],
     ] as const)
-      await page.getByRole("link").filter({ hasText: name }).getByText(ending).waitFor();
+      await page.getByRole("article", { name }).getByText(ending).waitFor();
+    assert.equal(await page.getByRole("article").count(), 5);
     await looksRight(page, "runs");
   });
 
   it("explains every payment in the statement, and gives it as CSV and JSON", async () => {
     await page.goto(`${dapp.url}/account`);
-    await page.getByRole("listitem").filter({ hasText: "Paid" }).first().waitFor();
+    await page.getByRole("listitem").filter({ hasText: /^Paid/ }).first().waitFor();
     await looksRight(page, "account");
     for (const [format, spent] of [
       ["CSV", /,spent,/g],
@@ -225,28 +239,26 @@ describe("runs in a browser, against a node's real peer", () => {
   });
 
   it("replaces the key, which still stops its run, and finds both keys at the next sign-in", async () => {
-    const button = (name: string) => page.getByRole("button", { name, exact: true });
     const move = page.getByRole("button", { name: /^Move .* to your key$/ });
-    await openPage(page, dapp.url, "Account");
-    await button("Replace key").click();
+    await openPage(page, dapp.url, "Balance");
+    await button(page, "Replace key").click();
     await page.getByRole("button", { name: "Browser wallet" }).last().click();
     await page.getByText("If somebody may have your key").waitFor({ state: "detached" });
     await move.click(); // `by-keyboard` needs the whole balance
     await page.getByText(/^It keeps .* for its running tasks/).waitFor();
     await looksRight(page, "former-key");
 
-    await button("Use it for its runs").click();
+    await button(page, "Use it for its runs").click();
     await openPage(page, dapp.url, "My runs");
     await page.getByText("You are using a former key").waitFor();
     await page.getByRole("link", { name: "by-keyboard" }).press("Enter");
-    await button("Stop").click();
-    assert.equal(await endOfRun(page), "Stopped by you");
-    await openPage(page, dapp.url, "Account");
-    await button("Back to your key").click();
+    assert.equal(await stopRun(page), "Stopped by you");
+    await openPage(page, dapp.url, "Balance");
+    await button(page, "Back to your key").click();
     await move.click();
     await page.getByText(/^Balance: [1-9]/).waitFor();
 
-    await button("Sign out").click();
+    await button(page, "Sign out").click();
     await page.getByRole("main").getByRole("button", { name: "Sign in" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Browser wallet" }).click();
     await page.getByText(/^Balance: [1-9]/).waitFor();
@@ -292,7 +304,7 @@ describe("runs in a browser, against a node's real peer", () => {
     await page.getByText("Balance: 7.00 dUSD").waitFor();
     await page.getByLabel("Payments since").fill("2020-01-01");
     await page.getByRole("button", { name: "Show payments" }).click();
-    await page.getByText("+7.00 dUSD").waitFor();
+    await page.getByText("+7 dUSD").waitFor();
     await looksRight(page, "statement-period");
   });
 
@@ -321,7 +333,7 @@ describe("runs in a browser, against a node's real peer", () => {
       batches: true,
     });
     const page = await fresh.newPage();
-    await page.goto(`${dapp.url}/submit`);
+    await openDraft(page, dapp.url, {});
     await page.getByRole("button", { name: /^Run for 0\.01/ }).click();
     rates.vCpuHour = 30_000n;
     await page.getByRole("dialog").getByRole("button", { name: "Browser wallet" }).click();

@@ -154,6 +154,8 @@ export async function startSimulatedNode(
       return statusOf(taskId, lease);
     },
     measure: async () => ({ bytesPerSecond: 12_500_000, roundTripMs: 50 }),
+    spec: async () => ({ digests: [] }),
+    resolve: async () => ({ digest: `sha256:${"7".repeat(64)}` }),
     kept: async () => ({}),
     // It keeps nothing between runs.
     rerun: async () => ({ refused: { reason: "not-kept" } }),

@@ -1,6 +1,6 @@
 import { createRoot } from "react-dom/client";
 import { aNetwork, aRun } from "../../packages/client/test/builders.ts";
-import "../app/globals.css";
+import "../ui/globals.css";
 import { keepKey, readKey } from "../features/key/kept-key.ts";
 import { browserRuns } from "../features/storage/browser-runs.ts";
 import { browserStore } from "../features/storage/browser-store.ts";

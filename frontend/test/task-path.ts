@@ -1,53 +1,118 @@
-import type { Page } from "playwright-core";
+import type { Locator, Page } from "playwright-core";
+import { stringify } from "yaml";
 
-/** Opens a page by its link in the app's header. Loads the app first if the tab does not show it. */
+export const button = (within: Page | Locator, name: string | RegExp): Locator =>
+  within.getByRole("button", { name, exact: true });
+export const field = (page: Page, label: string): Locator =>
+  page.getByLabel(label, { exact: true }).and(page.locator(":not([type=radio])"));
+export const RUN = /^Run (all \d+ )?for/;
+export const RUN_PAGE = /\/runs\/0x[0-9a-f]{64}$/;
+
+/** Opens a page or a run's tab by its link. Loads the app first if the tab does not show it. */
 export async function openPage(page: Page, url: string, name: string): Promise<void> {
   if (!page.url().startsWith(url)) await page.goto(url);
-  const link = page.getByRole("navigation").getByRole("link", { name, exact: true });
+  if (name === "Balance") await button(page, /^Balance /).click();
+  const link =
+    name === "Balance"
+      ? page.getByRole("link", { name: "payments and key" })
+      : page.getByRole("navigation").getByRole("link", { name, exact: true });
   const path = await link.getAttribute("href");
   await link.click();
   await page.waitForURL(`${url}${path}`);
 }
 
-/** Fills in the batch template, runs it, and opens the run's page. Throws what the page says instead. */
+export const openTab = (page: Page, name: string): Promise<void> =>
+  openPage(page, new URL(page.url()).origin, name);
+
+/** A small task in the image `busybox`. Other fields are those of a task file. */
+export interface SmallTask {
+  readonly name?: string;
+  readonly script?: string;
+  readonly resources?: object;
+  readonly [field: string]: unknown;
+}
+
+/** Opens a small task in the form, as a link does. */
+export async function openDraft(
+  page: Page,
+  url: string,
+  { script = "echo hello", resources, ...more }: SmallTask,
+): Promise<void> {
+  const task = {
+    name: "small",
+    template: "batch",
+    command: script,
+    ...more,
+    resources: { memory: "64Mi", storage: "64Mi", duration: "30m", ...resources },
+  };
+  await openPage(page, url, "Docs");
+  await page.evaluate(
+    `next.router.push(${JSON.stringify(`/submit#${new URLSearchParams({ "task.yaml": stringify(task) })}`)})`,
+  );
+  await page.waitForURL(`${url}/submit`);
+}
+
+/** Orders the open draft, and waits for its run's page. Throws what the page says instead. `wallet` signs in and adds money. */
+export async function runDraft(page: Page, wallet?: string): Promise<void> {
+  const order = async () => {
+    await button(page, RUN).click();
+    if (wallet !== undefined) {
+      await page.getByRole("dialog").getByRole("button", { name: wallet }).click();
+      await button(page.getByRole("dialog"), /^Add 20/).click();
+    }
+    await page.waitForURL(RUN_PAGE);
+  };
+  await order().catch(async (cause: unknown) => {
+    throw new Error(await page.locator("body").innerText(), { cause });
+  });
+}
+
 export async function orderRun(
   page: Page,
   url: string,
-  run: {
-    readonly name?: string;
-    readonly script?: string;
-    readonly workers?: number;
-    /** Given for the first run: the wallet that signs in and adds money. */
-    readonly wallet?: string;
-  },
+  { wallet, ...task }: SmallTask & { readonly wallet?: string },
 ): Promise<void> {
-  await openPage(page, url, "New run");
-  if (run.name !== undefined) await page.getByLabel("Name").fill(run.name);
-  if (run.script !== undefined) await page.getByLabel("Script (sh)").fill(run.script);
-  if (run.workers !== undefined) await page.getByLabel("Workers").fill(String(run.workers));
-  await page.getByRole("button", { name: /^Run for/ }).click();
-  if (run.wallet !== undefined) {
-    await page.getByRole("dialog").getByRole("button", { name: run.wallet }).click();
-    await page
-      .getByRole("dialog")
-      .getByRole("button", { name: /^Add 20/ })
-      .click();
-  }
-  const failure = page
-    .getByRole("alert")
-    .filter({ hasText: /[A-Z]+_[A-Z]+/ })
-    .first();
-  await Promise.race([
-    page.waitForURL(/\/runs\/0x[0-9a-f]{64}$/),
-    failure.waitFor().then(async () => {
-      throw new Error(await failure.innerText());
-    }),
-  ]);
+  await openDraft(page, url, task);
+  await runDraft(page, wallet);
 }
+
+export const untilRunning = (page: Page): Promise<void> =>
+  page.getByRole("heading", { name: /^Running for/ }).waitFor();
 
 /** Waits on a run's page until the run is over, and returns how it ended. */
 export async function endOfRun(page: Page): Promise<string> {
-  const title = page.getByRole("heading", { level: 2, name: /^(Done|Failed|Stopped (at|by)|Ended without)/ });
+  const title = page.getByRole("heading", {
+    level: 2,
+    name: /^(Done|Failed|Stopped (at|by)|Ended without|The provider was lost)/,
+  });
   await title.waitFor();
   return title.innerText();
+}
+
+export async function stopRun(page: Page): Promise<string> {
+  await page.getByRole("navigation", { name: "Run" }).waitFor();
+  await button(page, "Stop").click();
+  await button(page, "Stop and save").click();
+  return endOfRun(page);
+}
+
+/** Clicks a button, and returns the path of the file that it saves. */
+export async function download(page: Page, name: string | RegExp): Promise<string> {
+  const [saved] = await Promise.all([page.waitForEvent("download"), button(page, name).click()]);
+  return saved.path();
+}
+
+/** Returns all that the page's origin has stored, as text. */
+export function storedText(page: Page): Promise<string> {
+  return page.evaluate(`(async () => {
+    const answer = (request) => new Promise((done) => (request.onsuccess = () => done(request.result)));
+    const textOf = async (value) =>
+      value instanceof Blob ? value.text()
+      : value instanceof Uint8Array ? new TextDecoder().decode(value)
+      : value !== Object(value) ? String(value)
+      : (await Promise.all((value instanceof Map ? [...value] : Object.values(value)).map(textOf))).join(" ");
+    const database = await answer(indexedDB.open("dekuper"));
+    const stores = [...database.objectStoreNames].map((name) => answer(database.transaction(name).objectStore(name).getAll()));
+    return textOf([{ ...localStorage }, { ...sessionStorage }, await Promise.all(stores)]);
+  })()`);
 }

@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { figuresIn, figuresSink } from "../features/watch/figures.ts";
+import { allFiles, oneFile, type Source } from "../features/files/transfer.ts";
+import { listingSink } from "../features/watch/copies.ts";
+import { figuresIn } from "../features/watch/figures.ts";
 import { withStatus } from "../features/watch/history.ts";
-import { LogBook, lastLines } from "../features/watch/log-book.ts";
+import { LogBook } from "../features/watch/log-book.ts";
+import { idleSeconds } from "../features/watch/usage.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
@@ -12,34 +15,46 @@ describe("the logs of a run's workers", () => {
     book.write(0, bytes("epoch"));
     book.write(1, bytes("epoch 1\nepoch 2\n"));
     book.write(0, bytes(" 1\nlast"));
-    assert.equal(book.logs().byRank.get(0), "epoch 1\nlast");
-    book.end();
+    assert.equal(book.tail(0, 9), "epoch 1\nlast");
     const lines = ["worker-1 | epoch 1", "worker-1 | epoch 2", "worker-0 | epoch 1", "worker-0 | last"];
-    assert.equal(book.logs().merged, `${lines.join("\n")}\n`);
+    assert.deepEqual(
+      book.lines().map(({ rank, text }) => `worker-${rank} | ${text}`),
+      lines,
+    );
   });
 
   it("show the newest state of a progress bar, without colours, also where its bytes are cut", () => {
     const book = new LogBook();
     for (const text of ["\r10 %", "\r\u001b[3", "2m50 %\u001b[0m", "\r100 %\r\n", "dön", "e\n"])
       book.write(0, bytes(text));
-    assert.equal(book.logs().byRank.get(0), "100 %\ndöne\n");
+    assert.equal(book.tail(0, 9), "100 %\ndöne");
   });
 
   it("say how much of a very long log is missing", () => {
     const book = new LogBook();
     book.gap(0, 3 * 1024 ** 2);
-    assert.equal(book.logs().byRank.get(0), "[3.0 MiB of this log are left out here]\n");
+    assert.equal(book.newest(0), "[3.0 MiB of this log are left out here]");
   });
 
   it("end with lines that say something", () => {
-    assert.equal(lastLines("one\n\ntwo\nthree\n\n", 2), "two\nthree");
+    const book = new LogBook();
+    book.write(0, bytes("one\n\ntwo\nthree\n\n"));
+    assert.equal(book.tail(0, 2), "two\nthree");
+  });
+
+  it("count the oldest lines that they drop", () => {
+    const book = new LogBook(1_000);
+    book.write(0, bytes("line\n".repeat(100)));
+    assert.ok(book.lines().length < 20);
+    assert.equal(book.dropped + book.lines().length, 100);
   });
 });
 
 describe("the figures of a running job", () => {
-  it("are all that a page reads of its output", async () => {
-    const sink = figuresSink();
+  it("are all that a page reads of a large output, which then is no copy for another provider", async () => {
+    const sink = listingSink(() => false);
     const file = { mode: 0o644, mtime: 0, content: `0x${"1".repeat(64)}` } as const;
+    await sink.begin(file.content);
     const wanted = { ...file, path: "output/metrics.jsonl" };
     assert.equal(await sink.has({ ...file, path: "output/model.pt" }), true);
     assert.equal(await sink.has(wanted), false);
@@ -47,7 +62,8 @@ describe("the figures of a running job", () => {
     await to.write(bytes('{"step": 1, "loss": 0.5}\n'));
     await to.close();
     await sink.commit();
-    assert.deepEqual(figuresIn(sink.files).get("loss"), [{ step: 1, value: 0.5 }]);
+    assert.deepEqual((await figuresIn(sink.files, new LogBook())).get("loss"), [{ step: 1, value: 0.5 }]);
+    assert.deepEqual([sink.listing().length, await sink.copy?.()], [2, undefined]);
   });
 });
 
@@ -61,7 +77,7 @@ describe("the history of a run", () => {
     ] as const;
     let history: ReturnType<typeof withStatus> | undefined;
     for (const [time, { attempt, workers }] of statuses.entries())
-      history = withStatus(history, { attempt, workers: [...workers] }, time);
+      history = withStatus(history, { attempt, workers: [...workers] }, { time });
     assert.deepEqual(history?.moments, [
       { time: 1, words: "worker-1 was lost. Another one takes its place." },
       { time: 3, words: "Attempt 2 began: all workers go on from the last checkpoint." },
@@ -69,6 +85,36 @@ describe("the history of a run", () => {
   });
 
   it("does not guess when an attempt began that this browser did not see", () => {
-    assert.deepEqual(withStatus(undefined, { attempt: 3, workers: ["running"] }, 9).moments, []);
+    assert.deepEqual(withStatus(undefined, { attempt: 3, workers: ["running"] }, { time: 9 }).moments, []);
   });
+});
+
+it("GPUs count as idle after ten minutes that the page has seen", () => {
+  const usage = (loads: number[], step = 60) =>
+    loads.map((load, at) => ({ time: step * at, gpu: { load, bytes: 0, limit: 0 } }));
+  const zeros = (count: number) => Array(count).fill(0);
+  assert.deepEqual(
+    [
+      usage([90, ...zeros(11)]),
+      usage([90, ...zeros(10)]),
+      usage([...zeros(20), 90]),
+      usage(zeros(2), 3600),
+    ].map(idleSeconds),
+    [600, undefined, undefined, undefined],
+  );
+});
+
+it("a download never completes if its check fails after the last byte", async () => {
+  const source: Source = async (sink) => {
+    const to = await sink.file({ path: "output/model", mode: 0o644, mtime: 0, content: "0x" });
+    await to.write(bytes("weights"));
+    await to.close();
+    throw new Error("not signed");
+  };
+  const reads: Promise<string>[] = [];
+  const read = (stream: ReadableStream) =>
+    reads[reads.push(new Response(stream).text()) - 1] as Promise<string>;
+  await assert.rejects(oneFile(source, "model", read), /not signed/);
+  await assert.rejects(allFiles(source, read), /not signed/);
+  for (const text of reads) await assert.rejects(text);
 });

@@ -2,14 +2,15 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { RunStatus } from "@dekuper/protocol";
 import { formatCost, formatMoney } from "@dekuper/protocol";
+import { gpuGigabytes } from "../features/gpus/models.ts";
+import { costSoFar } from "../features/market/paid-runs.ts";
 import { runWords } from "../features/run/run-words.ts";
 import { linksOf } from "../features/run/site-links.ts";
 import { countWords } from "../features/workers/worker-words.ts";
 
 const token = { symbol: "USDC", decimals: 6 };
 /** How a run stands whose node says so, 100 seconds after the order. */
-const wordsOf = (status: object) =>
-  runWords({ state: "running", orderedAt: 0 }, { status: status as RunStatus }, 100);
+const wordsOf = (status: object) => runWords({ state: "running" }, { status: status as RunStatus }, 100);
 
 describe("words that people read", () => {
   it("rounds a balance down and a cost up", () => {
@@ -35,7 +36,7 @@ describe("words that people read", () => {
     assert.equal(stopped({ reason: "requested", by: "command" })[0], "Stopped by you");
     assert.match(stopped({ reason: "idle", by: "follower" }).join(), /^Stopped,.*log was silent/);
     const kept = { reason: "requested", by: "app" };
-    assert.equal(runWords({ state: "stopped", orderedAt: 0 }, {}, 100, kept).title, "Stopped by you");
+    assert.equal(runWords({ state: "stopped" }, {}, 100, kept).title, "Stopped by you");
   });
 
   it("names a full disk, and shows the states of a newer release", () => {
@@ -51,6 +52,32 @@ describe("words that people read", () => {
     assert.equal(wordsOf({ phase: "starting", attempt: 1 }).title, "Starting again");
     const { title, text } = wordsOf({ phase: "running", attempt: 2, startedAt: 40 });
     assert.deepEqual([title, text], ["Running for 1m", "Attempt 2"]);
+  });
+
+  it("is not green before a provider has answered, or when it is silent", () => {
+    const status = { phase: "running", attempt: 1, startedAt: 0 } as RunStatus;
+    assert.equal(runWords({ state: "running" }, {}, 1_000).tone, "info");
+    const { title, text, tone } = runWords({ state: "running" }, { status, silentSince: 880 }, 1_000);
+    assert.deepEqual([title, text, tone], ["No answer for 2m", "You still pay.", "warning"]);
+  });
+
+  it("counts the first minute, and what a lost provider may still claim", () => {
+    const running = {
+      orderedAt: 100,
+      leases: [{ state: "running", ratePerHour: 3600n, paid: 0n, fundedUntil: 400 }],
+    };
+    const lost = { orderedAt: 0, leases: [{ state: "stopped", paid: 1000n, locked: 2000n }] };
+    assert.deepEqual(
+      [102, 200, 900].map((now) => costSoFar({ tasks: [lost, running] } as never, now)),
+      [3060n, 3100n, 3300n],
+    );
+  });
+
+  it("gives GPUs the memory of their names", () => {
+    assert.deepEqual(
+      [81_559, 46_068, 23_034, 15_360, 143_771, 12_288].map((mib) => gpuGigabytes(mib)),
+      [80, 48, 24, 16, 141, 12],
+    );
   });
 
   it("counts the workers in each state", () => {

@@ -1,5 +1,3 @@
-"use client";
-
 import { useState } from "react";
 import styles from "./address.module.css";
 import { shortHex } from "./short-hex.ts";

@@ -1,3 +1,4 @@
+import Link from "next/link";
 import type { ComponentProps } from "react";
 import styles from "./button.module.css";
 
@@ -23,4 +24,13 @@ export function Button({ variant = "secondary", size = "medium", busy = false, .
       {props.children}
     </button>
   );
+}
+
+/** A link that looks like a button. */
+export function LinkButton({
+  variant = "secondary",
+  size = "medium",
+  ...link
+}: ComponentProps<typeof Link> & Pick<ButtonProps, "variant" | "size">) {
+  return <Link {...link} className={styles.button} data-variant={variant} data-size={size} />;
 }

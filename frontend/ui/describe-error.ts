@@ -15,9 +15,10 @@ const PAGE_HINTS: Partial<Record<ErrorCode, string>> = {
   CONTRACT_MISSING: "This site's network file is outdated or wrong. Do not sign anything here.",
   CHAIN_CHANGED:
     "This site's network file was written for another history of the chain. Do not sign anything here.",
+  TASK_FILE_INVALID: "Correct it in the form, or in task.yaml.",
   NO_NODE_FITS: "Lower the requirements, raise the price limit, or wait.",
-  INSUFFICIENT_FUNDS: "Add money under Account.",
-  INSUFFICIENT_GAS: "Add a little money under Account: coin for gas comes with it.",
+  INSUFFICIENT_FUNDS: "Add money to your balance.",
+  INSUFFICIENT_GAS: "Add a little money from a wallet: coin for gas comes with it.",
   NOT_ALLOWED: "Sign in with the wallet that paid for the run.",
   NOT_FOUND: "Check the address of this page. Your own runs are under My runs.",
   READ_DENIED: "Sign in with the wallet that paid for the run.",

@@ -1,5 +1,3 @@
-"use client";
-
 import { type ReactNode, useEffect, useId, useRef } from "react";
 import { Button } from "./button.tsx";
 import styles from "./dialog.module.css";
@@ -14,7 +12,12 @@ export function Dialog(props: { open: boolean; title: string; onClose: () => voi
     if (!props.open) dialog?.close();
   }, [props.open]);
   return (
-    <dialog ref={ref} className={styles.dialog} aria-labelledby={titleId} onClose={props.onClose}>
+    <dialog
+      ref={ref}
+      className={styles.dialog}
+      aria-labelledby={titleId}
+      onClose={({ target }) => target === ref.current && props.onClose()}
+    >
       <div className={styles.head}>
         <h2 id={titleId}>{props.title}</h2>
         <Button variant="ghost" size="small" onClick={props.onClose}>

@@ -71,3 +71,8 @@ export function SelectField({ label, hint, error, ...select }: FieldProps & Comp
     </Frame>
   );
 }
+
+/** A search box, whose label is its placeholder. */
+export function SearchField({ label, ...input }: { label: string } & ComponentProps<"input">) {
+  return <input type="search" aria-label={label} placeholder={label} {...input} className={styles.search} />;
+}

@@ -37,6 +37,11 @@ export function Card(props: { children: ReactNode; padded?: boolean; className?:
   );
 }
 
+/** Cards side by side, as far as there is room. */
+export function Cards({ children }: { children: ReactNode }) {
+  return <div className={styles.cards}>{children}</div>;
+}
+
 /** What a list shows before it has anything, and what to do about it. */
 export function Empty(props: { title: string; children: ReactNode; action?: ReactNode }) {
   return (

@@ -1,5 +1,3 @@
-"use client";
-
 import { useEffect, useState } from "react";
 
 const seconds = () => Math.floor(Date.now() / 1_000);

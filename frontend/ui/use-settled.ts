@@ -1,5 +1,3 @@
-"use client";
-
 import { useEffect, useState } from "react";
 
 /** Debounces a value: returns the previous one until the new one has been stable for `afterMs`. */

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { runHere } from "../../cli/test/run-command.ts";
 import { launchBrowser, newProfile } from "../../frontend/test/browser.ts";
-import { endOfRun, orderRun } from "../../frontend/test/task-path.ts";
+import { endOfRun, field, openTab, runDraft } from "../../frontend/test/task-path.ts";
 import { start } from "../lib/command-line.ts";
 import { leftOf } from "../lib/leftovers.ts";
 
@@ -27,9 +27,18 @@ it("npm start trains the sample, serves the app, and Ctrl-C stops everything", a
     try {
       const page = await (await newProfile(browser)).newPage();
       await page.goto(url);
-      await page.getByText("Online", { exact: true }).first().waitFor();
-      await orderRun(page, url, { wallet: "Local test account" });
+      await page
+        .getByText(/ free at /)
+        .first()
+        .waitFor();
+      await page.getByRole("link", { name: "Use L40S" }).click();
+      await page.getByRole("radio", { name: "Shell" }).click();
+      await field(page, "run.sh").waitFor();
+      await runDraft(page, "Local test account");
       assert.equal(await endOfRun(page), "Done");
+      await page.getByText("1 × L40S").waitFor();
+      await page.getByText("0.2 at step 5").waitFor();
+      await openTab(page, "Files");
       await page.getByRole("button", { name: "Download metrics.json" }).waitFor();
     } finally {
       await browser.close();

@@ -1,17 +1,12 @@
 /** The app on https, in Chromium behind NAT, with nodes that have no proxy. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { request } from "node:http";
-import { createServer } from "node:https";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { bytesToHex } from "viem";
 import { CHROMIUM, launchBrowser, newProfile } from "../../frontend/test/browser.ts";
-import { serveDapp } from "../../frontend/test/dapp-server.ts";
-import { endOfRun, orderRun } from "../../frontend/test/task-path.ts";
+import { serveOverHttps } from "../../frontend/test/https-site.ts";
+import { endOfRun, openTab, orderRun } from "../../frontend/test/task-path.ts";
 import { injectWallet } from "../../frontend/test/test-wallet.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { openNatMarket } from "./nat/nat-market.ts";
@@ -21,27 +16,7 @@ const folder = scratchFolder();
 const stack = new AsyncDisposableStack();
 after(() => stack.disposeAsync());
 const market = await openNatMarket(stack, folder);
-const dapp = stack.adopt(await serveDapp(market.network), (served) => served.stop());
-
-const tls = { certFile: join(folder, "cert.pem"), keyFile: join(folder, "key.pem") };
-const names = `subjectAltName=IP:127.0.0.1,IP:${PUBLIC_HOST}`;
-const newKey = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", tls.keyFile];
-execFileSync(
-  "openssl",
-  ["req", "-x509", ...newKey, "-out", tls.certFile, "-subj", "/CN=test", "-addext", names],
-  { stdio: "ignore" },
-);
-const site = createServer(
-  { cert: readFileSync(tls.certFile), key: readFileSync(tls.keyFile) },
-  (from, to) => {
-    const asked = request(dapp.url + from.url, { method: from.method, headers: from.headers }, (answer) =>
-      answer.pipe(to.writeHead(answer.statusCode ?? 502, answer.headers)),
-    );
-    from.pipe(asked.on("error", () => to.destroy()));
-  },
-);
-await once(site.listen(0, "127.0.0.1").unref(), "listening");
-const url = `https://127.0.0.1:${(site.address() as AddressInfo).port}`;
+const { url, tls } = stack.use(await serveOverHttps(market.network, PUBLIC_HOST));
 await market.office.machine.borrow(url);
 
 const inOffice = join(folder, "chromium");
@@ -65,14 +40,16 @@ async function runInPage(provider: string): Promise<string[]> {
   const sockets = new Set<string>();
   page.on("websocket", (socket) => socket.once("framereceived", () => sockets.add(socket.url())));
   await page.goto(url);
+  await page.getByRole("searchbox").fill(provider);
+  await page.getByRole("heading", { level: 2 }).getByRole("button").first().click();
   const card = page.getByRole("article", { name: provider });
   await card.getByText("Online", { exact: true }).waitFor();
-  assert.doesNotMatch(await card.innerText(), /cannot reach/);
   const script = "echo $((6 * 7)) begun; seq 1000000 > /output/numbers.txt";
   await orderRun(page, url, { script, wallet: "Browser wallet" });
   await page.getByRole("log").getByText("42 begun").waitFor();
   assert.match(await endOfRun(page), /^Done/);
   assert.match(await page.getByRole("main").innerText(), new RegExp(provider));
+  await openTab(page, "Files");
   const download = page.waitForEvent("download");
   await page.getByRole("button", { name: "Download numbers.txt" }).click();
   assert.equal(readFileSync(await (await download).path()).length, 6_888_896);

@@ -20,13 +20,18 @@ export const WORKSPACES: readonly string[] = [
 /**
  * Returns the folder with a release's sources and the packages of its own lock file. The folder appears only when it is
  * complete, so an interrupted installation starts again. `repository`: the clone whose history has the release.
+ * `isApp`: with all that the build of its app needs.
  */
 export function installRelease(
   release: Release,
-  { repository = root, ...cache }: Partial<CacheOptions> & { readonly repository?: string } = {},
+  {
+    repository = root,
+    isApp = false,
+    ...cache
+  }: Partial<CacheOptions> & { readonly repository?: string; readonly isApp?: boolean } = {},
 ): Promise<string> {
   const { cacheDir = defaultCacheDir() } = cache;
-  const folder = join(cacheDir, "releases", release.commit);
+  const folder = join(cacheDir, "releases", `${release.commit}${isApp ? "-app" : ""}`);
   return makeOnce(
     folder,
     { ...cache, cacheDir, lockFile: `${folder}.lock` },
@@ -43,8 +48,15 @@ export function installRelease(
         ...options,
         cwd: draft,
       });
-      const workspaces = WORKSPACES.map((name) => `--workspace=${pathIn(draft, name)}`);
-      const flags = ["--omit=dev", "--ignore-scripts", "--prefer-offline", `--prefix=${draft}`];
+      const workspaces = [...WORKSPACES, ...(isApp ? ["frontend"] : [])].map(
+        (name) => `--workspace=${pathIn(draft, name)}`,
+      );
+      const flags = [
+        isApp ? "--include-workspace-root" : "--omit=dev",
+        "--ignore-scripts",
+        "--prefer-offline",
+        `--prefix=${draft}`,
+      ];
       await runCommand("npm", ["ci", ...flags, ...workspaces], { ...options, cwd: draft });
     },
   );

@@ -197,10 +197,14 @@ async function nodeSettingsOf(version: Version): Promise<string[]> {
   ]);
 }
 
-/** The app's routes, which Next.js takes from the names of folders. */
+/** The app's routes, which Next.js takes from the names of folders and files. */
 async function routesOf({ folder }: Version): Promise<string[]> {
   const files = globSync("**/{page.tsx,route.ts}", { cwd: join(folder, "frontend/app") });
-  return files.map((file) => dirname(`/${file}`).replace(/\[\w+\]/g, "*"));
+  const pages = globSync("**/[!_]*.tsx", { cwd: join(folder, "frontend/pages") });
+  return [
+    ...files.map((file) => dirname(`/${file}`)),
+    ...pages.map((file) => `/${file.replace(/(\/?index)?\.tsx$/, "")}`),
+  ].map((route) => route.replace(/\[\w+\]/g, "*"));
 }
 
 /** The snapshots that need no market, by name. */

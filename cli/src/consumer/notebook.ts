@@ -2,7 +2,7 @@ import { createHmac } from "node:crypto";
 import { readdir, readFile, writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type NamedRun, placeOf } from "@dekuper/client";
+import { type NamedRun, placeOf, resourcesFor } from "@dekuper/client";
 import { forwardPort, readTaskFile } from "@dekuper/client/node";
 import { DekuperError, isDekuperError, parseGpu, parseTaskFile, type TaskFile } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
@@ -18,7 +18,6 @@ import type { TaskFlags } from "../running/task-flags.ts";
 import { untilOver } from "./forward.ts";
 import { defaultFolder } from "./result.ts";
 import { changed, newTask, PROJECT, textOf } from "./script.ts";
-import { resourcesFor } from "./script-defaults.ts";
 import { installationOf, withPackages } from "./script-packages.ts";
 
 interface Options extends TaskFlags {

@@ -19,6 +19,10 @@ const PACKAGE_SETS = ["github", "pytorch", "nvidia"];
 const INCLUDES = /^\s*(-[rc]|--requirement|--constraint)/m;
 const PIP_HOSTS = "from pip._internal.models.index import PyPI as i; print(i.netloc, i.file_storage_domain)";
 const PIP_MS = 20_000;
+/** uv downloads a Python that the image lacks from GitHub. Newer releases try a mirror first, and go on at once if it is closed. */
+const PYTHON_SET = "github";
+/** The template's Python is taken to be 3.10 or newer. */
+const MET_BY_ANY_IMAGE = /^>=\s*3(\.(\d|10)(\.0)?)?(,\s*<\s*4(\.0)*)?$/;
 
 /** Finds `uv.lock`, `requirements.txt` or `pyproject.toml` among the names in a folder, in this order. */
 export async function installationOf(
@@ -37,7 +41,9 @@ export async function installationOf(
   if (lock !== "" && project !== "") {
     // The environment lies outside the working folder, whose new files would come back.
     const sync = ["export UV_PROJECT_ENVIRONMENT=/tmp/venv", "uv sync --frozen", ". /tmp/venv/bin/activate"];
-    return install(hostsIn(lock), ...sync);
+    const [, python = ">=3"] = /^requires-python = "(.*)"/m.exec(lock) ?? [];
+    const mayLackPython = names.includes(".python-version") || !MET_BY_ANY_IMAGE.test(python);
+    return install([...hostsIn(lock), ...(mayLackPython ? [PYTHON_SET] : [])], ...sync);
   }
   const lines = requirements.replace(/(^|\s)#.*/g, "").trim();
   if (lines !== "") {

@@ -2,7 +2,7 @@ import { createReadStream } from "node:fs";
 import { readdir, readFile, writeFile } from "node:fs/promises";
 import { basename, dirname, join, parse as parsePath } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { type Market, scriptStarter } from "@dekuper/client";
+import { type Market, pythonStarter, resourcesFor, scriptStarter } from "@dekuper/client";
 import { readSettingsFile } from "@dekuper/client/node";
 import { DekuperError, type Machine, parseGpu, parseTaskFile, type TaskFile } from "@dekuper/protocol";
 import { Document, parseDocument, visit } from "yaml";
@@ -10,7 +10,6 @@ import { quoted } from "../invocation.ts";
 import { type ProviderFlags, providerWords } from "../running/provider-flags.ts";
 import type { NamedTask } from "../running/start.ts";
 import { type TaskFlags, taskFlagWords } from "../running/task-flags.ts";
-import { pythonStarter, resourcesFor } from "./script-defaults.ts";
 import { type Installation, installationOf, withPackages } from "./script-packages.ts";
 
 /** Templates for scripts, by file extension. */

@@ -1,11 +1,11 @@
+import { rankTrials, trialWords } from "@dekuper/client";
 import { printTable } from "../output/table.ts";
 import type { Answer } from "../run.ts";
 import type { Trial } from "../running/plan-trials.ts";
-import { compare, wordsOf } from "../running/trials.ts";
 
 /** Compares the trials of a sweep by a metric. `more` adds keys to the JSON. */
 export function answerOf(trials: readonly Trial[], wanted: string | undefined, more: object): Answer {
-  const { metric, isHigherBetter, ranked } = compare(trials, wanted);
+  const { metric, isHigherBetter, ranked } = rankTrials(trials, wanted);
   const [best] = ranked;
   const names = Object.keys(trials[0]?.values ?? {});
   const json = ranked.map(({ figures: _, ...trial }) => trial);
@@ -37,7 +37,7 @@ export function answerOf(trials: readonly Trial[], wanted: string | undefined, m
           "There is nothing to compare: the task wrote no metrics to /output/metrics.jsonl, and no loss to its log.",
         );
       const which = isHigherBetter ? "highest" : "lowest";
-      out.line(`${out.bold(wordsOf(best.values))} has the ${which} ${metric}. Its result: ${best.folder}`);
+      out.line(`${out.bold(trialWords(best.values))} has the ${which} ${metric}. Its result: ${best.folder}`);
       out.next(`dekuper show ${best.name}`);
     },
   };

@@ -1,5 +1,13 @@
 import { resolve } from "node:path";
-import { endWords, type NamedRun, type PreparedTask, providersOf } from "@dekuper/client";
+import {
+  endWords,
+  type NamedRun,
+  type PreparedTask,
+  providersOf,
+  taskOfTrial,
+  trialsOf,
+  trialWords,
+} from "@dekuper/client";
 import { readTaskFile } from "@dekuper/client/node";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
@@ -18,7 +26,6 @@ import { type PlannedTrial, planTrials, type Trial } from "../running/plan-trial
 import { learnEnd } from "../running/run-notes.ts";
 import type { NamedTask, StartOptions } from "../running/start.ts";
 import { withTaskFlags } from "../running/task-flags.ts";
-import { taskOfTrial, trialsOf, wordsOf } from "../running/trials.ts";
 import { resultExitCode, saveResult } from "./result.ts";
 import { answerOf } from "./sweep-answer.ts";
 
@@ -77,7 +84,7 @@ async function runTrials(
     for (const [index, next] of planned.entries()) {
       progress.step(
         `${index} of ${planned.length} trials have begun`,
-        `next is ${wordsOf(next.trial.values)}`,
+        `next is ${trialWords(next.trial.values)}`,
       );
       const trial = await begin(context, path, {
         ...next,
@@ -135,7 +142,7 @@ async function begin(
     found ?? (await hire(quiet, { task, file: path, isPatient: true, isAdded, asking: context })).run;
   keepHere(session, run.taskId, trial);
   context.progress.clear();
-  context.out.note(`${trial.name}: ${wordsOf(trial.values)} at ${providersOf(run)}`);
+  context.out.note(`${trial.name}: ${trialWords(trial.values)} at ${providersOf(run)}`);
   const follow = async (): Promise<Trial> => {
     try {
       const { last, over } = await followAll(quiet, run, { file: path, task, folder: trial.folder });

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { NamedRun, PreparedTask, Run } from "@dekuper/client";
+import type { NamedRun, PreparedTask, Run, TrialValues } from "@dekuper/client";
 import { folderSink } from "@dekuper/client/node";
 import type { TaskFile } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
@@ -11,11 +11,10 @@ import { readTask } from "./find-offers.ts";
 import { goOnWith, goOnWithEnded } from "./go-on.ts";
 import { keepingOf } from "./keeping.ts";
 import { isWorkOf, type Namesake, namesakesOf, namesakeWords, runExists } from "./namesakes.ts";
-import type { Values } from "./trials.ts";
 
 export interface Trial {
   readonly name: string;
-  readonly values: Values;
+  readonly values: TrialValues;
   readonly folder: string;
   readonly figures: Figures;
   /** Undefined if the command succeeded. */
@@ -44,7 +43,7 @@ export interface PlannedTrial {
  */
 export async function planTrials(
   context: CommandContext,
-  trials: readonly { readonly file: TaskFile; readonly values: Values }[],
+  trials: readonly { readonly file: TaskFile; readonly values: TrialValues }[],
   { path, to, given }: { readonly path: string; readonly to: string; readonly given: Choice | undefined },
 ): Promise<PlannedTrial[]> {
   const session = await context.session();

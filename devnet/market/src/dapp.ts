@@ -12,11 +12,13 @@ import type { Progress } from "./progress.ts";
 import type { NetworkState } from "./state.ts";
 
 const frontend = join(repositoryRoot, "frontend");
+/** The static files that `buildDapp` makes. */
+export const dappFolder = join(frontend, "out");
 /** Longest time to wait for another process that builds, milliseconds. */
 const LOCK_MS = 30 * 60_000;
 /** Longest time until the server answers, milliseconds. */
 const START_MS = 180_000;
-const NEXT_ENV = { NEXT_TELEMETRY_DISABLED: "1", NODE_ENV: "production" } as const;
+const NEXT_ENV = { NEXT_TELEMETRY_DISABLED: "1", NODE_ENV: "production", DEKUPER_EXPORT: "true" } as const;
 /** What the build is made from, as git's pathspecs. */
 const SOURCES = [
   "frontend",
@@ -70,10 +72,8 @@ export async function launchDapp(networkFile: string, logFile: string) {
   const server = startDetached({
     name: "dapp",
     file: process.execPath,
-    args: [nextBinary(), "start", "--hostname", "127.0.0.1", "--port", String(port)],
-    cwd: frontend,
+    args: [join(import.meta.dirname, "static-site.ts"), dappFolder, networkFile, String(port)],
     logFile,
-    env: { ...NEXT_ENV, DEKUPER_NETWORK_FILE: networkFile },
   });
   const answers = async () => (await fetch(`${url}/network.json`)).ok;
   const isReady = (signal?: AbortSignal) => untilReady(server, answers, { timeoutMs: START_MS, signal });
@@ -88,7 +88,7 @@ export async function buildDapp(progress: Progress, signal?: AbortSignal): Promi
     signal,
   });
   try {
-    const stampFile = join(frontend, ".next", "dekuper-sources");
+    const stampFile = join(dappFolder, ".sources");
     const stamp = await contentOf(SOURCES);
     if (existsSync(stampFile) && readFileSync(stampFile, "utf8") === stamp) return;
     progress.step("building the app");

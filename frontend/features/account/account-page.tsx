@@ -1,18 +1,17 @@
-"use client";
-
 import type { SpendingKey } from "@dekuper/client";
-import { formatNumber, type Token } from "@dekuper/protocol";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
-import { Figures } from "../../ui/facts.tsx";
-import { Card, Empty, PageHeader, Skeleton } from "../../ui/page.tsx";
+import { Card, Empty, PageHeader } from "../../ui/page.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { SignInDialog } from "../key/sign-in-dialog.tsx";
-import { useAccountInfo, useRuns, useToken } from "../market/market-queries.ts";
+import { useAccountInfo, useToken } from "../market/market-queries.ts";
+import { Wallets } from "../wallet/wallets.tsx";
 import styles from "./account.module.css";
 import { AddMoney } from "./add-money.tsx";
+import { BalanceFigures } from "./balance-figures.tsx";
 import { KeyCard } from "./key-card.tsx";
+import { Spending } from "./spending.tsx";
 import { StatementSection } from "./statement-section.tsx";
 import { Withdraw } from "./withdraw.tsx";
 
@@ -22,7 +21,7 @@ export function AccountPage() {
   const [open, setOpen] = useState(false);
   return (
     <>
-      <PageHeader title="Account" lead="Your balance pays for your runs, by the second." />
+      <PageHeader title="Balance" lead="It pays for your runs: by the second, at least 1 minute." />
       {key === undefined ? (
         <Empty
           title="Sign in to see your balance"
@@ -35,7 +34,9 @@ export function AccountPage() {
           Signing in costs nothing and moves no money.
         </Empty>
       ) : (
-        <Account spendingKey={key} />
+        <Wallets>
+          <Account spendingKey={key} />
+        </Wallets>
       )}
       <SignInDialog open={open} onAdded={() => setOpen(false)} onClose={() => setOpen(false)} />
     </>
@@ -46,19 +47,11 @@ function Account({ spendingKey }: { spendingKey: SpendingKey }) {
   const token = useToken();
   const { data: account, error, refetch } = useAccountInfo();
   const { newest = spendingKey } = useKey();
-  const spent = useRuns().data?.reduce((sum, { paid }) => sum + paid, 0n);
   return (
     <>
       {error !== null && <ErrorNotice error={error} onRetry={() => void refetch()} />}
       <Card className={styles.balances}>
-        <Figures
-          long
-          facts={[
-            ["Balance", <Money key="free" amount={account?.free} token={token} />],
-            ["Paid ahead for runs", <Money key="prepaid" amount={account?.prepaid} token={token} />],
-            ["Spent", <Money key="spent" amount={spent} token={token} />],
-          ]}
-        />
+        <BalanceFigures />
       </Card>
       {token !== undefined && account !== undefined && (
         <div className={styles.forms}>
@@ -73,16 +66,8 @@ function Account({ spendingKey }: { spendingKey: SpendingKey }) {
         </div>
       )}
       <KeyCard newest={newest} />
+      {token !== undefined && <Spending token={token} />}
       <StatementSection account={spendingKey.account.address} token={token} />
-    </>
-  );
-}
-
-function Money({ amount, token }: { amount: bigint | undefined; token: Token | undefined }) {
-  if (amount === undefined || token === undefined) return <Skeleton width="5rem" />;
-  return (
-    <>
-      {formatNumber(amount, token)} <small>{token.symbol}</small>
     </>
   );
 }

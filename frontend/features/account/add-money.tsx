@@ -1,5 +1,3 @@
-"use client";
-
 import { createMarket } from "@dekuper/client";
 import { formatMoney, type Token } from "@dekuper/protocol";
 import { type FormEvent, useState } from "react";
@@ -18,11 +16,11 @@ import { ConnectList } from "../wallet/connect-list.tsx";
 import { walletOn } from "../wallet/wallet-on.ts";
 import styles from "./account.module.css";
 import { amountOf, problemOf } from "./amount.ts";
+import { ORDERS } from "./balance-figures.tsx";
+import { Receive } from "./receive.tsx";
 
 /** Suggested first deposit, in tokens. */
 const FIRST_AMOUNT = "20";
-/** Number of orders whose gas a deposit covers. */
-const ORDERS = 20;
 
 /** Moves money from a wallet into the balance. Only the balance can be spent without confirmation. */
 export function AddMoney(props: {
@@ -60,11 +58,14 @@ export function AddMoney(props: {
   if (!isSafe || key !== newest) return <KeyReminder />;
   if (address === undefined) {
     return (
-      <ConnectList
-        busy={connecting.isPending ? connecting.variables : undefined}
-        error={connecting.error}
-        onChoose={connecting.mutate}
-      />
+      <div className="stack">
+        <Receive token={token} onAdded={onAdded} />
+        <ConnectList
+          busy={connecting.isPending ? connecting.variables : undefined}
+          error={connecting.error}
+          onChoose={connecting.mutate}
+        />
+      </div>
     );
   }
   return (

@@ -1,5 +1,3 @@
-"use client";
-
 import type { SpendingKey } from "@dekuper/client";
 import { useState } from "react";
 import { HexText } from "../../ui/address.tsx";

@@ -1,5 +1,3 @@
-"use client";
-
 import type { Token } from "@dekuper/protocol";
 import { type FormEvent, useState } from "react";
 import type { Address } from "viem";

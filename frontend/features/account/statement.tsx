@@ -1,62 +1,93 @@
-"use client";
-
 import { lineWords, type Statement, type StatementLine, statementCsv } from "@dekuper/client";
-import { formatMoney, type Token, toJson } from "@dekuper/protocol";
+import { formatAmount, formatMoney, type Token, toJson } from "@dekuper/protocol";
 import Link from "next/link";
-import { stringToBytes } from "viem";
+import { type Hex, stringToBytes } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Empty, Skeleton } from "../../ui/page.tsx";
 import { saveAs } from "../../ui/save-as.ts";
-import type { useStatement } from "../market/market-queries.ts";
+import { useRuns, type useStatement } from "../market/market-queries.ts";
+import { useNodeNames } from "../run/use-provider-names.ts";
 import styles from "./account.module.css";
+
+const SHOWN = 100;
+
+/** Names runs by their task ids, and providers by their nodes. */
+function useNames(statement: Statement | null | undefined): ReadonlyMap<Hex, string> {
+  const nodes = useNodeNames([
+    ...new Set(statement?.lines.flatMap((line) => ("node" in line ? line.node : []))),
+  ]);
+  const runs = useRuns().data?.flatMap(({ name, tasks }) =>
+    tasks.map(({ taskId }) => [taskId, name] as const),
+  );
+  return new Map([...nodes, ...(runs ?? [])]);
+}
 
 /** The account's movements, newest first. */
 export function StatementLines(props: { query: ReturnType<typeof useStatement>; token: Token | undefined }) {
   const { data, error, refetch } = props.query;
   const token = props.token;
+  const names = useNames(data);
   if (error !== null) return <ErrorNotice error={error} onRetry={() => void refetch()} />;
   if (data === null) return null;
   if (data === undefined || token === undefined) return <Skeleton height="6rem" />;
   if (data.lines.length === 0) return <Empty title="Nothing yet">Every payment will be listed here.</Empty>;
   return (
     <ul className={styles.statement}>
-      {data.lines.toReversed().map((line) => (
-        <Line key={`${line.transaction}:${line.kind}:${line.balance}`} line={line} token={token} />
-      ))}
+      {data.lines
+        .slice(-SHOWN)
+        .toReversed()
+        .map((line) => (
+          <Line
+            key={`${line.transaction}:${line.kind}:${line.balance}`}
+            line={line}
+            names={names}
+            token={token}
+          />
+        ))}
+      {data.lines.length > SHOWN && <li>The downloads have {data.lines.length - SHOWN} earlier ones.</li>}
     </ul>
   );
 }
 
-function Line({ line, token }: { line: StatementLine; token: Token }) {
+function Line({
+  line,
+  names,
+  token,
+}: {
+  line: StatementLine;
+  names: ReadonlyMap<Hex, string>;
+  token: Token;
+}) {
   const time = new Date(line.time * 1000);
   return (
     <li>
       <span>
-        {lineWords(line, token)}
+        {lineWords(line, token, { names })}
         {"taskId" in line && (
           <Link href={`/runs/${line.taskId}`} className={styles.run}>
-            Show run
+            {names.get(line.taskId) ?? "Show run"}
           </Link>
         )}
       </span>
       <span className={styles.amount} data-gain={line.change > 0n}>
         {line.change > 0n && "+"}
-        {formatMoney(line.change, token)}
+        {formatAmount(line.change, token)}
       </span>
       <time dateTime={time.toISOString()}>{time.toLocaleString()}</time>
-      <span className={styles.after}>Balance {formatMoney(line.balance, token)}</span>
+      <span className={styles.after}>{formatMoney(line.balance, token)} left, with what is paid ahead</span>
     </li>
   );
 }
 
 /** The same lines as files, for spreadsheets and for programs. */
 export function Downloads({ statement, token }: { statement: Statement; token: Token }) {
+  const names = useNames(statement);
   const save = (ending: string, text: string) =>
     saveAs(`dekuper-statement-${statement.account.slice(0, 10)}.${ending}`, stringToBytes(text));
   return (
     <span className={styles.downloads}>
-      <Button size="small" onClick={() => save("csv", statementCsv(statement, token))}>
+      <Button size="small" onClick={() => save("csv", statementCsv(statement, token, names))}>
         Download CSV
       </Button>
       <Button size="small" onClick={() => save("json", toJson({ ...statement, token }))}>

@@ -1,5 +1,3 @@
-"use client";
-
 import { formatMoney, type Token } from "@dekuper/protocol";
 import { type FormEvent, useState } from "react";
 import { formatUnits, isAddress } from "viem";

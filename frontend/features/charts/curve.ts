@@ -1,13 +1,18 @@
 import type { MetricPoint } from "@dekuper/protocol";
 
-/** Maximum number of points in a chart, so that long trainings draw fast. */
+/** Number of points that this browser keeps of a curve. */
 const MOST_POINTS = 600;
 
-/** The values between which a curve lies. */
-export interface Range {
-  readonly steps: readonly [first: number, last: number];
-  readonly values: readonly [lowest: number, highest: number];
+/** One line of a chart. */
+export interface Series {
+  readonly label?: string;
+  readonly points: readonly MetricPoint[];
 }
+
+const COLOURS = ["accent", "info", "warning", "violet", "bad", "text"];
+
+/** The colour of a chart's line, for CSS. */
+export const colourOf = (line: number): string => `var(--${COLOURS[line % COLOURS.length]})`;
 
 /** Removes points that would be invisible. Keeps the lowest and the highest of each section, and both ends. */
 export function thinned(points: readonly MetricPoint[], most = MOST_POINTS): readonly MetricPoint[] {
@@ -22,29 +27,19 @@ export function thinned(points: readonly MetricPoint[], most = MOST_POINTS): rea
   return points.filter((point) => kept.has(point));
 }
 
-/** `points`: at least one, by step, and few enough to draw. */
-export function rangeOf(points: readonly MetricPoint[]): Range {
-  const values = points.map(({ value }) => value);
-  const [first, last] = [points[0]?.step ?? 0, points.at(-1)?.step ?? 0];
-  return { steps: [first, last], values: [Math.min(...values), Math.max(...values)] };
-}
-
-/** Where a point lies in a box of 100 by 100 whose origin is the upper left corner. */
-export function placeOf({ step, value }: MetricPoint, { steps, values }: Range): { x: number; y: number } {
-  return { x: 100 * share(step, steps), y: 100 - 100 * share(value, values) };
-}
-
-/** The index of the point that is nearest to `x`, from 0 to 100. */
-export function nearestTo(x: number, points: readonly MetricPoint[], range: Range): number {
-  const distances = points.map((point) => Math.abs(placeOf(point, range).x - x));
-  return distances.indexOf(Math.min(...distances));
+/** An exponential moving average, without a bias towards 0 at its beginning. `weight`: that of the past, below 1. */
+export function smoothed(points: readonly MetricPoint[], weight: number): readonly MetricPoint[] {
+  if (weight === 0) return points;
+  let mean = 0;
+  return points.map(({ step, value }, at) => {
+    mean = weight * mean + (1 - weight) * value;
+    return { step, value: mean / (1 - weight ** (at + 1)) };
+  });
 }
 
 /** Formats a number with four significant digits. */
 export function formatFigure(value: number): string {
-  return value.toLocaleString("en", { maximumSignificantDigits: 4 });
-}
-
-function share(value: number, [low, high]: readonly [number, number]): number {
-  return high === low ? 0.5 : (value - low) / (high - low);
+  const size = Math.abs(value);
+  const notation = size >= 1e5 ? "compact" : size > 0 && size < 1e-3 ? "scientific" : "standard";
+  return value.toLocaleString("en", { maximumSignificantDigits: 4, notation }).replace("E", "e");
 }

@@ -1,68 +1,81 @@
-"use client";
-
-import type { MetricPoint } from "@dekuper/protocol";
-import { useMemo, useState } from "react";
+import dynamic from "next/dynamic";
+import { type ReactNode, useMemo, useState } from "react";
 import styles from "./charts.module.css";
-import { formatFigure, nearestTo, placeOf, rangeOf, thinned } from "./curve.ts";
+import { colourOf, formatFigure, type Series, smoothed } from "./curve.ts";
 
-/** One figure over the steps of a training. Mouse, finger, arrow keys and screen readers get each value. `points`: at least one. */
-export function LineChart({ name, points }: { name: string; points: readonly MetricPoint[] }) {
-  const drawn = useMemo(() => thinned(points), [points]);
-  const range = useMemo(() => rangeOf(drawn), [drawn]);
-  /** The selected point, or undefined for the newest. */
-  const [chosen, setChosen] = useState<number>();
-  const index = Math.min(chosen ?? drawn.length - 1, drawn.length - 1);
-  const point = drawn[index];
-  if (point === undefined) return null;
-  const { x, y } = placeOf(point, range);
-  const [lowest, highest] = range.values.map(formatFigure);
-  const [first, last] = range.steps.map(formatStep);
-  const value = formatFigure(point.value);
-  const step = formatStep(point.step);
+const Plot = dynamic(async () => (await import("./plot.tsx")).Plot);
+
+export interface ChartProps {
+  readonly name: string;
+  /** At least one, each with at least one point. */
+  readonly series: readonly Series[];
+  /** What the x axis counts. Default: `step`. */
+  readonly unit?: string;
+  /** From 0 to below 1. The values that are read out stay as they were measured. */
+  readonly smoothing?: number;
+  readonly isLog?: boolean;
+  readonly marks?: readonly number[];
+  readonly children?: ReactNode;
+}
+
+/** One figure of one run, or of several. The pointer, arrow keys and screen readers get each value. */
+export function LineChart({
+  name,
+  series,
+  unit = "step",
+  smoothing = 0,
+  isLog = false,
+  marks = [],
+  children,
+}: ChartProps) {
+  const drawn = useMemo(
+    () => series.map((one) => ({ ...one, points: smoothed(one.points, smoothing) })),
+    [series, smoothing],
+  );
+  const [chosen, choose] = useState<number>();
+  const [pointed, point] = useState<number>();
+  const { points } = series.reduce((longest, one) =>
+    (one.points.at(-1)?.step ?? 0) > (longest.points.at(-1)?.step ?? 0) ? one : longest,
+  );
+  const cursor = points[chosen ?? -1]?.step;
+  const x = cursor ?? pointed ?? points.at(-1)?.step ?? 0;
+  const values = series.map((one) =>
+    formatFigure((one.points.findLast(({ step }) => step <= x) ?? one.points[0])?.value ?? 0),
+  );
+  const place = `at ${unit} ${Number.isInteger(x) ? x.toLocaleString("en") : formatFigure(x)}`;
+  const hasLabels = series.some(({ label }) => label !== undefined);
   return (
     <figure className={styles.chart}>
       <figcaption>
         <span className={styles.name}>{name}</span>
         <span>
-          <strong>{value}</strong> at step {step}
+          {!hasLabels && <strong>{values[0]}</strong>} {place}
         </span>
       </figcaption>
-      <div className={styles.values} aria-hidden="true">
-        <span>{highest}</span>
-        <span>{lowest}</span>
-      </div>
       <div className={styles.plot}>
-        <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
-          <path d={pathOf(drawn.map((each) => placeOf(each, range)))} vectorEffect="non-scaling-stroke" />
-        </svg>
-        <span className={styles.dot} style={{ left: `${x}%`, top: `${y}%` }} aria-hidden="true" />
+        <Plot key={unit} series={drawn} isLog={isLog} marks={marks} cursor={cursor} onPoint={point} />
         <input
           type="range"
+          className="visually-hidden"
           min={0}
-          max={drawn.length - 1}
-          value={index}
-          aria-label={`${name}, by step`}
-          aria-valuetext={`${value} at step ${step}`}
-          onChange={({ target }) => setChosen(Number(target.value))}
-          onPointerMove={({ buttons, clientX, currentTarget }) => {
-            if (buttons !== 0) return; // the slider moves by itself
-            const { left, width } = currentTarget.getBoundingClientRect();
-            setChosen(nearestTo((100 * (clientX - left)) / width, drawn, range));
-          }}
-          onPointerLeave={() => setChosen(undefined)}
-          onBlur={() => setChosen(undefined)}
+          max={points.length - 1}
+          value={chosen ?? points.length - 1}
+          aria-label={`${name}, by ${unit}`}
+          aria-valuetext={`${values.join(", ")} ${place}`}
+          onChange={({ target }) => choose(Number(target.value))}
+          onBlur={() => choose(undefined)}
         />
       </div>
-      <div className={styles.steps} aria-hidden="true">
-        <span>{first}</span>
-        <span>{last}</span>
-      </div>
+      {hasLabels && (
+        <ul className={styles.legend}>
+          {[...series.entries()].map(([at, { label }]) => (
+            <li key={at} style={{ borderColor: colourOf(at) }}>
+              {label} <strong>{values[at]}</strong>
+            </li>
+          ))}
+        </ul>
+      )}
+      {children}
     </figure>
   );
-}
-
-const formatStep = (step: number) => step.toLocaleString("en");
-
-function pathOf(places: readonly { x: number; y: number }[]): string {
-  return places.map(({ x, y }, at) => `${at === 0 ? "M" : "L"}${x.toFixed(2)} ${y.toFixed(2)}`).join("");
 }

@@ -1,6 +1,4 @@
-"use client";
-
-import { readKeyFile, writeKeyFile } from "@dekuper/client";
+import { newSpendingKey, readKeyFile, type SpendingKey, writeKeyFile } from "@dekuper/client";
 import { type ChangeEvent, useId } from "react";
 import { stringToBytes } from "viem";
 import { Button } from "../../ui/button.tsx";
@@ -30,6 +28,30 @@ export function KeyFilePicker() {
   );
 }
 
+function saveKey(key: SpendingKey): void {
+  saveAs(`dekuper-key-${key.account.address.slice(0, 10)}.txt`, stringToBytes(writeKeyFile(key)));
+}
+
+/** Makes a random key, and saves its file. */
+export function StartWithoutWallet() {
+  const { setKey } = useKey();
+  const start = () => {
+    const key = newSpendingKey();
+    saveKey(key);
+    setKey(key, true);
+  };
+  return (
+    <>
+      <Button size="large" onClick={start}>
+        Start without a wallet
+      </Button>
+      <p className="muted">
+        This makes a key, and saves it as a file. Keep that file: nothing else can bring your balance back.
+      </p>
+    </>
+  );
+}
+
 /** Saves the key as a file, which the command line takes too. */
 export function SaveKeyButton() {
   const { newest: key, former, setKey } = useKey();
@@ -37,7 +59,7 @@ export function SaveKeyButton() {
   return (
     <Button
       onClick={() => {
-        saveAs(`dekuper-key-${key.account.address.slice(0, 10)}.txt`, stringToBytes(writeKeyFile(key)));
+        saveKey(key);
         setKey(key, true, former);
       }}
     >

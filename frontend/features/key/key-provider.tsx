@@ -1,5 +1,3 @@
-"use client";
-
 import { type SpendingKey, spendingKeyOf } from "@dekuper/client";
 import { createContext, type ReactNode, use, useMemo, useState } from "react";
 import { bytesToHex } from "viem";

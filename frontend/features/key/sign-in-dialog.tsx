@@ -1,62 +1,44 @@
-"use client";
-
+import dynamic from "next/dynamic";
 import { useState } from "react";
+import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
-import { Skeleton } from "../../ui/page.tsx";
-import { AddMoney } from "../account/add-money.tsx";
-import { useToken } from "../market/market-queries.ts";
-import { ConnectList } from "../wallet/connect-list.tsx";
-import styles from "../wallet/wallet.module.css";
-import { KeyFilePicker } from "./key-file.tsx";
+import { Empty, Skeleton } from "../../ui/page.tsx";
 import { useKey } from "./key-provider.tsx";
-import { useSignIn } from "./use-sign-in.ts";
+import type { SignInProps } from "./sign-in-steps.tsx";
 
-/** The steps before the first run: sign in, then add money. */
-export function SignInDialog(props: {
-  open: boolean;
-  /** Amount that is missing for a run, in token base units. */
-  missing?: bigint | undefined;
-  /** Called once money has arrived. */
-  onAdded?: (() => void) | undefined;
-  onClose: () => void;
-}) {
-  const { key } = useKey();
-  const token = useToken();
-  const [isReleased, setIsReleased] = useState(false);
-  const signIn = useSignIn(isReleased);
+const SignInSteps = dynamic(async () => (await import("./sign-in-steps.tsx")).SignInSteps, {
+  loading: () => <Skeleton height="10rem" />,
+});
+
+/** Signs in if necessary, and then adds money. */
+export function SignInDialog({
+  open,
+  onClose,
+  ...steps
+}: SignInProps & { open: boolean; onClose: () => void }) {
   return (
-    <Dialog open={props.open} title={key === undefined ? "Sign in" : "Add money"} onClose={props.onClose}>
-      {key === undefined ? (
-        <div className={styles.list}>
-          <p className={styles.small}>
-            Your wallet signs twice, to make a key for this browser and to check it. The key pays for your
-            runs without asking again, and can lose only the money that you add.
-          </p>
-          <ConnectList
-            busy={signIn.isPending ? signIn.variables : undefined}
-            error={signIn.error}
-            onChoose={signIn.mutate}
-          />
-          <KeyFilePicker />
-          <label className={styles.small}>
-            <input
-              type="checkbox"
-              checked={isReleased}
-              onChange={(event) => setIsReleased(event.target.checked)}
-            />{" "}
-            My wallet has an account from Dekuper 0.1.0
-          </label>
-        </div>
-      ) : token === undefined ? (
-        <Skeleton height="6rem" />
-      ) : (
-        <div className={styles.list}>
-          <p className={styles.small}>
-            Runs are paid by the second from your balance. You can withdraw what is left at any time.
-          </p>
-          <AddMoney token={token} missing={props.missing} onAdded={props.onAdded} />
-        </div>
-      )}
+    <Dialog open={open} title={useKey().key === undefined ? "Sign in" : "Add money"} onClose={onClose}>
+      <SignInSteps {...steps} />
     </Dialog>
+  );
+}
+
+/** Stands in for what only the owner of a key can see. */
+export function SignInFirst({ title }: { title: string }) {
+  const [open, setOpen] = useState(false);
+  return (
+    <>
+      <Empty
+        title={title}
+        action={
+          <Button variant="primary" onClick={() => setOpen(true)}>
+            Sign in
+          </Button>
+        }
+      >
+        Your wallet or your key file opens your runs in any browser.
+      </Empty>
+      <SignInDialog open={open} onClose={() => setOpen(false)} />
+    </>
   );
 }

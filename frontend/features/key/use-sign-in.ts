@@ -1,5 +1,3 @@
-"use client";
-
 import { deriveSpendingKey, type Market, type MarketWallet, type SignedIn, signIn } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
 import { type Connector, useConfig } from "wagmi";

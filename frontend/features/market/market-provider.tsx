@@ -1,9 +1,5 @@
-"use client";
-
-import { createMarket, type Market, walletClientOf } from "@dekuper/client";
+import { createMarket, type Market, publicClientOf, walletClientOf } from "@dekuper/client";
 import { createContext, type ReactNode, use, useMemo } from "react";
-import type { PublicClient } from "viem";
-import { usePublicClient } from "wagmi";
 import { useKey } from "../key/key-provider.tsx";
 import { useNetwork } from "../network/network-provider.tsx";
 import { browserLogs } from "../storage/browser-logs.ts";
@@ -20,7 +16,7 @@ export function useMarket(): Market {
 export function MarketProvider({ children }: { children: ReactNode }) {
   const network = useNetwork();
   const { key } = useKey();
-  const publicClient = usePublicClient() as PublicClient | undefined;
+  const publicClient = useMemo(() => publicClientOf(network), [network]);
   const market = useMemo(() => {
     const wallet = key === undefined ? undefined : walletClientOf(network, key.account);
     return createMarket({ network, publicClient, wallet, logStore: browserLogs(network.deployment) });

@@ -1,5 +1,3 @@
-"use client";
-
 import { readCommitments, type ScanOptions } from "@dekuper/client";
 import type { Token } from "@dekuper/protocol";
 import { type SkipToken, skipToken, useQuery } from "@tanstack/react-query";
@@ -7,12 +5,13 @@ import { useState } from "react";
 import type { Address, Hex } from "viem";
 import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "./market-provider.tsx";
+import { readRun, readRuns } from "./paid-runs.ts";
 
 /**
  * Reads from the chain every `localMs` on a local network, and every `elsewhereMs` on others. An error stays until a
  * read succeeds, so that the page does not blink.
  */
-function usePolled<T>(
+export function usePolled<T>(
   queryKey: unknown[],
   queryFn: ((context: { readonly signal: AbortSignal }) => Promise<T>) | SkipToken,
   localMs: number,
@@ -34,6 +33,11 @@ export function useToken(): Token | undefined {
     queryFn: () => market.token(),
     staleTime: Number.POSITIVE_INFINITY,
   }).data;
+}
+
+export function useHead() {
+  const market = useMarket();
+  return usePolled(["head"], () => market.head(), 3_000, 15_000);
 }
 
 /** The nodes that may be hired, the highest earners first. */
@@ -62,14 +66,19 @@ export function useCommitments() {
 export function useRuns() {
   const market = useMarket();
   const { key } = useKey();
-  const address = key?.account.address;
-  return usePolled(["runs", address], address ? () => market.runs(address) : skipToken, 2_000, 12_000);
+  return usePolled(
+    ["runs", key?.account.address],
+    key ? () => readRuns(market, key) : skipToken,
+    2_000,
+    12_000,
+  );
 }
 
 /** A run as the chain shows it. */
 export function useRun(taskId: Hex) {
   const market = useMarket();
-  return usePolled(["run", taskId], () => market.run(taskId), 1_500, 8_000);
+  const { key } = useKey();
+  return usePolled(["run", taskId, key?.account.address], () => readRun(market, key, taskId), 1_500, 8_000);
 }
 
 /** What has changed an account's money since a Unix time. Without one, the newest changes, or null if even those take long to read. */

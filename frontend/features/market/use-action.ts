@@ -1,8 +1,8 @@
-"use client";
-
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 
-/** Runs an action that changes data, reports its progress, and reloads everything afterwards. */
+const CHANGING = ["account", "commitments", "runs", "run"];
+
+/** Runs an action that changes data, reports its progress, and reads money and runs again afterwards. */
 export function useAction<input = void, output = unknown>(
   run: (input: input) => Promise<output>,
   onDone?: (output: output) => void,
@@ -11,7 +11,8 @@ export function useAction<input = void, output = unknown>(
   return useMutation({
     mutationFn: run,
     onSuccess: async (output) => {
-      await queries.invalidateQueries({ predicate: (query) => query.queryKey[0] !== "network" });
+      await Promise.all(CHANGING.map((name) => queries.invalidateQueries({ queryKey: [name] })));
+      void queries.invalidateQueries({ queryKey: ["statement"] });
       onDone?.(output);
     },
   });

@@ -1,13 +1,11 @@
-"use client";
-
-import { useBlockNumber } from "wagmi";
+import { useHead } from "../market/market-queries.ts";
 import styles from "./chain-status.module.css";
 import { useNetwork } from "./network-provider.tsx";
 
 /** The network's name; red when its RPC does not answer. */
 export function ChainStatus() {
   const network = useNetwork();
-  const { isError } = useBlockNumber({ watch: true });
+  const isError = useHead().error !== null;
   return (
     <div className={styles.status} data-bad={isError}>
       <span className={styles.dot} aria-hidden="true" />

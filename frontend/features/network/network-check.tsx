@@ -1,5 +1,3 @@
-"use client";
-
 import { isDekuperError } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import { ErrorNotice } from "../../ui/error-notice.tsx";

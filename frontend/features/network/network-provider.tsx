@@ -1,11 +1,7 @@
-"use client";
-
 import { QueryClient, QueryClientProvider, useQuery } from "@tanstack/react-query";
-import { createContext, type ReactNode, use, useMemo, useState } from "react";
-import { WagmiProvider } from "wagmi";
+import { createContext, type ReactNode, use, useState } from "react";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { loadNetwork, type SiteNetwork } from "./load-network.ts";
-import { LoadingShell } from "./loading-shell.tsx";
-import { wagmiConfigOf } from "./wagmi-config.ts";
 
 const NetworkContext = createContext<SiteNetwork | undefined>(undefined);
 
@@ -16,7 +12,7 @@ export function useNetwork(): SiteNetwork {
   return network;
 }
 
-/** Loads the network file, then gives everything below a chain, a wallet and a query cache. */
+/** Loads the network file, then gives everything below a network and a query cache. */
 export function NetworkProvider({ children }: { children: ReactNode }) {
   const [queries] = useState(
     () => new QueryClient({ defaultOptions: { queries: { retry: 1, staleTime: 2_000 } } }),
@@ -29,23 +25,12 @@ export function NetworkProvider({ children }: { children: ReactNode }) {
 }
 
 function WithNetwork({ children }: { children: ReactNode }) {
-  const { data, error, refetch, isFetching } = useQuery({
+  const { data, error, refetch } = useQuery({
     queryKey: ["network"],
     queryFn: ({ signal }) => loadNetwork(signal),
     retry: false,
     staleTime: Number.POSITIVE_INFINITY,
   });
-  if (data === undefined) {
-    return <LoadingShell error={error ?? undefined} busy={isFetching} onRetry={() => void refetch()} />;
-  }
-  return <Ready network={data}>{children}</Ready>;
-}
-
-function Ready({ network, children }: { network: SiteNetwork; children: ReactNode }) {
-  const config = useMemo(() => wagmiConfigOf(network), [network]);
-  return (
-    <NetworkContext value={network}>
-      <WagmiProvider config={config}>{children}</WagmiProvider>
-    </NetworkContext>
-  );
+  if (data === undefined) return error && <ErrorNotice error={error} onRetry={() => void refetch()} />;
+  return <NetworkContext value={data}>{children}</NetworkContext>;
 }

@@ -1,14 +1,12 @@
-"use client";
-
-import { createLinks, type Links } from "@dekuper/client";
+import { createLinks, type Links, type SpendingKey } from "@dekuper/client";
 import { createContext, type ReactNode, use, useEffect, useState } from "react";
 import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 
 interface LinksOfPage {
   readonly links: Links;
-  /** Changes whenever the links are replaced after signing in or out, so that failed requests are repeated. */
-  readonly number: number;
+  /** The key that they act for. */
+  readonly key: SpendingKey | undefined;
 }
 
 const LinksContext = createContext<LinksOfPage | undefined>(undefined);
@@ -32,7 +30,7 @@ export function LinksProvider({ children }: { children: ReactNode }) {
   useEffect(() => {
     const webRtc = () => import("@libp2p/webrtc");
     const links = createLinks({ network: market.network, key, directory: market.directory, webRtc });
-    setValue((old) => ({ links, number: (old?.number ?? 0) + 1 }));
+    setValue({ links, key });
     return () => void links.stop();
   }, [market, key]);
   return value === undefined ? null : <LinksContext value={value}>{children}</LinksContext>;

@@ -1,12 +1,10 @@
-"use client";
-
 import { HEARTBEAT_INTERVAL_MS, type Presence } from "@dekuper/protocol";
 import { useEffect, useState } from "react";
 import type { Address } from "viem";
 import { useLinks } from "./links-provider.tsx";
 
 /** Interval for updating the nodes' status, in milliseconds. */
-const REFRESH_MS = 500;
+const REFRESH_MS = 1_000;
 /** A node that stays silent for so long after the start is offline, milliseconds. */
 const LISTEN_MS = 3 * HEARTBEAT_INTERVAL_MS;
 

@@ -1,54 +1,57 @@
-"use client";
-
-import type { RunSummary } from "@dekuper/client";
-import { useQuery } from "@tanstack/react-query";
-import { useRouter } from "next/navigation";
 import { useEffect } from "react";
 import { Button } from "../../ui/button.tsx";
-import { type Draft, draftOf, keepNextDraft } from "../submit/use-draft.ts";
-import { lastLines } from "../watch/log-book.ts";
-import type { RunView } from "../watch/run-view.ts";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { useMachines } from "../submit/use-draft.ts";
+import { failedRank } from "../watch/run-view.ts";
 import { useWatches } from "../watch/watches-provider.tsx";
+import { remedyFor } from "./remedies.ts";
 import styles from "./run.module.css";
 import type { RunWords } from "./run-words.ts";
+import { useAgain, withCause } from "./use-again.ts";
+import type { Shown } from "./use-spec.ts";
 
-/** Lines of a failed run's log that are shown with its state. */
-const LAST_LINES = 12;
+/** Lines of a failed run's log that are shown, and that are searched for the cause. torchrun adds its own report. */
+const LAST_LINES = 8;
+const SEARCHED_LINES = 100;
 
-/** Lets the user start a finished run again. For a failed run, it first shows the reason. */
-export function Again({ run, view, words }: { run: RunSummary; view: RunView; words: RunWords }) {
-  const router = useRouter();
-  const { data: draft } = useQuery({
-    queryKey: ["draft", run.taskId],
-    queryFn: async () => (await draftOf(run.taskId)) ?? null,
-  });
-  const again = async (draft: Draft) => {
-    await keepNextDraft(draft);
-    router.push("/submit");
-  };
-  const watches = useWatches();
-  const { logs, status } = view;
-  const workers = status?.workers ?? [];
-  const failed = Math.max(0, workers.indexOf("failed"));
-  useEffect(() => {
-    if (words.hasFailed) watches?.readLog(run.taskId, failed);
-  }, [watches, run.taskId, words.hasFailed, failed]);
-  const lines = lastLines(logs.byRank.get(failed) ?? "", LAST_LINES);
+/** What can follow a run that has ended. For a failed one, it first shows the cause. */
+export function Again({ run, view, spec, words }: Shown & { words: RunWords }) {
+  const { again, isBusy, error, dialogs } = useAgain(run, spec);
+  const machines = useMachines() ?? [];
+  const watch = useWatches()?.(run.taskId);
+  const { log, status, sites, files } = view;
+  const { hasFailed, title } = words;
+  const failed = failedRank(status);
+  useEffect(() => void (hasFailed && watch?.readLog(failed)), [watch, hasFailed, failed]);
+  const lines = hasFailed ? log.tail(failed, LAST_LINES) : "";
+  const remedy =
+    hasFailed && status && spec
+      ? remedyFor(log.tail(failed, SEARCHED_LINES), status, spec, machines)
+      : undefined;
+  const cause = (status?.result?.statement.outcome === "NonZeroExit" && log.newest(failed)) || title;
+  const hasSaved = files.length > 0 || [status, ...(sites ?? [])].some((site) => site?.checkpoint);
+  const button = (label: string, change: Parameters<typeof again>[0], isFirst = false) => (
+    <Button variant={isFirst ? "primary" : "secondary"} disabled={isBusy} onClick={() => again(change)}>
+      {label}
+    </Button>
+  );
   return (
     <>
-      {words.hasFailed && lines !== "" && (
+      {lines !== "" && (
         <pre className={styles.lastLines} role="alert" aria-label="Last lines of the log">
-          {workers.length > 1 && `worker-${failed}:\n`}
+          {(status?.workers.length ?? 0) > 1 && `worker-${failed}:\n`}
           {lines}
         </pre>
       )}
-      {draft && (
-        <div>
-          <Button variant={words.hasFailed ? "primary" : "secondary"} onClick={() => void again(draft)}>
-            {words.hasFailed ? "Fix and run again" : "Run again"}
-          </Button>
-        </div>
-      )}
+      <div className="row">
+        {remedy && button(remedy.label, (draft) => withCause(remedy.apply(draft), cause), true)}
+        {hasFailed && button("Fix and run again", (draft) => withCause(draft, cause), !remedy)}
+        {button("Run again", undefined, !hasFailed)}
+        {!hasFailed && button("Change and run", (draft) => draft)}
+        {hasSaved && button("Resume", (draft) => ({ ...draft, resume: run.taskId }))}
+      </div>
+      {error !== null && <ErrorNotice error={error} />}
+      {dialogs}
     </>
   );
 }

@@ -1,8 +1,5 @@
-"use client";
-
 import type { LeaseAt } from "@dekuper/client";
 import type { RunStatus } from "@dekuper/protocol";
-import { Section } from "../../ui/page.tsx";
 import { useNow } from "../../ui/use-now.ts";
 import { countWords } from "../workers/worker-words.ts";
 import styles from "./run-map.module.css";
@@ -21,16 +18,14 @@ export function RunMap({ leases, sites }: RunMapProps) {
   const now = useNow();
   const links = linksOf(sites, now);
   return (
-    <Section title="Providers">
-      <ul className={styles.map} data-pair={leases.length === 2 && links.length === 1}>
-        {leases.map((lease, site) => (
-          <Provider key={lease.node} lease={lease} status={sites[site]} />
-        ))}
-        {links.map((link) => (
-          <Link key={link.ends.join()} link={link} leases={leases} />
-        ))}
-      </ul>
-    </Section>
+    <ul aria-label="Providers" className={styles.map} data-pair={leases.length === 2 && links.length === 1}>
+      {leases.map((lease, site) => (
+        <Provider key={lease.node} lease={lease} status={sites[site]} />
+      ))}
+      {links.map((link) => (
+        <Link key={link.ends.join()} link={link} leases={leases} />
+      ))}
+    </ul>
   );
 }
 

@@ -1,40 +1,38 @@
-"use client";
-
-import { type RunSummary, runName } from "@dekuper/client";
-import { formatCost, formatMoney, formatSeconds, type Token } from "@dekuper/protocol";
+import type { Token } from "@dekuper/protocol";
+import dynamic from "next/dynamic";
 import Link from "next/link";
-import { useParams } from "next/navigation";
-import { type Hex, isHex } from "viem";
-import { HexText } from "../../ui/address.tsx";
+import { useRouter } from "next/router";
+import { useState } from "react";
+import { type Hex, isHash } from "viem";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
-import { Facts } from "../../ui/facts.tsx";
-import { InlineCode } from "../../ui/inline-code.tsx";
-import { Notice } from "../../ui/notice.tsx";
-import { Card, Empty, PageHeader, Section, Skeleton } from "../../ui/page.tsx";
-import { useNow } from "../../ui/use-now.ts";
-import { Charts } from "../charts/charts.tsx";
+import { Empty, PageHeader, Skeleton } from "../../ui/page.tsx";
+import { MainChart, RunCharts } from "../charts/charts.tsx";
+import { FilesTab } from "../files/files-tab.tsx";
 import { useKey } from "../key/key-provider.tsx";
+import { SignInFirst } from "../key/sign-in-dialog.tsx";
 import { useRun, useToken } from "../market/market-queries.ts";
-import { keptEndReason } from "../watch/end-reasons.ts";
-import type { RunView } from "../watch/run-view.ts";
-import { useRunView } from "../watch/watches-provider.tsx";
-import { WorkerLogs } from "../workers/worker-logs.tsx";
-import { Again } from "./again.tsx";
-import { BalanceNotice } from "./balance-notice.tsx";
-import { Files } from "./files.tsx";
+import type { PaidRun } from "../market/paid-runs.ts";
+import { OrderPage } from "../order/order-page.tsx";
+import { ORDER_PREFIX } from "../order/orders.ts";
+import { useRunView, useWatches } from "../watch/watches-provider.tsx";
+import { Log, LogTab } from "../workers/log.tsx";
+import { countWords } from "../workers/worker-words.ts";
+import { Workers } from "../workers/workers.tsx";
+import { Details, Moments } from "./details.tsx";
 import styles from "./run.module.css";
+import { RunHead } from "./run-head.tsx";
 import { RunMap } from "./run-map.tsx";
-import { costSoFar, runWords, stopsAt } from "./run-words.ts";
-import { StopButton } from "./stop-button.tsx";
-import { useProviderNames } from "./use-provider-names.ts";
+import { useSpec } from "./use-spec.ts";
 
-/** Maximum number of events to show, the newest ones. */
-const MOMENTS = 5;
+const ShellTab = dynamic(async () => (await import("../workers/shell-tab.tsx")).ShellTab);
+const TABS = ["Overview", "Log", "Charts", "Shell", "Files", "Details"] as const;
 
-/** One run, by its task id. */
+/** One run, by its task id; or the order that will become one. */
 export function RunPage() {
-  const { id } = useParams<{ id: string }>();
-  if (isHex(id) && id.length === 66) return <KnownRun id={id} />;
+  const { id } = useRouter().query;
+  if (typeof id !== "string") return null;
+  if (id.startsWith(ORDER_PREFIX)) return <OrderPage key={id} id={id} />;
+  if (isHash(id)) return <KnownRun key={id} id={id} />;
   return (
     <>
       <PageHeader title="Run" />
@@ -48,124 +46,92 @@ export function RunPage() {
 function KnownRun({ id }: { id: Hex }) {
   const { data: run, error, refetch } = useRun(id);
   const token = useToken();
-  if (run !== undefined && token !== undefined) return <RunDetails run={run} token={token} />;
+  if (run !== undefined && token !== undefined) return <ShownRun run={run} token={token} />;
   return (
     <>
       <PageHeader title="Run" />
-      {error !== null ? (
-        <ErrorNotice error={error} onRetry={() => void refetch()} />
-      ) : (
+      {error === null ? (
         <Skeleton height="12rem" />
-      )}
-    </>
-  );
-}
-
-function RunDetails({ run, token }: { run: RunSummary; token: Token }) {
-  const { key } = useKey();
-  const provider = useProviderNames(run);
-  const now = useNow();
-  const isMine = key?.account.address === run.consumer;
-  const view = useRunView(isMine ? run.taskId : undefined);
-  const words = runWords(run, view, now, keptEndReason(run.taskId));
-  return (
-    <>
-      <PageHeader title={isMine ? runName(key, run.order) : "Run"} lead={`At ${provider}`} />
-      <Card className={styles.state}>
-        <div className={styles.head}>
-          <div role="status">
-            <h2 className={styles.stateTitle} data-tone={words.tone} data-live={words.isLive}>
-              {words.title}
-            </h2>
-            {words.text !== undefined && (
-              <p>
-                <InlineCode text={words.text} />
-              </p>
-            )}
-          </div>
-          <p className={styles.money}>
-            <strong>{formatMoney(costSoFar(run, now), token)}</strong>
-            {words.isLive ? " so far, " : " paid, "}
-            {formatCost(run.ratePerHour, token)} an hour
-          </p>
-          {isMine && words.isLive && <StopButton run={run} />}
-        </div>
-        {words.isLive && (
-          <p className={styles.muted}>
-            Stops by itself in {formatSeconds(Math.max(0, stopsAt(run, view.status?.startedAt) - now))}.
-          </p>
-        )}
-        {isMine && words.isLive && <BalanceNotice run={run} token={token} />}
-        {view.moments.length > 0 && <Moments moments={view.moments.slice(-MOMENTS)} />}
-        {view.notice !== undefined && <Notice tone="warning">{view.notice}</Notice>}
-        {view.error !== undefined && <ErrorNotice error={view.error} />}
-        {isMine && !words.isLive && <Again run={run} view={view} words={words} />}
-      </Card>
-      {isMine ? (
-        <>
-          {words.isLive && run.leases.length > 1 && <RunMap leases={run.leases} sites={view.sites ?? []} />}
-          <WorkerLogs taskId={run.taskId} view={view} isLive={words.isLive} />
-          <Charts figures={view.figures} />
-          <Section title="Files">
-            <Files taskId={run.taskId} view={view} />
-          </Section>
-        </>
       ) : (
-        <Empty title="Log and files are private">Sign in with the wallet that paid for this run.</Empty>
+        <ErrorNotice error={error} onRetry={() => void refetch()} />
       )}
-      <Details run={run} view={view} />
     </>
   );
 }
 
-/** Lists the losses of workers and the restarts. */
-function Moments({ moments }: Pick<RunView, "moments">) {
+function ShownRun({ run, token }: { run: PaidRun; token: Token }) {
+  const { key } = useKey();
+  const { query } = useRouter();
+  const isMine = key?.account.address === run.consumer;
+  const view = useRunView(run.taskId, isMine);
+  const watch = useWatches()?.(run.taskId);
+  const shown = { run, view, spec: useSpec(run) };
+  const tab = TABS.find((name) => name.toLowerCase() === query.tab) ?? "Overview";
+  const [rank, setRank] = useState<number>();
+  // A shell stays open behind the other tabs.
+  const [hasShell, setHasShell] = useState(false);
+  if (tab === "Shell" && !hasShell) setHasShell(true);
+  const onChoose = (rank: number | undefined) => {
+    setRank(rank);
+    watch?.readLog(rank ?? 0);
+  };
+  const workers = view.status?.workers ?? [];
+  if (!isMine)
+    return (
+      <div className="stack">
+        <RunHead {...shown} token={token} />
+        {key ? (
+          <Empty title="Log and files are private">Another key has ordered this run.</Empty>
+        ) : (
+          <SignInFirst title="Log and files are private" />
+        )}
+        <Details {...shown} />
+      </div>
+    );
   return (
-    <ol className={styles.moments} aria-label="What happened">
-      {moments.map(({ time, words }) => {
-        const date = new Date(time * 1000);
-        return (
-          <li key={`${time} ${words}`}>
-            <time dateTime={date.toISOString()}>{date.toLocaleTimeString()}</time>
-            {words}
-          </li>
-        );
-      })}
-    </ol>
-  );
-}
-
-function Details({ run, view }: { run: RunSummary; view: RunView }) {
-  const statement = view.status?.result?.statement;
-  return (
-    <details className={styles.details}>
-      <summary>Details</summary>
-      <Facts
-        facts={[
-          ["Task", <HexText key="task" value={run.taskId} label="task id" />],
-          ...run.leases.map(
-            ({ node }) =>
-              ["Provider's address", <HexText key={node} value={node} label="node address" />] as const,
-          ),
-          ["Ordered", new Date(run.orderedAt * 1000).toLocaleString()],
-          ["Longest run", formatSeconds(stopsAt(run, 0))],
-          ["Paid ahead", formatSeconds(run.order.prepaid)],
-          ...(statement === undefined
-            ? []
-            : ([
-                ["Image", <HexText key="image" value={statement.image} label="image digest" />],
-                [
-                  "Files and logs",
-                  <HexText key="delivery" value={statement.delivery} label="delivery digest" />,
-                ],
-              ] as const)),
-          ...run.leases.flatMap(({ result }) =>
-            result === undefined
-              ? []
-              : [["Result on chain", <HexText key={result} value={result} label="result digest" />] as const],
-          ),
-        ]}
-      />
-    </details>
+    <div className="stack">
+      <RunHead {...shown} token={token} />
+      <nav className={styles.tabs} aria-label="Run">
+        {TABS.map((name) => (
+          <Link
+            key={name}
+            href={`/runs/${run.taskId}${name === "Overview" ? "" : `?tab=${name.toLowerCase()}`}`}
+            shallow
+            aria-current={name === tab ? "page" : undefined}
+          >
+            {name}
+          </Link>
+        ))}
+      </nav>
+      {tab === "Overview" && (
+        <>
+          <div className={styles.overview}>
+            <MainChart {...shown} token={token} />
+            <Log key={rank} view={view} rank={rank} />
+          </div>
+          <Moments moments={view.moments} />
+          {run.state === "running" && run.leases.length > 1 && (
+            <RunMap leases={run.leases} sites={view.sites ?? []} />
+          )}
+          {workers.length > 1 && (
+            <>
+              <h2>
+                Workers <span className="muted">{countWords(workers)}</span>
+              </h2>
+              <Workers workers={workers} log={view.log} rank={rank} onChoose={onChoose} />
+            </>
+          )}
+        </>
+      )}
+      {tab === "Log" && <LogTab name={run.name} view={view} rank={rank} onChoose={onChoose} />}
+      {tab === "Charts" && <RunCharts {...shown} token={token} />}
+      {hasShell && (
+        <div hidden={tab !== "Shell"}>
+          <ShellTab {...shown} />
+        </div>
+      )}
+      {tab === "Files" && <FilesTab {...shown} />}
+      {tab === "Details" && <Details {...shown} />}
+    </div>
   );
 }

@@ -2,12 +2,10 @@ import { type RunSummary, stopWords } from "@dekuper/client";
 import {
   type EndReason,
   formatSeconds,
-  HAND_OVER_SECONDS,
   isKnownOutcome,
   type KnownOutcome,
   type Outcome,
   type ResultStatement,
-  worth,
 } from "@dekuper/protocol";
 import type { Tone } from "../../ui/notice.tsx";
 import type { RunView } from "../watch/run-view.ts";
@@ -47,7 +45,7 @@ export function endingWords(
   ended?: EndReason,
 ): RunWords {
   if (outcome !== "Success" && ended?.reason === "task-disk-full") {
-    const text = "The task wrote more than its storage holds. Raise Storage under More options.";
+    const text = "The task wrote more than its storage holds.";
     return { title: "Failed: the disk was full", text, tone: "bad", isLive: false, hasFailed: true };
   }
   if (outcome === "Stopped") return stoppedWords(ended);
@@ -60,13 +58,10 @@ export function endingWords(
   };
 }
 
-/** Usual maximum time from the order to the start of the command, in seconds. */
-const STARTED_SECONDS = 60;
-
 /** Describes the state of a run. `now` is Unix time in seconds. `kept`: why it was stopped, as this browser remembers it. */
 export function runWords(
-  { state, orderedAt }: Pick<RunSummary, "state" | "orderedAt">,
-  { status, ending, isLost }: Pick<RunView, "status" | "ending" | "isLost">,
+  { state }: Pick<RunSummary, "state">,
+  { status, ending, isLost, isReplacing, silentSince }: Partial<RunView>,
   now: number,
   kept?: EndReason,
 ): RunWords {
@@ -81,6 +76,12 @@ export function runWords(
   });
   const attempt = status === undefined || status.attempt < 2 ? undefined : `Attempt ${status.attempt}`;
   const over = { isLive: false, hasFailed: false };
+  if (isReplacing)
+    return live(
+      "Looking for another provider",
+      "warning",
+      "The lost one is not paid any more. Keep this site open.",
+    );
   if (state === "completed")
     return { ...over, title: "Ended", tone: "neutral", text: ended && stopWords(ended) };
   if (isLost === true)
@@ -91,30 +92,16 @@ export function runWords(
     const { text = "", ...stopped } = stoppedWords(ended);
     return { ...stopped, text: `${text} The provider has a day to hand over the files.`.trim() };
   }
+  if (silentSince !== undefined)
+    return live(`No answer for ${formatSeconds(now - silentSince)}`, "warning", "You still pay.");
+  if (ended?.reason === "requested")
+    return live("Stopping", "warning", "You pay until the provider has saved the files.");
   if (status?.phase === "running" && status.startedAt !== undefined)
     return live(`Running for ${formatSeconds(Math.max(1, now - status.startedAt))}`, "good", attempt);
   if (status?.phase === "starting" && status.attempt > 0) return live("Starting again", "warning", attempt);
   if (status?.phase === "ending" || status?.phase === "over") return live("Saving the result", "info");
   if (status?.phase === "unknown") return live("In a state that this app does not know", "info");
-  // The provider does not tell: it is unreachable, or the run belongs to another account.
-  if (status === undefined && now - orderedAt > STARTED_SECONDS) return live("Running", "good");
+  // The provider has not answered yet, or the run belongs to another account.
+  if (status === undefined) return live("Ordered", "info");
   return live("Starting", "info");
-}
-
-/** Returns the cost of a run so far, in token base units. `now` is Unix time in seconds. */
-export function costSoFar(run: RunSummary, now: number): bigint {
-  if (run.state !== "running") return run.paid;
-  const until = Math.min(now, run.orderedAt + longestOf(run));
-  const running = until > run.orderedAt ? worth(run.ratePerHour, run.orderedAt, until) : 0n;
-  return running > run.paid ? running : run.paid;
-}
-
-/** When the command is stopped at the latest, Unix time. */
-export function stopsAt(run: RunSummary, startedAt: number = run.orderedAt): number {
-  return startedAt + longestOf(run) - HAND_OVER_SECONDS;
-}
-
-/** Returns how long a run's leases can last with their extensions, in seconds. */
-function longestOf({ order, leases }: RunSummary): number {
-  return order.duration + Math.max(0, ...leases.map(({ extendedSeconds = 0 }) => extendedSeconds));
 }

@@ -1,28 +1,58 @@
-"use client";
-
-import { type RunRef, stopRun } from "@dekuper/client";
+import { stopRun } from "@dekuper/client";
+import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
+import { Dialog } from "../../ui/dialog.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 import { useAction } from "../market/use-action.ts";
 import { useLinks } from "../peers/links-provider.tsx";
-import { keepEndReason } from "../watch/end-reasons.ts";
+import { keepEndReason, keptEndReason } from "../watch/end-reasons.ts";
+import type { Shown } from "./use-spec.ts";
 
-/** Ends a run: the provider saves what was written. No wallet window opens. */
-export function StopButton({ run }: { run: RunRef }) {
+/** Asks once, and lets the provider save. After that, or if the provider is silent, one click stops the clock on the chain. */
+export function StopButton({
+  run,
+  view,
+  size = "medium",
+}: Omit<Shown, "spec"> & { size?: "small" | "medium" }) {
   const market = useMarket();
   const links = useLinks();
-  const stop = useAction(() => {
+  const [isAsking, setAsking] = useState(false);
+  const stop = useAction((now: boolean) => {
     const why = { reason: "requested", by: "app" };
+    setAsking(false);
     keepEndReason(run.taskId, why);
-    return stopRun({ market, links, run, why });
+    return stopRun({
+      market,
+      links,
+      run: { leases: run.leases.filter(({ state }) => state === "running") },
+      why,
+      now,
+    });
   });
+  const isUrgent =
+    view.silentSince !== undefined || stop.isPending || keptEndReason(run.taskId)?.reason === "requested";
   return (
     <>
-      <Button variant="danger" busy={stop.isPending} onClick={() => stop.mutate()}>
-        {stop.isPending ? "Stopping" : "Stop"}
+      <Button
+        variant="danger"
+        size={size}
+        busy={stop.isPending && stop.variables}
+        onClick={() => (isUrgent ? stop.mutate(true) : setAsking(true))}
+      >
+        {isUrgent && run.state === "running" ? "Stop paying now" : "Stop"}
       </Button>
-      {stop.error !== null && <ErrorNotice error={stop.error} />}
+      <Dialog open={isAsking} title={`Stop ${run.name}?`} onClose={() => setAsking(false)}>
+        <div className="stack">
+          <p>You keep what it has written, and can resume it. You pay until the provider has saved that.</p>
+          <Button variant="danger" onClick={() => stop.mutate(false)}>
+            Stop and save
+          </Button>
+        </div>
+      </Dialog>
+      <Dialog open={stop.error !== null} title="The run may still go on" onClose={stop.reset}>
+        <ErrorNotice error={stop.error} />
+      </Dialog>
     </>
   );
 }

@@ -1,18 +1,24 @@
-"use client";
-
 import { providersOf, type RunRef } from "@dekuper/client";
-import { useQuery } from "@tanstack/react-query";
+import { useQueries } from "@tanstack/react-query";
+import type { Address } from "viem";
 import { shortHex } from "../../ui/short-hex.ts";
 import { useMarket } from "../market/market-provider.tsx";
 
-/** Names the providers of a run, as they call themselves. Shows their addresses until the names are read. */
-export function useProviderNames({ leases }: Pick<RunRef, "leases">): string {
+/** Names providers as they call themselves. Gives their addresses until the names are read. */
+export function useNodeNames(nodes: readonly Address[]): ReadonlyMap<Address, string> {
   const market = useMarket();
-  const nodes = leases.map(({ node }) => node);
-  const { data = [] } = useQuery({
-    queryKey: ["provider names", ...nodes],
-    queryFn: () => Promise.all(nodes.map(async (node) => (await market.node(node)).offer?.name)),
-    staleTime: Number.POSITIVE_INFINITY,
+  const names = useQueries({
+    queries: nodes.map((node) => ({
+      queryKey: ["provider name", node],
+      queryFn: async () => (await market.node(node)).offer?.name ?? null,
+      staleTime: Number.POSITIVE_INFINITY,
+    })),
   });
-  return providersOf({ leases: nodes.map((node, at) => ({ provider: data[at] ?? shortHex(node) })) });
+  return new Map(nodes.map((node, at) => [node, names[at]?.data ?? shortHex(node)]));
+}
+
+/** Names the providers of a run. */
+export function useProviderNames({ leases }: Pick<RunRef, "leases">): string {
+  const names = useNodeNames(leases.map(({ node }) => node));
+  return providersOf({ leases: [...names.values()].map((provider) => ({ provider })) });
 }

@@ -1,13 +1,7 @@
-"use client";
-
 import Link from "next/link";
-import { usePathname } from "next/navigation";
+import { useRouter } from "next/router";
 import type { ReactNode } from "react";
 import { Logo } from "../../ui/logo.tsx";
-import { AccountButton } from "../key/account-button.tsx";
-import { ChainStatus } from "../network/chain-status.tsx";
-import { NetworkCheck } from "../network/network-check.tsx";
-import { StorageNotice } from "../storage/storage-notice.tsx";
 import styles from "./app-shell.module.css";
 import { ThemeToggle } from "./theme-toggle.tsx";
 
@@ -15,12 +9,16 @@ const pages = [
   ["/", "GPUs"],
   ["/submit", "New run"],
   ["/runs", "My runs"],
-  ["/account", "Account"],
+  ["/provide", "Provide"],
+  ["/docs", "Docs"],
 ] as const;
 
-/** The frame of every page. */
+/** The place in the header for what needs the market. */
+export const TOOLS_ID = "tools";
+
+/** The frame of every page. It is in the HTML. */
 export function AppShell({ children }: { children: ReactNode }) {
-  const path = usePathname();
+  const path = useRouter().pathname;
   const isCurrent = (href: string) => (href === "/" ? path === "/" : path.startsWith(href));
   return (
     <div className={styles.shell}>
@@ -46,14 +44,11 @@ export function AppShell({ children }: { children: ReactNode }) {
             ))}
           </nav>
           <div className={styles.tools}>
-            <ChainStatus />
+            <div id={TOOLS_ID} className={styles.tools} />
             <ThemeToggle />
-            <AccountButton />
           </div>
         </div>
       </header>
-      <NetworkCheck />
-      <StorageNotice />
       <main id="content" className={styles.main} tabIndex={-1}>
         {children}
       </main>

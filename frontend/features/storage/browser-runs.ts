@@ -21,7 +21,7 @@ export function browserRuns(consumer: Address | undefined): ListableRuns {
   return {
     save: async (run) => {
       await all();
-      await runs.put(run.taskId, encodeRun(run));
+      await runs.put(run.taskId, encodeRun(withoutSecrets(run)));
     },
     load: async (taskId) => {
       const text = await runs.get(taskId);
@@ -30,6 +30,12 @@ export function browserRuns(consumer: Address | undefined): ListableRuns {
     all,
     readable: async () => own((await runs.all()).map(tryDecode)),
   };
+}
+
+/** The order's sealed draft has their values. */
+function withoutSecrets(run: Run): Run {
+  const empty = Object.fromEntries(run.secrets?.map((name) => [name, ""]) ?? []);
+  return { ...run, spec: { ...run.spec, env: { ...run.spec.env, ...empty } } };
 }
 
 /** Returns undefined for a damaged record. Throws for a newer one. The page tells of both. */

@@ -35,6 +35,12 @@ export function browserStore<Value>(name: (typeof stores)[number]) {
       ...held.values(),
       ...(await ask("readonly", (store) => store.getAll()).catch(() => [])),
     ],
+    startingWith: async (prefix: string): Promise<Value[]> => [
+      ...(await ask("readonly", (store) => store.getAll(IDBKeyRange.bound(prefix, `${prefix}\uffff`))).catch(
+        () => [],
+      )),
+      ...[...held].flatMap(([key, value]) => (key.startsWith(prefix) ? [value] : [])),
+    ],
     put: async (key: string, value: Value) => {
       await ask("readwrite", (store) => store.put(value, key)).then(
         () => held.delete(key),

@@ -17,6 +17,7 @@ export function keepText(slot: string, text: string | undefined): void {
   try {
     if (text === undefined) localStorage.removeItem(slot);
     else localStorage.setItem(slot, text);
+    held.delete(slot); // another tab may change it
   } catch {
     // Storage is blocked: the page remembers it until it is closed.
   }

@@ -1,5 +1,3 @@
-"use client";
-
 import { useEffect, useSyncExternalStore } from "react";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { databaseProblem } from "./browser-store.ts";

@@ -1,109 +1,186 @@
-"use client";
-
-import type { FoundOffer, MissingNetwork } from "@dekuper/client";
-import { costOf, formatCost, type Token } from "@dekuper/protocol";
-import type { ReactNode } from "react";
+import { commandWords, type FoundOffer, warningsOf } from "@dekuper/client";
+import {
+  costOf,
+  formatBytes,
+  formatCost,
+  HAND_OVER_SECONDS,
+  isDekuperError,
+  type Token,
+} from "@dekuper/protocol";
+import { Button } from "../../ui/button.tsx";
+import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
-import { Skeleton } from "../../ui/page.tsx";
-import { BriefingPanel } from "./briefing-panel.tsx";
-import styles from "./plan-panel.module.css";
-import type { Briefing } from "./use-briefing.ts";
-import type { LiveOffers } from "./use-offers.ts";
+import { InlineCode } from "../../ui/inline-code.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import { hasForm, listOf, withFields, withItems } from "../draft/edit.ts";
+import { gigabytes } from "../gpus/models.ts";
+import { useToken } from "../market/market-queries.ts";
+import styles from "./submit.module.css";
+import type { Editing } from "./use-draft.ts";
+import type { Plan } from "./use-plan.ts";
+import { WithCommand } from "./with-command.tsx";
 
-/** Offers that are shown; the others are counted. */
-const SHOWN = 4;
+/** Number of providers to show beside those that the run would hire. */
+const OTHERS = 4;
 
-interface PlanPanelProps {
-  readonly live: LiveOffers;
-  readonly missing: MissingNetwork | undefined;
-  readonly briefing: Briefing | undefined;
-  readonly token: Token | undefined;
-  /** Longest time that the run can last, seconds. */
-  readonly seconds: number | undefined;
-  readonly workers: number;
-  /** The most that it may cost, token base units. */
-  readonly budget: bigint | undefined;
+type Props = Editing & { plan: Plan };
+
+/** What the run would cost, who would get it, and what may go wrong. */
+export function PlanPanel(props: Props) {
+  const { draft, onChange, plan } = props;
+  const resumed = plan.task?.resumed;
+  return (
+    <>
+      {draft.resume && (
+        <Notice tone="info">
+          <p>
+            It goes on from{" "}
+            {resumed ? counted(resumed.files + resumed.checkpointFiles, "saved file") : "the saved files"} of
+            the earlier run.{" "}
+            {resumed?.changedInputs.length
+              ? `Your changes win: ${resumed.changedInputs.slice(0, 5).join(", ")}. `
+              : ""}
+            {resumed?.notes.join(" ")}
+          </p>
+          <Button size="small" onClick={() => onChange({ ...draft, resume: undefined })}>
+            Start from the beginning
+          </Button>
+        </Notice>
+      )}
+      <Price {...props} />
+      {listOf(draft, "only").length > 0 && (
+        <Button size="small" onClick={() => onChange(withFields(draft, { only: undefined }))}>
+          Allow all providers
+        </Button>
+      )}
+    </>
+  );
 }
 
-/** Shows the cost of the run and the available providers while the user types. */
-export function PlanPanel({ live, missing, briefing, token, seconds, workers, budget }: PlanPanelProps) {
-  if (live.error !== null) return <ErrorNotice error={live.error} onRetry={live.askAgain} />;
-  if (seconds === undefined) return <Waiting>The price appears when the form is complete.</Waiting>;
-  if (live.found === undefined || token === undefined)
-    return <Waiting>Asking providers for their price.</Waiting>;
-  const { offers, declined } = live.found;
-  const [best] = offers;
+function Price({ plan, draft, onChange }: Props) {
+  const token = useToken();
+  const { task, found, ratePerHour, runs, logins, error } = plan;
+  if (logins.length > 0)
+    return (
+      <>
+        <Notice tone="info">
+          This needs your login for {logins.join(" and ")}, which only the command has.
+        </Notice>
+        <WithCommand draft={draft} />
+      </>
+    );
+  if (error !== null)
+    return (
+      <ErrorNotice
+        error={error}
+        onRetry={plan.file && !isDekuperError(error, "ENV_MISSING") ? plan.retry : undefined}
+      />
+    );
+  if (task === undefined || found === undefined || token === undefined)
+    return (
+      <p className="muted" role="status">
+        Asking providers for their price.
+      </p>
+    );
+  const { offers, hires, declined } = found;
+  const { missingNetwork, secrets = [] } = task;
+  const { vCpus, memoryMiB, storageMiB } = task.spec.resources;
+  const canChoose = hires === 1 && offers.length > 1 && hasForm(draft);
   return (
-    <div className={styles.panel}>
+    <>
       <div role="status">
-        {best === undefined ? (
-          <p className={styles.cost}>Nobody has this free</p>
-        ) : (
+        {hires === 0 && (
+          <p className={styles.cost}>
+            {declined.some(({ isForNow }) => isForNow) ? "Nobody has this free" : "No provider fits"}
+          </p>
+        )}
+        {ratePerHour !== undefined && (
           <>
-            <p className={styles.cost}>{formatCost(best.ratePerHour, token)} an hour</p>
-            <p className={styles.costText}>
-              {workers > 1 && `For all ${workers} workers. `}
-              Never more than {formatCost(most(best.ratePerHour, seconds, budget), token)}. You pay only for
-              the seconds that it runs.
+            <p className={styles.cost}>
+              At most {formatCost(costOf(ratePerHour, task.order.duration) * BigInt(runs), token)}
+              {runs > 1 && ` for ${runs} runs`}
+            </p>
+            <p className="muted">
+              With up to {HAND_OVER_SECONDS / 60} min to save the result. By the second, at least 1 minute,
+              plus gas.
             </p>
           </>
         )}
       </div>
-      {missing !== undefined && (
-        <p className={styles.costText} role="note">
-          <code>{missing.sign}</code> needs the Internet. Enter <code>{missing.add.join(", ")}</code> under
-          More options, Internet.
-        </p>
+      {missingNetwork && (
+        <Notice tone="warning">
+          <p>
+            <code>{missingNetwork.sign}</code> needs the Internet.
+          </p>
+          <Button size="small" onClick={() => onChange(withItems(draft, "network", missingNetwork.add))}>
+            Allow {missingNetwork.add.join(", ").replace(/^\*$/, "all hosts")}
+          </Button>
+        </Notice>
       )}
-      {briefing !== undefined && <BriefingPanel {...briefing} />}
-      {offers.length > 0 && <Offers offers={offers} token={token} />}
-      {declined.length > 0 && (
-        <details className={styles.declined} open={best === undefined}>
-          <summary>
-            {declined.length === 1 ? "1 provider is" : `${declined.length} providers are`} not available
-          </summary>
-          <ul>
-            {declined.map(({ node, provider, words }) => (
-              <li key={node}>
-                <strong>{provider}</strong> {words}
-              </li>
-            ))}
-          </ul>
-        </details>
-      )}
-    </div>
-  );
-}
-
-/** The most that a run can cost, token base units. */
-function most(ratePerHour: bigint, seconds: number, budget: bigint | undefined): bigint {
-  const cost = costOf(ratePerHour, seconds);
-  return budget !== undefined && budget < cost ? budget : cost;
-}
-
-function Offers({ offers, token }: { offers: readonly FoundOffer[]; token: Token }) {
-  return (
-    <ul className={styles.offers}>
-      {offers.slice(0, SHOWN).map(({ node, provider, region, ratePerHour, hasImage }) => (
-        <li key={node}>
-          <span>
-            <strong>{provider}</strong>
-            {region !== undefined && ` ${region}`}
-          </span>
-          <span>{formatCost(ratePerHour, token)}</span>
-          <small>{hasImage ? "Starts in seconds" : "Downloads the image first"}</small>
-        </li>
+      {warningsOf(task, offers.slice(0, hires)).map(({ message }) => (
+        <Notice key={message} tone="warning">
+          <p>
+            <InlineCode text={message} />
+          </p>
+        </Notice>
       ))}
-      {offers.length > SHOWN && <li>{offers.length - SHOWN} more</li>}
-    </ul>
+      <div className="muted">
+        <ul className={styles.offers}>
+          {offers.slice(0, hires + OTHERS).map((offer, at) => (
+            <li key={offer.node}>
+              <OfferWords
+                {...offer}
+                token={token}
+                gets={at >= hires ? "" : ["your files", ...secrets].join(", ")}
+              />
+              {canChoose && (
+                <Button
+                  size="small"
+                  aria-label={`Only this: ${offer.provider}`}
+                  onClick={() => onChange(withFields(draft, { only: [offer.node] }))}
+                >
+                  Only this
+                </Button>
+              )}
+            </li>
+          ))}
+        </ul>
+        {declined.length > 0 && (
+          <details open={hires === 0}>
+            <summary>{counted(declined.length, "provider")} cannot take it</summary>
+            {declined.slice(0, 20).map(({ node, provider, words }) => (
+              <p key={node}>
+                <strong>{provider}</strong>: {words}
+              </p>
+            ))}
+          </details>
+        )}
+      </div>
+      <figure className="muted">
+        <figcaption>
+          Each worker has {counted(vCpus, "vCPU")}, {gigabytes(memoryMiB)} of memory and{" "}
+          {gigabytes(storageMiB)} of disk, returns up to {formatBytes(task.spec.output.maxBytes)}, and runs:
+        </figcaption>
+        <pre className={styles.command}>{commandWords(task)}</pre>
+      </figure>
+    </>
   );
 }
 
-function Waiting({ children }: { children: ReactNode }) {
+function OfferWords({
+  node,
+  provider,
+  region,
+  ratePerHour,
+  hasImage,
+  token,
+  gets,
+}: FoundOffer & { token: Token; gets: string }) {
   return (
-    <div className={styles.waiting} role="status">
-      <Skeleton height="2rem" width="60%" />
-      <p>{children}</p>
-    </div>
+    <p title={node}>
+      <strong>{[provider, region].filter(Boolean).join(", ")}</strong>
+      {formatCost(ratePerHour, token)} an hour. {!hasImage && "Downloads the image first. "}
+      {gets && `Gets ${gets}.`}
+    </p>
   );
 }

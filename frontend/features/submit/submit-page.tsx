@@ -1,135 +1,130 @@
-"use client";
-
-import { costOf, formatCost, leaseSeconds, parseAmount, parseSeconds, parseWorkers } from "@dekuper/protocol";
-import { useRouter } from "next/navigation";
-import { type FormEvent, useEffect, useMemo, useState } from "react";
+import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
-import { ErrorNotice } from "../../ui/error-notice.tsx";
-import { Card, PageHeader, Skeleton } from "../../ui/page.tsx";
-import { useKey } from "../key/key-provider.tsx";
-import { SignInDialog } from "../key/sign-in-dialog.tsx";
-import { useAccountInfo, useToken } from "../market/market-queries.ts";
-import { type FormProblems, readForm, type TaskForm } from "./form.ts";
+import { Choices } from "../../ui/choices.tsx";
+import { CopyButton } from "../../ui/copy.tsx";
+import { Dialog } from "../../ui/dialog.tsx";
+import { TextField } from "../../ui/field.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import { PageHeader, Skeleton } from "../../ui/page.tsx";
+import { hasForm } from "../draft/edit.ts";
+import { FIELDS, problemsOf } from "../draft/fields.ts";
+import { draftNames } from "../draft/kept-drafts.ts";
+import { linkTo } from "../draft/link.ts";
+import { FilesEditor } from "./files-editor.tsx";
+import { Fields, GpuFields } from "./form-fields.tsx";
 import { PlanPanel } from "./plan-panel.tsx";
-import { RateDialog } from "./rate-dialog.tsx";
+import { RunButton } from "./run-button.tsx";
+import { SecretFields } from "./secret-fields.tsx";
 import styles from "./submit.module.css";
-import { TaskFormFields } from "./task-form.tsx";
-import { useBriefing } from "./use-briefing.ts";
-import { type Draft, useDraft } from "./use-draft.ts";
-import { useMissingNetwork } from "./use-missing-network.ts";
-import { useOffers } from "./use-offers.ts";
-import { useStart } from "./use-start.ts";
+import { useDraft } from "./use-draft.ts";
+import { usePlan } from "./use-plan.ts";
+import { WithCommand } from "./with-command.tsx";
 
-/** The page for ordering a run: the form on the left, the price on the right, and one button. */
+type OpenDraft = NonNullable<ReturnType<typeof useDraft>>;
+
+/** Orders a run. The form and task.yaml are two views of one draft. There is no `<form>`, so Enter orders nothing. */
 export function SubmitPage() {
-  const [draft, setDraft] = useDraft();
+  const open = useDraft();
+  const names = Object.fromEntries(draftNames().map((name) => [name, name]));
   return (
     <>
-      <PageHeader title="New run" lead="What should run, and on which machine?" />
-      {draft === undefined ? <Skeleton height="20rem" /> : <Order draft={draft} onChange={setDraft} />}
+      <PageHeader
+        title="New run"
+        action={
+          open && <Choices label="Start from" options={names} value={open.name} onChange={open.choose} />
+        }
+      />
+      {open ? <DraftForm key={open.name} {...open} /> : <Skeleton height="20rem" />}
     </>
   );
 }
 
-function Order({ draft, onChange }: { draft: Draft; onChange: (draft: Draft) => void }) {
-  const router = useRouter();
-  const token = useToken();
-  const { key } = useKey();
-  const { data: account } = useAccountInfo();
-  const form = draft.forms[draft.template];
-  const [tried, setTried] = useState(false);
-  /** The price on the button when the user pressed it. The run starts when there is a key and enough money. */
-  const [agreed, setAgreed] = useState<bigint>();
-  const { file, problems } = useMemo(() => readForm(form), [form]);
-  const live = useOffers(form, file, draft.files);
-  const missing = useMissingNetwork(form, file, draft.files);
-  const start = useStart((taskId) => router.push(`/runs/${taskId}`));
-  const offers = live.found?.offers;
-  const rate = offers?.[0]?.ratePerHour;
-  const briefing = useBriefing(form, file, draft.files, offers?.[0]);
-  const seconds = file && leaseSeconds({ duration: parseSeconds(file.resources.duration) });
-  const needed =
-    rate === undefined || seconds === undefined
-      ? undefined
-      : costOf(rate, Math.min(seconds, parseSeconds(file?.prepaid ?? "1h")));
-  const isPaid = key !== undefined && account !== undefined && needed !== undefined && account.free >= needed;
-  const [hasRisen, setHasRisen] = useState(false);
-  const { mutate: run } = start;
-  useEffect(() => {
-    if (agreed === undefined || rate === undefined || !isPaid || !file || !offers) return;
-    setAgreed(undefined);
-    setHasRisen(rate > agreed);
-    if (rate <= agreed) run({ draft, file, offers });
-  }, [agreed, rate, isPaid, file, offers, draft, run]);
-  const submit = (event: FormEvent<HTMLFormElement>) => {
-    event.preventDefault();
-    setTried(true);
-    if (file === undefined) focusFirstProblem(event.currentTarget, problems);
-    else setAgreed(rate);
-  };
+function DraftForm({ draft, onChange, reset }: OpenDraft) {
+  const plan = usePlan(draft);
+  const problems = problemsOf(plan.error);
+  const editing = { draft, onChange, problems };
+  const isForm = hasForm(draft);
+  const [dialog, setDialog] = useState<"command" | "reset">();
+  const close = () => setDialog(undefined);
   return (
-    <>
-      <form className={styles.layout} onSubmit={submit} noValidate>
-        <div>
-          <TaskFormFields
-            draft={draft}
-            problems={tried ? problems : onlyTyped(problems, form)}
-            token={token}
-            onChange={onChange}
+    <div className={styles.layout}>
+      <div className="stack">
+        {draft.note && (
+          <Notice tone="info">
+            <p className={styles.note}>{draft.note}</p>
+          </Notice>
+        )}
+        <FilesEditor {...editing} />
+        <div className={styles.pairs}>
+          {isForm && <Fields fields={FIELDS.work} {...editing} />}
+          <SecretFields file={plan.file} {...editing} />
+          <TextField
+            label="Sweep"
+            placeholder="One run"
+            hint="A run for each value, such as LR=1e-3,1e-4"
+            value={draft.sweep ?? ""}
+            error={problems.sweep}
+            onChange={({ target }) => onChange({ ...draft, sweep: target.value })}
           />
         </div>
-        <aside className={styles.side} aria-label="Price">
-          <Card>
-            <PlanPanel
-              live={live}
-              missing={missing}
-              briefing={briefing}
-              token={token}
-              seconds={seconds}
-              workers={parseWorkers(file?.workers ?? 1).most}
-              budget={
-                file?.budget === undefined || token === undefined
-                  ? undefined
-                  : parseAmount(file.budget, token)
-              }
-            />
-          </Card>
-          <Button
-            type="submit"
-            variant="primary"
-            size="large"
-            busy={start.isPending}
-            disabled={file !== undefined && rate === undefined}
+        {isForm && (
+          <details
+            ref={(details) => {
+              if (details && Object.keys(problems).some((path) => path in FIELDS.more)) details.open = true;
+            }}
           >
-            {rate === undefined || token === undefined ? "Run" : `Run for ${formatCost(rate, token)} an hour`}
+            <summary>More options</summary>
+            <div className={styles.more}>
+              <Fields fields={FIELDS.more} {...editing} />
+            </div>
+          </details>
+        )}
+        <div className="row">
+          <CopyButton label="Copy link" text={() => location.origin + linkTo(draft)} />
+          <Button size="small" onClick={() => setDialog("command")}>
+            Use the command
           </Button>
-          {(start.isPending || hasRisen) && (
-            <p className={styles.doing} role="status">
-              {hasRisen ? "The price has risen meanwhile. Nothing was ordered." : start.doing}
-            </p>
+          {reset && (
+            <Button size="small" variant="ghost" onClick={() => setDialog("reset")}>
+              Back to the example
+            </Button>
           )}
-          {start.error !== null && <ErrorNotice error={start.error} />}
-        </aside>
-      </form>
-      <SignInDialog
-        open={agreed !== undefined && !isPaid}
-        missing={needed === undefined ? undefined : needed - (account?.free ?? 0n)}
-        onClose={() => setAgreed(undefined)}
-      />
-      {token !== undefined && <RateDialog question={start.question} token={token} />}
-    </>
+        </div>
+      </div>
+      <section className={styles.side} aria-label="Machine and price">
+        <div className={`stack ${styles.plan}`}>
+          <div className={styles.machine}>
+            {isForm && <GpuFields {...editing} />}
+            {isForm && <Fields fields={FIELDS.machine} {...editing} />}
+            {(!isForm || draft.duration) && (
+              <TextField
+                label="Time limit"
+                hint="Replaces that of task.yaml"
+                value={draft.duration ?? ""}
+                onChange={({ target }) => onChange({ ...draft, duration: target.value })}
+              />
+            )}
+          </div>
+          <PlanPanel plan={plan} {...editing} />
+        </div>
+        <div className={styles.action}>
+          <RunButton draft={draft} plan={plan} />
+        </div>
+      </section>
+      <Dialog open={dialog === "command"} title="Use the command" onClose={close}>
+        <WithCommand draft={draft} />
+      </Dialog>
+      <Dialog open={dialog === "reset"} title="Back to the example?" onClose={close}>
+        <Button
+          variant="danger"
+          onClick={() => {
+            reset?.();
+            close();
+          }}
+        >
+          Discard my changes
+        </Button>
+      </Dialog>
+    </div>
   );
-}
-
-/** Before the first try, an empty field is not a mistake yet. */
-function onlyTyped(problems: FormProblems, form: TaskForm): FormProblems {
-  return Object.fromEntries(
-    Object.entries(problems).filter(([field]) => form[field as keyof TaskForm] !== ""),
-  );
-}
-
-function focusFirstProblem(form: HTMLFormElement, problems: FormProblems): void {
-  const [first] = Object.keys(problems);
-  const element = first === undefined ? null : form.elements.namedItem(first);
-  if (element instanceof HTMLElement) element.focus();
 }

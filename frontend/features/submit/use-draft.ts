@@ -1,68 +1,66 @@
-"use client";
+import { type Machine, parseGpu } from "@dekuper/protocol";
+import Router from "next/router";
+import { useEffect, useEffectEvent, useState } from "react";
+import type { Draft } from "../draft/draft.ts";
+import { gpuOf, hasForm, unlessWrong, withFields, withGpu } from "../draft/edit.ts";
+import { EXAMPLES } from "../draft/examples.ts";
+import { type DraftName, keepDraft, openDraft } from "../draft/kept-drafts.ts";
+import { draftInLink } from "../draft/link.ts";
+import { useNodes } from "../market/market-queries.ts";
 
-import type { RecordFormat } from "@dekuper/client";
-import type { TemplateName } from "@dekuper/protocol";
-import { useEffect, useState } from "react";
-import { browserStore } from "../storage/browser-store.ts";
-import { keepRecord, readKeptRecord } from "../storage/kept-record.ts";
-import { starts, type TaskForm } from "./form.ts";
-
-/** What the user has typed and chosen. Each template keeps its own form. */
-export interface Draft {
-  readonly template: TemplateName;
-  readonly forms: Readonly<Record<TemplateName, TaskForm>>;
-  readonly files: readonly File[];
+/** What the parts of the form share. */
+export interface Editing {
+  readonly draft: Draft;
+  readonly onChange: (draft: Draft) => void;
+  /** The mistakes, by field. */
+  readonly problems: Readonly<Record<string, string>>;
 }
 
-const FIRST: Draft = { template: "batch", forms: starts, files: [] };
-/** Where the next run's draft is kept; those of earlier runs are kept by task id. */
-const NEXT = "next";
-/** Where its text is kept at each keystroke. A reload cancels unfinished writes to `drafts`. */
-const TYPED = "dekuper.draft.2";
-const TYPED_DRAFT: RecordFormat<Omit<Draft, "files">> = {
-  name: "draft",
-  version: 1,
-  fields: { template: "string", forms: "object" },
-};
-const drafts = browserStore<Draft>("drafts");
+/** All machines of the market. Undefined while they are read. */
+export function useMachines(): readonly Machine[] | undefined {
+  const { data, error } = useNodes();
+  return data?.flatMap(({ offer }) => offer?.machines ?? []) ?? (error ? [] : undefined);
+}
 
-/** The draft of the next run: it stays over a reload, with its files. Undefined while it is read. */
-export function useDraft(): [draft: Draft | undefined, setDraft: (draft: Draft) => void] {
-  const [draft, setDraft] = useState<Draft>();
-  useEffect(() => {
-    void drafts
-      .get(NEXT)
-      .then((kept) => setDraft(completed({ ...(kept ?? FIRST), ...readKeptRecord(TYPED_DRAFT, TYPED) })));
-  }, []);
-  const keep = (next: Draft) => {
-    setDraft(next);
-    void keepNextDraft(next);
+/** The open draft, with what the page's address asks for: a draft of its own, or a GPU and a provider. Undefined while it is read. */
+export function useDraft() {
+  const machines = useMachines();
+  const [open, setOpen] = useState<readonly [DraftName, Draft]>();
+  const keep = (name: DraftName, draft: Draft) => {
+    keepDraft(name, draft);
+    setOpen([name, draft]);
   };
-  return [draft, keep];
-}
-
-/** Saves the draft from which a run was ordered. */
-export async function keepDraftOf(taskId: string, draft: Draft): Promise<void> {
-  await drafts.put(taskId, draft);
-}
-
-/** Returns the draft of an earlier run, or undefined if another browser ordered it. */
-export function draftOf(taskId: string): Promise<Draft | undefined> {
-  return drafts.get(taskId);
-}
-
-/** Saves a draft for the next run. */
-export async function keepNextDraft(draft: Draft): Promise<void> {
-  keepRecord(TYPED_DRAFT, TYPED, { template: draft.template, forms: draft.forms });
-  await drafts.put(NEXT, draft);
-}
-
-/** Fills in the templates and fields that the app which stored the draft did not have. */
-function completed(draft: Draft): Draft {
-  const forms = Object.entries(starts).map(([name, start]) => [
+  const { gpu, only } = Object.fromEntries(new URLSearchParams(location.search));
+  const follow = useEffectEvent(async () => {
+    const linked = draftInLink(location.hash);
+    const wish = gpu === undefined ? undefined : unlessWrong(() => parseGpu(gpu));
+    const last = await openDraft();
+    const [name, draft] = wish && !hasForm(last[1]) ? await openDraft("Script") : last;
+    if (linked) keep("Opened", linked);
+    else if (wish) keep(name, withFields(withGpu(draft, wish, machines ?? []), { only: only && [only] }));
+    else return setOpen(last);
+    await Router.replace("/submit", undefined, { shallow: true }); // a reload must not undo later changes
+  });
+  const canOpen = gpu === undefined || machines !== undefined;
+  useEffect(() => {
+    const onAddress = () => void (canOpen && follow());
+    onAddress();
+    addEventListener("hashchange", onAddress);
+    return () => removeEventListener("hashchange", onAddress);
+  }, [canOpen]);
+  if (open === undefined) return undefined;
+  const [name, draft] = open;
+  /** An example takes over the GPUs that the user has chosen. */
+  const fitted = (example: Draft) =>
+    gpuOf(draft).model === "" ? example : withGpu(example, gpuOf(draft), machines ?? []);
+  return {
     name,
-    { ...start, ...draft.forms[name as TemplateName] },
-  ]);
-  const template = Object.hasOwn(starts, draft.template) ? draft.template : FIRST.template;
-  return { ...draft, template, forms: { ...draft.forms, ...Object.fromEntries(forms) } };
+    draft,
+    onChange: (next: Draft) => keep(name, next),
+    choose: async (other: DraftName) => {
+      const [, next] = await openDraft(other);
+      keep(other, Object.values(EXAMPLES).includes(next) ? fitted(next) : next);
+    },
+    reset: name === "Opened" ? undefined : () => keep(name, fitted(EXAMPLES[name])),
+  };
 }

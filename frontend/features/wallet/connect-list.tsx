@@ -1,9 +1,6 @@
-"use client";
-
 import { type Connector, useConnectors } from "wagmi";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
-import { Notice } from "../../ui/notice.tsx";
 import { BURNER_ID } from "./burner-connector.ts";
 import styles from "./wallet.module.css";
 
@@ -39,7 +36,7 @@ export function ConnectList(props: {
         </Button>
       ))}
       {!usable.some((connector) => connector.type === "injected") && (
-        <Notice>No wallet was found in this browser. Install one, then reload this page.</Notice>
+        <p className="muted">No wallet was found in this browser.</p>
       )}
       {props.error !== null && <ErrorNotice error={props.error} />}
     </div>

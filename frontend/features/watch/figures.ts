@@ -1,17 +1,24 @@
-import { type MemorySink, memorySink } from "@dekuper/client";
-import { METRICS_FILE, readMetrics } from "@dekuper/protocol";
+import { findCurves, isCurveFile, METRICS_FILE, readMetrics } from "@dekuper/protocol";
+import type { LogBook } from "./log-book.ts";
 
 export type Figures = ReturnType<typeof readMetrics>;
-export const NO_FIGURES: Figures = new Map();
 
-/** Takes only `metrics.jsonl` of worker 0: a browser has no room for all that a running job writes. */
-export function figuresSink(): MemorySink {
-  const sink = memorySink();
-  return { ...sink, has: async (file) => file.path !== `output/${METRICS_FILE}` || sink.has(file) };
+/** Tells whether a file of the output may hold curves. */
+export const hasFigures = (path: string): boolean => path === METRICS_FILE || isCurveFile(path);
+
+/** Finds a run's curves: in metrics.jsonl, else in the files of its libraries, else in its log. */
+export async function figuresIn(files: ReadonlyMap<string, Uint8Array>, log: LogBook): Promise<Figures> {
+  const own = readMetrics(new TextDecoder().decode(files.get(METRICS_FILE)));
+  if (own.size > 0) return own;
+  return findCurves(
+    [...files.keys()],
+    async (path) => files.get(path) ?? new Uint8Array(),
+    async () => log.tail(0, Number.POSITIVE_INFINITY, /loss/i),
+  );
 }
 
-/** The figures among files of /output. */
-export function figuresIn(files: ReadonlyMap<string, Uint8Array>): Figures {
-  const bytes = files.get(METRICS_FILE);
-  return bytes === undefined ? NO_FIGURES : readMetrics(new TextDecoder().decode(bytes));
+/** Returns the name of the curve that says most: the loss, or else the first. */
+export function mainFigure(figures: Figures): string | undefined {
+  const names = [...figures.keys()];
+  return names.find((name) => /loss/i.test(name)) ?? names[0];
 }

@@ -4,6 +4,8 @@ import type { RunStatus, WorkerState } from "@dekuper/protocol";
 export interface Moment {
   /** Unix time, seconds. */
   readonly time: number;
+  /** The last step of the training that was known then. */
+  readonly step?: number | undefined;
   readonly words: string;
 }
 
@@ -18,13 +20,13 @@ export interface History {
 export function withStatus(
   before: History | undefined,
   { attempt, workers }: Pick<RunStatus, "attempt" | "workers">,
-  time: number,
+  at: Omit<Moment, "words">,
 ): History {
   const moments = [...(before?.moments ?? [])];
   for (const [rank, state] of workers.entries())
     if (state === "lost" && before?.workers[rank] !== "lost")
-      moments.push({ time, words: `worker-${rank} was lost. Another one takes its place.` });
+      moments.push({ ...at, words: `worker-${rank} was lost. Another one takes its place.` });
   if (attempt > Math.max(1, before?.attempt ?? attempt))
-    moments.push({ time, words: `Attempt ${attempt} began: all workers go on from the last checkpoint.` });
+    moments.push({ ...at, words: `Attempt ${attempt} began: all workers go on from the last checkpoint.` });
   return { attempt, workers, moments };
 }

@@ -1,95 +1,110 @@
-import { FOLLOWED_LOGS } from "@dekuper/client";
 import { formatBytes } from "@dekuper/protocol";
 
-/** The last lines of a run's logs, as text. */
-export interface RunLogs {
-  /** By the worker's rank. */
-  readonly byRank: ReadonlyMap<number, string>;
-  /** Lines of the first workers in the order in which they came, each with its worker's name. */
-  readonly merged: string;
+export interface LogLine {
+  readonly rank: number;
+  /** It may hold colours, and no other escape sequence. */
+  readonly text: string;
 }
-export const NO_LOGS: RunLogs = { byRank: new Map(), merged: "" };
 
-/** Maximum number of characters of a log to show. The result contains the whole log. */
-const MAX_CHARACTERS = 200_000;
-/** A line without an end is cut here, characters. */
+/** Beyond this many characters, a page drops a log's oldest lines. A line counts as `LINE_COST` more. */
+const MAX_CHARACTERS = 64_000_000;
+const LINE_COST = 64;
+/** A longer line is cut into several, in characters. */
 const MAX_LINE = 16_384;
+// biome-ignore-start lint/suspicious/noControlCharactersInRegex: escape sequences are what is looked for
+const COLOUR = /\u001b\[[0-9;]*m/g;
+const MOVEMENT = /\u001b\[[0-9;?]*[A-Za-ln-z]/g;
+// biome-ignore-end lint/suspicious/noControlCharactersInRegex: as above
+
+export const withoutColours = (text: string): string => text.replaceAll(COLOUR, "");
 
 interface Writer {
   readonly decoder: TextDecoder;
-  /** Lines that have ended. */
-  lines: string;
-  /** The line that is being written. */
+  /** The line that is being written, and the last whole one that says something. */
   open: string;
+  last: string;
 }
 
-/** Turns the bytes of a run's logs into text, without colours and without the earlier states of progress bars. */
+/** Turns the bytes of a run's logs into lines, without the earlier states of progress bars. */
 export class LogBook {
+  /** Grows with each change. */
+  version = 0;
+  /** Number of lines that did not fit. */
+  dropped = 0;
   readonly #writers = new Map<number, Writer>();
-  #merged = "";
+  readonly #lines: LogLine[] = [];
+  readonly #most: number;
+  #characters = 0;
+
+  constructor(most = MAX_CHARACTERS) {
+    this.#most = most;
+  }
 
   /** Takes the next bytes of a worker's log. */
   write(rank: number, bytes: Uint8Array): void {
     const writer = this.#writerOf(rank);
-    const text = plain(writer.open + writer.decoder.decode(bytes, { stream: true }));
-    const lines = text.split("\n");
-    writer.open = (lines.pop() ?? "").slice(-MAX_LINE);
-    this.#add(rank, writer, lines.map(lastState));
+    const lines = (writer.open + writer.decoder.decode(bytes, { stream: true })).split("\n");
+    const open = lines.pop() ?? "";
+    writer.open = open.slice(open.trimEnd().lastIndexOf("\r") + 1);
+    if (writer.open.length > MAX_LINE) [lines[lines.length], writer.open] = [writer.open, ""];
+    for (const line of lines) this.#add(rank, lastState(line));
+    this.version++;
   }
 
   /** Notes that a very long log lacks bytes in its middle. */
   gap(rank: number, bytes: number): void {
-    this.#add(rank, this.#writerOf(rank), [`[${formatBytes(bytes)} of this log are left out here]`]);
+    this.#add(rank, `[${formatBytes(bytes)} of this log are left out here]`);
+    this.version++;
   }
 
-  /** Flushes unfinished lines at the end of the logs. */
-  end(): void {
-    for (const [rank, writer] of this.#writers) {
-      const line = lastState(writer.open);
-      writer.open = "";
-      if (line !== "") this.#add(rank, writer, [line]);
+  /** Returns the lines of one worker or of all, in the order in which they came. Unfinished ones are last. */
+  lines(rank?: number): LogLine[] {
+    const open = [...this.#writers].map(([rank, { open }]) => ({ rank, text: lastState(open) }));
+    const all = this.#lines.concat(open.filter(({ text }) => text !== ""));
+    return rank === undefined ? all : all.filter((line) => line.rank === rank);
+  }
+
+  newest(rank: number): string {
+    const { open = "", last = "" } = this.#writers.get(rank) ?? {};
+    return withoutColours(lastState(open) || last);
+  }
+
+  /** Returns a worker's last lines that match, without colours. */
+  tail(rank: number, count: number, pattern = /\S/): string {
+    const texts = this.lines(rank)
+      .filter(({ text }) => pattern.test(text))
+      .slice(-count)
+      .map(({ text }) => text);
+    return withoutColours(texts.join("\n"));
+  }
+
+  #add(rank: number, line: string): void {
+    if (line.trim() !== "") this.#writerOf(rank).last = line.slice(0, MAX_LINE);
+    for (let at = 0; at === 0 || at < line.length; at += MAX_LINE) {
+      const text = line.slice(at, at + MAX_LINE);
+      this.#lines.push({ rank, text });
+      this.#characters += text.length + LINE_COST;
+    }
+    if (this.#characters <= this.#most) return;
+    for (const { text } of this.#lines.splice(0, Math.ceil(this.#lines.length / 4))) {
+      this.#characters -= text.length + LINE_COST;
+      this.dropped++;
     }
   }
 
-  logs(): RunLogs {
-    const texts = [...this.#writers].map(
-      ([rank, { lines, open }]) => [rank, lines + lastState(open)] as const,
-    );
-    return { byRank: new Map(texts), merged: this.#merged };
-  }
-
-  #add(rank: number, writer: Writer, lines: readonly string[]): void {
-    const text = (from: readonly string[]) => from.map((line) => `${line}\n`).join("");
-    writer.lines = (writer.lines + text(lines)).slice(-MAX_CHARACTERS);
-    if (rank >= FOLLOWED_LOGS) return;
-    const named = lines.map((line) => `worker-${rank} | ${line}`);
-    this.#merged = (this.#merged + text(named)).slice(-MAX_CHARACTERS);
-  }
-
   #writerOf(rank: number): Writer {
-    const writer = this.#writers.get(rank) ?? { decoder: new TextDecoder(), lines: "", open: "" };
+    const writer = this.#writers.get(rank) ?? { decoder: new TextDecoder(), open: "", last: "" };
     this.#writers.set(rank, writer);
     return writer;
   }
 }
 
-/** The last lines of a log that are not empty. */
-export function lastLines(log: string, count: number): string {
-  return log
-    .slice(-count * MAX_LINE)
-    .split("\n")
-    .filter((line) => line.trim() !== "")
-    .slice(-count)
-    .join("\n");
-}
-
-/** Without terminal colours and cursor movements. */
-function plain(text: string): string {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: escape sequences are what is looked for
-  return text.replaceAll(/\u001b\[[0-9;?]*[A-Za-z]/g, "");
-}
-
 /** What a terminal would show of a line that was written over with carriage returns. */
 function lastState(line: string): string {
-  return line.split("\r").findLast((state) => state !== "") ?? "";
+  return (
+    line
+      .replaceAll(MOVEMENT, "")
+      .split("\r")
+      .findLast((state) => state !== "") ?? ""
+  );
 }

@@ -1,9 +1,11 @@
 import type { Skipped } from "@dekuper/client";
 import type { ResultStatement, RunStatus } from "@dekuper/protocol";
 import { browserStore } from "../storage/browser-store.ts";
-import { type Figures, NO_FIGURES } from "./figures.ts";
+import type { ListedFile } from "./copies.ts";
+import type { Figures } from "./figures.ts";
 import type { History, Moment } from "./history.ts";
-import { NO_LOGS, type RunLogs } from "./log-book.ts";
+import { LogBook } from "./log-book.ts";
+import type { Usage } from "./usage.ts";
 
 /** A result that was fetched and checked. This browser keeps it: its node deletes its own copy after some days. */
 export interface KeptResult {
@@ -24,10 +26,23 @@ export const results = browserStore<KeptResult>("results");
 export const endings = browserStore<ResultStatement>("endings");
 export const histories = browserStore<History>("histories");
 
+/** What the list shows of a run that has ended. */
+export interface Summary {
+  readonly figures: Figures;
+  readonly lastLine: string;
+}
+const kept = browserStore<Summary>("histories");
+export const summaries = {
+  get: (taskId: string): Promise<Summary | undefined> => kept.get(`summary ${taskId}`),
+  put: (taskId: string, summary: Summary): Promise<void> => kept.put(`summary ${taskId}`, summary),
+};
+
 /** Everything that this page knows about a run besides the chain's data. */
 export interface RunView {
-  readonly logs: RunLogs;
-  /** What the job has written to metrics.jsonl. */
+  readonly log: LogBook;
+  readonly files: readonly ListedFile[];
+  readonly leftOut?: Pick<KeptResult, "skipped" | "unnamed">;
+  readonly usage: readonly Usage[];
   readonly figures: Figures;
   /** Losses of workers, and restarts. */
   readonly moments: readonly Moment[];
@@ -41,10 +56,19 @@ export interface RunView {
   /** The provider failed, not the command. */
   readonly isLost?: boolean | undefined;
   readonly result?: KeptResult | undefined;
-  /** How much of the result has arrived; undefined: it is not being fetched. */
-  readonly fetching?: string | undefined;
+  /** Unix time since which a provider has not answered. */
+  readonly silentSince?: number | undefined;
+  /** This page has what another provider would need, and is looking for one. */
+  readonly canReplace?: boolean;
+  readonly isReplacing?: boolean;
+  /** Nothing more will arrive. */
+  readonly isSettled?: boolean;
   readonly error?: unknown;
 }
 
 /** The initial view of a run. */
-export const UNKNOWN: RunView = { logs: NO_LOGS, figures: NO_FIGURES, moments: [] };
+export const UNKNOWN: RunView = { log: new LogBook(), files: [], usage: [], figures: new Map(), moments: [] };
+
+/** The worker whose log tells why a run has failed. */
+export const failedRank = (status: RunStatus | undefined): number =>
+  Math.max(0, status?.workers.indexOf("failed") ?? 0);

@@ -1,5 +1,3 @@
-"use client";
-
 import {
   createContext,
   type ReactNode,
@@ -10,60 +8,52 @@ import {
   useSyncExternalStore,
 } from "react";
 import type { Hex } from "viem";
-import { useKey } from "../key/key-provider.tsx";
-import { useMarket } from "../market/market-provider.tsx";
-import { useLinks } from "../peers/links-provider.tsx";
-import { useRunStore } from "./run-store.ts";
+import { useClient } from "../market/use-client.ts";
 import { type RunView, UNKNOWN } from "./run-view.ts";
-import { RunWatches } from "./run-watches.ts";
+import type { RunWatch } from "./run-watch.ts";
 
-const WatchesContext = createContext<RunWatches | undefined>(undefined);
+type Watches = (taskId: Hex) => RunWatch;
 
-/** Returns the watches of all runs of this browser's key, or undefined before sign-in. */
-export function useWatches(): RunWatches | undefined {
+const WatchesContext = createContext<Watches | undefined>(undefined);
+
+/** Gives the watch of each run of this browser's key. Undefined before sign-in. */
+export function useWatches(): Watches | undefined {
   return use(WatchesContext);
 }
 
-/** Follows a run of this browser's key, and returns its view. Pass undefined for another account's run. */
-export function useRunView(taskId: Hex | undefined): RunView {
-  const watches = useWatches();
-  useEffect(() => {
-    if (taskId !== undefined) watches?.follow(taskId);
-  }, [watches, taskId]);
+/** Returns what is known of a run of this browser's key. Unless `follows`, it asks nobody. */
+export function useRunView(taskId: Hex, follows = true): RunView {
+  const watch = useWatches()?.(taskId);
+  useEffect(() => void (follows && watch?.follow()), [watch, follows]);
   const subscribe = useCallback(
-    (listener: () => void) =>
-      (taskId === undefined ? undefined : watches?.subscribe(taskId, listener)) ?? (() => undefined),
-    [watches, taskId],
+    (listener: () => void) => {
+      watch?.listeners.add(listener);
+      return () => watch?.listeners.delete(listener);
+    },
+    [watch],
   );
-  return useSyncExternalStore(
-    subscribe,
-    () => (taskId === undefined ? undefined : watches?.view(taskId)) ?? UNKNOWN,
-    () => UNKNOWN,
-  );
+  return useSyncExternalStore(subscribe, () => watch?.view ?? UNKNOWN);
 }
 
-/** Follows current runs on every page, so that the app can stop a provider whose command does not run. Takes back unclaimed money. */
+/** Keeps the watches while the app is open, whichever page it shows. */
 export function WatchesProvider({ children }: { children: ReactNode }) {
-  const market = useMarket();
-  const links = useLinks();
-  const store = useRunStore();
-  const { key } = useKey();
-  const [watches, setWatches] = useState<RunWatches>();
+  const client = useClient();
+  const [made, setMade] = useState<{ client: unknown; watches: Watches }>();
   useEffect(() => {
-    if (key === undefined) {
-      setWatches(undefined);
-      return;
-    }
-    const watches = new RunWatches({ market, links, key, store });
-    setWatches(watches);
-    market
-      .runs(key.account.address)
-      .then((runs) => {
-        for (const { taskId, state } of runs) if (state === "running") watches.follow(taskId);
-        return market.reclaim();
-      })
-      .catch(() => undefined); // the pages say what is wrong with the chain
-    return () => watches.stop();
-  }, [market, links, store, key]);
-  return <WatchesContext value={watches}>{children}</WatchesContext>;
+    if (client === undefined) return;
+    const stopped = new AbortController();
+    const known = new Map<Hex, RunWatch>();
+    void import("./run-watch.ts").then(({ RunWatch }) => {
+      const watches: Watches = (taskId) => {
+        const watch = known.get(taskId) ?? new RunWatch(client, taskId, stopped.signal);
+        known.set(taskId, watch);
+        return watch;
+      };
+      setMade({ client, watches });
+    });
+    return () => stopped.abort();
+  }, [client]);
+  return (
+    <WatchesContext value={made?.client === client ? made?.watches : undefined}>{children}</WatchesContext>
+  );
 }

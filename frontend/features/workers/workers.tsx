@@ -1,10 +1,8 @@
-"use client";
-
 import type { WorkerState } from "@dekuper/protocol";
 import type { ReactNode } from "react";
 import { Badge } from "../../ui/badge.tsx";
 import type { Tone } from "../../ui/notice.tsx";
-import { lastLines, type RunLogs } from "../watch/log-book.ts";
+import type { LogBook } from "../watch/log-book.ts";
 import { workerWords } from "./worker-words.ts";
 import styles from "./workers.module.css";
 
@@ -14,14 +12,14 @@ const ROWS = 8;
 interface WorkersProps {
   /** By rank. */
   readonly workers: readonly WorkerState[];
-  readonly logs: RunLogs;
+  readonly log: LogBook;
   /** The worker whose log is shown; undefined: all. */
   readonly rank: number | undefined;
   readonly onChoose: (rank: number | undefined) => void;
 }
 
 /** Shows the state of each worker. Choosing one shows its log. */
-export function Workers({ workers, logs, rank, onChoose }: WorkersProps) {
+export function Workers({ workers, log, rank, onChoose }: WorkersProps) {
   const isGrid = workers.length > ROWS;
   const Worker = isGrid ? Cell : Row;
   return (
@@ -37,7 +35,7 @@ export function Workers({ workers, logs, rank, onChoose }: WorkersProps) {
           isChosen={rank === each}
           onChoose={() => onChoose(each)}
         >
-          <Worker rank={each} state={state} log={isGrid ? "" : (logs.byRank.get(each) ?? "")} />
+          <Worker rank={each} state={state} log={isGrid ? "" : log.newest(each)} />
         </Choice>
       ))}
     </fieldset>
@@ -73,7 +71,7 @@ function Row({ rank, state, log }: WorkerProps) {
       <span>worker-{rank}</span>
       <Badge tone={tone}>{word}</Badge>
       <code className={styles.newest} aria-hidden="true">
-        {lastLines(log, 1)}
+        {log}
       </code>
     </>
   );

@@ -63,6 +63,12 @@ export class PartJournal {
       .map(({ digest }) => digest as Digest);
   }
 
+  /** Returns the names of a lease's sealed specs: one for each run on its machine. */
+  specsOf({ taskId, index }: LeaseRef): readonly Digest[] {
+    const sql = "SELECT digest FROM lease_parts WHERE task_id = ? AND lease_index = ? AND kind = 'spec'";
+    return this.db.all(sql, taskId, index).map(({ digest }) => digest as Digest);
+  }
+
   /** Tells whether the consumer has given anything for a lease. `fetched`: trees that the node has got elsewhere. */
   hasGiven({ taskId, index }: LeaseRef, fetched: readonly Digest[]): boolean {
     const row = this.db.get(

@@ -42,9 +42,11 @@ export interface RunsDeps {
 
 /** Minimum time to keep the data after `start`, in seconds. Upkeep extends it. */
 const FIRST_HOLD_SECONDS = 3_600;
+/** So many names fit into an answer. */
+const MAX_SPECS = 200;
 
 /** Answers consumers' requests about their runs. */
-export class Runs implements Pick<Answers, "start" | "status" | "stop" | "extend" | "kept"> {
+export class Runs implements Pick<Answers, "start" | "status" | "spec" | "stop" | "extend" | "kept"> {
   private readonly deps: RunsDeps;
 
   constructor(deps: RunsDeps) {
@@ -103,6 +105,10 @@ export class Runs implements Pick<Answers, "start" | "status" | "stop" | "extend
       ...(left === undefined ? {} : { left }),
       ...(ended === undefined ? {} : { ended }),
     };
+  }
+
+  async spec(lease: LeaseRef, caller: Caller): ReturnType<Answers["spec"]> {
+    return { digests: this.deps.journal.parts.specsOf(this.find(lease, caller)).slice(0, MAX_SPECS) };
   }
 
   /** Stops the commands. The node delivers their output so far, and keeps no pods. */

@@ -153,7 +153,7 @@ const askRegistry = (image: string, signal: AbortSignal, isHere: boolean) =>
   findImage(image, signal, undefined, isHere);
 
 /** Each `*` stands for one name between dots. */
-function isHostOf(pattern: string, host: string): boolean {
+export function isHostOf(pattern: string, host: string): boolean {
   const [wanted, names] = [pattern.split("."), host.split(".")];
   return wanted.length === names.length && wanted.every((name, at) => name === "*" || name === names[at]);
 }

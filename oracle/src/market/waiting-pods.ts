@@ -256,7 +256,5 @@ const podsOf = ({ workers }: LeaseObservation) => workers.map(({ podUid }) => po
 function progressOf(seen: LeaseObservation | undefined): string {
   const { workers = [] } = seen ?? {};
   const ready = workers.filter(({ state }) => state === "waiting").length;
-  return workers.length < 2
-    ? "The pod is being created."
-    : `${ready} of ${workers.length} workers are ready.`;
+  return workers.length < 2 ? "Preparing the machine." : `${ready} of ${workers.length} workers are ready.`;
 }

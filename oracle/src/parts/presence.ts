@@ -10,6 +10,7 @@ import { formatUnits, type Hex } from "viem";
 import { WorkerSessions } from "../lease/sessions.ts";
 import { readPolicyOf } from "../market/accounts.ts";
 import { Presence } from "../market/presence.ts";
+import { TagResolver } from "../market/tags.ts";
 import { startPartServer } from "../part-server/server.ts";
 import type { CountPeer } from "../peer/options.ts";
 import type { Answers } from "../peer/peer.ts";
@@ -47,6 +48,7 @@ export async function openPeer(
   });
   life.onStop(() => parts.stop());
   const sessions = new WorkerSessions(driver, runs);
+  const tags = new TagResolver({ clock, imageHosts: config.imageHosts });
   const answers: Answers = {
     offer: async (request) => {
       const alive = [...peer.presence().keys()].slice(0, MAX_ALIVE);
@@ -67,6 +69,8 @@ export async function openPeer(
     discard: (request, caller) => volumeService.discard(request, caller),
     reuse: (request, caller) => volumeService.reuse(request, caller),
     status: (request, caller) => runs.status(request, caller),
+    spec: (request, caller) => runs.spec(request, caller),
+    resolve: ({ image }) => tags.resolve(image),
     stop: (request, caller) => runs.stop(request, caller),
     extend: (request, caller) => runs.extend(request, caller),
     kept: (request, caller) => runs.kept(request, caller),

@@ -30,7 +30,13 @@ import { serveSession } from "./session-channels.ts";
 type Serve<Kind extends ChannelKind> = (request: RequestOf<Kind>, call: Call) => Promise<void>;
 
 /** Prices of expensive requests, in ordinary requests. A signature takes milliseconds. */
-const PRICES: Partial<Record<ChannelKind, number>> = { hello: 8, offer: 2, quote: 8, measure: 8 };
+const PRICES: Partial<Record<ChannelKind, number>> = {
+  hello: 8,
+  offer: 2,
+  quote: 8,
+  measure: 8,
+  resolve: 16,
+};
 /** Time for the peer to close the stream after the last byte, in milliseconds, and maximum number of bytes that it may still send. */
 const LINGER_MS = 5_000;
 const LINGER_BYTES = 4 * 1024 * 1024;

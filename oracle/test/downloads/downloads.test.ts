@@ -35,6 +35,16 @@ describe("a node's downloads", () => {
     assert.match(found.archived ?? "", /archived: restore it first/);
   });
 
+  it("take the time to wait from RateLimit, else from Retry-After, and ten minutes at most", () => {
+    assert.deepEqual(found.waits, {
+      rateLimit: 42,
+      retryAfter: 7,
+      both: 42,
+      day: 600,
+      neither: "it answered 429",
+    });
+  });
+
   it("never connect to a private address, nor follow a server that leads there", () => {
     assert.match(found.refusals[0] ?? "", /127\.0\.0\.1.*which tasks may not reach/);
     assert.match(found.refusals[1] ?? "", /10\.0\.0\.1.*which tasks may not reach/);

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type InputLinks, type RemoteInput, TaskKey } from "@dekuper/protocol";
 import { type Address, hexToBytes } from "viem";
 import { type DownloadStanding, Downloads } from "../../src/downloads/downloads.ts";
+import { Limited, publicGet } from "../../src/downloads/get.ts";
 import { createBlobStore } from "../../src/store/blob-store.ts";
 import { readTree } from "../trees.ts";
 
@@ -20,6 +21,8 @@ export interface Findings {
   };
   readonly renewed: string | undefined;
   readonly archived: string | undefined;
+  /** Seconds to wait after each answer of `LIMITS`, or its error. */
+  readonly waits: Readonly<Record<string, number | string>>;
   /** Why downloads from a private address, and by way of a public one, were refused. */
   readonly refusals: readonly string[];
   readonly full: {
@@ -33,6 +36,14 @@ export interface Findings {
 
 const [site = "", dir = ""] = process.argv.slice(2);
 const MIB = 2 ** 20;
+/** Headers of answers with status 429. */
+const LIMITS: Readonly<Record<string, Record<string, string>>> = {
+  rateLimit: { RateLimit: '"resolvers";r=0;t=42' },
+  retryAfter: { "Retry-After": "7" },
+  both: { RateLimit: '"api";burst=5;r=0;t=42', "Retry-After": "7" },
+  day: { RateLimit: '"api";r=0;t=86400' },
+  neither: {},
+};
 const requests = new Map<string, number>();
 const bodyOf = (path: string) => {
   const [, name = "", size = ""] = /^\/(\w+)-(\d+)MiB$/.exec(path) ?? [];
@@ -41,6 +52,8 @@ const bodyOf = (path: string) => {
 const server = createServer(async ({ url = "" }, response) => {
   const path = url.split("?")[0] ?? "";
   requests.set(path, (requests.get(path) ?? 0) + 1);
+  const limit = LIMITS[path.slice(1)];
+  if (limit !== undefined) return void response.writeHead(429, limit).end();
   const code = /^\/(ExpiredToken|InvalidObjectState)\//.exec(path)?.[1];
   if (code !== undefined && requests.get(path) === 1)
     return void response
@@ -126,6 +139,14 @@ const inBucket = (name: string) =>
 const renewed = (await inBucket("ExpiredToken")).texts?.["x/1"];
 const archived = (await inBucket("InvalidObjectState")).refused?.has;
 
+const waits: Record<string, number | string> = {};
+for (const name of Object.keys(LIMITS))
+  await publicGet()({ url: `http://${site}/${name}`, signal: new AbortController().signal }).catch(
+    (error: Error) => {
+      waits[name] = error instanceof Limited ? error.seconds : error.message;
+    },
+  );
+
 const refusals: string[] = [];
 for (const input of [file("/a", "127.0.0.1"), file("/away")])
   refusals.push((await fetched(input)).refused?.has ?? "");
@@ -146,7 +167,7 @@ await blobs.retain(parts, now + 1_000);
 await pass();
 const besideTask = (await fetched(file("/next-10MiB"))).refused?.reason;
 const full = { isOldHere, isNewHere, tooLarge, besideTask };
-const findings: Findings = { slowBytes, shared, buckets, renewed, archived, refusals, full };
+const findings: Findings = { slowBytes, shared, buckets, renewed, archived, waits, refusals, full };
 process.stdout.write(JSON.stringify(findings));
 await downloads.stop();
 await blobs.close();

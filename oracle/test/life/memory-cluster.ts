@@ -58,6 +58,7 @@ export class MemoryCluster implements ClusterDriver {
   /** The kubelet has evicted the pods, because their files exceeded the storage. */
   diskFull = false;
   gpus = 0;
+  isolation: ClusterCapacity["isolation"] = "container";
   /** Called when a daemon takes the leader lock. */
   onLeaderLock: () => void = () => undefined;
   private readonly leases = new Map<string, Lease>();
@@ -252,7 +253,7 @@ export class MemoryCluster implements ClusterDriver {
   async capacity(): Promise<ClusterCapacity> {
     const gpuModel = this.gpus === 0 ? "" : "H100";
     const machine = { gpus: this.gpus, gpuModel, vCpus: 8, memoryMiB: 16_384, storageMiB: 65_536, count: 1 };
-    return { isolation: "container", machines: [machine], free: [machine] };
+    return { isolation: this.isolation, machines: [machine], free: [machine] };
   }
   async images() {
     return { names: this.images_, isComplete: true };

@@ -73,4 +73,46 @@ describe("a node on its second day", () => {
       (await metrics()).includes(`dekuper_earned_tokens ${Number(paid) / 1e6}\n`),
     );
   });
+
+  it("announces other machines and another isolation without a restart", async (t) => {
+    const { node, cluster } = await startOracle(t, {
+      gpus: 8,
+      config: { rates: { gpuHour: "2", vCpuHour: "0" } },
+    });
+    const consumer = await startConsumer(t);
+    const envelope = envelopeOf((await consumer.task()).spec);
+    const offer = async () => {
+      // A question makes the node look at its cluster sooner.
+      await consumer.links.ask(node, "offer", { envelope }).catch(() => undefined);
+      return (await consumer.market.node(node)).offer;
+    };
+    assert.equal((await offer())?.machines[0]?.gpus, 8);
+    Object.assign(cluster, { gpus: 6, isolation: "user-namespace" });
+    await until("the chain has fewer GPUs", async () => (await offer())?.machines[0]?.gpus === 6);
+    assert.equal((await offer())?.isolation, "user-namespace");
+    cluster.isolation = "container";
+    await until("the chain has the weaker isolation", async () => (await offer())?.isolation === "container");
+  });
+
+  it("warns of an order whose pod does not start, and counts it", async (t) => {
+    const { node, cluster, oracle } = await startOracle(t);
+    const consumer = await startConsumer(t);
+    const failures = async () =>
+      Number(
+        /^dekuper_pod_failures_total (\d+)$/m.exec(await (await fetch(`${oracle.url}/metrics`)).text())?.[1],
+      );
+    assert.equal(await failures(), 0);
+    cluster.refusal = "CreateContainerError";
+    const { order, spec } = await consumer.task();
+    const request = { order, index: 0, envelope: envelopeOf(spec) };
+    await until("the node refuses the order", async () => {
+      await chain.pass(2);
+      const answer = await consumer.links.ask(node, "prepare", request).catch(() => undefined);
+      return answer !== undefined && "refused" in answer && answer.refused.reason === "pod-refused";
+    });
+    assert.ok(
+      said.some((line) => /^pod-not-started .*CreateContainerError.*dekuper node doctor/s.test(line)),
+    );
+    assert.ok((await failures()) > 0);
+  });
 });

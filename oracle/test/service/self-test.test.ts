@@ -1,5 +1,12 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 import { it } from "node:test";
+import { zeroAddress } from "viem";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { createKubernetesDriver } from "../../src/cluster/kubernetes-driver.ts";
 import type { ClusterTest } from "../../src/doctor/doctor.ts";
 import { failed } from "../../src/doctor/report.ts";
 import { Health } from "../../src/service/health.ts";
@@ -57,6 +64,36 @@ it("a node gives up user namespaces, and takes them back only after a test with 
     [3_600, undefined, false],
     [86_400, undefined, true],
   ]);
+});
+
+it("a node that gives up user namespaces offers container isolation, and tells its owner why", async (t) => {
+  const api = createServer((_, response) => response.end('{"metadata": {}, "items": []}'));
+  t.after(() => api.close().closeAllConnections());
+  await once(api.listen(0, "127.0.0.1"), "listening");
+  const server = `http://127.0.0.1:${(api.address() as AddressInfo).port}`;
+  const config = JSON.stringify({
+    clusters: [{ name: "a", cluster: { server, "insecure-skip-tls-verify": true } }],
+    contexts: [{ name: "a", context: { cluster: "a" } }],
+    "current-context": "a",
+  });
+  const kubeconfig = join(scratchFolder({ config }), "config");
+  const driver = createKubernetesDriver({
+    kubeconfig,
+    node: zeroAddress,
+    agentImage: "agent",
+    callSeconds: 300,
+  });
+  assert.equal((await driver.capacity(t.signal)).isolation, "user-namespace");
+  const [stop, warnings] = [new AbortController(), [] as unknown[]];
+  await new SelfTest({
+    test: async () => ({ ...fine, withoutUserNamespaces: finding }),
+    driver,
+    health: new Health(Date),
+    clock: { now: () => 0, sleep: async () => stop.abort() },
+    log: { info: () => undefined, warn: (...line: unknown[]) => warnings.push(line) },
+  }).run(stop.signal);
+  assert.equal((await driver.capacity(t.signal)).isolation, "container");
+  assert.deepEqual(warnings, [[{ why: finding.detail, hint: finding.hint }, "container-isolation"]]);
 });
 
 it("consumers' pods that fail cause a test every five minutes at most", async () =>

@@ -47,6 +47,7 @@ export {
   type ResultSink,
 } from "./data/sink.ts";
 export { blobFile, bytesFile } from "./data/sources.ts";
+export { choosePicked, type PickedFile } from "./inputs/picked.ts";
 export { type FoundOffers, findOffers } from "./order/find.ts";
 export { rateOfAll } from "./order/limits.ts";
 export type { DeclinedOffer, FoundOffer } from "./order/offer.ts";
@@ -66,6 +67,7 @@ export {
 export { type FetchedRun, fetchRun, type SignedResult } from "./results/fetch.ts";
 export { fetchCheckpoint } from "./results/fetch-checkpoint.ts";
 export { fetchLastOutput } from "./results/fetch-last-output.ts";
+export { fetchSpec } from "./results/fetch-spec.ts";
 export { findSavedWork, type SavedWork, type SavedWorkOptions } from "./resume/find-saved.ts";
 export { type ResumeFacts, type ResumeOptions, resumeTask } from "./resume/resume-task.ts";
 export { type ExtendedRun, type ExtendOptions, type ExtensionCost, extendRun } from "./runs/extend.ts";
@@ -85,8 +87,10 @@ export { lineWords, statementCsv } from "./statement/render.ts";
 export type { PayLine, Period, Statement, StatementLine, TransferLine } from "./statement/statement.ts";
 export type { InputFacts } from "./task/input-facts.ts";
 export { type MissingNetwork, missingNetworkOf, networkWords } from "./task/missing-network.ts";
+export { loadPickedTask, loginsOf } from "./task/picked-task.ts";
 export { commandWords, warningsOf } from "./task/preview.ts";
 export { type ProviderChoice, withChoice } from "./task/provider-choice.ts";
+export { resolveImageAtNodes } from "./task/resolve-image.ts";
 export { type EarlierRuns, type RunInputs, runInputsOf } from "./task/run-inputs.ts";
 export { isSameWork, type Work } from "./task/same-work.ts";
 export { imageOf, type PreparedTask, prepareTask } from "./task/task.ts";
@@ -113,11 +117,21 @@ export { transportOf } from "./chain/network-client.ts";
 /** @internal */
 export { scriptStarter } from "./command/interpreter.ts";
 /** @internal */
+export { shellQuoted } from "./command/shell-syntax.ts";
+/** @internal */
 export type { Origin } from "./data/output-copy.ts";
 /** @internal */
 export type { Restore, Restoring } from "./data/restore.ts";
 /** @internal */
+export { logPath, OUTPUT } from "./data/sink.ts";
+/** @internal */
+export { hasSecretName, isSecret, tokensIn } from "./env/is-secret.ts";
+/** @internal */
 export type { EnvFiles } from "./env/task-variables.ts";
+/** @internal */
+export { isKeyPath } from "./inputs/key-files.ts";
+/** @internal */
+export { wasOrdered } from "./order/order.ts";
 /** @internal */
 export { listedPaths } from "./resume/resume-task.ts";
 /** @internal */
@@ -125,9 +139,13 @@ export { decodeRecord, encodeRecord, isUnreadable, type RecordFormat } from "./r
 /** @internal */
 export { placeOf } from "./runs/run.ts";
 /** @internal */
+export { pythonStarter, resourcesFor } from "./task/defaults.ts";
+/** @internal */
 export type { ReleasedWork } from "./task/released-work.ts";
 /** @internal */
 export { imageNameOf } from "./task/task.ts";
+/** @internal */
+export { rankTrials, type TrialValues, taskOfTrial, trialsOf, trialWords } from "./task/trials.ts";
 /** @internal */
 export { FOLLOWED_LOGS } from "./watch/logs.ts";
 /** @internal */

@@ -10,7 +10,7 @@ import {
 } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { type NodeRow, worthReading } from "../src/chain/nodes.ts";
-import { address, aSpec } from "./builders.ts";
+import { address, aNetwork, aSpec } from "./builders.ts";
 import { anOffer } from "./operator.ts";
 
 const token = { symbol: "USDC", decimals: 6, address: address(14) };
@@ -28,6 +28,7 @@ async function search(
   spec: Partial<TaskSpec> = {},
   budget?: bigint,
   choice?: ProviderChoice,
+  network = aNetwork(),
 ) {
   const asked: number[] = [];
   const wanted: number[] = [];
@@ -47,7 +48,7 @@ async function search(
       return new Promise((_, reject) => signal?.addEventListener("abort", () => reject(signal.reason)));
     },
   };
-  const market = { nodes: async () => registered, token: async () => token };
+  const market = { nodes: async () => registered, token: async () => token, network };
   const found = await findOffers({
     market,
     links: links as never,
@@ -70,6 +71,21 @@ describe("findOffers", () => {
       "claims tee isolation, which nothing can check; name it under `only` to believe it",
     );
     equal((await search(nodes, spec, undefined, { only: [address(0)] })).offers.length, 1);
+  });
+
+  it("believes the claim of a sandbox only from a node that `only` or the market lists", async () => {
+    const spec = { resources: { ...aSpec().resources, isolation: "sandbox" as const } };
+    const nodes = (["sandbox", "tee"] as const).map((isolation) => ({
+      offer: { isolation },
+      answer: offered(1n),
+    }));
+    const offering = async (choice?: ProviderChoice, network = aNetwork()) =>
+      (await search(nodes, spec, undefined, choice, network)).offers.map(({ node }) => node);
+    deepEqual(await offering(), []);
+    for (const listed of [[address(0)], [address(1)]]) {
+      deepEqual(await offering({ only: listed }), listed);
+      deepEqual(await offering(undefined, aNetwork({ providers: listed })), listed);
+    }
   });
 
   it("asks only nodes that name a wanted region, as a whole or between commas", async () => {

@@ -6,8 +6,8 @@ import { loadTask } from "@dekuper/client/node";
 import { envelopeOf, inputLinksSchema, linkTo, remoteInputsSchema } from "@dekuper/protocol";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { type LinkingStore, pinBucketInput } from "../src/node/bucket/inputs.ts";
-import type { InputSource } from "../src/node/sources/source.ts";
 import { inputSources } from "../src/node/sources/table.ts";
+import type { InputSource } from "../src/sources/source.ts";
 import { aNetwork } from "./builders.ts";
 
 const signature = "5e".repeat(32);

@@ -183,6 +183,8 @@ export {
   type TreeRoot,
 } from "./sealed/tree.ts";
 /** @internal */
+export { isCurveFile } from "./task/curves/libraries.ts";
+/** @internal */
 export {
   closedTo,
   DESTINATIONS,
@@ -194,7 +196,8 @@ export {
 /** @internal */
 export { type GpuKind, gpuModelOf, isGpuWanted } from "./task/gpu.ts";
 /** @internal */
-export { isImageByDigest } from "./task/image.ts";
+/** @internal */
+export { isImageByDigest, parseTag } from "./task/image.ts";
 /** @internal */
 export {
   destinationsOf,
@@ -238,7 +241,8 @@ export {
   taskSpecSchema,
 } from "./task/spec.ts";
 /** @internal */
-export { withLine } from "./task-file/read.ts";
+/** @internal */
+export { taskDocumentOf, withLine } from "./task-file/read.ts";
 /** @internal */
 export {
   environmentOf,

@@ -42,6 +42,12 @@ describe("what a task may reach", () => {
       );
   });
 
+  it("includes the API at CoreWeave with wandb, and no other host of that company", () => {
+    for (const host of ["api.wandb.ai", "forge.coreweave.com", "api.forge.coreweave.com"])
+      assert.equal(closedTo([host], ["wandb"]), undefined, host);
+    assert.equal(closedTo(["api.coreweave.com"], ["wandb"])?.needs, "api.coreweave.com");
+  });
+
   it("stands for names, also those of the provider's own sets", () => {
     const sets = { mirror: ["pypi.example.net"], github: ["elsewhere.example.net"] };
     assert.deepEqual(namesOf(["mirror", "a.org", "a.org", "unknown"], sets), ["pypi.example.net", "a.org"]);

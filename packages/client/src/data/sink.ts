@@ -7,6 +7,8 @@ import { bytesFile } from "./sources.ts";
 export interface ResultFile {
   /** `output/...`, `log`, or `logs/worker-1.log`. Checked: relative, and no other entry is in its way. */
   readonly path: string;
+  /** In bytes. 0 for a log. */
+  readonly size?: number | undefined;
   /** Permission bits. */
   readonly mode: number;
   /** Unix time, milliseconds. */

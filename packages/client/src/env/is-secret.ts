@@ -84,3 +84,13 @@ function isLikePassword(text: string): boolean {
   const hasSigns = /[!#$%^&]/.test(text) && /\d/.test(text) && /[A-Za-z]/.test(text);
   return hasSigns || /secret|passw(or)?d|(^|[-_])token[-_]\w*\d/i.test(text);
 }
+
+/** Finds the tokens of well-known services, and the passwords of URLs, in any text, such as a script. */
+export function tokensIn(text: string): string[] {
+  const words = text.match(/[\w-]{20,}(\.[\w-]{20,})*/g) ?? [];
+  const passwords = text.matchAll(/:\/\/[^\s/:@]{0,256}:([^\s/@${]{6,256})@/g);
+  return [
+    ...words.filter((word) => CREDENTIAL.test(word)),
+    ...[...passwords].flatMap(([, word]) => word ?? []),
+  ];
+}

@@ -1,14 +1,14 @@
 import { realpath } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { isRemote, type SourceFolder, type TaskFile } from "@dekuper/protocol";
+import { below, layOut } from "../inputs/layout.ts";
+import { lfsPointersError } from "../inputs/lfs.ts";
+import { commandNames, usesOf } from "../inputs/uses.ts";
 import type { InputFacts } from "../task/input-facts.ts";
 import type { TaskWarning } from "../task/warning.ts";
 import { ignoredFilesOf } from "./inputs/git-rules.ts";
-import { below, layOut } from "./inputs/layout.ts";
 import { leftOutOf } from "./inputs/left-out.ts";
-import { lfsPointersError } from "./inputs/lfs.ts";
 import { namedBy } from "./inputs/named.ts";
-import { usesIn } from "./inputs/uses.ts";
 import { type WalkContext, type Walked, walk } from "./inputs/walk.ts";
 import { fetchedPlaceOf } from "./sources/fetched-inputs.ts";
 import { sourceOf } from "./sources/table.ts";
@@ -21,10 +21,6 @@ export interface FoundInputs extends SourceFolder, Pick<InputFacts, "leftOut" | 
   readonly asReleased?: SourceFolder;
 }
 
-/** Scripts are searched for the paths of inputs up to this size, in bytes, and up to this number. */
-const MAX_SCRIPT_BYTES = 256 * 1024;
-const MAX_SCRIPTS = 16;
-const SCRIPT = /\.(py|sh|bash|r|jl|js|ya?ml|toml)$|^[^.]+$/i;
 const PULL =
   "Install git-lfs and run `git lfs install && git lfs pull` in their repository or submodule, or name them in .dekuperignore.";
 
@@ -42,12 +38,11 @@ export async function readInputs(
   signal?: AbortSignal,
 ): Promise<FoundInputs> {
   const real = (path: string): Promise<string> => realpath(path).catch(() => resolve(path));
-  const command = [file.command ?? ""].flat().join(" ");
   const warnings: TaskWarning[] = [];
   const context: WalkContext = {
     project: await real(folder),
     taskFile: own === undefined ? undefined : join(await real(dirname(own)), basename(own)),
-    command: new Set(command.split(/[\s/"'=;&|()]+/)),
+    command: commandNames(file),
     warn: (warning) => {
       if (!warnings.some(({ message }) => message === warning.message)) warnings.push(warning);
     },
@@ -73,9 +68,7 @@ export async function readInputs(
     inputs.push(await walk({ root: folder, place: input.to || name, kind: "repository" }, context));
     commits.push(`${address}@${commit}`);
   }
-  const variables = Object.values(file.env ?? {});
-  const lines = [file.setup ?? [], file.command ?? [], variables].flat().join("\n");
-  const layout = layOut(inputs, remote, usesIn([lines, await scriptsOf(inputs, context.command)]));
+  const layout = layOut(inputs, remote, await usesOf(file, inputs));
   return {
     ...layout,
     leftOut: await leftOutOf(inputs),
@@ -95,20 +88,6 @@ export function factsOf({ files, leftOut, commits }: FoundInputs): InputFacts | 
     leftOut,
     commits,
   };
-}
-
-/** Returns the text of the scripts that the command names. */
-async function scriptsOf(inputs: readonly Walked[], command: ReadonlySet<string>): Promise<string> {
-  const scripts = inputs
-    .flatMap(({ entries }) => entries.filter((entry) => entry.kind === "file"))
-    .filter(({ source, file }) => {
-      const name = basename(source);
-      return command.has(name) && SCRIPT.test(name) && file.size <= MAX_SCRIPT_BYTES;
-    });
-  const texts = scripts
-    .slice(0, MAX_SCRIPTS)
-    .map(async ({ file }) => Buffer.from(await file.read(0, file.size)));
-  return (await Promise.all(texts)).join("\n");
 }
 
 /** Warns if named folders mix files that git keeps with files that it ignores: their author may not think of the latter. */

@@ -164,7 +164,7 @@ export async function findRun(from: {
 }
 
 /** Tells whether an order was mined. Waits until an order that was just sent is either mined or expired. */
-async function wasOrdered(
+export async function wasOrdered(
   market: Pick<Market, "task" | "head">,
   lease: Pick<HiredLease, "taskId" | "orderBefore"> | undefined,
   signal?: AbortSignal,

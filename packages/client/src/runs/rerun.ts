@@ -30,7 +30,7 @@ const PATIENCE_MS = 30_000;
 const POLL_MS = 200;
 /** Files that installers read without being told their names. */
 const MANIFESTS =
-  /(^|\/)(requirements[^/]*\.txt|pyproject\.toml|uv\.lock|setup\.(py|cfg)|environment\.ya?ml)$/;
+  /(^|\/)(requirements[^/]*\.txt|pyproject\.toml|uv\.lock|\.python-version|setup\.(py|cfg)|environment\.ya?ml)$/;
 
 /** Returns the field of the task file for which a task cannot use the machine that a run keeps, or undefined if it can. */
 export function whyNotKept(run: Run, task: PreparedTask): string | undefined {

@@ -57,8 +57,22 @@ const columns: Readonly<Record<string, (line: StatementLine, token: Token) => Cs
   transaction: ({ transaction }) => transaction,
 };
 
-/** Returns the lines as CSV (RFC 4180). Amounts are decimal numbers of tokens. Missing values are empty. */
-export function statementCsv({ lines }: Statement, token: Token): string {
-  const rows = lines.map((line) => Object.values(columns).map((cell) => cell(line, token)));
-  return toCsv([Object.keys(columns), ...rows]);
+/**
+ * Returns the lines as CSV (RFC 4180). Amounts are decimal numbers of tokens. Missing values are empty.
+ * @param names of runs by their task ids, and of providers by their nodes. They add the last columns `run` and `provider`.
+ */
+export function statementCsv(
+  { lines }: Statement,
+  token: Token,
+  names?: ReadonlyMap<string, string>,
+): string {
+  const all = {
+    ...columns,
+    ...(names && {
+      run: ofPay(({ taskId }) => names.get(taskId)),
+      provider: ofPay(({ node }) => names.get(node)),
+    }),
+  };
+  const rows = lines.map((line) => Object.values(all).map((cell) => cell(line, token)));
+  return toCsv([Object.keys(all), ...rows]);
 }

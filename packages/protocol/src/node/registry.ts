@@ -4,7 +4,7 @@ import { isIP } from "node:net";
 import { z } from "zod";
 import { tryParseJson } from "../base/canonical-json.ts";
 import { DekuperError, isDekuperError } from "../base/errors.ts";
-import { isImageByDigest, parseImage, type RegistryLogin } from "../task/image.ts";
+import { isImageByDigest, parseImage, parseTag, type RegistryLogin } from "../task/image.ts";
 import { guardedAgent } from "./proxy.ts";
 import { isPublicAddress, openLookup } from "./public-addresses.ts";
 
@@ -197,25 +197,6 @@ async function ask(
 /** Returns the host in a reference, or `docker.io` if it has none. */
 export function registryOf(reference: string): string {
   return parseTag(reference.replace(/@.*$/, "")).host;
-}
-
-/** Parses `host/name[:tag]`, and expands Docker's short names, because nodes accept only full ones. */
-function parseTag(reference: string): { host: string; name: string; tag: string } {
-  const match =
-    /^(?:([a-z0-9.-]+\.[a-z0-9-]+(?::\d{1,5})?)\/)?([a-z0-9]+(?:[._/-]+[a-z0-9]+)*)(?::([\w][\w.-]{0,127}))?$/.exec(
-      reference,
-    );
-  const [, host = "docker.io", name, tag = "latest"] = match ?? [];
-  if (name === undefined) {
-    throw new DekuperError(
-      "IMAGE_INVALID",
-      `image: got ${JSON.stringify(reference)}, expected host/name:tag or host/name@sha256:<64 hex>.`,
-      {
-        details: { got: reference },
-      },
-    );
-  }
-  return { host, name: host === "docker.io" && !name.includes("/") ? `library/${name}` : name, tag };
 }
 
 /** Docker's token authentication: `WWW-Authenticate: Bearer realm="...",service="...",scope="..."`. */

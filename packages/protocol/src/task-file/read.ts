@@ -41,6 +41,22 @@ export function parseTaskFile(
   return { ...readOwn({ ...own, lineOf: (keys) => yaml.lineOf(keys) }, fileName, name, {}), translated };
 }
 
+/**
+ * Returns a task file as a document for editing, with each field under its own name and at its own place. Undefined for a file of
+ * another tool. Throws `TASK_FILE_INVALID` if it is no YAML.
+ */
+export function taskDocumentOf(text: string): YamlFile["document"] | undefined {
+  const { document, root } = readYaml(text, "task.yaml");
+  if (toolOf(root) !== undefined) return undefined;
+  const isPlural = hasPluralCommand(root);
+  placeFields(root);
+  for (const field of TEXTS) keepSources(root.get(field, true));
+  const command = root.get("command");
+  if (isPlural && isSeq(command))
+    root.set("command", document.createNode(withLines({ command: command.toJSON().map(String) }).command));
+  return document;
+}
+
 function readOwn(yaml: YamlFile, fileName: string, name: string, { duration }: TaskFileContext): TaskFile {
   const { document, root, lineOf } = yaml;
   for (const [field, got] of Object.entries(strangers))
@@ -77,7 +93,7 @@ function readOwn(yaml: YamlFile, fileName: string, name: string, { duration }: T
 }
 
 /** Makes a script of a list that only the field's name, such as `commands`, shows to be lines. */
-function withLines(file: TaskFile): TaskFile {
+function withLines<File extends Pick<TaskFile, "command">>(file: File): File {
   const { command } = file;
   if (!Array.isArray(command) || isListOfLines(command) || !isListOfLines(command, true)) return file;
   return { ...file, command: ["set -e", ...command].join("\n") };

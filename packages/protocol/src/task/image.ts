@@ -37,3 +37,22 @@ export function parseImage(reference: string): ImageReference {
 export function isImageByDigest(reference: string): boolean {
   return BY_DIGEST.test(reference);
 }
+
+/** Parses `host/name[:tag]`, and expands Docker's short names, because nodes accept only full ones. */
+export function parseTag(reference: string): { host: string; name: string; tag: string } {
+  const match =
+    /^(?:([a-z0-9.-]+\.[a-z0-9-]+(?::\d{1,5})?)\/)?([a-z0-9]+(?:[._/-]+[a-z0-9]+)*)(?::([\w][\w.-]{0,127}))?$/.exec(
+      reference,
+    );
+  const [, host = "docker.io", name, tag = "latest"] = match ?? [];
+  if (name === undefined) {
+    throw new DekuperError(
+      "IMAGE_INVALID",
+      `image: got ${JSON.stringify(reference)}, expected host/name:tag or host/name@sha256:<64 hex>.`,
+      {
+        details: { got: reference },
+      },
+    );
+  }
+  return { host, name: host === "docker.io" && !name.includes("/") ? `library/${name}` : name, tag };
+}

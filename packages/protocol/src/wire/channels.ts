@@ -195,6 +195,14 @@ export const channels = {
   },
   /** Asks for the state of a run. */
   status: { caller: "consumer", request: lease, answer: runStatus },
+  /** Asks for the names of a lease's sealed specs, which the node keeps as long as the result. A kept machine has several. */
+  spec: { caller: "consumer", request: lease, answer: z.object({ digests: z.array(hex32) }) },
+  /** Asks for the digest of a public image's tag, because registries do not answer browsers. */
+  resolve: {
+    caller: "anybody",
+    request: z.object({ image: z.string().max(440) }),
+    answer: z.union([z.object({ digest: z.string().regex(/^sha256:[0-9a-f]{64}$/) }), refused]),
+  },
   /** Ends a run: the node sends SIGTERM to the command, then copies the last output. */
   stop: {
     caller: "consumer",

@@ -15,7 +15,7 @@ const words: Readonly<Record<string, string>> = {
   vcpus: "needs {needs} vCPUs, its largest machine has {has}",
   memory: "needs {needs} of memory, its largest machine has {has}",
   storage: "needs {needs} of storage, its largest machine has {has}",
-  workers: "needs room for {needs} workers, the node has room for {has}",
+  workers: "has room for {has} of your {needs} workers",
   network: "needs to reach {needs} on the Internet, the node allows {has}",
   "no-volumes": "needs volumes, and the node keeps none for this account now",
   busy: "all machines that fit are in use",

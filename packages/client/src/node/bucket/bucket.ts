@@ -1,6 +1,6 @@
 import { createReadStream } from "node:fs";
-import { globalAgent } from "node:http";
-import { globalAgent as globalSecureAgent } from "node:https";
+import http from "node:http";
+import https from "node:https";
 import {
   AbortMultipartUploadCommand,
   CreateMultipartUploadCommand,
@@ -196,8 +196,8 @@ function clientOf(base: string, { credentials, region }: BucketLogin): S3Client 
     // Many compatible stores refuse the checksums that AWS's library would add.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
-    // Node's own agents follow HTTPS_PROXY, if the program has asked for that.
-    requestHandler: { httpAgent: globalAgent, httpsAgent: globalSecureAgent, socketTimeout: SILENCE_MS },
+    // `useProxy` replaces these agents with ones that follow HTTPS_PROXY. An import by name would keep the old ones.
+    requestHandler: { httpAgent: http.globalAgent, httpsAgent: https.globalAgent, socketTimeout: SILENCE_MS },
   });
 }
 

@@ -2,12 +2,12 @@ import type { Stats } from "node:fs";
 import { lstat, readdir, readlink, realpath, stat } from "node:fs/promises";
 import { basename, dirname, join, relative, sep } from "node:path";
 import { DekuperError, pathProblem, staysInside } from "@dekuper/protocol";
+import { isKeyPath } from "../../inputs/key-files.ts";
+import { below, type Entry } from "../../inputs/layout.ts";
 import { OWN_FOLDER } from "../folder-state.ts";
 import { fileOn, scriptMode } from "../source-file.ts";
+import { isKeyFile, isPointerFile } from "./contents.ts";
 import { type GitContext, type GitRules, gitRulesOf } from "./git-rules.ts";
-import { holdsKey, isKeyPath } from "./key-files.ts";
-import { below, type Entry } from "./layout.ts";
-import { isLfsPointer } from "./lfs.ts";
 import type { Named } from "./named.ts";
 import { foldersAbove, isWithin, RuleFiles } from "./rule-files.ts";
 
@@ -117,7 +117,7 @@ class Walk {
     if (!facts.isFile() && !facts.isDirectory()) return void this.leftOut.push({ path: shown, absolute });
     requireSendable(absolute, shown);
     if (facts.isDirectory()) return this.folder(absolute, path, facts, inside);
-    if (reading(absolute, () => isLfsPointer(absolute, facts.size))) this.pointers.push(shown);
+    if (reading(absolute, () => isPointerFile(absolute, facts.size))) this.pointers.push(shown);
     const isNamed = this.context.command.has(basename(shown));
     const file = fileOn(absolute, path, { ...facts, mode: await scriptMode(absolute, facts, isNamed) });
     this.entries.push({ kind: "file", path, source: absolute, file });
@@ -216,7 +216,7 @@ class Walk {
     const path = isKeyPath(base, true) ? relative(base, absolute) : absolute;
     if (isKeyPath(path, facts.isDirectory())) return true;
     const names = facts.isFile() ? [...new Set([name, basename(absolute)])] : [];
-    return names.some((one) => reading(absolute, () => holdsKey(absolute, one, facts.size)));
+    return names.some((one) => reading(absolute, () => isKeyFile(absolute, one, facts.size)));
   }
 
   private leave(absolute: string, path: string, isLink = false): void {

@@ -3,10 +3,11 @@ import { lstat, lutimes, mkdir, mkdtemp, readdir, rename, rm, stat, utimes } fro
 import { homedir } from "node:os";
 import { basename, join, relative } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
+import { lfsPointersError } from "../../inputs/lfs.ts";
+import type { Checkout, SentSource } from "../../sources/source.ts";
 import { invalid } from "../../task/checks.ts";
-import { isLfsPointer, lfsPointersError } from "../inputs/lfs.ts";
+import { isPointerFile } from "../inputs/contents.ts";
 import { GitError, runGit } from "../run-git.ts";
-import type { Checkout, SentSource } from "./source.ts";
 
 /** Matches scheme and host first, so that the `@` in `git@host` is not read as a version. */
 const ADDRESS =
@@ -107,7 +108,8 @@ async function pointersIn(folder: string): Promise<string[]> {
   const pointers: string[] = [];
   for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
     const path = join(entry.parentPath, entry.name);
-    if (entry.isFile() && isLfsPointer(path, (await lstat(path)).size)) pointers.push(relative(folder, path));
+    if (entry.isFile() && isPointerFile(path, (await lstat(path)).size))
+      pointers.push(relative(folder, path));
   }
   return pointers.sort();
 }

@@ -1,6 +1,6 @@
+import type { FetchedSource } from "../../sources/source.ts";
 import { parseBucketAddress } from "../bucket/address.ts";
 import { pinBucketInput } from "../bucket/inputs.ts";
-import type { FetchedSource } from "./source.ts";
 
 /** A folder or a file in S3 or a compatible store. The login stays here: providers get links. */
 export const s3Source: FetchedSource = {

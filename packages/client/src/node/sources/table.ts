@@ -1,9 +1,9 @@
-import { earlierRunSource } from "./earlier-run.ts";
+import { earlierRunSource } from "../../sources/earlier-run.ts";
+import { hubSource } from "../../sources/hub.ts";
+import type { InputSource } from "../../sources/source.ts";
+import { webSource } from "../../sources/web.ts";
 import { gitSource } from "./git.ts";
-import { hubSource } from "./hub.ts";
 import { s3Source } from "./s3.ts";
-import type { InputSource } from "./source.ts";
-import { webSource } from "./web.ts";
 
 /** Every kind of input that has an address. A new kind is a file in this folder, and a row here. */
 export const inputSources: readonly InputSource[] = [

@@ -14,6 +14,9 @@ const SOURCES: readonly { readonly name: RegExp; readonly read: (file: Uint8Arra
   { name: /(^|\/)events\.out\.tfevents\.[^/]*$/, read: tensorBoardFigures },
 ];
 
+/** Tells whether `findCurves` may read a file. */
+export const isCurveFile = (path: string): boolean => SOURCES.some(({ name }) => name.test(path));
+
 /**
  * Returns the curves that libraries have written into a run's output, or else the losses in its log. The loss comes first. `read`
  * gets one of `paths`, and may give no bytes for a file that is too large.

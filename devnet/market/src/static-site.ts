@@ -1,0 +1,29 @@
+/** Serves the app's files as a static host does: `node static-site.ts FOLDER NETWORK_FILE PORT`. */
+import { readFile } from "node:fs/promises";
+import { createServer, type RequestListener } from "node:http";
+import { join } from "node:path";
+import sirv from "sirv";
+
+/** Reads the network file for each request, because `dekuper up` may write it later. */
+export function staticSite(folder: string, networkFile: string): RequestListener {
+  const files = sirv(folder, { dev: true, etag: true });
+  return (request, response) => {
+    const send = (status: number, type: string, path: string): void =>
+      void readFile(path).then(
+        (content) =>
+          response.writeHead(status, { "content-type": type, "cache-control": "no-store" }).end(content),
+        () => response.writeHead(404).end(),
+      );
+    const [path = ""] = (request.url ?? "").split("?");
+    if (path === "/network.json") send(200, "application/json", networkFile);
+    else
+      files(request, response, () =>
+        send(path.startsWith("/runs/") ? 200 : 404, "text/html", join(folder, "404.html")),
+      );
+  };
+}
+
+if (import.meta.main) {
+  const [folder = "", networkFile = "", port] = process.argv.slice(2);
+  createServer(staticSite(folder, networkFile)).listen(Number(port), "127.0.0.1");
+}

@@ -1,5 +1,0 @@
-import { NetworkMap } from "../features/map/network-map.tsx";
-
-export default function OverviewPage() {
-  return <NetworkMap />;
-}

@@ -1,0 +1,55 @@
+import { formatNumber, formatSeconds, type Token } from "@dekuper/protocol";
+import { useQuery } from "@tanstack/react-query";
+import { counted } from "../../ui/count.ts";
+import { Figures } from "../../ui/facts.tsx";
+import { Skeleton } from "../../ui/page.tsx";
+import { useMarket } from "../market/market-provider.tsx";
+import { useAccountInfo, useCommitments, useToken } from "../market/market-queries.ts";
+
+/** Number of orders whose gas a deposit covers. */
+export const ORDERS = 20;
+
+/** Returns the coin that `ORDERS` orders may cost, in wei. */
+export function useGasOfOrders(): bigint | undefined {
+  const market = useMarket();
+  return useQuery({ queryKey: ["gas"], queryFn: () => market.coinFor(ORDERS), staleTime: 60_000 }).data;
+}
+
+/** Returns for how many seconds the money would pay all that runs now. Undefined if nothing runs. */
+export function useLasts(): number | undefined {
+  const { free = 0n, leases = [] } = useCommitments().data ?? {};
+  const rate = leases.reduce((sum, { ratePerHour }) => sum + ratePerHour, 0n);
+  const ahead = leases.reduce(
+    (sum, { ratePerHour, funded }) => sum + ratePerHour * BigInt(Math.max(0, funded)),
+    0n,
+  );
+  return rate === 0n ? undefined : Number((free * 3600n + ahead) / rate);
+}
+
+export function BalanceFigures() {
+  const token = useToken();
+  const { data: account } = useAccountInfo();
+  const lasts = useLasts();
+  const gas = useGasOfOrders();
+  const orders = account && gas ? Number((account.coin * BigInt(ORDERS)) / gas) : undefined;
+  return (
+    <Figures
+      long
+      facts={[
+        ["Free", <Money key="free" amount={account?.free} token={token} />],
+        ["Paid ahead for runs", <Money key="prepaid" amount={account?.prepaid} token={token} />],
+        ["Lasts, at what runs now", lasts === undefined ? "Nothing runs" : formatSeconds(lasts)],
+        ["Gas for about", orders === undefined ? "…" : orders > 999 ? "999+ runs" : counted(orders, "run")],
+      ]}
+    />
+  );
+}
+
+export function Money({ amount, token }: { amount: bigint | undefined; token: Token | undefined }) {
+  if (amount === undefined || token === undefined) return <Skeleton width="5rem" />;
+  return (
+    <>
+      {formatNumber(amount, token)} <small>{token.symbol}</small>
+    </>
+  );
+}

@@ -1,0 +1,31 @@
+import type { Shortfall } from "@dekuper/client";
+import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
+import { useState } from "react";
+import { Button } from "../../ui/button.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import { SignInDialog } from "../key/sign-in-dialog.tsx";
+
+/** Says that the balance ends before a run does, and offers to add what is missing. */
+export function ShortBalance({ shortfall, token }: { shortfall: Shortfall; token: Token }) {
+  const [open, setOpen] = useState(false);
+  const { lastsSeconds, missing, othersPerHour } = shortfall;
+  return (
+    <Notice tone="warning">
+      <div className="row spread">
+        <p>
+          Your balance ends this run in {formatSeconds(lastsSeconds)}.
+          {othersPerHour > 0n && ` Your other runs cost ${formatCost(othersPerHour, token)} an hour.`}
+        </p>
+        <Button size="small" onClick={() => setOpen(true)}>
+          Add {formatCost(missing, token)}
+        </Button>
+      </div>
+      <SignInDialog
+        open={open}
+        missing={missing}
+        onAdded={() => setOpen(false)}
+        onClose={() => setOpen(false)}
+      />
+    </Notice>
+  );
+}

@@ -1,0 +1,102 @@
+import { resourcesFor } from "@dekuper/client";
+import { type GpuWish, isDekuperError, type Machine, parseGpu, taskDocumentOf } from "@dekuper/protocol";
+import { isCollection, isMap, isNode, isScalar } from "yaml";
+import type { Draft } from "./draft.ts";
+
+type TaskDocument = ReturnType<typeof taskDocumentOf>;
+
+/** A form asks for each of its fields. */
+let last: { readonly yaml: string; readonly document: TaskDocument } | undefined;
+
+function documentOf({ yaml }: Draft): TaskDocument {
+  if (last?.yaml !== yaml) last = { yaml, document: unlessWrong(() => taskDocumentOf(yaml)) };
+  return last.document;
+}
+
+/** Returns undefined for the user's mistakes, which the plan names. */
+export function unlessWrong<Value>(read: () => Value): Value | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (!isDekuperError(error)) throw error;
+    return undefined;
+  }
+}
+
+/** False if the task file is no YAML, or is that of another tool. */
+export const hasForm = (draft: Draft): boolean => documentOf(draft) !== undefined;
+
+/** Returns a field as it is written. `path`: such as `resources.gpu`. */
+export function fieldOf(draft: Draft, path: string): unknown {
+  const value = documentOf(draft)?.getIn(path.split("."));
+  return (isNode(value) ? value.toJSON() : value) ?? undefined;
+}
+
+export const listOf = (draft: Draft, path: string): unknown[] => [fieldOf(draft, path) ?? []].flat();
+
+/** Changes fields, and keeps the file's comments. Undefined removes a field. */
+export function withFields(draft: Draft, fields: Readonly<Record<string, unknown>>): Draft {
+  const document = documentOf(draft)?.clone();
+  if (document === undefined) return draft;
+  for (const [path, value] of Object.entries(fields)) {
+    const keys = path.split(".");
+    const [section] = keys;
+    if (keys.length > 1 && !isMap(document.get(section))) document.set(section, document.createNode({}));
+    const [before, node] = [document.getIn(keys, true), document.createNode(value)];
+    if (isScalar(before)) node.comment = before.comment ?? null;
+    if (value === undefined) document.deleteIn(keys);
+    else document.setIn(keys, node);
+    const rest = document.get(section);
+    if (isCollection(rest) && rest.items.length === 0) document.delete(section);
+  }
+  return {
+    ...draft,
+    yaml: document.toString({
+      lineWidth: 0,
+      nullStr: "",
+      flowCollectionPadding: false,
+      verifyAliasOrder: false,
+    }),
+  };
+}
+
+/** Adds items to a list, unless it has them. */
+export const withItems = (draft: Draft, path: string, items: readonly string[]): Draft =>
+  withFields(draft, { [path]: [...new Set([...listOf(draft, path), ...items])] });
+
+export function gpuOf(draft: Draft): GpuWish {
+  return (
+    unlessWrong(() => parseGpu(listOf(draft, "resources.gpu").join(" or ") || 0)) ?? { count: 0, model: "" }
+  );
+}
+
+export const gpuText = ({ count, model }: GpuWish): string | number | undefined =>
+  count === 0 ? undefined : model === "" ? count : `${count}x ${model}`;
+
+/** What the examples need. Memory and storage are in GiB. */
+const LEAST = { cpu: 1, memory: 2, storage: 2 };
+
+/** Sets the GPUs, with the vCPUs, memory and disk that fit them in this market. It keeps what the user has chosen. */
+export function withGpu(draft: Draft, wish: GpuWish, machines: readonly Machine[]): Draft {
+  const { duration: _, ...fitted } = resourcesFor(wish, machines, LEAST);
+  const own = Object.entries(fitted).filter(([name]) => {
+    const written = fieldOf(draft, `resources.${name}`);
+    return written === undefined || written === draft.fitted?.[name];
+  });
+  const fields = Object.fromEntries(own.map(([name, value]) => [`resources.${name}`, value]));
+  return {
+    ...withFields(draft, { "resources.gpu": gpuText(wish), ...fields }),
+    fitted: Object.fromEntries(own),
+  };
+}
+
+/** Reads `env` in both of its forms. A secret has null. */
+export function variablesIn(env: unknown): [name: string, value: string | null][] {
+  if (typeof env === "object" && env !== null && !Array.isArray(env))
+    return Object.entries(env).map(([name, value]) => [name, value === null ? null : String(value)]);
+  return [env ?? []].flat().flatMap((item): ReturnType<typeof variablesIn> => {
+    if (typeof item === "object") return variablesIn(item);
+    const [name = "", ...value] = String(item).split("=");
+    return [[name.trim(), value.length === 0 ? null : value.join("=")]];
+  });
+}

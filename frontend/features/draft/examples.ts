@@ -1,0 +1,134 @@
+import { type Draft, newDraft } from "./draft.ts";
+
+const TRAIN = `import os
+import torch
+from torch import nn
+
+device = "cuda" if torch.cuda.is_available() else "cpu"
+print("Training on", device)
+model = nn.Sequential(nn.Linear(2, 64), nn.GELU(), nn.Linear(64, 1)).to(device)
+optimizer = torch.optim.AdamW(model.parameters(), lr=float(os.getenv("LR", 3e-3)))
+
+for step in range(1, 1001):
+    x = torch.randn(256, 2, device=device)
+    loss = nn.functional.mse_loss(model(x), x[:, :1].sin() * x[:, 1:])
+    optimizer.zero_grad()
+    loss.backward()
+    optimizer.step()
+    if step % 10 == 0:
+        print(f"step {step} loss {loss.item():.4f}")
+
+torch.save(model.state_dict(), "model.pt")
+`;
+
+const TUNE = `import torch
+from peft import LoraConfig, get_peft_model
+from transformers import AutoModelForCausalLM, AutoTokenizer
+
+device = "cuda" if torch.cuda.is_available() else "cpu"
+tokenizer = AutoTokenizer.from_pretrained("./distilgpt2")
+base = AutoModelForCausalLM.from_pretrained("./distilgpt2")
+lora = LoraConfig(task_type="CAUSAL_LM", r=8, fan_in_fan_out=True)
+model = get_peft_model(base, lora).to(device)
+optimizer = torch.optim.AdamW(model.parameters(), lr=2e-3)
+lines = open("lines.txt").read().splitlines()
+
+for step in range(1, 61):
+    batch = tokenizer(lines[step % len(lines)], return_tensors="pt").to(device)
+    loss = model(**batch, labels=batch.input_ids).loss
+    optimizer.zero_grad()
+    loss.backward()
+    optimizer.step()
+    print(f"step {step} loss {loss.item():.4f}")
+
+model.save_pretrained("adapter")
+`;
+
+const LINES = `A consumer orders a task, and pays for it by the second.
+A provider runs the task on its own cluster.
+A contract holds the money, and nobody stands in between.
+`;
+
+const SHELL = `set -e
+nvidia-smi 2>/dev/null || echo "No GPU driver here"
+for step in 1 2 3 4 5; do
+  awk "BEGIN { printf \\"step $step loss %.3f\\\\n\\", 1 / $step }"
+done
+echo '{"steps": 5}' > /output/metrics.json
+`;
+
+const NOTEBOOK = {
+  cells: [
+    {
+      cell_type: "code",
+      source: TRAIN.split(/(?<=\n)/),
+      id: "train",
+      metadata: {},
+      outputs: [],
+      execution_count: null,
+    },
+  ],
+  metadata: { kernelspec: { name: "python3", display_name: "Python 3", language: "python" } },
+  nbformat: 4,
+  nbformat_minor: 5,
+};
+
+export const NOTEBOOK_SETUP = "pip install --quiet papermill ipykernel";
+/** `path` is quoted for the shell. */
+export const notebookCommand = (path: string): string =>
+  `papermill ${path} /output/${path} --log-output --no-progress-bar -k python3`;
+
+const FITTED = { cpu: 1, memory: "2Gi", storage: "2Gi" };
+
+function example(fields: string, texts: Draft["texts"] = {}): Draft {
+  const resources = Object.entries({ gpu: 1, ...FITTED, duration: "30m" }).map(
+    ([name, value]) => `  ${name}: ${value}\n`,
+  );
+  return newDraft({ yaml: `${fields}\nresources:\n${resources.join("")}`, texts, fitted: FITTED });
+}
+
+export const EXAMPLES = {
+  Script: example("name: train\ntemplate: pytorch\ncommand: python3 train.py\ninputs: [train.py]", {
+    "train.py": TRAIN,
+  }),
+  "Fine-tune": example(
+    `name: fine-tune
+template: pytorch
+setup: pip install --quiet transformers==4.57.1 peft==0.17.1
+command: python3 tune.py
+inputs:
+  - tune.py
+  - lines.txt
+  - {from: "hf://distilbert/distilgpt2", include: ["*.json", "*.txt", model.safetensors], exclude: coreml}
+network: "*" # for the packages`,
+    { "tune.py": TUNE, "lines.txt": LINES },
+  ),
+  Notebook: example(
+    `name: notebook
+template: pytorch
+setup: ${NOTEBOOK_SETUP}
+command: ${notebookCommand("train.ipynb")}
+inputs: [train.ipynb]
+network: "*" # for the packages`,
+    { "train.ipynb": JSON.stringify(NOTEBOOK, null, 1) },
+  ),
+  Git: example(`name: nanogpt
+template: pytorch
+setup: |-
+  git clone --depth 1 https://github.com/karpathy/nanoGPT /tmp/code
+  pip install --quiet numpy requests
+  python3 /tmp/code/data/shakespeare_char/prepare.py
+command: cd /tmp/code && python3 train.py config/train_shakespeare_char.py --out_dir=/output --compile=False
+network: "*" # for the code, its data and the packages`),
+  Image: example(
+    "name: my-image\nimage: pytorch/pytorch:2.6.0-cuda12.4-cudnn9-runtime\ncommand: python3 train.py\ninputs: [train.py]",
+    { "train.py": TRAIN },
+  ),
+  Shell: example("name: shell\ntemplate: batch\ncommand: sh run.sh\ninputs: [run.sh]", { "run.sh": SHELL }),
+} as const;
+
+export type ExampleName = keyof typeof EXAMPLES;
+
+/** Tells whether a file is that of an example, unchanged. */
+export const isExampleText = (text: string): boolean =>
+  Object.values(EXAMPLES).some(({ texts }) => Object.values(texts).includes(text));

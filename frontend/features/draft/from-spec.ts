@@ -1,0 +1,65 @@
+import { formatMiB, type Network, needsLinks, type TaskSpec } from "@dekuper/protocol";
+import { stringify } from "yaml";
+import { type Draft, newDraft } from "./draft.ts";
+import { gpuText } from "./edit.ts";
+import { withSecretsApart } from "./secrets.ts";
+
+const time = (seconds = 0): string | undefined =>
+  seconds === 0
+    ? undefined
+    : seconds % 3600 === 0
+      ? `${seconds / 3600}h`
+      : seconds % 60 === 0
+        ? `${seconds / 60}m`
+        : `${seconds}s`;
+const range = (most: number, fewest = most): string | number => (fewest < most ? `${fewest}-${most}` : most);
+
+/** Makes a draft of a run that was ordered elsewhere. A spec lacks the files, and what only the client knows. */
+export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">): Draft {
+  const { name, command, setup, env, network, resources, remoteInputs } = spec;
+  const { gpus, gpuModel, vCpus, memoryMiB, storageMiB, shmMiB, isolation, cuda, interconnect } = resources;
+  const file = {
+    name,
+    image: Object.keys(images).find((known) => images[known] === spec.image) ?? spec.image,
+    login: spec.login && true,
+    setup,
+    command: command.length === 3 && command[0] === "sh" && command[1] === "-c" ? command[2] : command,
+    env: Object.keys(env).length > 0 ? env : undefined,
+    inputs: remoteInputs
+      ?.filter((input) => !needsLinks(input))
+      .map(({ from, to, select }) => ({
+        from: select?.path ? `${from}/${select.path}` : from,
+        to,
+        include: select?.include,
+        exclude: select?.exclude,
+      })),
+    volumes:
+      spec.volumes && Object.fromEntries(spec.volumes.map((volume, at) => [volume, spec.mounts?.[at]])),
+    network,
+    workers: range(spec.workers, spec.minWorkers),
+    providers: spec.providers && range(spec.providers, spec.minProviders),
+    resources: {
+      ...{
+        gpu: gpuText({ count: gpus, model: gpuModel }),
+        cpu: vCpus,
+        memory: formatMiB(memoryMiB),
+        storage: formatMiB(storageMiB),
+      },
+      ...{
+        shm: shmMiB ? formatMiB(shmMiB) : undefined,
+        isolation,
+        cuda,
+        interconnect,
+        duration: time(spec.duration),
+      },
+    },
+    ...{ grace: time(spec.grace), idle: time(spec.idle), keep: time(spec.keep) },
+    output:
+      spec.output.maxBytes === storageMiB * 2 ** 20
+        ? undefined
+        : { maxSize: formatMiB(Math.ceil(spec.output.maxBytes / 2 ** 20)) },
+  };
+  const files = spec.inputBytes > 0 || remoteInputs?.some(needsLinks) ? "Add its files again. " : "";
+  const note = `This run was ordered elsewhere. ${files}Its budget, project and choice of providers are not known here.`;
+  return withSecretsApart(newDraft({ yaml: stringify(file, { lineWidth: 0 }), note }));
+}

@@ -1,0 +1,32 @@
+import { type Draft, newDraft, TASK_FILE } from "./draft.ts";
+import { withoutSecrets } from "./secrets.ts";
+
+const FILE = "file:";
+
+/** Returns the path of a page that opens a draft. All is after the `#`, which no server sees. */
+export function linkTo(draft: Draft): string {
+  const { yaml, texts, sweep, duration } = withoutSecrets(draft);
+  const parts = new URLSearchParams({
+    [TASK_FILE]: yaml,
+    ...(sweep && { sweep }),
+    ...(duration && { duration }),
+  });
+  for (const [path, text] of Object.entries(texts)) parts.set(FILE + path, text);
+  return `/submit#${parts}`;
+}
+
+/** Returns the draft in a link's hash, if it has one. */
+export function draftInLink(hash: string): Draft | undefined {
+  const {
+    [TASK_FILE]: yaml,
+    sweep,
+    duration,
+    ...rest
+  } = Object.fromEntries(new URLSearchParams(hash.replace(/^#/, "")));
+  if (yaml === undefined) return undefined;
+  const texts = Object.entries(rest).flatMap(([name, text]) =>
+    name.startsWith(FILE) ? [[name.slice(FILE.length), text]] : [],
+  );
+  const note = "This draft comes from a link. Read it before you run it, or give it a secret.";
+  return newDraft({ yaml, texts: Object.fromEntries(texts), sweep, duration, note });
+}

@@ -1,0 +1,68 @@
+import { hasSecretName, isKeyPath, isSecret, tokensIn } from "@dekuper/client";
+import type { Draft } from "./draft.ts";
+import { fieldOf, listOf, variablesIn, withFields } from "./edit.ts";
+
+/** Stands where a text had a secret. No run starts with it. */
+export const LEFT_OUT = "SECRET_LEFT_OUT";
+/** Shorter values are too common to be hidden. */
+export const LEAST_SECRET = 6;
+/** Such as `export API_KEY=1a2b…`, and `environ["API_KEY"] = "1a2b…"`. */
+const ASSIGNMENT = /\b(\w{3,64})["'\]]{0,2} ?[:=] {0,4}(["']?)([\w+/=-]{8,})(?![\w+/=.([-])/g;
+
+/** Returns the names for which a task file takes values from `Draft.secrets`. */
+export function secretNamesOf({
+  env,
+  notify,
+}: {
+  readonly env?: unknown;
+  readonly notify?: unknown;
+}): string[] {
+  const names = variablesIn(env).flatMap(([name, value]) => (value === null ? name : []));
+  return [...new Set([...names, ...(String(notify).match(/(?<=^\$)\w+$/) ?? [])])];
+}
+
+/** Moves the secrets that are written under `env` and `notify` to `secrets`. The task stays the same. */
+export function withSecretsApart(draft: Draft): Draft {
+  const variables = variablesIn(fieldOf(draft, "env"));
+  const found = variables.flatMap(([name, value]) =>
+    value !== null && isSecret(name, value) ? [[name, value]] : [],
+  );
+  const notify = String(fieldOf(draft, "notify"));
+  const hasWebhook = /^https?:/.test(notify);
+  if (found.length === 0 && !hasWebhook) return draft;
+  const env = Object.fromEntries([...variables, ...found.map(([name]) => [name, null])]);
+  return {
+    ...withFields(draft, { env, ...(hasWebhook && { notify: "$WEBHOOK" }) }),
+    secrets: { ...draft.secrets, ...Object.fromEntries(found), ...(hasWebhook && { WEBHOOK: notify }) },
+  };
+}
+
+/** Returns what may be stored or shared of a draft. */
+export function withoutSecrets(whole: Draft): Draft {
+  const draft = withSecretsApart(whole);
+  const known = Object.entries(draft.secrets).flatMap(([name, value]) =>
+    isSecret(name, value) ? value : [],
+  );
+  const clean = (text: string): string => {
+    const assigned = [...text.matchAll(ASSIGNMENT)].flatMap(([, name = "", quote, value = ""]) => {
+      const isLiteral = name === name.toUpperCase() || (quote !== "" && value.length >= 20);
+      return isLiteral && hasSecretName(name) && /\d/.test(value) && /[a-z]/i.test(value) ? value : [];
+    });
+    return [...known, ...tokensIn(text), ...assigned].reduce(
+      (rest, value) => rest.replaceAll(value, LEFT_OUT),
+      text,
+    );
+  };
+  const envFiles = listOf(draft, "envFile").map((path) => String(path).replace(/^\.\//, ""));
+  const isOpen = (path: string): boolean => !isKeyPath(path, false) && !envFiles.includes(path);
+  const texts = Object.entries(draft.texts).filter(([path]) => isOpen(path));
+  return {
+    ...draft,
+    yaml: clean(draft.yaml),
+    texts: Object.fromEntries(texts.map(([path, text]) => [path, clean(text)])),
+    files: draft.files.filter(({ path }) => isOpen(path)),
+    sweep: draft.sweep && clean(draft.sweep),
+    note: draft.note && clean(draft.note),
+    secrets: {},
+  };
+}

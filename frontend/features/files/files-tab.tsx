@@ -1,0 +1,131 @@
+import { fetchCheckpoint, listedPaths } from "@dekuper/client";
+import { formatBytes } from "@dekuper/protocol";
+import { useMutation } from "@tanstack/react-query";
+import { useMemo, useState } from "react";
+import { VList } from "virtua";
+import { Button } from "../../ui/button.tsx";
+import { counted } from "../../ui/count.ts";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import { Empty } from "../../ui/page.tsx";
+import { saveStream } from "../../ui/save-stream.ts";
+import { toggled } from "../../ui/toggled.ts";
+import { useClient } from "../market/use-client.ts";
+import type { Shown } from "../run/use-spec.ts";
+import { useWatches } from "../watch/watches-provider.tsx";
+import styles from "./files.module.css";
+import { Preview } from "./preview.tsx";
+import { allFiles, oneFile, outputOf, type Source } from "./transfer.ts";
+import { rowsOf } from "./tree.ts";
+
+/** A run's files as a tree, also while it runs. */
+export function FilesTab({ run, view }: Shown) {
+  const client = useClient();
+  const watch = useWatches()?.(run.taskId);
+  const { files, status, sites = [status], result, leftOut, isSettled } = view;
+  const [open, setOpen] = useState<ReadonlySet<string>>(new Set());
+  const [chosen, choose] = useState("metrics.json");
+  const [percent, setPercent] = useState(0);
+  const rows = useMemo(() => rowsOf(files, open), [files, open]);
+  const saving = useMutation({
+    mutationFn: (save: () => Promise<void>) => save(),
+    onMutate: () => setPercent(0),
+  });
+  if (client === undefined || watch === undefined) return null;
+
+  const onProgress = (done: number, total: number) =>
+    setPercent(Math.floor((100 * done) / Math.max(1, total)));
+  const output = outputOf(client, watch, onProgress);
+  const checkpoint: Source = async (sink) =>
+    fetchCheckpoint({ ...client, run: await watch.record(), sink, onProgress });
+  const zip = (source: Source, name: string, size: number) => () =>
+    saving.mutate(() => allFiles(source, (bytes) => saveStream(`${name}.zip`, bytes, size)));
+  const bytes = files.reduce((sum, { size }) => sum + size, 0);
+  const checkpointBytes = sites.reduce((sum, site) => sum + (site?.checkpoint?.size ?? 0), 0);
+  const shown = files.find(({ path }) => path === chosen);
+  const where = result
+    ? "This browser keeps a copy."
+    : status?.result
+      ? "The provider keeps them for 7 days, or for one after a whole download."
+      : "As the provider last copied them.";
+  return (
+    <>
+      <div className="row spread">
+        <p className="muted" role="status">
+          {saving.isPending
+            ? `Downloading: ${percent} %. Keep this site open.`
+            : files.length > 0 && `${counted(files.length, "file")}, ${formatBytes(bytes)}. ${where}`}
+        </p>
+        <div className="row">
+          {checkpointBytes > 0 && (
+            <Button
+              disabled={saving.isPending}
+              onClick={zip(checkpoint, `${run.name}-checkpoint`, checkpointBytes)}
+            >
+              Download the checkpoint
+            </Button>
+          )}
+          {(files.length > 0 || leftOut) && (
+            <Button variant="primary" disabled={saving.isPending} onClick={zip(output, run.name, bytes)}>
+              Download all
+            </Button>
+          )}
+        </div>
+      </div>
+      {saving.error !== null && saving.error.name !== "AbortError" && <ErrorNotice error={saving.error} />}
+      {leftOut && leftOut.skipped.length > 0 && (
+        <Notice tone="warning">
+          The provider has left out {counted(leftOut.skipped.length + leftOut.unnamed, "file")}:{" "}
+          {listedPaths(leftOut.skipped.map(({ path, reason }) => `${path} (${reason})`))}.
+        </Notice>
+      )}
+      {files.length === 0 ? (
+        <Empty title={isSettled ? "No files" : "No files yet"}>
+          What the script writes beside itself, or to /output, appears here.
+        </Empty>
+      ) : (
+        <div className={styles.panes}>
+          <section aria-label="Files" style={{ height: `min(28rem, ${rows.length * 2.75 + 0.25}rem)` }}>
+            <VList data={rows} itemSize={44}>
+              {({ path, name, size, depth, files: inside }) => (
+                <div key={path} className={styles.entry} aria-current={path === chosen || undefined}>
+                  <button
+                    type="button"
+                    className="one-line"
+                    style={{ paddingLeft: `${Math.min(depth, 6) + 1}rem` }}
+                    aria-expanded={inside === undefined ? undefined : open.has(path)}
+                    onClick={() => (inside === undefined ? choose(path) : setOpen(toggled(open, path)))}
+                  >
+                    {name}
+                  </button>
+                  <span className="muted">{formatBytes(size)}</span>
+                  {inside === undefined ? (
+                    <Button
+                      size="small"
+                      variant="ghost"
+                      aria-label={`Download ${path}`}
+                      onClick={() =>
+                        saving.mutate(() => oneFile(output, path, (stream) => saveStream(path, stream, size)))
+                      }
+                    >
+                      Download
+                    </Button>
+                  ) : (
+                    <span className="muted">{counted(inside, "file")}</span>
+                  )}
+                </div>
+              )}
+            </VList>
+          </section>
+          {shown && (
+            // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region has to be reachable by keyboard
+            <section className={`stack ${styles.preview}`} aria-label="Preview" tabIndex={0}>
+              <h3>{shown.path}</h3>
+              <Preview {...shown} source={outputOf(client, watch)} />
+            </section>
+          )}
+        </div>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,40 @@
+import { useQuery } from "@tanstack/react-query";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { Facts } from "../../ui/facts.tsx";
+import { Skeleton } from "../../ui/page.tsx";
+import type { ListedFile } from "../watch/copies.ts";
+import { figuresIn, MAX_SHOWN_BYTES, textOf } from "./file-content.ts";
+import styles from "./files.module.css";
+import { oneFile, type Source } from "./transfer.ts";
+
+const MAX_PICTURE_BYTES = 16 * 2 ** 20;
+
+/** A `blob:` address would belong to this origin, where an SVG that is opened in a tab could run its script. */
+function dataUrlOf(blob: Blob, type: string): Promise<string> {
+  const reader = new FileReader();
+  reader.readAsDataURL(blob.slice(0, blob.size, type));
+  return new Promise((resolve) => reader.addEventListener("loadend", () => resolve(String(reader.result))));
+}
+
+/** Shows a picture, or a short text. */
+export function Preview({ path, size, source }: ListedFile & { source: Source }) {
+  const kind = /\.(png|jpe?g|gif|webp|svg)$/.exec(path.toLowerCase())?.[1]?.replace("svg", "svg+xml");
+  const { data, error } = useQuery({
+    queryKey: ["preview", path, size],
+    queryFn: async () => {
+      if (size > (kind ? MAX_PICTURE_BYTES : MAX_SHOWN_BYTES)) return {};
+      const blob = await oneFile(source, path, (bytes) => new Response(bytes).blob());
+      return kind
+        ? { picture: await dataUrlOf(blob, `image/${kind}`) }
+        : { text: textOf(new Uint8Array(await blob.arrayBuffer())) };
+    },
+    gcTime: 0,
+  });
+  if (data === undefined) return error ? <ErrorNotice error={error} /> : <Skeleton height="6rem" />;
+  // biome-ignore lint/performance/noImgElement: no server has this picture
+  if (data.picture) return <img className={styles.picture} src={data.picture} alt={`Content of ${path}`} />;
+  if (data.text === undefined)
+    return <p className="muted">It is large, or no text. Download it to look inside.</p>;
+  const figures = figuresIn(path, data.text);
+  return figures ? <Facts facts={figures} /> : <pre className={styles.text}>{data.text}</pre>;
+}

@@ -1,0 +1,138 @@
+import {
+  type ByteSink,
+  fetchLastOutput,
+  fetchRun,
+  logPath,
+  OUTPUT,
+  type ResultFile,
+  type ResultSink,
+} from "@dekuper/client";
+import { DekuperError } from "@dekuper/protocol";
+import { makeZip } from "client-zip";
+import { zeroHash } from "viem";
+import type { Client } from "../market/client.ts";
+import type { RunWatch } from "../watch/run-watch.ts";
+
+/** Writes a run's files into a sink. */
+export type Source = (sink: ResultSink) => Promise<unknown>;
+type Bytes = ReadableStream<Uint8Array>;
+/** Takes the bytes of a transfer, as fast as it can store them. */
+type Consumer<Result> = (bytes: Bytes) => Promise<Result>;
+
+/** The type bits of a symbolic link. */
+const LINK_MODE = 0o120777;
+
+/** Reads from this browser's copy, from the signed result, or else from the last copy that the providers took. */
+export function outputOf(
+  client: Client,
+  watch: RunWatch,
+  onProgress?: (done: number, total: number) => void,
+): Source {
+  return async (sink) => {
+    const { result, status } = watch.view;
+    if (result === undefined) {
+      const from = { ...client, run: await watch.record(), sink, onProgress };
+      return (await (status?.result ? fetchRun(from) : fetchLastOutput(from))) ?? Promise.reject(gone());
+    }
+    const files = [...result.files].map(([path, bytes]) => [OUTPUT + path, bytes] as const);
+    for (const [path, bytes] of [
+      ...files,
+      ...result.logs.map((bytes, rank) => [logPath(rank), bytes] as const),
+    ]) {
+      const file = { path, mode: 0o644, mtime: 0, content: zeroHash };
+      const to = (await sink.has(file)) ? undefined : await sink.file(file);
+      await to?.write(bytes);
+      await to?.close();
+    }
+    return undefined;
+  };
+}
+
+const gone = (): DekuperError =>
+  new DekuperError("BLOB_NOT_FOUND", "The provider does not give these files.", {
+    hint: "Try again when it answers.",
+  });
+const nothing = async (): Promise<void> => undefined;
+const SINK = { begin: nothing, link: nothing, makeFolder: nothing, commit: nothing, abort: nothing };
+
+/** A stream that ends with an error as soon as `failed` aborts. */
+function pipe<Item>(failed: AbortSignal): {
+  readable: ReadableStream<Item>;
+  writer: WritableStreamDefaultWriter<Item>;
+} {
+  let fail = (): void => undefined;
+  const { readable, writable } = new TransformStream<Item, Item>({
+    start: (controller) => {
+      fail = () => controller.error(failed.reason);
+      failed.addEventListener("abort", fail);
+    },
+    flush: () => failed.removeEventListener("abort", fail),
+  });
+  return { readable, writer: writable.getWriter() };
+}
+
+/** Runs both ends of a transfer. The first failure ends the other one, so a download that is not whole and checked never completes. */
+async function both<Result>(
+  failed: AbortController,
+  writing: Promise<void>,
+  reading: Promise<Result>,
+): Promise<Result> {
+  try {
+    return (await Promise.all([writing, reading]))[1];
+  } catch (error) {
+    failed.abort(error);
+    throw error;
+  }
+}
+
+/** Streams one file, by its path below `output/`. */
+export function oneFile<Result>(source: Source, path: string, consume: Consumer<Result>): Promise<Result> {
+  const failed = new AbortController();
+  const { readable, writer } = pipe<Uint8Array>(failed.signal);
+  let isFound = false;
+  const file = async (): Promise<ByteSink> => {
+    isFound = true;
+    return { write: (bytes) => writer.write(bytes.slice()), close: nothing, abort: nothing };
+  };
+  const writing = source({ ...SINK, has: async (other) => other.path !== OUTPUT + path, file });
+  return both(
+    failed,
+    writing.then(() => (isFound ? writer.close() : Promise.reject(gone()))),
+    consume(readable),
+  );
+}
+
+/** Streams all files as a ZIP archive, with their folders and links. */
+export function allFiles<Result>(source: Source, consume: Consumer<Result>): Promise<Result> {
+  type Entry = { name: string; input?: Bytes | string; mode?: number; lastModified?: Date };
+  const failed = new AbortController();
+  const entries = pipe<Entry>(failed.signal);
+  const rest: Entry[] = [];
+  const file = async ({ path, mode, mtime }: ResultFile): Promise<ByteSink> => {
+    const { readable, writer } = pipe<Uint8Array>(failed.signal);
+    await entries.writer.write({
+      name: path,
+      input: readable,
+      mode,
+      lastModified: new Date(mtime || Date.now()),
+    });
+    return { write: (bytes) => writer.write(bytes.slice()), close: () => writer.close(), abort: nothing };
+  };
+  const write = async (): Promise<void> => {
+    await source({
+      ...SINK,
+      has: async () => false,
+      file,
+      link: (name, input) => rest.push({ name, input, mode: LINK_MODE }),
+      makeFolder: (name, mode) => rest.push({ name, mode }),
+    });
+    for (const entry of rest) await entries.writer.write(entry);
+    await entries.writer.close();
+  };
+  // Safari's streams are not iterable.
+  async function* each(): AsyncGenerator<Entry> {
+    const reader = entries.readable.getReader();
+    for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
+  }
+  return both(failed, write(), consume(makeZip(each())));
+}

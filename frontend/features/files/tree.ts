@@ -1,0 +1,30 @@
+import type { ListedFile } from "../watch/copies.ts";
+
+/** A file, or a folder with the number and the size of all files in it. A folder's path ends with a slash. */
+export interface TreeRow extends ListedFile {
+  readonly name: string;
+  readonly depth: number;
+  readonly files?: number;
+}
+
+const byName = new Intl.Collator("en", { numeric: true }).compare;
+
+/** Lists what a tree shows with these folders open. Folders come first. */
+export function rowsOf(
+  files: readonly ListedFile[],
+  open: ReadonlySet<string>,
+  folder = "",
+  depth = 0,
+): TreeRow[] {
+  const children = [...Map.groupBy(files, ({ path }) => path.slice(folder.length).replace(/\/.*/s, "/"))];
+  const isFolder = (name: string): boolean => name.endsWith("/");
+  children.sort(([one], [other]) => Number(isFolder(other)) - Number(isFolder(one)) || byName(one, other));
+  return children.flatMap(([name, inside]) => {
+    const row = { name, depth, path: folder + name, size: inside.reduce((sum, { size }) => sum + size, 0) };
+    if (!isFolder(name)) return row;
+    return [
+      { ...row, files: inside.length },
+      ...(open.has(row.path) ? rowsOf(inside, open, row.path, depth + 1) : []),
+    ];
+  });
+}

@@ -1,0 +1,130 @@
+import { formatCost, type Machine, type Token } from "@dekuper/protocol";
+import Link from "next/link";
+import { useState } from "react";
+import { Badge } from "../../ui/badge.tsx";
+import { LinkButton } from "../../ui/button.tsx";
+import { Choices } from "../../ui/choices.tsx";
+import { counted } from "../../ui/count.ts";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { SearchField } from "../../ui/field.tsx";
+import { Card, Cards, Empty, Skeleton } from "../../ui/page.tsx";
+import { useNodes, useToken } from "../market/market-queries.ts";
+import { isForBrowsers } from "../peers/dialable.ts";
+import { type PeerView, usePresence } from "../peers/presence.ts";
+import styles from "./gpu-list.module.css";
+import { type GpuModel, gpuGigabytes, modelsOf } from "./models.ts";
+import { NodeCard } from "./node-card.tsx";
+import { Topology } from "./topology.tsx";
+
+const FILTERS: Readonly<Record<string, (machine: Machine) => boolean>> = {
+  Any: () => true,
+  "24 GB+": ({ gpuMemoryMiB }) => gpuGigabytes(gpuMemoryMiB) >= 24,
+  "80 GB+": ({ gpuMemoryMiB }) => gpuGigabytes(gpuMemoryMiB) >= 80,
+  "8 in one machine": ({ gpus }) => gpus >= 8,
+};
+const LABELS = Object.fromEntries(Object.keys(FILTERS).map((name) => [name, name]));
+
+/** A row for each model of the market. It needs no wallet. */
+export function GpuList() {
+  const token = useToken();
+  const peers = usePresence();
+  const { data: nodes, error, refetch } = useNodes();
+  const [filter, setFilter] = useState("Any");
+  const [search, setSearch] = useState("");
+  if (error !== null) return <ErrorNotice error={error} onRetry={() => void refetch()} />;
+  if (nodes === undefined || token === undefined) return <Skeleton height="14rem" />;
+  const words = search.toLowerCase().split(/\s+/);
+  const models = modelsOf(nodes, peers.presence, (machine, { name, region = "" }) => {
+    const text = `${machine.gpuModel} ${name} ${region}`.toLowerCase();
+    return FILTERS[filter]?.(machine) === true && words.every((word) => text.includes(word));
+  });
+  return (
+    <div className="stack">
+      <div className="row spread">
+        <Choices label="Which GPUs" options={LABELS} value={filter} onChange={setFilter} />
+        <SearchField
+          label="Model, provider or place"
+          value={search}
+          onChange={({ target }) => setSearch(target.value)}
+        />
+      </div>
+      {models.length === 0 ? (
+        <Empty
+          title={nodes.length === 0 ? "No provider yet" : "Nobody offers this"}
+          action={<Link href="/provide">Rent out your GPUs</Link>}
+        >
+          Providers appear here as soon as they have registered.
+        </Empty>
+      ) : (
+        <Card padded={false}>
+          <ul className={styles.models}>
+            {models.map((model) => (
+              <ModelRow key={`${model.model} ${model.memoryGb}`} {...model} peers={peers} token={token} />
+            ))}
+          </ul>
+        </Card>
+      )}
+      <p className="muted">
+        By the second, at least 1 minute. A GPU's vCPUs cost extra: you see the whole price before you run.
+      </p>
+    </div>
+  );
+}
+
+function ModelRow(props: GpuModel & { peers: PeerView; token: Token }) {
+  const { model, memoryGb, wish, nodes, inOneMachine, from, peers, token } = props;
+  const [isOpen, setOpen] = useState(false);
+  const name = model || "No GPU";
+  const form = (more = {}) => ({ pathname: "/submit", query: { gpu: wish || "none", ...more } });
+  return (
+    <li>
+      <div className={styles.model}>
+        <h2>
+          <button type="button" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+            {name} {memoryGb > 0 && <small>{memoryGb} GB</small>}
+          </button>
+        </h2>
+        <span className={styles.size}>{model && `up to ${inOneMachine} in one machine`}</span>
+        <span className={styles.free}>
+          <Availability {...props} />
+        </span>
+        <span className={styles.price}>
+          from <strong>{formatCost(from, token)}</strong> {model ? "an hour" : "a vCPU hour"}
+        </span>
+        <LinkButton href={form()} variant="primary" aria-label={`Use ${name}`}>
+          Use
+        </LinkButton>
+      </div>
+      {isOpen && (
+        <div className={styles.providers}>
+          <Cards>
+            {nodes.map((node) => (
+              <NodeCard
+                key={node.address}
+                node={node}
+                token={token}
+                presence={peers.presence.get(node.address)}
+                hasListened={peers.hasListened}
+                action={
+                  <LinkButton size="small" href={form({ only: node.address })}>
+                    Use this provider
+                  </LinkButton>
+                }
+              />
+            ))}
+            <Topology nodes={nodes} peers={peers} />
+          </Cards>
+        </div>
+      )}
+    </li>
+  );
+}
+
+function Availability({ model, nodes, online, free, isFreeExact, peers }: GpuModel & { peers: PeerView }) {
+  const providers = counted(online, "provider");
+  if (!nodes.some(({ offer }) => offer && isForBrowsers(offer))) return <Badge>Only with the command</Badge>;
+  if (online === 0) return <Badge>{peers.hasListened ? "Offline" : "Looking"}</Badge>;
+  if (model === "") return <Badge tone="good">At {providers}</Badge>;
+  if (free === 0) return <Badge tone="warning">All busy at {providers}</Badge>;
+  return <Badge tone="good">{`${isFreeExact ? "" : "Up to "}${free} free at ${providers}`}</Badge>;
+}

@@ -1,0 +1,104 @@
+import type { MarketNode } from "@dekuper/client";
+import { formatCost, formatMoney, type Machine, type Presence, type Token } from "@dekuper/protocol";
+import type { ReactNode } from "react";
+import { HexText } from "../../ui/address.tsx";
+import { Badge } from "../../ui/badge.tsx";
+import { isForBrowsers } from "../peers/dialable.ts";
+import { isolationNames } from "./isolation-names.ts";
+import { gigabytes } from "./models.ts";
+import styles from "./node-card.module.css";
+
+/** One provider's node with its machines, price and status. */
+export function NodeCard(props: {
+  node: MarketNode;
+  token: Token | undefined;
+  presence: Presence | undefined;
+  /** Whether this browser has listened for long enough to call a silent node offline. */
+  hasListened: boolean;
+  action: ReactNode;
+}) {
+  const { node, token, presence } = props;
+  const { offer } = node;
+  const money = (amount: bigint) => (token === undefined ? "…" : formatCost(amount, token));
+  const hasGpus = offer?.machines.some(({ gpus }) => gpus > 0) === true;
+  return (
+    <article className={styles.card} aria-label={offer?.name ?? node.address}>
+      <header className={styles.head}>
+        <div className={styles.names}>
+          <h3>{offer?.name ?? "No offer"}</h3>
+          <p className={styles.place}>
+            {offer?.region !== undefined && `${offer.region}, `}
+            <HexText value={node.address} label="provider's address" />
+          </p>
+        </div>
+        {offer && !isForBrowsers(offer) ? (
+          <Badge>Only with the command</Badge>
+        ) : (
+          <PresenceBadge presence={presence} hasListened={props.hasListened} />
+        )}
+      </header>
+      {offer !== undefined && (
+        <>
+          <ul className={styles.machines}>
+            {offer.machines.map((machine) => (
+              <li key={Object.values(machine).join()}>
+                <strong>{machineTitle(machine)}</strong>
+                <span>
+                  {machine.gpus > 0 && `${machine.vCpus} vCPUs, `}
+                  {gigabytes(machine.memoryMiB)} memory
+                  {machine.gpuHour !== undefined &&
+                    machine.gpuHour > offer.rates.gpuHour &&
+                    `, ${money(machine.gpuHour)} a GPU hour`}
+                </span>
+              </li>
+            ))}
+          </ul>
+          <dl className={styles.facts}>
+            {hasGpus && <Fact name="GPU hour">{money(offer.rates.gpuHour)}</Fact>}
+            <Fact name="vCPU hour">{money(offer.rates.vCpuHour)}</Fact>
+            {hasGpus && <Fact name="GPUs free now">{presence?.heartbeat.freeGpus ?? "Not known"}</Fact>}
+          </dl>
+          <div className="row spread">
+            <details className="muted">
+              <summary>Details</summary>
+              Isolation: {isolationNames[offer.isolation]}.{" "}
+              {token && `It has earned ${formatMoney(node.paid, token)}.`}
+            </details>
+            {props.action}
+          </div>
+        </>
+      )}
+    </article>
+  );
+}
+
+function Fact({ name, children }: { name: string; children: ReactNode }) {
+  return (
+    <div>
+      <dt>{name}</dt>
+      <dd>{children}</dd>
+    </div>
+  );
+}
+
+/** `8 × H100`, or the vCPUs of a machine without GPUs. */
+function machineTitle({ gpus, gpuModel, vCpus }: Machine): string {
+  return gpus > 0 ? `${gpus} × ${gpuModel}` : `${vCpus} vCPUs, no GPU`;
+}
+
+export function PresenceBadge({
+  presence,
+  hasListened,
+}: {
+  presence: Presence | undefined;
+  hasListened: boolean;
+}) {
+  if (presence !== undefined) {
+    return (
+      <Badge tone="good" pulse>
+        Online
+      </Badge>
+    );
+  }
+  return hasListened ? <Badge tone="bad">Offline</Badge> : <Badge tone="info">Looking</Badge>;
+}

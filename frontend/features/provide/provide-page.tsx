@@ -1,0 +1,95 @@
+import { formatCost } from "@dekuper/protocol";
+import { useRouter } from "next/router";
+import { useState } from "react";
+import { getAddress, isAddress } from "viem";
+import { type Connector, useConfig, useConnection } from "wagmi";
+import { connect } from "wagmi/actions";
+import { Snippet } from "../../ui/copy.tsx";
+import { Facts } from "../../ui/facts.tsx";
+import { TextField } from "../../ui/field.tsx";
+import { Card, Cards, PageHeader } from "../../ui/page.tsx";
+import { modelsOf } from "../gpus/models.ts";
+import { useNodes, useToken } from "../market/market-queries.ts";
+import { useAction } from "../market/use-action.ts";
+import { usePresence } from "../peers/presence.ts";
+import { ConnectList } from "../wallet/connect-list.tsx";
+import { Wallets } from "../wallet/wallets.tsx";
+import { OwnNodes } from "./own-nodes.tsx";
+
+/** How to rent out GPUs, today's prices, and the nodes of an owner. */
+export function ProvidePage() {
+  return (
+    <Wallets>
+      <PageHeader title="Provide" lead="Rent out the GPUs of your Kubernetes cluster, at your own prices." />
+      <Provide />
+    </Wallets>
+  );
+}
+
+function Provide() {
+  const { query } = useRouter();
+  const config = useConfig();
+  const { address } = useConnection();
+  const token = useToken();
+  const peers = usePresence();
+  const models = modelsOf(useNodes().data ?? [], peers.presence).filter(({ model }) => model !== "");
+  const [typed, setTyped] = useState<string>();
+  const text = (typed ?? query.owner ?? address ?? "").toString().trim();
+  const owner = isAddress(text) ? getAddress(text) : undefined;
+  const connecting = useAction((connector: Connector) => connect(config, { connector }));
+  const install = [
+    "helm install dekuper CHART -n dekuper-system --create-namespace --wait",
+    "--set-file network=network.json",
+    `--set owner=${owner ?? "YOUR_WALLET"},rates.gpuHour=2.00,rates.vCpuHour=0.05`,
+  ].join(" \\\n  ");
+  return (
+    <div className="stack">
+      {owner && token && <OwnNodes owner={owner} models={models} peers={peers} token={token} />}
+      <Cards>
+        <Card className="stack">
+          <h2>Find your nodes</h2>
+          <TextField
+            label="Owner's address"
+            placeholder="0x…"
+            value={text}
+            error={text === "" || owner ? undefined : "Enter an address: 0x and 40 hex digits."}
+            onChange={({ target }) => setTyped(target.value)}
+          />
+          {address === undefined && (
+            <ConnectList
+              busy={connecting.isPending ? connecting.variables : undefined}
+              error={connecting.error}
+              onChoose={connecting.mutate}
+            />
+          )}
+        </Card>
+        <Card className="stack">
+          <h2>Today's prices</h2>
+          {token && models.length > 0 ? (
+            <Facts
+              facts={models.map(({ model, memoryGb, from }) => [
+                memoryGb ? `${model}, ${memoryGb} GB` : model,
+                `from ${formatCost(from, token)} an hour`,
+              ])}
+            />
+          ) : (
+            <p className="muted">No GPUs are on offer.</p>
+          )}
+        </Card>
+      </Cards>
+      <Card className="stack">
+        <h2>Start a node</h2>
+        <p>
+          Install the chart with this market's{" "}
+          <a href="/network.json" download>
+            network.json
+          </a>
+          . The market's founder names the <code>CHART</code>. You need no open port.
+        </p>
+        <Snippet text={install} />
+        <p>Send gas to the address that this shows. The node then tests your cluster, and sells.</p>
+        <Snippet text="kubectl exec -n dekuper-system deploy/dekuper -- dekuper node status" />
+      </Card>
+    </div>
+  );
+}

@@ -1,0 +1,95 @@
+import { commandWords } from "@dekuper/client";
+import { formatBytes, formatSeconds } from "@dekuper/protocol";
+import { HexText } from "../../ui/address.tsx";
+import { Snippet } from "../../ui/copy.tsx";
+import { counted } from "../../ui/count.ts";
+import { Facts } from "../../ui/facts.tsx";
+import { Card, Cards } from "../../ui/page.tsx";
+import { isolationNames } from "../gpus/isolation-names.ts";
+import { gigabytes } from "../gpus/models.ts";
+import type { RunView } from "../watch/run-view.ts";
+import styles from "./run.module.css";
+import { machineWords, type Shown } from "./use-spec.ts";
+
+/** Maximum number of events to show, the newest ones. */
+const MOMENTS = 5;
+
+/** What was ordered, and what the chain knows. */
+export function Details({ run, view, spec }: Shown) {
+  const { result, traffic } = view.status ?? {};
+  const hexes = (label: string, values: readonly (string | undefined)[]) => {
+    const shown = values.flatMap((value) =>
+      value ? <HexText key={value} value={value} label={label} /> : [],
+    );
+    return shown.length > 0 ? [[label, shown] as const] : [];
+  };
+  return (
+    <Cards>
+      {spec && (
+        <Card className="stack">
+          <h2>Task</h2>
+          <Snippet text={commandWords({ spec })} />
+          <Facts
+            facts={[
+              ["Machine", `${machineWords(spec)} in ${counted(spec.workers, "worker")}`],
+              [
+                "Each worker",
+                `${counted(spec.resources.vCpus, "vCPU")}, ${gigabytes(spec.resources.memoryMiB)} of memory, ${gigabytes(spec.resources.storageMiB)} of disk`,
+              ],
+              ["Image", spec.image.replace(/@.*/, "")],
+              ["Install", spec.setup ?? "Nothing"],
+              ["Variables", Object.keys(spec.env).join(", ") || "None"],
+              [
+                "Internet",
+                `${spec.network?.join(", ") ?? "Nothing"}${traffic ? ` (${formatBytes(traffic.sent + traffic.received)} used)` : ""}`,
+              ],
+              ["Isolation, at least", isolationNames[spec.resources.isolation]],
+            ]}
+          />
+        </Card>
+      )}
+      <Card className="stack">
+        <h2>Order</h2>
+        <Facts
+          facts={[
+            ...hexes(
+              "Task",
+              run.tasks.map(({ taskId }) => taskId),
+            ),
+            ...hexes(
+              "Provider's address",
+              run.leases.map(({ node }) => node),
+            ),
+            ["Ordered", new Date(run.orderedAt * 1000).toLocaleString()],
+            ["Ordered time, with that to save", formatSeconds(run.order.duration)],
+            ["Paid ahead", formatSeconds(run.order.prepaid)],
+            ...hexes("Image's digest", [result?.statement.image]),
+            ...hexes("Files and logs", [result?.statement.delivery]),
+            ...hexes(
+              "Result on chain",
+              run.leases.map((lease) => lease.result),
+            ),
+          ]}
+        />
+      </Card>
+    </Cards>
+  );
+}
+
+/** Lists losses and restarts. */
+export function Moments({ moments }: Pick<RunView, "moments">) {
+  if (moments.length === 0) return null;
+  return (
+    <ol className={styles.moments} aria-label="What happened">
+      {moments.slice(-MOMENTS).map(({ time, words }) => {
+        const date = new Date(time * 1000);
+        return (
+          <li key={`${time} ${words}`}>
+            <time dateTime={date.toISOString()}>{date.toLocaleTimeString()}</time>
+            {words}
+          </li>
+        );
+      })}
+    </ol>
+  );
+}

@@ -1,0 +1,126 @@
+import { shortfallOfRunning } from "@dekuper/client";
+import { costOf, formatCost, formatSeconds, type Token } from "@dekuper/protocol";
+import { useState } from "react";
+import { Button } from "../../ui/button.tsx";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { InlineCode } from "../../ui/inline-code.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import { Card } from "../../ui/page.tsx";
+import { Title } from "../../ui/title.tsx";
+import { useNow } from "../../ui/use-now.ts";
+import { ShortBalance } from "../account/short-balance.tsx";
+import { gigabytes } from "../gpus/models.ts";
+import { useCommitments } from "../market/market-queries.ts";
+import { costSoFar, stopsAt } from "../market/paid-runs.ts";
+import { useClient } from "../market/use-client.ts";
+import { keptEndReason } from "../watch/end-reasons.ts";
+import { idleSeconds } from "../watch/usage.ts";
+import { useWatches } from "../watch/watches-provider.tsx";
+import { Again } from "./again.tsx";
+import { ExtendButton } from "./extend-button.tsx";
+import styles from "./run.module.css";
+import { runWords } from "./run-words.ts";
+import { StopButton } from "./stop-button.tsx";
+import { useProviderNames } from "./use-provider-names.ts";
+import { machineWords, type Shown } from "./use-spec.ts";
+
+/** A run's state, machine and money, and what the user can do. */
+export function RunHead({ token, ...shown }: Shown & { token: Token }) {
+  const { run, view, spec } = shown;
+  const client = useClient();
+  const watch = useWatches()?.(run.taskId);
+  const providers = useProviderNames(run);
+  const now = useNow();
+  const isMine = client?.key.account.address === run.consumer;
+  const words = runWords(run, view, now, keptEndReason(run.taskId));
+  const isPaid = run.state === "running";
+  const keptUntil = isPaid ? view.status?.keepsUntil : undefined;
+  const { gpu } = view.usage.at(-1) ?? {};
+  return (
+    <>
+      <Title text={`${run.name}: ${words.title.replace(/ for .*/, "")}`} />
+      <div className={styles.title}>
+        <h1>{run.name}</h1>
+        {isMine && (
+          <div className="row">
+            {words.isLive && words.tone === "good" && (
+              <ExtendButton client={client} run={run} token={token} />
+            )}
+            {(words.isLive || keptUntil) && <StopButton run={run} view={view} />}
+          </div>
+        )}
+      </div>
+      <Card className={styles.state} padded={false}>
+        <div className={styles.facts}>
+          <div>
+            <h2 className={styles.stateTitle} data-tone={words.tone} data-live={words.isLive}>
+              {words.title}
+            </h2>
+            <p className="muted" role="status">
+              <InlineCode
+                text={
+                  words.text ??
+                  `Ordered ${new Date(run.orderedAt * 1000).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" })}`
+                }
+              />
+            </p>
+          </div>
+          <p className="muted">
+            <strong>{spec ? machineWords(spec) : "Machine"}</strong> at {providers}
+            {gpu &&
+              words.isLive &&
+              `. GPU ${Math.round(gpu.load)} %, ${gigabytes(gpu.bytes / 2 ** 20)} of ${gigabytes(gpu.limit / 2 ** 20)}`}
+          </p>
+          <p className="muted">
+            <strong>{formatCost(costSoFar(run, now), token)}</strong> {isPaid ? "so far" : "in all"}, at{" "}
+            {formatCost(run.ratePerHour, token)} an hour
+          </p>
+        </div>
+        {isMine && words.isLive && isPaid && <Outlook {...shown} token={token} now={now} />}
+        {keptUntil && (
+          <Notice tone="warning">
+            The machine is kept for {formatSeconds(keptUntil - now)}. You still pay.
+          </Notice>
+        )}
+        {view.notice !== undefined && <Notice tone="warning">{view.notice}</Notice>}
+        {view.error !== undefined && <ErrorNotice error={view.error} onRetry={() => watch?.follow()} />}
+        {isMine && !words.isLive && <Again {...shown} words={words} />}
+      </Card>
+    </>
+  );
+}
+
+/** When and why a run will end, and whether it wastes money. */
+function Outlook({ run, view, spec, token, now }: Shown & { token: Token; now: number }) {
+  const { data: commitments } = useCommitments();
+  const [permission, setPermission] = useState(globalThis.Notification?.permission);
+  const left = stopsAt(run, view.status?.startedAt, spec?.keep) - now;
+  const shortfall = commitments && shortfallOfRunning(commitments, run.leases);
+  const idle = idleSeconds(view.usage);
+  const savedAt = view.sites?.[0]?.checkpoint?.takenAt;
+  const sentences = [
+    commitments && !shortfall && `Ends in ${formatSeconds(left)} at the latest.`,
+    savedAt && `Checkpoint ${formatSeconds(now - savedAt)} ago.`,
+    view.status?.phase === "running" &&
+      view.silentSince === undefined &&
+      `You may close this page. ${view.canReplace ? "Only an open one replaces a lost provider." : "It cannot replace this run's provider."}`,
+  ];
+  return (
+    <>
+      {shortfall && <ShortBalance shortfall={shortfall} token={token} />}
+      {idle && (
+        <Notice tone="warning">
+          GPUs idle for {formatSeconds(idle)}: {formatCost(costOf(run.ratePerHour, idle), token)} spent.
+        </Notice>
+      )}
+      <div className="row spread">
+        <p className="muted">{sentences.filter(Boolean).join(" ")}</p>
+        {permission === "default" && (
+          <Button size="small" onClick={() => void Notification.requestPermission().then(setPermission)}>
+            Notify me
+          </Button>
+        )}
+      </div>
+    </>
+  );
+}

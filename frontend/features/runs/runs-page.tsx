@@ -1,0 +1,158 @@
+import { trialWords } from "@dekuper/client";
+import Link from "next/link";
+import { useMemo, useState } from "react";
+import type { Hex } from "viem";
+import { WindowVirtualizer } from "virtua";
+import { Button, LinkButton } from "../../ui/button.tsx";
+import { Choices } from "../../ui/choices.tsx";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { SearchField } from "../../ui/field.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import { Card, Empty, PageHeader, Skeleton } from "../../ui/page.tsx";
+import { useNow } from "../../ui/use-now.ts";
+import { ChartGrid } from "../charts/charts.tsx";
+import { KeyReminder } from "../key/key-file.tsx";
+import { useKey } from "../key/key-provider.tsx";
+import { SignInFirst } from "../key/sign-in-dialog.tsx";
+import { useRuns, useToken } from "../market/market-queries.ts";
+import { cancelOrder, isLeft, type Order } from "../order/orders.ts";
+import { useOrders } from "../order/use-orders.ts";
+import { type ListedRun, type RowProps, RunRow, SweepRow } from "./run-row.tsx";
+import styles from "./runs.module.css";
+import { useSummaries } from "./use-kept.ts";
+
+const STATES = { all: "All", running: "Running", ended: "Ended" } as const;
+/** How long the list shows an order that has failed, in milliseconds. */
+const FAILED_MS = 86_400_000;
+
+/** All runs of this browser's key, newest first. */
+export function RunsPage() {
+  return (
+    <>
+      <PageHeader
+        title="My runs"
+        action={
+          <LinkButton href="/submit" variant="primary">
+            New run
+          </LinkButton>
+        }
+      />
+      {useKey().key ? <Runs /> : <SignInFirst title="Sign in to see your runs" />}
+    </>
+  );
+}
+
+function Runs() {
+  const { data, error, refetch } = useRuns();
+  const orders = useOrders();
+  const token = useToken();
+  const now = useNow();
+  const [search, setSearch] = useState("");
+  const [state, setState] = useState<keyof typeof STATES>("all");
+  const [ticked, setTicked] = useState<ReadonlySet<Hex>>(new Set());
+  const runs = useMemo(() => {
+    const trials = new Map(orders?.map(({ taskId, trial }) => [taskId, trial]));
+    return data?.map((run) => ({ ...run, ...trials.get(run.taskId) }));
+  }, [data, orders]);
+  if (runs === undefined || orders === undefined || token === undefined)
+    return error ? <ErrorNotice error={error} onRetry={() => void refetch()} /> : <Skeleton height="8rem" />;
+  const wanted = search.trim().toLowerCase();
+  const shown = runs
+    .filter(
+      ({ name, taskId }) => name.includes(wanted) || (wanted.startsWith("0x") && taskId.startsWith(wanted)),
+    )
+    .filter((run) => state === "all" || (run.state === "running") === (state === "running"));
+  const groups = [...Map.groupBy(shown, ({ sweep, taskId }) => sweep ?? taskId)];
+  const onTick: RowProps["onTick"] = (ids, isTicked) =>
+    setTicked(new Set(isTicked ? [...ticked, ...ids] : [...ticked].filter((id) => !ids.includes(id))));
+  const row = { token, now, ticked, onTick };
+  return (
+    <div className="stack">
+      <KeyReminder />
+      <Unordered orders={orders} />
+      {ticked.size > 0 && <Comparison runs={runs.filter(({ taskId }) => ticked.has(taskId))} />}
+      <div className="row spread">
+        <Choices label="Which runs" options={STATES} value={state} onChange={setState} />
+        <SearchField
+          label="Search by name"
+          value={search}
+          onChange={({ target }) => setSearch(target.value)}
+        />
+      </div>
+      {groups.length === 0 ? (
+        <Empty title={runs.length === 0 ? "No run yet" : "No such run"}>
+          {runs.length === 0
+            ? "Each run of your key appears here, also from the command."
+            : "Try another name or state."}
+        </Empty>
+      ) : (
+        <Card padded={false} className={styles.list}>
+          <WindowVirtualizer data={groups}>
+            {([id, some]) =>
+              some.length > 1 ? (
+                <SweepRow key={id} runs={some} {...row} />
+              ) : (
+                <RunRow key={id} run={some[0] as ListedRun} {...row} />
+              )
+            }
+          </WindowVirtualizer>
+        </Card>
+      )}
+      {groups.length > 1 && <p className="muted">Tick runs to see them in one chart.</p>}
+    </div>
+  );
+}
+
+/** Orders that have not become runs. Those of a sweep share a line. */
+function Unordered({ orders }: { orders: readonly Order[] }) {
+  const newest = new Map(orders.map((order) => [order.name, order]));
+  const shown = orders.filter(
+    (order) =>
+      order.state === "open" ||
+      (order.state === "failed" &&
+        newest.get(order.name) === order &&
+        Date.now() - order.touchedAt < FAILED_MS),
+  );
+  return [...Map.groupBy(shown, ({ id, trial, state }) => `${trial?.sweep ?? id} ${state}`)].map(
+    ([group, some]) => {
+      const first = some[0] as Order;
+      const words = first.error
+        ? `Not ordered. ${first.error.message}`
+        : isLeft(first)
+          ? "Left unfinished."
+          : `${first.doing ?? "Preparing."} Keep this site open.`;
+      return (
+        <Notice key={group} tone={first.error ? "warning" : "info"}>
+          <div className="row spread">
+            <p>
+              <Link href={`/runs/${first.id}`}>{first.name}</Link>
+              {some.length > 1 && ` and ${some.length - 1} more`}: {words}
+            </p>
+            {first.state === "open" && (
+              <Button size="small" onClick={() => void Promise.all(some.map(({ id }) => cancelOrder(id)))}>
+                Cancel
+              </Button>
+            )}
+          </div>
+        </Notice>
+      );
+    },
+  );
+}
+
+function Comparison({ runs }: { runs: readonly ListedRun[] }) {
+  const curves = useSummaries(runs, true).flatMap((summary, at) => {
+    const { name, values } = runs[at] as ListedRun;
+    return [...(summary?.figures ?? [])].map(([figure, points]) => ({
+      figure,
+      points,
+      label: values ? trialWords(values) : name,
+    }));
+  });
+  const charts = [...Map.groupBy(curves, ({ figure }) => figure)].map(([name, series]) => ({ name, series }));
+  return charts.length === 0 ? (
+    <Notice>No curves of these runs are known yet.</Notice>
+  ) : (
+    <ChartGrid charts={charts} first={2} />
+  );
+}

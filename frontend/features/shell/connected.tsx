@@ -1,0 +1,53 @@
+import dynamic from "next/dynamic";
+import { useRouter } from "next/router";
+import type { ReactNode } from "react";
+import { createPortal } from "react-dom";
+import { ErrorBoundary } from "../../ui/error-boundary.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import { KeyProvider, useKey } from "../key/key-provider.tsx";
+import { MarketProvider } from "../market/market-provider.tsx";
+import { NetworkCheck } from "../network/network-check.tsx";
+import { NetworkProvider } from "../network/network-provider.tsx";
+import { LinksProvider } from "../peers/links-provider.tsx";
+import { StorageNotice } from "../storage/storage-notice.tsx";
+import { WatchesProvider } from "../watch/watches-provider.tsx";
+import { TOOLS_ID } from "./app-shell.tsx";
+import { HeaderTools } from "./header-tools.tsx";
+
+const Background = dynamic(async () => (await import("./background.tsx")).Background);
+
+/** Gives pages the market. It stays while the user goes from page to page. */
+export function Connected({ children }: { children: ReactNode }) {
+  // A page cannot forbid frames by a policy of its own, and a site around it could steer clicks.
+  if (window.top !== window)
+    return <Notice tone="warning">This app does not work inside another page.</Notice>;
+  if (!isSecureContext)
+    return <Notice tone="warning">This app needs https: browsers encrypt only there.</Notice>;
+  return (
+    <NetworkProvider>
+      <KeyProvider>
+        <MarketProvider>
+          <LinksProvider>
+            <WatchesProvider>
+              <Content>{children}</Content>
+            </WatchesProvider>
+          </LinksProvider>
+        </MarketProvider>
+      </KeyProvider>
+    </NetworkProvider>
+  );
+}
+
+function Content({ children }: { children: ReactNode }) {
+  const tools = document.getElementById(TOOLS_ID);
+  const { key } = useKey();
+  return (
+    <>
+      {tools && createPortal(<HeaderTools />, tools)}
+      <NetworkCheck />
+      <StorageNotice />
+      <ErrorBoundary key={useRouter().pathname}>{children}</ErrorBoundary>
+      {key && <Background />}
+    </>
+  );
+}

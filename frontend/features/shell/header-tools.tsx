@@ -1,0 +1,57 @@
+import { formatMoney, formatSeconds } from "@dekuper/protocol";
+import Link from "next/link";
+import { useState } from "react";
+import { Badge } from "../../ui/badge.tsx";
+import { Button, LinkButton } from "../../ui/button.tsx";
+import { Dialog } from "../../ui/dialog.tsx";
+import { BalanceFigures, useLasts } from "../account/balance-figures.tsx";
+import { useKey } from "../key/key-provider.tsx";
+import { SignInDialog } from "../key/sign-in-dialog.tsx";
+import { useCommitments, useRuns, useToken } from "../market/market-queries.ts";
+import { ChainStatus } from "../network/chain-status.tsx";
+import styles from "./app-shell.module.css";
+
+/** What runs, and the balance with its panel; or a button to sign in. */
+export function HeaderTools() {
+  const { key } = useKey();
+  const token = useToken();
+  const free = useCommitments().data?.free;
+  const lasts = useLasts();
+  const running = useRuns().data?.filter(({ state }) => state === "running").length ?? 0;
+  const [isPanelOpen, setPanelOpen] = useState(false);
+  const [isAdding, setAdding] = useState(false);
+  return (
+    <>
+      {running > 0 ? (
+        <Link href="/runs" className={styles.running}>
+          <Badge tone="info">{running} running</Badge>
+        </Link>
+      ) : (
+        <ChainStatus />
+      )}
+      {key === undefined ? (
+        <Button size="small" variant="primary" onClick={() => setAdding(true)}>
+          Sign in
+        </Button>
+      ) : (
+        <Button size="small" onClick={() => setPanelOpen(true)}>
+          <span className="visually-hidden">Balance </span>
+          {token && free !== undefined ? formatMoney(free, token) : "…"}
+          {lasts !== undefined && <span className={styles.lasts}>lasts {formatSeconds(lasts)}</span>}
+        </Button>
+      )}
+      <Dialog open={isPanelOpen} title="Your balance" onClose={() => setPanelOpen(false)}>
+        <div className="stack">
+          <BalanceFigures />
+          <Button variant="primary" onClick={() => setAdding(true)}>
+            Add money
+          </Button>
+          <LinkButton href="/account" onClick={() => setPanelOpen(false)}>
+            Withdraw, payments and key
+          </LinkButton>
+        </div>
+      </Dialog>
+      <SignInDialog open={isAdding} onAdded={() => setAdding(false)} onClose={() => setAdding(false)} />
+    </>
+  );
+}

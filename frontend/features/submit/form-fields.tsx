@@ -1,0 +1,91 @@
+import { useState } from "react";
+import { SelectField, TextArea, TextField } from "../../ui/field.tsx";
+import { fieldOf, gpuOf, withFields, withGpu } from "../draft/edit.ts";
+import type { Field } from "../draft/fields.ts";
+import { modelsOf } from "../gpus/models.ts";
+import { useNodes, useToken } from "../market/market-queries.ts";
+import { type Editing, useMachines } from "./use-draft.ts";
+
+/** A control for each of these fields of the task file. */
+export function Fields({ fields, ...editing }: Editing & { fields: Readonly<Record<string, Field>> }) {
+  return Object.entries(fields).map(([path, field]) => (
+    <Control key={path} path={path} {...field} {...editing} />
+  ));
+}
+
+/** Shows what is typed while a control has the focus, because half a value may come back from the task file in another form. */
+function useTyping(shown: string, onText: (text: string) => void) {
+  const [typed, setTyped] = useState<string>();
+  return {
+    value: typed ?? shown,
+    onBlur: () => setTyped(undefined),
+    onChange: ({ target }: { target: { value: string } }) => {
+      setTyped(target.value);
+      onText(target.value);
+    },
+  };
+}
+
+function Control({
+  path,
+  codec,
+  options,
+  placeholder,
+  label,
+  hint,
+  draft,
+  onChange,
+  problems,
+}: Editing & Field & { path: string }) {
+  const token = useToken();
+  const value = fieldOf(draft, path);
+  const typing = useTyping(value === undefined ? "" : codec.show(value), (text) =>
+    onChange(withFields(draft, { [path]: text.trim() === "" ? undefined : codec.read(text) })),
+  );
+  const shared = { label, hint, error: problems[path], ...typing };
+  if (codec.hasLines) return <TextArea {...shared} placeholder={placeholder} rows={2} />;
+  if (options === undefined)
+    return (
+      <TextField
+        {...shared}
+        placeholder={placeholder}
+        suffix={["budget", "rate"].includes(path) ? token?.symbol : undefined}
+      />
+    );
+  return (
+    <SelectField {...shared}>
+      {Object.entries(options).map(([option, words]) => (
+        <option key={option} value={option}>
+          {words}
+        </option>
+      ))}
+    </SelectField>
+  );
+}
+
+const NONE = "none";
+
+/** The model and the number of each worker's GPUs. A model means at least one. */
+export function GpuFields({ draft, onChange }: Editing) {
+  const machines = useMachines() ?? [];
+  const { count, model } = gpuOf(draft);
+  const offered = modelsOf(useNodes().data ?? [], new Map()).map(({ wish }) => wish);
+  const set = (count: number, model: string) => onChange(withGpu(draft, { count, model }, machines));
+  const typing = useTyping(`${count}`, (text) => /^\d{1,3}$/.test(text) && set(Number(text), model));
+  return (
+    <>
+      <SelectField
+        label="GPU"
+        value={count === 0 ? NONE : model}
+        onChange={({ target: { value } }) => (value === NONE ? set(0, "") : set(count || 1, value))}
+      >
+        <option value="">Any</option>
+        {[...new Set([...offered, model])].filter(Boolean).map((name) => (
+          <option key={name}>{name}</option>
+        ))}
+        <option value={NONE}>None</option>
+      </SelectField>
+      <TextField label="GPUs per worker" type="number" min={0} {...typing} />
+    </>
+  );
+}

@@ -1,0 +1,48 @@
+import { isVariableName, type TaskFile } from "@dekuper/protocol";
+import { useState } from "react";
+import { Button } from "../../ui/button.tsx";
+import { TextField } from "../../ui/field.tsx";
+import { fieldOf, hasForm, variablesIn, withFields } from "../draft/edit.ts";
+import { secretNamesOf } from "../draft/secrets.ts";
+import styles from "./submit.module.css";
+import type { Editing } from "./use-draft.ts";
+
+/** Takes the values of the variables that the task file only names. */
+export function SecretFields({ draft, onChange, file }: Editing & { file: TaskFile | undefined }) {
+  const [name, setName] = useState("");
+  const env = fieldOf(draft, "env");
+  const names = secretNamesOf(hasForm(draft) ? { env, notify: fieldOf(draft, "notify") } : (file ?? {}));
+  const canAdd = hasForm(draft) && isVariableName(name);
+  const add = () => {
+    onChange(withFields(draft, { env: Object.fromEntries([...variablesIn(env), [name, null]]) }));
+    setName("");
+  };
+  return (
+    <div className="stack">
+      <div className={styles.adder}>
+        <TextField
+          label="Secrets"
+          placeholder="A name, such as HF_TOKEN"
+          hint="In no link, and gone after a reload"
+          value={name}
+          onChange={({ target }) => setName(target.value.trim())}
+          onKeyDown={({ key }) => key === "Enter" && canAdd && add()}
+        />
+        <Button aria-label="Add the secret" disabled={!canAdd} onClick={add}>
+          Add
+        </Button>
+      </div>
+      {names.map((secret) => (
+        <TextField
+          key={secret}
+          label={secret}
+          type="password"
+          value={Object.hasOwn(draft.secrets, secret) ? draft.secrets[secret] : ""}
+          onChange={({ target }) =>
+            onChange({ ...draft, secrets: { ...draft.secrets, [secret]: target.value } })
+          }
+        />
+      ))}
+    </div>
+  );
+}

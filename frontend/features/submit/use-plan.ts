@@ -1,0 +1,105 @@
+import { type FoundOffers, findOffers, loginsOf, newSpendingKey, rateOfAll, trialsOf } from "@dekuper/client";
+import { envelopeOf, type TaskFile, toJson } from "@dekuper/protocol";
+import { keepPreviousData, skipToken, useQuery } from "@tanstack/react-query";
+import { useMemo } from "react";
+import { useSettled } from "../../ui/use-settled.ts";
+import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
+import { type LoadedTask, loadDraft } from "../draft/load.ts";
+import { useMarket } from "../market/market-provider.tsx";
+import { useLinksOfPage } from "../peers/links-provider.tsx";
+import { browserRuns } from "../storage/browser-runs.ts";
+
+/** Time without typing before providers are asked, in milliseconds, because they limit the requests of one host. */
+const SETTLE_MS = 400;
+/** Interval between price requests while the page is visible, and while no provider has made an offer, in milliseconds. */
+const AGAIN_MS = 20_000;
+const SOON_MS = 5_000;
+
+/** What a draft would do and cost. While the user types, it is that of the draft before. */
+export interface Plan {
+  readonly file: TaskFile | undefined;
+  /** Logins that only the command has. */
+  readonly logins: readonly string[];
+  /** Number of runs: more than one for a sweep. */
+  readonly runs: number;
+  readonly task: LoadedTask | undefined;
+  readonly found: FoundOffers | undefined;
+  /** Of one run, in token base units per hour. If it must wait for a machine, the task's own limit. */
+  readonly ratePerHour: bigint | undefined;
+  /** False while a change may still alter the price. */
+  readonly isCurrent: boolean;
+  readonly error: Error | null;
+  readonly retry: () => void;
+}
+
+/** Asks suitable providers for the price of a draft. They sign and reserve nothing. */
+export function usePlan(typed: Draft): Plan {
+  const market = useMarket();
+  const { links, key } = useLinksOfPage();
+  const account = key?.account.address;
+  const draft = useSettled(typed, SETTLE_MS);
+  const {
+    id,
+    file,
+    runs = 1,
+    mistake,
+  } = useMemo(() => ({ id: crypto.randomUUID(), ...read(draft) }), [draft]);
+  const logins = file ? loginsOf(file) : [];
+  const canLoad = file !== undefined && logins.length === 0;
+  const lasting = {
+    retry: false,
+    gcTime: 0,
+    structuralSharing: false,
+    placeholderData: keepPreviousData,
+  } as const;
+  const loaded = useQuery({
+    ...lasting,
+    queryKey: ["task", id, account],
+    queryFn: async ({ signal }) => {
+      // Nothing is sent yet, so before the sign-in any key will do.
+      const client = { market, links, key: key ?? newSpendingKey(), store: browserRuns(account) };
+      return {
+        draft,
+        task: await loadDraft(client, draft, { trial: draft.sweep?.trim() ? 1 : undefined, signal }),
+      };
+    },
+    enabled: canLoad,
+    staleTime: Number.POSITIVE_INFINITY,
+  });
+  const task = canLoad ? loaded.data?.task : undefined;
+  const asked = useQuery({
+    ...lasting,
+    queryKey: [
+      "offers",
+      task && toJson([envelopeOf(task.spec), task.choice, task.rateCap, task.budget]),
+      account,
+    ],
+    queryFn: task ? ({ signal }) => findOffers({ market, links, task, signal }) : skipToken,
+    staleTime: AGAIN_MS,
+    refetchInterval: ({ state }) => (state.data?.offers.length ? AGAIN_MS : SOON_MS),
+  });
+  const found = task && asked.data;
+  const mayWait = found?.declined.some(({ isForNow }) => isForNow);
+  const isSame = (["yaml", "sweep", "duration"] as const).every(
+    (part) => loaded.data?.draft[part] === typed[part],
+  );
+  return {
+    ...{ file, logins, runs, task, found },
+    ratePerHour: found?.hires
+      ? rateOfAll(found.offers.slice(0, found.hires))
+      : mayWait
+        ? task?.rateCap
+        : undefined,
+    isCurrent: isSame && !asked.isPlaceholderData,
+    error: mistake ?? loaded.error ?? (found ? null : asked.error),
+    retry: () => void (task ? asked : loaded).refetch(),
+  };
+}
+
+function read(draft: Draft): { file?: TaskFile; runs?: number; mistake?: Error } {
+  try {
+    return { file: taskFileOf(draft), runs: trialsOf(sweepsOf(draft)).length };
+  } catch (error) {
+    return { mistake: error as Error };
+  }
+}

@@ -1,0 +1,30 @@
+import { shellQuoted } from "@dekuper/client";
+import { downloadZip } from "client-zip";
+import { Button } from "../../ui/button.tsx";
+import { Snippet } from "../../ui/copy.tsx";
+import { saveAs } from "../../ui/save-as.ts";
+import { type Draft, sweepsOf, TASK_FILE } from "../draft/draft.ts";
+import { withoutSecrets } from "../draft/secrets.ts";
+
+/** How to order a draft from a terminal. */
+export function WithCommand({ draft }: { draft: Draft }) {
+  const open = withoutSecrets(draft);
+  const { yaml, texts, duration, resume } = open;
+  const flags = [
+    ...sweepsOf(open).flatMap((sweep) => ["--sweep", sweep]),
+    ...(duration ? ["--duration", duration] : []),
+    ...(resume ? ["--resume"] : []),
+  ];
+  const files = Object.entries({ ...texts, [TASK_FILE]: yaml }).map(([name, input]) => ({ name, input }));
+  return (
+    <div className="stack">
+      <Button onClick={async () => saveAs("task.zip", await downloadZip(files).blob())}>
+        Download task.yaml and the scripts
+      </Button>
+      <p className="muted">
+        Unpack them beside your other files, and export the secrets in your shell. Then:
+      </p>
+      <Snippet text={["dekuper", "run", TASK_FILE, ...flags].map(shellQuoted).join(" ")} />
+    </div>
+  );
+}

@@ -1,0 +1,19 @@
+import { chainOf, transportOf } from "@dekuper/client";
+import { type Config, createConfig, createStorage, injected } from "wagmi";
+import type { SiteNetwork } from "../network/load-network.ts";
+import { burner } from "./burner-connector.ts";
+
+/** wagmi for one network: its RPCs in order, injected wallets, and the burner where the network file holds one. */
+export function wagmiConfigOf(network: SiteNetwork): Config {
+  const chain = chainOf(network);
+  return createConfig({
+    chains: [chain],
+    connectors: network.burnerKey === undefined ? [injected()] : [injected(), burner(network.burnerKey)],
+    transports: { [chain.id]: transportOf(network) },
+    pollingInterval: network.local ? 1_000 : 4_000,
+    // No cache, so that the chain's head and the logs that a page reads together are equally fresh.
+    cacheTime: 0,
+    storage: createStorage({ key: `dekuper.${chain.id}`, storage: window.localStorage }),
+    ssr: false,
+  });
+}

@@ -1,0 +1,88 @@
+import "@xterm/xterm/css/xterm.css";
+import { type LeaseAt, placeOf } from "@dekuper/client";
+import { FitAddon } from "@xterm/addon-fit";
+import { Terminal } from "@xterm/xterm";
+import { useEffect, useRef, useState } from "react";
+import { Button } from "../../ui/button.tsx";
+import { Snippet } from "../../ui/copy.tsx";
+import { describeError } from "../../ui/describe-error.ts";
+import { Empty } from "../../ui/page.tsx";
+import { useLinks } from "../peers/links-provider.tsx";
+import type { Shown } from "../run/use-spec.ts";
+import styles from "./log.module.css";
+import { WorkerSelect } from "./worker-select.tsx";
+
+/** A shell in any worker. Ports are left to the command: a task's page must not run in the origin that holds the key. */
+export function ShellTab({ run, view: { status } }: Shown) {
+  const [rank = 0, setRank] = useState<number>();
+  const [session, setSession] = useState(0);
+  if (run.state !== "running" || (status?.phase !== "running" && status?.keepsUntil === undefined))
+    return <Empty title="No shell now">There is one while the command runs.</Empty>;
+  return (
+    <div className="stack">
+      <Shell key={session} {...placeOf(run, rank, status.workers.length)} />
+      <div className="row">
+        <WorkerSelect count={status.workers.length} rank={rank} onChoose={setRank} />
+        <Button size="small" onClick={() => setSession(session + 1)}>
+          New shell
+        </Button>
+        <p className="muted">
+          Shift and Tab leave the shell. For a port, such as Jupyter's, use the command:
+        </p>
+      </div>
+      <Snippet text={`dekuper forward ${run.taskId.slice(0, 10)} 8888`} />
+    </div>
+  );
+}
+
+function Shell({ node, taskId, index, rank }: LeaseAt & { rank: number }) {
+  const links = useLinks();
+  const box = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    const parent = box.current as HTMLElement;
+    const fontFamily = getComputedStyle(parent).getPropertyValue("--font-mono");
+    const terminal = new Terminal({
+      fontFamily,
+      fontSize: 13,
+      minimumContrastRatio: 4.5,
+      linkHandler: { activate: () => undefined },
+    });
+    const fit = new FitAddon();
+    terminal.loadAddon(fit);
+    terminal.open(parent);
+    terminal.attachCustomKeyEventHandler(({ key, shiftKey }) => !(key === "Tab" && shiftKey));
+    fit.fit();
+    const resized = new ResizeObserver(() => parent.clientWidth > 0 && fit.fit());
+    resized.observe(parent);
+    const closed = new AbortController();
+    const say = (words: string) => closed.signal.aborted || terminal.writeln(`\r\n[${words}]`);
+    const talk = async () => {
+      const size = () => ({ columns: terminal.cols, rows: terminal.rows });
+      const request = { taskId, index, rank, command: [], terminal: { ...size(), type: "xterm-256color" } };
+      const session = await links.shell(node, request, closed.signal, (isCut) =>
+        say(isCut ? "The connection broke. Trying again." : "Connected again."),
+      );
+      closed.signal.addEventListener("abort", () => session.close());
+      // Reading reports a broken session.
+      terminal.onData((text) => session.write(new TextEncoder().encode(text)).catch(() => undefined));
+      terminal.onResize(() => session.resize(size()).catch(() => undefined));
+      terminal.focus();
+      for await (const piece of session.pieces()) {
+        if ("exitCode" in piece) say(`The shell has ended with code ${piece.exitCode}.`);
+        else if (piece.bytes.length > 0)
+          await new Promise<void>((shown) => terminal.write(piece.bytes, shown));
+      }
+    };
+    talk().catch((error: unknown) => say(describeError(error).message));
+    return () => {
+      closed.abort();
+      resized.disconnect();
+      terminal.dispose();
+    };
+  }, [links, node, taskId, index, rank]);
+  return (
+    <section className={styles.terminal} aria-label="Shell">
+      <div ref={box} className={styles.tall} />
+    </section>
+  );
+}

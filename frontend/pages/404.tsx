@@ -1,0 +1,31 @@
+import Link from "next/link";
+import Router from "next/router";
+import { useEffect, useState } from "react";
+import { sitePage } from "../features/shell/site-page.ts";
+import { Empty, PageHeader } from "../ui/page.tsx";
+
+const ROUTE = /^\/(submit|account|provide|docs|runs(\/[\w-]+)?)(?=\/?$)/;
+
+/** A static host has no file for a run, and may not add `.html` to a path. It sends this page, which then opens the right one. */
+function NotFound() {
+  const [isMissing, setIsMissing] = useState(false);
+  useEffect(() => {
+    const [path] = ROUTE.exec(location.pathname) ?? [];
+    if (path === undefined) return setIsMissing(true);
+    // The router would take its own address for a jump within this page.
+    const query = new URLSearchParams(location.search);
+    if (location.hash !== "") query.append("via", "404");
+    void Router.replace({ pathname: path, search: query.toString(), hash: location.hash });
+  }, []);
+  if (!isMissing) return null;
+  return (
+    <>
+      <PageHeader title="Not found" />
+      <Empty title="There is no such page" action={<Link href="/">To the GPUs</Link>}>
+        The address may be mistyped, or the link is older than this site.
+      </Empty>
+    </>
+  );
+}
+
+export default sitePage({ Static: NotFound });

@@ -1,0 +1,9 @@
+import dynamic from "next/dynamic";
+import { Headline } from "../features/gpus/headline.tsx";
+import { sitePage } from "../features/shell/site-page.ts";
+
+export default sitePage({
+  title: "GPUs",
+  Static: Headline,
+  Live: dynamic(async () => (await import("../features/gpus/gpu-list.tsx")).GpuList, { ssr: false }),
+});

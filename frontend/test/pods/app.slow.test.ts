@@ -1,0 +1,19 @@
+/** The app in Chromium, with a chain and real pods. test/provider/guide.slow.test.ts runs it over https. */
+import { after } from "node:test";
+import { openAppMarket } from "./app-market.ts";
+import { describeLosses } from "./losses.ts";
+import { describeOrders } from "./orders.ts";
+import { describeResults } from "./results.ts";
+import { describeUpgrade } from "./upgrade.ts";
+
+const stack = new AsyncDisposableStack();
+after(() => stack.disposeAsync());
+const market = await openAppMarket(stack, [
+  { provider: "=1+1 <b id=hit>Halle</b>", region: "<img id=hit src=x>" },
+  { provider: "Oslo", region: "Oslo, NO" },
+]);
+
+describeOrders(market);
+describeResults(market);
+describeUpgrade(market);
+describeLosses(market);

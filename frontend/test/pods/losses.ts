@@ -1,0 +1,61 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import {
+  button,
+  endOfRun,
+  field,
+  openDraft,
+  openPage,
+  openTab,
+  orderRun,
+  runDraft,
+  untilRunning,
+} from "../task-path.ts";
+import type { AppMarket } from "./app-market.ts";
+
+const SAVING = `if [ -e saved.txt ]; then echo "found $(cat saved.txt), \${#TOKEN}"; exit; fi
+echo forty-two > saved.txt; sleep 1800`;
+
+/** It leaves the first provider switched off. */
+export function describeLosses({ fixture, providers, url, visitor }: AppMarket): void {
+  describe("a provider that is switched off", () => {
+    it("is not green, is stopped with one click and one transaction, and is replaced once for a run that goes on", async () => {
+      await using stopper = await visitor(20);
+      await using stayer = await visitor(20);
+      await orderRun(stopper.page, url, { script: "sleep 1800", resources: { gpu: "H100" } });
+      await untilRunning(stopper.page);
+      await openDraft(stayer.page, url, { script: SAVING, env: ["TOKEN"] });
+      await field(stayer.page, "TOKEN").fill("a-long-secret");
+      await stayer.page.getByText(/Halle.*Gets your files/).waitFor();
+      await runDraft(stayer.page);
+      const second = await stayer.context.newPage();
+      await second.goto(stayer.page.url());
+      for (const tab of [stayer.page, second]) {
+        await openTab(tab, "Files");
+        await tab.getByText("1 file, 10 B").waitFor();
+        await openTab(tab, "Overview");
+      }
+      await fixture.killDaemon(providers[0] ?? assert.fail());
+
+      const state = stopper.page.getByRole("heading", { name: /^No answer for/ });
+      assert.equal(await state.getAttribute("data-tone"), "warning");
+      await stopper.page.getByText("You still pay.").waitFor();
+      const sent = () => stopper.market.publicClient.getTransactionCount({ address: stopper.address });
+      const before = await sent();
+      await button(stopper.page, "Stop paying now").click();
+      assert.equal(await endOfRun(stopper.page), "Stopped by you");
+      assert.deepEqual(
+        [await sent(), (await stopper.runs()).map(({ state }) => state)],
+        [before + 1, ["stopped"]],
+      );
+      await stopper.page.close();
+
+      await stayer.page.getByText("Oslo goes on from the saved files.").first().waitFor();
+      await stayer.page.getByRole("log").getByText("found forty-two, 13").waitFor();
+      for (const tab of [stayer.page, second]) await tab.getByRole("heading", { name: "Done" }).waitFor();
+      assert.equal((await stayer.runs()).length, 2);
+      await openPage(second, url, "My runs");
+      assert.match(await second.getByRole("article").innerText(), /Done.*Oslo/s);
+    });
+  });
+}

@@ -1,0 +1,190 @@
+/** Visits every page in a market with several models, long names, a failed run and a sweep. `npm run pictures` keeps what it sees. */
+import assert from "node:assert/strict";
+import { after, describe, it } from "node:test";
+import type { Locator } from "playwright-core";
+import { looksRight } from "../browser.ts";
+import { startSimulatedNode } from "../simulated-node.ts";
+import {
+  button,
+  endOfRun,
+  field,
+  openDraft,
+  openPage,
+  openTab,
+  orderRun,
+  RUN,
+  runDraft,
+  untilRunning,
+} from "../task-path.ts";
+import { injectWallet } from "../test-wallet.ts";
+import { openAppMarket } from "./app-market.ts";
+
+/** Makes up the curves of a training. */
+const CURVES = `awk -v lr="$LR" 'BEGIN { for (step = 10; step <= 2400; step += 10) {
+  loss = 0.3 + 2.2 / (1 + step * lr) + 0.07 * rand()
+  printf "step %d \\033[32mloss %.4f\\033[0m\\n", step, loss
+  printf "{\\"step\\": %d, \\"loss\\": %.4f, \\"accuracy\\": %.4f}\\n", step, loss, 1 - loss / 3 > "metrics.jsonl" } }'`;
+const TRAINING = `set -e
+${CURVES}
+mkdir adapter; seq 300000 > adapter/model.safetensors; echo '{"r": 8, "alpha": 32}' > adapter/config.json
+seq 1000 > $CHECKPOINT_DIR/step-$NODE_RANK
+trap 'exit 0' TERM; sleep 3600 & wait`;
+
+const stack = new AsyncDisposableStack();
+after(() => stack.disposeAsync());
+const { chain, network, providers, url, visitor } = await openAppMarket(stack, [
+  { provider: "Halle 4", region: "Halle, DE" },
+  { provider: "Fjord Compute", region: "Oslo, NO" },
+]);
+// They only fill the list: the runs ask for other models.
+for (const [name, gpuModel, gpus, gpuMemoryMiB, gpuHour] of [
+  ["Institute for Very Large Language Models", "A100", 8, 81_920, 1_290_000n],
+  ["attic", "RTX-4090", 2, 24_564, 340_000n],
+] as const) {
+  const machines = [
+    { gpus, gpuModel, gpuMemoryMiB, vCpus: 64, memoryMiB: 262_144, storageMiB: 2_000_000, count: 1 },
+  ];
+  stack.adopt(
+    await startSimulatedNode(chain, {
+      name,
+      region: "Lyon, FR",
+      machines,
+      rates: { gpuHour, vCpuHour: 90_000n },
+    }),
+    (node) => node.stop(),
+  );
+}
+const { page, context } = stack.use(await visitor(240));
+await injectWallet(context, { network, key: providers[0]?.owner.privateKey ?? "0x", batches: true });
+
+const look = (name: string, inView?: Locator) => looksRight(page, name, { isThorough: true, inView });
+
+/** Reaches a control with Tab, and presses Enter. */
+async function byKeyboard(control: Locator): Promise<void> {
+  await control.click({ trial: true });
+  for (let presses = 0; (await control.and(page.locator(":focus")).count()) === 0; presses++) {
+    assert.ok(presses < 80, "the keyboard does not get there");
+    if ((await page.locator(".cm-content:focus").count()) > 0) await page.keyboard.press("Escape");
+    await page.keyboard.press("Tab");
+  }
+  await page.keyboard.press("Enter");
+}
+
+describe("at 390 and 1280 px, light and dark", () => {
+  it("GPUs", async () => {
+    await page.goto(url);
+    await page.getByText("free at 1 provider").nth(3).waitFor();
+    await look("gpus", page.getByRole("link", { name: "Use H100" }));
+    await page.getByRole("radio", { name: "80 GB+" }).check();
+    assert.deepEqual(await page.getByRole("heading", { level: 2 }).allInnerTexts(), [
+      "H100 80 GB",
+      "A100 80 GB",
+    ]);
+    await byKeyboard(button(page, "A100 80 GB"));
+    await look("providers");
+  });
+
+  it("New run, and a run that fails, by keyboard", async () => {
+    await byKeyboard(page.getByRole("link", { name: "Use H100" }));
+    await button(page, RUN).click({ trial: true });
+    await page.getByText("import torch").waitFor();
+    await look("new-run", button(page, RUN));
+    await page
+      .getByLabel("Add files")
+      .setInputFiles({ name: "train.py", mimeType: "text/plain", buffer: Buffer.from("import timm\n") });
+    await page.getByText("import timm").waitFor();
+    await field(page, "Name").fill("Vision transformer on all of ImageNet, second attempt");
+    await byKeyboard(button(page, RUN));
+    assert.equal(await endOfRun(page), "Failed with exit code 1");
+    await button(page, "Install timm").waitFor();
+    await look("failed");
+    await byKeyboard(button(page, "Install timm"));
+    assert.equal(await field(page, "Install").inputValue(), "pip install timm");
+    await page.getByText("More options").click();
+    await page.getByText("No provider fits").waitFor();
+    await look("more-options");
+  });
+
+  it("an order that waits", async () => {
+    await orderRun(page, url, {
+      name: "tokenize",
+      script: "trap 'exit 0' TERM; sleep 3600 & wait",
+      resources: { gpu: "L40S", duration: "2h" },
+    });
+    await openDraft(page, url, { name: "evaluate", resources: { gpu: "4x L40S" }, rate: 9 });
+    await button(page, /^Wait/).click();
+    await page.getByText("Waiting for a free machine").waitFor();
+    await look("order");
+    await button(page, "Cancel").click();
+  });
+
+  it("My runs, with a sweep whose best run is first", async () => {
+    await openDraft(page, url, { name: "learning-rate", script: CURVES, resources: { gpu: "H100" } });
+    await field(page, "Sweep").fill("LR=1e-3,1e-2,3e-3");
+    await button(page, /^Run all 3/).click();
+    const sweep = page.getByRole("article", { name: "learning-rate", exact: true });
+    await sweep.filter({ hasText: /Sweep of 3 runs.*Ended.*Best: LR=1e-2/ }).waitFor();
+    await byKeyboard(button(sweep, "Show runs"));
+    await sweep.getByRole("checkbox").check();
+    await page.getByRole("figure").first().getByRole("listitem").nth(2).waitFor();
+    assert.deepEqual(
+      await page.getByRole("link", { name: /rate-\d/ }).allInnerTexts(),
+      [2, 3, 1].map((trial) => `learning-rate-${trial}`),
+    );
+    await look("runs");
+  });
+
+  it("a run at two providers, and its tabs", async () => {
+    await openDraft(page, url, {
+      name: "llama-lora",
+      script: TRAINING,
+      env: { LR: 0.006 },
+      providers: 2,
+      resources: { gpu: "2x H100 or L40S", duration: "6h" },
+    });
+    await runDraft(page);
+    await untilRunning(page);
+    for (const [tab, sign] of [
+      ["Charts", "accuracy"],
+      ["Log", "480 lines"],
+      ["Files", "adapter/"],
+      ["Details", "Each worker"],
+      ["Shell", "#"],
+      ["Overview", "at step 2,400"],
+    ] as const) {
+      await openTab(page, tab);
+      await page.getByText(sign).first().waitFor();
+      if (tab === "Files")
+        for (const name of ["adapter/", "config.json"]) await byKeyboard(button(page, name));
+      await look(`run-${tab.toLowerCase()}`, button(page, "Stop"));
+    }
+    await byKeyboard(button(page, "Stop"));
+    await byKeyboard(button(page, "Stop and save"));
+    assert.equal(await endOfRun(page), "Stopped by you");
+  });
+
+  it("Provide, where an owner withdraws", async () => {
+    await openPage(page, url, "Provide");
+    await page.getByText("Today's prices").waitFor();
+    await look("provide");
+    await field(page, "Owner's address").fill(providers[0]?.owner.address ?? "");
+    await page.getByText("Browsers reach it").waitFor();
+    await page.getByText(/^Earned today(?!0\.00 )\d/).waitFor();
+    await look("provide-nodes");
+    await button(page, /^Browser wallet/).click();
+    await button(page, "Withdraw").click();
+    await page.getByText("Withdrawn.").waitFor();
+    assert.ok((await chain.deployer.market.funds(providers[0]?.owner.address ?? "0x")).tokens > 0n);
+  });
+
+  it("Balance and Docs", async () => {
+    await openPage(page, url, "Docs");
+    await look("docs");
+    await button(page, /^Balance /).click();
+    await look("balance-panel");
+    await page.keyboard.press("Escape");
+    await openPage(page, url, "Balance");
+    await button(page, "Download CSV").waitFor();
+    await look("balance");
+  });
+});

@@ -1,0 +1,58 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { describe, it } from "node:test";
+import { dappFolder } from "../../../devnet/market/src/dapp.ts";
+import { staticSite } from "../../../devnet/market/src/static-site.ts";
+import { button, download, endOfRun, field, openPage, openTab, runDraft } from "../task-path.ts";
+import type { AppMarket } from "./app-market.ts";
+import { serveReleasedApp } from "./released-app.ts";
+
+export function describeUpgrade({ network, visitor }: AppMarket): void {
+  describe("a browser profile of release 0.1.0", () => {
+    it("keeps key, theme, drafts, runs and results", async (t) => {
+      await using user = await visitor();
+      await using old = await serveReleasedApp({ ...network, burnerKey: user.secret });
+      const { page } = user;
+      const { url } = old;
+      await page.goto(`${url}/submit`);
+      await button(page, "Switch between light and dark").click();
+      await field(page, "Script (sh)").fill("tee /output/copy.txt < words.txt");
+      await field(page, "Input files").setInputFiles({
+        name: "words.txt",
+        mimeType: "text/plain",
+        buffer: Buffer.from("forty-two"),
+      });
+      await runDraft(page, "Local test account");
+      await button(page, "Download copy.txt").waitFor();
+      const run = page.url();
+      await openPage(page, url, "New run");
+      await field(page, "Script (sh)").fill("echo next");
+      await page.getByRole("radio", { name: /^PyTorch/ }).check();
+      await field(page, "Program (train.py)").fill("print('unfinished')");
+      await page.goto("about:blank");
+      await old[Symbol.asyncDispose]();
+      const site = createServer(staticSite(dappFolder, old.networkFile)).listen(old.port, "127.0.0.1");
+      t.after(() => site.close().closeAllConnections());
+      await once(site, "listening");
+
+      const offline = await user.context.newPage();
+      await offline.routeWebSocket(/./, (socket) => socket.close());
+      await offline.goto(`${run}?tab=files`);
+      assert.equal(readFileSync(await download(offline, "Download copy.txt"), "utf8"), "forty-two");
+      await offline.close();
+      await page.goto(`${url}/submit`);
+      assert.equal(await page.locator("html").getAttribute("data-theme"), "dark");
+      await page.getByText("print('unfinished')").waitFor();
+      await page.getByRole("radio", { name: "Shell" }).click();
+      await page.getByRole("figure").getByText("echo next").waitFor();
+      await button(page, "Remove words.txt").waitFor();
+      await openTab(page, "My runs");
+      await button(page.getByRole("article", { name: "first-batch" }), "Run again").click();
+      await runDraft(page);
+      await page.getByRole("log").getByText("forty-two").waitFor();
+      assert.equal(await endOfRun(page), "Done");
+    });
+  });
+}

@@ -1,0 +1,115 @@
+import { DekuperError, isRemote, type TaskFile } from "@dekuper/protocol";
+import ignore, { type Ignore } from "ignore";
+import { parentsOf } from "../data/layout.ts";
+import { blobFile } from "../data/sources.ts";
+import type { WrittenInput } from "../sources/source.ts";
+import { holdsKey, isKeyPath, mayHoldKey } from "./key-files.ts";
+import { below, type Input, type Layout, layOut, normalPath } from "./layout.ts";
+import { isLfsPointer, lfsPointersError, mayBeLfsPointer } from "./lfs.ts";
+import { commandNames, usesOf } from "./uses.ts";
+
+/** A file that a person picked in a browser. `path` leads from the task file's folder. */
+export interface PickedFile {
+  readonly path: string;
+  readonly blob: Blob;
+}
+
+const TOOLS = /(^|\/)(\.git|node_modules|\.dekuper|__pycache__)(\/|$)/;
+/** What identifies a virtual environment, or the result of an earlier run. */
+const MADE_HERE = /^(.+)\/(pyvenv\.cfg$|conda-meta\/|\.dekuper\/)/;
+const nameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
+
+/**
+ * Divides the files of a picked folder. It leaves out what `.dekuperignore` names, files with keys, version control data and virtual
+ * environments; from a project also what its `.gitignore` files name. Throws `INPUT_MISSING` for pointers of Git LFS.
+ */
+export async function choosePicked(
+  files: readonly PickedFile[],
+  isProject: boolean,
+): Promise<{ readonly kept: readonly PickedFile[]; readonly leftOut: readonly string[] }> {
+  const made = new Set(files.flatMap(({ path }) => MADE_HERE.exec(path)?.[1] ?? []));
+  const own = files.filter(({ path }) => !TOOLS.test(path) && !parentsOf(path).some((one) => made.has(one)));
+  const isIgnored = await rulesIn(own, isProject ? [".gitignore", ".dekuperignore"] : [".dekuperignore"]);
+  const kept: PickedFile[] = [];
+  const leftOut = new Set(made);
+  const pointers: string[] = [];
+  for (const file of own) {
+    const { path, blob } = file;
+    const name = nameOf(path);
+    const cause = [...parentsOf(path).map((folder) => `${folder}/`), path].find(isIgnored);
+    if (cause !== undefined || isKeyPath(path, false)) leftOut.add(cause ?? path);
+    else if (mayHoldKey(name, blob.size) && holdsKey(name, await blob.text())) leftOut.add(path);
+    else if (mayBeLfsPointer(blob.size) && isLfsPointer(await blob.text())) pointers.push(path);
+    else kept.push(file);
+  }
+  if (pointers.length > 0)
+    throw lfsPointersError(pointers, "Run `git lfs pull` there, and add the folder again.");
+  return { kept, leftOut: [...leftOut] };
+}
+
+/** The rules of the nearest folder decide. A folder's path ends with a slash. */
+async function rulesIn(
+  files: readonly PickedFile[],
+  names: readonly string[],
+): Promise<(path: string) => boolean> {
+  const rules = new Map<string, Ignore>();
+  for (const name of names)
+    for (const { path, blob } of files.filter(({ path }) => nameOf(path) === name)) {
+      const folder = path.slice(0, -name.length);
+      rules.set(folder, (rules.get(folder) ?? matcher()).add(await blob.text()));
+    }
+  return (path) =>
+    ["", ...parentsOf(path.replace(/\/$/, "")).map((folder) => `${folder}/`)]
+      .map((folder) => rules.get(folder)?.test(path.slice(folder.length)))
+      .findLast((found) => found?.ignored || found?.unignored)?.ignored === true;
+}
+
+const matcher = (): Ignore => ignore({ ignorecase: false, allowRelativePaths: true });
+
+/** Puts the picked files that a task file names at their places. `remote`: the places of its other inputs. */
+export async function layOutPicked(
+  file: TaskFile,
+  files: readonly PickedFile[],
+  remote: readonly string[],
+): Promise<Layout> {
+  // Browsers do not tell a file's mode.
+  const started = commandNames({ command: [file.setup ?? [], file.command ?? []].flat() });
+  const sourceOf = ({ path, blob }: PickedFile) => ({
+    ...blobFile(path, blob),
+    ...((path.endsWith(".sh") || started.has(nameOf(path))) && { mode: 0o755 }),
+  });
+  const envFiles = file.envFile?.map(normalPath) ?? [];
+  const inputOf = (root: string, place: string, { from, to }: WrittenInput): Input => ({
+    place,
+    own: to === undefined && root !== "" ? root : undefined,
+    entries: files
+      .filter(({ path }) => root === "" || path === root || path.startsWith(`${root}/`))
+      .filter(({ path }) => path === normalPath(from) || !(isKeyPath(path, false) || envFiles.includes(path)))
+      .map((one) => ({
+        kind: "file",
+        path: normalPath(one.path.slice(root.length)),
+        source: one.path,
+        file: sourceOf(one),
+      })),
+  });
+  const paths = new Set(["", ...files.flatMap(({ path }) => [...parentsOf(path), path])]);
+  const local = (file.inputs ?? []).filter(({ from }) => !isRemote(from));
+  const inputs = local.flatMap((input) => {
+    const { from, to } = input;
+    const root = normalPath(from);
+    const isFile = files.some(({ path }) => path === root);
+    if (paths.has(root)) return inputOf(root, (isFile ? to || undefined : to) ?? nameOf(root), input);
+    const pattern = matcher().add(`/${root}`);
+    const fits = (path: string): boolean => path !== "" && pattern.ignores(path);
+    const matches = [...paths].filter((path) => fits(path) && !parentsOf(path).some(fits));
+    if (matches.length === 0) throw notPicked("inputs", from);
+    return matches.sort().map((match) => inputOf(match, below(to ?? "", nameOf(match)), input));
+  });
+  return layOut(inputs, remote, await usesOf(file, inputs));
+}
+
+export const notPicked = (field: string, from: string): DekuperError =>
+  new DekuperError("INPUT_MISSING", `${field}: ${from} is not among the files that you have added.`, {
+    details: { field, from },
+    hint: "Add it, or remove it from the task.",
+  });

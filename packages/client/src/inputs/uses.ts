@@ -1,0 +1,69 @@
+import { MAX_PATH_BYTES, type TaskFile } from "@dekuper/protocol";
+import type { Input, Use } from "./layout.ts";
+
+const NOT_IN_PATHS = /[^\p{L}\p{N}_./+@-]+/u;
+/** Ways to write the working folder before a path. */
+const WORKING_FOLDER = /^(\.|\/input|\/workspace|PWD|DEKUPER_INPUT_DIR)?\//;
+/** A shell command that puts files at another path, with its arguments. */
+const PUTS = /(?<![\w./-])(?:mv|cp|ln|rsync)[ \t][^\n;&|]*/g;
+/** Scripts are searched for the paths of inputs up to this size, in bytes, and up to this number. */
+const MAX_SCRIPT_BYTES = 256 * 1024;
+const MAX_SCRIPTS = 16;
+const SCRIPT = /\.(py|sh|bash|r|jl|js|ya?ml|toml)$|^[^.]+$/i;
+
+/** Returns the words of a task's command that may be names of files. */
+export const commandNames = ({ command = "" }: Pick<TaskFile, "command">): Set<string> =>
+  new Set(
+    [command]
+      .flat()
+      .join(" ")
+      .split(/[\s/"'=;&|()]+/),
+  );
+
+/** `usesIn` for a task and its scripts. */
+export async function usesOf(file: TaskFile, inputs: readonly Input[]): Promise<ReturnType<typeof usesIn>> {
+  const lines = [file.setup ?? [], file.command ?? [], Object.values(file.env ?? {})].flat().join("\n");
+  return usesIn([lines, await scriptsOf(inputs, commandNames(file))]);
+}
+
+/** Returns the text of the scripts that the command names. */
+async function scriptsOf(inputs: readonly Input[], command: ReadonlySet<string>): Promise<string> {
+  const scripts = inputs
+    .flatMap(({ entries }) => entries.filter((entry) => entry.kind === "file"))
+    .filter(({ source, file }) => {
+      const name = source.replace(/.*[\\/]/s, "");
+      return command.has(name) && SCRIPT.test(name) && file.size <= MAX_SCRIPT_BYTES;
+    });
+  const texts = scripts
+    .slice(0, MAX_SCRIPTS)
+    .map(async ({ file }) => new TextDecoder().decode(await file.read(0, file.size)));
+  return (await Promise.all(texts)).join("\n");
+}
+
+/**
+ * Returns a function that tells which of an input's two paths a task uses. The first text that names one decides, and the own
+ * path is the default.
+ * @param texts the command, and then the scripts that it names
+ */
+function usesIn(texts: readonly string[]): (own: string, short: string) => Use {
+  const found = texts.map((text) => ({ names: namesIn(text), puts: text.match(PUTS)?.map(namesIn) ?? [] }));
+  return (own, short) => {
+    const [top = ""] = own.split("/");
+    if (found.some(({ puts }) => puts.some((names) => names(short) && names(top)))) return "moves";
+    const first = found.find(({ names }) => names(own) || names(short));
+    return first === undefined || first.names(own) ? "own" : "short";
+  };
+}
+
+/** Returns a function that tells whether a text names a path or something below it, also as a module of Python. */
+function namesIn(text: string): (path: string) => boolean {
+  const paths = new Set<string>();
+  for (const word of new Set(text.split(NOT_IN_PATHS))) {
+    const path = word.replace(WORKING_FOLDER, "");
+    if (path.length > MAX_PATH_BYTES) continue;
+    for (const names of [path.split("/"), path.split(".")])
+      for (let count = 1; count <= names.length; count++) paths.add(names.slice(0, count).join("/"));
+  }
+  return (path) =>
+    NOT_IN_PATHS.test(path) ? text.includes(path) : paths.has(path) || paths.has(path.replace(/\.py$/, ""));
+}

@@ -1,0 +1,9 @@
+import { runInputsOf } from "../task/run-inputs.ts";
+import type { FetchedSource } from "./source.ts";
+
+/** The output of an earlier run, or a path in it. */
+export const earlierRunSource: FetchedSource = {
+  pattern: /^run:\/\//,
+  usage: "run://RUN/FOLDER",
+  pin: async (input, { runs, signal }) => ({ earlier: await runInputsOf({ inputs: [input] }, runs, signal) }),
+};

@@ -1,0 +1,112 @@
+import { DekuperError, environmentOf, type Selection, selectedPath } from "@dekuper/protocol";
+import { refusalOf } from "./refusal.ts";
+import { type FetchedSource, lastNameOf, type PinnedInput } from "./source.ts";
+
+/** `hf://[TYPE/]ID[@REVISION][/PATH]`, as Hugging Face writes it. */
+const HUB =
+  /^hf:\/\/(?:models\/|(datasets\/))?([\w.-]+(?:\/[\w.-]+|(?=@|\/*$)))(?:@(refs\/(?:convert|pr)\/[\w.-]+|[\w.%~+-]+))?(?:\/(.*?)\/*)?$/;
+/** From the first name with a wildcard on. */
+const PATTERN = /(^|\/)[^/]*[*?].*/;
+const COMMIT = /^[0-9a-f]{40}$/;
+const ASK_MS = 20_000;
+const MOST_LISTED = 50_000;
+const TOKEN_HINT =
+  "A private or gated one needs `env: [HF_TOKEN]` in the task file. The provider that you hire gets that token.";
+
+/**
+ * A repository of Hugging Face. A branch becomes its newest commit. Throws `INPUT_MISSING` if the repository does not exist, or
+ * needs a `HF_TOKEN` that the task lacks.
+ */
+export const hubSource: FetchedSource = {
+  pattern: HUB,
+  usage: "hf://ORG/NAME, hf://datasets/ORG/NAME",
+  suffix: /@(refs\/\w+\/)?[^/]*|\/[^/]*[*?].*/g,
+  pin: async ({ from, to, include, exclude }, { file, env, signal, request = fetch }) => {
+    if (/^hf:\/\/(buckets|spaces)\//.test(from))
+      throw refusalOf(from, "a model or a data set, not a bucket or a Space");
+    const [, kind = "", id = "", written = "main", rest = ""] = HUB.exec(from) ?? [];
+    const repository = kind + id;
+    const path = rest.replace(PATTERN, "");
+    const patterns =
+      rest === path ? include : [rest.slice(path.length).replace(/^\//, ""), ...(include ?? [])];
+    const isPart = path !== "" || (patterns ?? exclude) !== undefined;
+    const select = isPart
+      ? { path, ...(patterns && { include: patterns }), ...(exclude && { exclude }) }
+      : undefined;
+    const revision = written === "~parquet" ? "refs/convert/parquet" : written.replaceAll(/%2F/gi, "/");
+    const token = environmentOf(file, env).HF_TOKEN;
+    const pinned = async (revision: string, select?: Selection): Promise<PinnedInput> => {
+      const isFixed = COMMIT.test(revision) && !token && select === undefined;
+      const { commit, ...size } = isFixed
+        ? { commit: revision }
+        : await versionOf({ repository, revision, select }, token, signal, request);
+      const place = to || lastNameOf(select?.path || repository);
+      return {
+        remote: { from: `hf://${repository}@${commit}`, to: place, ...(select && { select }), ...size },
+      };
+    };
+    // The name of a branch may have slashes too.
+    const mayBeBranch = from.includes("@") && /^[\w./-]+$/.test(rest) && (include ?? exclude) === undefined;
+    if (!mayBeBranch || COMMIT.test(revision)) return pinned(revision, select);
+    return pinned(`${revision}/${rest}`).catch(() => pinned(revision, select));
+  },
+};
+
+/** A repository at a revision, as Hugging Face describes it. */
+interface HubInfo {
+  readonly sha?: string;
+  readonly private?: boolean;
+  readonly gated?: false | "auto" | "manual";
+  readonly siblings?: readonly { readonly rfilename?: string; readonly size?: number }[];
+}
+
+async function versionOf(
+  { repository, revision, select }: { repository: string; revision: string; select: Selection | undefined },
+  token: string | undefined,
+  signal: AbortSignal | undefined,
+  request: typeof fetch,
+): Promise<{ readonly commit: string; readonly privateBytes?: number }> {
+  const kind = repository.startsWith("datasets/") ? "" : "models/";
+  const url = `https://huggingface.co/api/${kind}${repository}/revision/${encodeURIComponent(revision)}${token ? "?blobs=true" : ""}`;
+  const until = AbortSignal.any([AbortSignal.timeout(ASK_MS), ...(signal ? [signal] : [])]);
+  const refuse = (why: string, cause?: unknown, hint = TOKEN_HINT) =>
+    new DekuperError("INPUT_MISSING", `inputs: hf://${repository}@${revision}: ${why}.`, {
+      details: { field: "inputs", from: `hf://${repository}` },
+      hint,
+      cause,
+    });
+  const headers = token ? { authorization: `Bearer ${token}` } : {};
+  const answer = await request(url, { headers, signal: until }).catch((cause: unknown) => {
+    signal?.throwIfAborted();
+    throw refuse("Hugging Face does not answer", cause);
+  });
+  if (answer.status === 429 || answer.status >= 500)
+    throw refuse(`Hugging Face is busy, and answers ${answer.status}: try again later`);
+  if (!answer.ok) throw refuse(`Hugging Face answers ${answer.status}: it does not exist, or is private`);
+  const { sha: commit = "", siblings = [], ...access } = (await answer.json()) as HubInfo;
+  if (!COMMIT.test(commit)) throw refuse("Hugging Face names no commit");
+  const files = siblings.filter(
+    ({ rfilename = "" }) => select === undefined || selectedPath(rfilename, select) !== undefined,
+  );
+  // The list of a very large repository is cut off.
+  if (select !== undefined && files.length === 0 && siblings.length < MOST_LISTED)
+    throw refuse(
+      `it has no file at ${[select.path, select.include?.join(" or ")].filter(Boolean).join("/") || "all"}${select.exclude ? " beside those of exclude" : ""}`,
+      undefined,
+      `https://huggingface.co/${repository}/tree/${revision} shows what it has.`,
+    );
+  if (!access.private && !access.gated) return { commit };
+  if (!token) throw refuse("it is gated");
+  // The hub describes a gated repository to everybody.
+  const check = access.gated
+    ? await request(`https://huggingface.co/api/${kind}${repository}/auth-check`, {
+        headers,
+        signal: until,
+      }).catch(() => undefined)
+    : undefined;
+  if (check?.status === 401 || check?.status === 403)
+    throw refuse(
+      `it is gated, and your HF_TOKEN has no access yet: ask for it at https://huggingface.co/${repository}`,
+    );
+  return { commit, privateBytes: files.reduce((sum, { size = 0 }) => sum + size, 0) };
+}

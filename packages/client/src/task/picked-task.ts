@@ -1,0 +1,81 @@
+import { DekuperError, type TaskFile } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import type { SpendingKey } from "../account/keys.ts";
+import type { Market } from "../chain/market.ts";
+import { parseEnvFiles } from "../env/env-files.ts";
+import { variablesOf } from "../env/task-variables.ts";
+import { normalPath } from "../inputs/layout.ts";
+import { layOutPicked, notPicked, type PickedFile } from "../inputs/picked.ts";
+import type { Links } from "../peer/links.ts";
+import type { RunStore } from "../runs/run.ts";
+import { earlierRunSource } from "../sources/earlier-run.ts";
+import { hubSource } from "../sources/hub.ts";
+import { pinInputs } from "../sources/pin.ts";
+import { webSource } from "../sources/web.ts";
+import { locateVolumes } from "../volumes/project.ts";
+import { resolveImageAtNodes } from "./resolve-image.ts";
+import { type PreparedTask, prepareTask } from "./task.ts";
+
+/** Names the logins on the user's machine that a task needs, such as `AWS`. A browser has none of them. */
+export function loginsOf({ login, inputs = [], output }: TaskFile): string[] {
+  const has = (scheme: string): boolean => inputs.some(({ from }) => from.startsWith(scheme));
+  const needs = {
+    git: has("git+"),
+    AWS: has("s3:") || /^s3:/i.test(output?.to ?? ""),
+    "Hugging Face": /^hf:/i.test(output?.to ?? ""),
+    Docker: login === true,
+  };
+  return Object.entries(needs).flatMap(([name, isNeeded]) => (isNeeded ? [name] : []));
+}
+
+/** Does in a browser what `loadTask` does on a disk. Throws `USAGE` if the task needs a login: see `loginsOf`. */
+export async function loadPickedTask(from: {
+  readonly file: TaskFile;
+  /** The files beside the task file. */
+  readonly files: readonly PickedFile[];
+  /** Values for the names in `env` that have none. */
+  readonly env?: Readonly<Record<string, string>> | undefined;
+  readonly market: Market;
+  readonly links: Links;
+  readonly key: SpendingKey;
+  readonly runs?: Pick<RunStore, "all"> | undefined;
+  /** Default: the task's name. */
+  readonly project?: string | undefined;
+  readonly salt?: Hex | undefined;
+  readonly signal?: AbortSignal | undefined;
+}): Promise<PreparedTask> {
+  const { file, files, env = {}, market, key, project = file.name, salt, signal } = from;
+  const [login] = loginsOf(file);
+  if (login !== undefined)
+    throw new DekuperError("USAGE", `The task needs your login for ${login}.`, {
+      hint: "Order it with `dekuper run`.",
+    });
+  const textOf = (name: string): Promise<string> =>
+    files.find(({ path }) => path === normalPath(name))?.blob.text() ??
+    Promise.reject(notPicked("envFile", name));
+  const envFiles = await parseEnvFiles(file, textOf, env);
+  const whole = { ...file, env: variablesOf(file, env, envFiles) };
+  const [image, token, { remoteInputs, runInputs }] = await Promise.all([
+    resolveImageAtNodes(from),
+    market.token(),
+    pinInputs([hubSource, earlierRunSource, webSource], { file: whole, env, runs: from, signal }),
+  ]);
+  const elsewhere = [...remoteInputs, ...runInputs.inputs].map(({ to }) => to);
+  const { warnings, ...inputs } = await layOutPicked(whole, files, elsewhere);
+  const { network } = market;
+  const task = await prepareTask({
+    file,
+    network,
+    token,
+    key,
+    env,
+    envFiles,
+    image,
+    inputs,
+    remoteInputs,
+    runInputs,
+    project,
+    salt,
+  });
+  return { ...(await locateVolumes(task, from)), warnings: [...(task.warnings ?? []), ...warnings] };
+}
