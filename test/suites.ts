@@ -285,7 +285,10 @@ function testsThat(areSlow: boolean): Suite[] {
       .filter((file) => file.endsWith(".slow.test.ts") === areSlow)
       .sort();
     if (files.length === 0) return [];
-    return [{ ...suite, command: [program, ...args.filter((arg) => !isPattern(arg)), ...files] }];
+    // Each slow file asks for a cluster of its own kind.
+    const isApart = areSlow && suite.hasClusters === true;
+    const flags = args.filter((arg) => !isPattern(arg) && !(isApart && arg === "--test-isolation=none"));
+    return [{ ...suite, command: [program, ...flags, ...files] }];
   });
 }
 

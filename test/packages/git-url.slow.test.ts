@@ -29,9 +29,10 @@ describe("the command, installed from the git URL into a project", () => {
   });
   after(() => stopMarket?.());
 
-  it("is the only package and the only program in the project", () => {
+  it("brings only its WebRTC library, and is the only program in the project", () => {
     const names = (folder: string) => readdirSync(join(app, "node_modules", folder)).sort();
-    assert.deepEqual(names("."), [".bin", ".package-lock.json", "@dekuper"]);
+    const webRtc = ["@node-datachannel", "detect-libc", "node-datachannel"];
+    assert.deepEqual(names("."), [".bin", ".package-lock.json", "@dekuper", ...webRtc]);
     assert.deepEqual(names(".bin"), ["dekuper"]);
   });
 
