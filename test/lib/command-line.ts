@@ -43,7 +43,8 @@ export function startProgram(
   const { env = {}, cwd = root, hasStdin = false } = options;
   // npm and node's test runner leave variables behind that would change what the command does.
   const inherited = { ...process.env };
-  for (const name in inherited) if (/^(?:npm_|NODE_|DEKUPER_)/.test(name)) delete inherited[name];
+  for (const name in inherited)
+    if (/^(?:npm_|NODE_(?!EXTRA_CA_CERTS)|DEKUPER_)/.test(name)) delete inherited[name];
   const child = spawn(file, args, {
     cwd,
     env: { ...inherited, NO_COLOR: "1", ...env },
