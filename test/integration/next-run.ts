@@ -134,6 +134,25 @@ export function testKeptMachine(network: NetworkFixture, provider: LocalProvider
     assert.match((await dekuper(["cp", "loop:job.sh", "copy"], 1)).notes, /has ended/);
   });
 
+  it("resumes a stopped run with what earlier runs on its machine wrote", async () => {
+    const { write, dekuper, json, run } = await aProject(network);
+    const task = { inputs: ["job.sh"], command: "sh job.sh" };
+    const flags = ["--keep", "30m", ...only(provider)];
+    write("job.sh", "mkdir out; echo trained > out/model; ln -s model out/last\n");
+    await run(task, flags);
+    write("job.sh", "cat out/last\n");
+    await run(task, flags);
+    write("job.sh", "trap 'exit 0' TERM; echo more > out/notes; echo begun; sleep 600 & wait\n");
+    await dekuper(["run", "task.yaml", "--detach", ...flags]);
+    await until("it has begun", async () => /begun/.test((await dekuper(["logs", "loop"])).text));
+    await dekuper(["stop", "loop"]);
+    await until("its result is here", async () => (await json(["show", "loop"])).follower === null);
+    const { files, skipped } = await json(["fetch", "loop"]);
+    assert.deepEqual([files, skipped], [[{ path: "out/notes", size: 5 }], []]);
+    write("job.sh", "cat out/last out/notes\n");
+    assert.equal((await run(task, ["--resume", ...only(provider)])).log, "trained\nmore\n");
+  });
+
   it("releases a kept machine that its next run does not fit", async () => {
     const { own, run } = await aProject(network);
     const one = await run({ command: "true", keep: "30m" }, only(provider));

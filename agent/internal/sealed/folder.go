@@ -38,6 +38,7 @@ type Folder struct {
 	unfinished map[location]*savedCopy // Size and date of the files that were copied while a program wrote them.
 	inputs     map[location]savedCopy
 	openSince  map[FileID]time.Time
+	leftovers  *leftovers // nil in a pod's first run.
 }
 
 // NewFolder makes a Folder. If a steady folder changes while it is read, the snapshot is discarded, because
@@ -76,6 +77,8 @@ type Wish struct {
 	IsWhole  bool     // If the files do not all fit, there is nothing to keep.
 	Have     []string // Parts that it has already.
 	Ended    bool     // True if no command is running, so that the agent may change the permissions of unreadable files.
+	// WithLeftovers adds what earlier runs in this pod wrote into the working folder.
+	WithLeftovers bool
 	// Writing returns the files that programs have open for writing now, and what the command's end has done. nil: none.
 	Writing func() (open map[FileID]bool, cut Cut)
 }
@@ -190,6 +193,9 @@ func (f *Folder) send(ctx context.Context, s *snapshot, files []*treeFile, wish 
 
 func (f *Folder) list(wish Wish) (*listing, error) {
 	l := &listing{opens: wish.Ended, seen: map[location]bool{}, filled: map[location]bool{}, isOutdated: f.isOutdated}
+	if wish.WithLeftovers {
+		l.leftovers, l.isLeftover = f.leftovers, map[location]bool{}
+	}
 	err := l.add(f.dir, false, time.Time{})
 	if err == nil && f.work != "" {
 		l.add(filepath.Join(f.work, staging), true, time.Time{}) // It exists only until the command has started.

@@ -19,6 +19,8 @@ func (l *listing) fit(maxBytes int64) (leftOut int64) {
 		switch {
 		case !file.Work:
 			return 0
+		case l.isLeftover[file.location()]:
+			return 3
 		case !delivered[file.Path]:
 			return 1
 		}
@@ -42,6 +44,7 @@ func (l *listing) fit(maxBytes int64) (leftOut int64) {
 		case roomOf(file) <= maxBytes:
 			maxBytes -= roomOf(file)
 			return false
+		case l.isLeftover[file.location()]: // An earlier result has it.
 		case file.Work && delivered[file.Path]:
 			l.skip(file.Path, badName)
 		default:
@@ -79,7 +82,9 @@ func (l *listing) index(names []string) *tree {
 			}
 		}
 		for _, file := range l.Files {
-			if file.Work == isWork && taken.take(file.Path, true) {
+			if isWork && l.isLeftover[file.location()] {
+				behind.Files = append(behind.Files, file)
+			} else if file.Work == isWork && taken.take(file.Path, true) {
 				t.Files = append(t.Files, file)
 			} else if file.Work == isWork {
 				behind.Files = append(behind.Files, file)
@@ -87,7 +92,9 @@ func (l *listing) index(names []string) *tree {
 			}
 		}
 		for _, link := range l.Links {
-			if link.Work == isWork && taken.take(link.Path, true) {
+			if isWork && l.isLeftover[location{link.Path, link.Work}] {
+				behind.Links = append(behind.Links, link)
+			} else if link.Work == isWork && taken.take(link.Path, true) {
 				t.Links = append(t.Links, link)
 			} else if link.Work == isWork {
 				behind.Links = append(behind.Links, link)

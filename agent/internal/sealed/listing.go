@@ -36,6 +36,8 @@ type listing struct {
 	filled      map[location]bool // Folders that hold something.
 	halfWritten []string          // Files that were left out for that reason.
 	isOutdated  func(name string, info os.FileInfo) bool
+	leftovers   *leftovers
+	isLeftover  map[location]bool
 }
 
 // add lists the entries of dir that are not listed yet. With a time, it lists only entries that have changed
@@ -72,6 +74,9 @@ func (l *listing) add(dir string, isWork bool, since time.Time) error {
 		if kind == fs.ModeSymlink {
 			target, _ = root.Readlink(name)
 			target = relativeTarget(dir, name, target)
+		}
+		if !isNew && !l.seen[at] && l.leftovers.has(name, info, target) {
+			isNew, l.isLeftover[at] = true, true
 		}
 		reason := ""
 		switch {

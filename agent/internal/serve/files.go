@@ -14,6 +14,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"dekuper.io/agent/internal/sealed"
 	"dekuper.io/agent/internal/task"
@@ -130,8 +131,10 @@ func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (mi
 		s.opened.Inputs, s.opened.Round = order.Inputs, order.Round
 		if isNextRun {
 			s.opened.Output = nil
+			s.folders["output"].NextRun(&s.inputs)
+		} else {
+			s.folders["output"].WorkIsFilled()
 		}
-		s.folders["output"].WorkIsFilled()
 	}
 	if missing, err = s.openVolumes(ctx, order.Volumes); err != nil || len(missing) > 0 {
 		return missing, err
@@ -209,7 +212,7 @@ func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 	}
 	state, _ := s.Now()
 	wish := sealed.Wish{MaxBytes: order.MaxBytes, Have: order.Have, Ended: state.Phase == task.Ended, Writing: s.Writing}
-	wish.IsWhole = isCache(order.Folder)
+	wish.IsWhole, wish.WithLeftovers = isCache(order.Folder), !state.IsQuickTry(time.Now())
 	report, err := folder.Snapshot(r.Context(), key, w, wish)
 	if err != nil {
 		panic(http.ErrAbortHandler) // After the first bytes, only a broken stream can report an error.

@@ -1,5 +1,10 @@
 package task
 
+import (
+	"cmp"
+	"time"
+)
+
 // State is what `GET /events` tells. Times are Unix milliseconds.
 type State struct {
 	Phase string `json:"phase"` // waiting, running or ended
@@ -20,6 +25,12 @@ type State struct {
 	Features []string `json:"features"`
 	// GPUProblem says why the container is not ready although it runs.
 	GPUProblem string `json:"gpuProblem,omitempty"`
+}
+
+// IsQuickTry tells whether the command has run for less than a minute, and nothing has cut it short.
+func (s State) IsQuickTry(now time.Time) bool {
+	ran := cmp.Or(s.EndedAt, now.UnixMilli()) - s.StartedAt
+	return ran < time.Minute.Milliseconds() && (s.Phase != Ended || s.Reason == exited)
 }
 
 // features are what this agent can do beyond release 0.1.0, by the names in packages/protocol/src/wire/features.ts.
