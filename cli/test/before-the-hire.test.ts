@@ -65,6 +65,36 @@ describe("before the hire", () => {
     assert.match(stderr, /^Your balance ends before the 2 trials do\. Add 0\.5\d dUSD/m);
   });
 
+  it("prices a whole sweep in a dry run, and says that its values are only variables", async () => {
+    const file = await market.task("dry", "true", lasting("110m"));
+    const { stdout } = await market.run(["run", file, "--sweep", "lr=1,2,3", "--dry-run"]);
+    assert.match(
+      stdout,
+      /gets lr only in its environment.*All 3 trials cost 0\.30 dUSD at most.*--sweep lr=1,2,3$/ms,
+    );
+  });
+
+  it("passes a swept value to a script's flag, and names no winner of a tie", async () => {
+    await market.write("fit.sh", 'echo "$@"; echo step 1 loss 0.9; echo step 2 loss 0.3');
+    const args = ["--sweep", "lr=1,2", "--", "--lr=$lr", "$HOME"];
+    const { stdout, stderr } = await market.run(["run", "fit.sh", ...args]);
+    assert.match(await readFile("fit-sweep/fit-2/log", "utf8"), /^--lr=2 \$HOME$/m);
+    assert.doesNotMatch(stderr, /only in its environment/);
+    assert.match(stderr, /All 2 trials cost/);
+    assert.match(stdout, /All trials have the same loss/);
+  });
+
+  it("warns of a script that is not sent, and says afterwards how to get a missing module", async () => {
+    await market.write("lost.py", "");
+    const file = await market.task(
+      "lost",
+      `echo lost.py "ModuleNotFoundError: No module named 'timm'"; false`,
+    );
+    const { stdout, stderr } = await market.run(["run", file]);
+    assert.match(stderr, /your lost\.py is not sent/);
+    assert.match(stdout, /^cause +Python lacks timm\./m);
+  });
+
   it("replaces a run that fills the only provider, and does not count it against the balance", async () => {
     {
       await using first = market.start([

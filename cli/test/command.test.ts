@@ -163,7 +163,7 @@ describe("dekuper", () => {
 
     it("leaves a run to a background process, which brings the result", async () => {
       const sign = join(market.stateDir, "go-on");
-      const script = `echo early > /output/early; until [ -e ${sign} ]; do sleep 0.1; done; echo late > /output/late`;
+      const script = `echo early > /output/early; echo waiting; until [ -e ${sign} ]; do sleep 0.1; done; echo late > /output/late`;
       const file = await market.task("background", script);
       const to = join(market.stateDir, "background");
       const { pid, log } = await json<{ pid: number; log: string }>("run", file, "--to", to, "--detach");
@@ -174,8 +174,10 @@ describe("dekuper", () => {
       };
       await until("the folder is in step", async () => (await outputOf("early")) === "early\n");
       assert.equal((await json<{ follower: number }>("show", "background")).follower, pid);
-      assert.match((await errorOf("run", file)).message, /^Process \d+ follows background already/);
+      await using beside = market.start(["run", file]);
+      await beside.until(/^waiting$/m);
       await market.write("go-on", "");
+      await beside.until(/^outcome +The command succeeded\.$/m);
       await until("the result is there", async () => (await outputOf("late")) === "late\n");
       await until("the process has ended", async () => {
         const { follower } = await json<{ follower: number | null }>("show", "background");

@@ -1,8 +1,8 @@
 import { resolve } from "node:path";
-import { providersOf, type Run, rateOfAll, workersOf } from "@dekuper/client";
+import { type NamedRun, providersOf, type Run, rateOfAll, workersOf } from "@dekuper/client";
 import { DekuperError, KEPT_FETCHED_SECONDS, KEPT_SECONDS } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
-import { formatCost, formatTime } from "../output/format.ts";
+import { formatCost, formatTime, shortId } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Answer, Handler } from "../run.ts";
 import { detach, FOLLOWED_RUN } from "../running/detach.ts";
@@ -12,8 +12,9 @@ import { keep, keepHere, keepingOf } from "../running/keeping.ts";
 import { keptWords } from "../running/kept-machine.ts";
 import { isResumable, resumeAdvice, withResume } from "../running/resume-offer.ts";
 import { learnEnd } from "../running/run-notes.ts";
-import { type StartOptions, startOrFollow } from "../running/start.ts";
+import { awaitFollower, type StartOptions, startOrFollow } from "../running/start.ts";
 import { logs } from "./logs.ts";
+import { missingModuleWords } from "./missing-module.ts";
 import { plan } from "./plan.ts";
 import { defaultFolder, printResult, resultExitCode, resultJson, saveResult } from "./result.ts";
 import { findTask, runCommand, type ScriptOptions, saveTask } from "./script.ts";
@@ -22,7 +23,6 @@ import { sweep } from "./sweep.ts";
 interface Options extends ScriptOptions, StartOptions {
   readonly dryRun?: boolean;
   readonly detach?: boolean;
-  readonly sweep?: readonly string[];
   readonly metric?: string;
   readonly keep?: string;
 }
@@ -45,6 +45,8 @@ export const run: Handler<Options> = async (context, args, options) => {
     wanted,
     options,
     async (start): Promise<() => Promise<Answer>> => {
+      if (start.kind === "watched" && start.isFollowedHere && !options.detach)
+        return () => followBeside(context, start.run, options.to);
       if (start.kind === "watched")
         return () => logs(context, [start.run.taskId], { follow: !options.detach });
       const { run: started, task, told } = start;
@@ -63,6 +65,31 @@ export const run: Handler<Options> = async (context, args, options) => {
   );
   return rest();
 };
+
+/** Shows the log of a run that another process of this machine follows, and then its result. */
+async function followBeside(context: CommandContext, run: NamedRun, to: string | undefined): Promise<Answer> {
+  const session = await context.session();
+  const { taskId, name } = run;
+  context.progress.clear();
+  context.out.note(`Following run ${shortId(taskId)} beside another process. --new starts another.`);
+  const log = await logs(context, [taskId], { follow: true });
+  await awaitFollower(context, run);
+  const result = await saveResult(
+    context,
+    session,
+    run,
+    to ?? (keepingOf(session, taskId)?.folder || defaultFolder(run)),
+  );
+  return {
+    json: { taskId, name, ...resultJson(result, session.market.network) },
+    exitCode: resultExitCode(result),
+    print: (out) => {
+      out.line();
+      printResult(out, result);
+      log.print(out);
+    },
+  };
+}
 
 /** Follows a run, brings its result, and says how it ended. `again`: the command that started it. `told` adds keys to the JSON. */
 async function followToEnd(
@@ -97,6 +124,8 @@ async function followToEnd(
   const onChain = await findRun(session, taskId);
   const { paid } = onChain;
   const { keepsUntil } = result;
+  const hasFailed = resultExitCode(result) !== 0;
+  const cause = hasFailed ? await missingModuleWords(result.logPath, kept.file) : undefined;
   const fetchedAt = Math.floor(Date.now() / 1000);
   const keptUntil = Math.min(fetchedAt + KEPT_FETCHED_SECONDS, result.statement.endedAt + KEPT_SECONDS);
   return {
@@ -121,12 +150,12 @@ async function followToEnd(
       const reuse = `run://${name} is an input for other runs until ${formatTime(keptUntil)}`;
       printFields(out, [
         ["paid", keepsUntil === undefined ? `${formatCost(paid, token)} to ${provider}` : undefined],
+        ["cause", cause],
         ["resume", resume && resumeAdvice(result.statement.outcome)],
         ["reuse", result.files.length > 0 && keepsUntil === undefined ? reuse : undefined],
         ["kept", keepsUntil === undefined ? undefined : keptWords(session, onChain, keepsUntil)],
       ]);
       if (keepsUntil !== undefined) return out.next(again, `dekuper shell ${name}`, `dekuper stop ${name}`);
-      const hasFailed = resultExitCode(result) !== 0;
       out.next(...(resume ? [resume] : hasFailed ? [again] : []), `dekuper show ${name}`);
     },
   };

@@ -11,6 +11,7 @@ import { type ProviderFlags, providerWords } from "../running/provider-flags.ts"
 import type { NamedTask } from "../running/start.ts";
 import { type TaskFlags, taskFlagWords } from "../running/task-flags.ts";
 import { type Installation, installationOf, withPackages } from "./script-packages.ts";
+import { sweptArgument } from "./sweep-words.ts";
 
 /** Templates for scripts, by file extension. */
 const TEMPLATES: Readonly<Record<string, string>> = { ".py": "pytorch", ".ipynb": "pytorch", ".sh": "batch" };
@@ -27,6 +28,8 @@ export const PROJECT = [".git", "pyproject.toml", "requirements.txt", "setup.py"
 export interface ScriptOptions {
   /** Such as `H100` or `8x H100`. */
   readonly gpu?: string | undefined;
+  /** Such as `lr=1e-3,1e-4`. */
+  readonly sweep?: readonly string[] | undefined;
 }
 
 /**
@@ -36,7 +39,7 @@ export interface ScriptOptions {
  */
 export async function findTask(
   [named = "", ...args]: readonly string[],
-  { gpu }: ScriptOptions,
+  { gpu, sweep = [] }: ScriptOptions,
   market?: Pick<Market, "nodes">,
 ): Promise<NamedTask> {
   const { name, ext } = parsePath(named);
@@ -67,7 +70,11 @@ export async function findTask(
       ? [script, `/output/${script}`, "--log-output", "--no-progress-bar", "-k", "python3"]
       : [script];
   const commandOf = (program: string) =>
-    [ext === ".ipynb" ? "papermill" : program, ...[...words, ...args].map(quoted)].join(" ");
+    [
+      ext === ".ipynb" ? "papermill" : program,
+      ...words.map(quoted),
+      ...args.map((argument) => sweptArgument(argument, sweep)),
+    ].join(" ");
   if (before === undefined) {
     const command = commandOf(ext === ".py" ? pythonStarter(source, wish.count) : scriptStarter(source));
     const nodes = wish.count > 0 ? await market?.nodes() : undefined;
@@ -163,6 +170,7 @@ export function runCommand(
   const [named = "", ...more] = args.map(quoted);
   const options = [
     ...(flags.gpu === undefined ? [] : ["--gpu", quoted(flags.gpu)]),
+    ...(flags.sweep ?? []).flatMap((values) => ["--sweep", quoted(values)]),
     ...taskFlagWords(flags),
     ...providerWords(flags),
   ];

@@ -14,6 +14,7 @@ import {
 } from "@dekuper/client";
 import {
   type EndReason,
+  HAND_OVER_SECONDS,
   type Outcome,
   type RunStatus,
   ranksOfSite,
@@ -125,7 +126,9 @@ export const show: Handler<{ payments?: boolean }> = async (context, [text = ""]
         ...linkFields(statuses, names),
         [
           "time limit",
-          run.state === "running" ? formatTime(run.orderedAt + run.order.duration + extended) : undefined,
+          run.state === "running"
+            ? formatTime(run.orderedAt + run.order.duration + extended - HAND_OVER_SECONDS)
+            : undefined,
         ],
         ["extended", extended > 0 ? `by ${formatSeconds(extended)}` : undefined],
         ["restarts", restarts > 0 ? `${restarts}` : undefined],

@@ -36,6 +36,11 @@ export function answerOf(trials: readonly Trial[], wanted: string | undefined, m
         return out.line(
           "There is nothing to compare: the task wrote no metrics to /output/metrics.jsonl, and no loss to its log.",
         );
+      if (ranked.length > 1 && ranked.every(({ value }) => value === best.value))
+        return out.paragraph(
+          `All trials have the same ${metric}. Check that the script uses ${names.join(" and ")}.`,
+          "yellow",
+        );
       const which = isHigherBetter ? "highest" : "lowest";
       out.line(`${out.bold(trialWords(best.values))} has the ${which} ${metric}. Its result: ${best.folder}`);
       out.next(`dekuper show ${best.name}`);

@@ -1,18 +1,9 @@
 import { resolve } from "node:path";
-import {
-  endWords,
-  type NamedRun,
-  type PreparedTask,
-  providersOf,
-  taskOfTrial,
-  trialsOf,
-  trialWords,
-} from "@dekuper/client";
+import { endWords, type NamedRun, providersOf, taskOfTrial, trialsOf, trialWords } from "@dekuper/client";
 import { readTaskFile } from "@dekuper/client/node";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { readFigures } from "../output/figures.ts";
-import { formatCost } from "../output/format.ts";
 import type { Answer } from "../run.ts";
 import { Briefing, briefingJson } from "../running/briefing.ts";
 import { givenChoice } from "../running/choice.ts";
@@ -21,13 +12,14 @@ import { hire, present } from "../running/hire.ts";
 import { keepHere } from "../running/keeping.ts";
 import { offersAfter, stopReplaced } from "../running/make-room.ts";
 import { claimName } from "../running/name-claim.ts";
-import { costWith, hiredOf, type Offers } from "../running/offers.ts";
+import type { Offers } from "../running/offers.ts";
 import { type PlannedTrial, planTrials, type Trial } from "../running/plan-trials.ts";
 import { learnEnd } from "../running/run-notes.ts";
 import type { NamedTask, StartOptions } from "../running/start.ts";
 import { withTaskFlags } from "../running/task-flags.ts";
 import { resultExitCode, saveResult } from "./result.ts";
 import { answerOf } from "./sweep-answer.ts";
+import { dearestTrial, sweepWords } from "./sweep-words.ts";
 
 /**
  * Runs a task once for each combination of values, as many at a time as find a provider, and compares what they measured.
@@ -75,7 +67,7 @@ async function runTrials(
   const { out, progress, signal } = context;
   const fresh = planned.filter(({ earlier, run }) => earlier === undefined && run === undefined);
   const stopped = fresh.flatMap(({ replaces }) => replaces ?? []);
-  const agreed = fresh[0] && (await agreeToAll(context, fresh[0].task, fresh.length, stopped));
+  const agreed = fresh[0] && (await agreeToAll(context, fresh[0], fresh.length, stopped));
   const rateCap = agreed?.rateCap;
   await stopReplaced(context, stopped);
   const done: Promise<Trial>[] = [];
@@ -110,20 +102,16 @@ async function runTrials(
 /** Waits for a price, shows what the trials will run, and asks on a terminal. `rateCap`: the hourly price of a trial that the user agreed to. */
 async function agreeToAll(
   context: CommandContext,
-  task: PreparedTask,
+  { task, trial }: PlannedTrial,
   trials: number,
   stopped: readonly NamedRun[],
 ): Promise<{ readonly found: Offers; readonly rateCap?: bigint }> {
   const { out } = context;
   const found = { ...(await offersAfter(context, task, { stopped, isPatient: true })), trials };
   const { ratePerHour } = present(context, found, { briefing: new Briefing(context) });
+  for (const words of sweepWords(found, trial.values)) out.tell(words);
   if (!out.isInteractive) return { found };
-  // Each trial may fill its providers, so that the next one takes dearer ones.
-  const offers = found.offers
-    .slice(0, trials * found.hires)
-    .sort((a, b) => Number(b.ratePerHour - a.ratePerHour));
-  const cost = costWith(hiredOf({ ...found, offers }) ?? { ratePerHour }, found);
-  out.line(`All ${trials} trials cost ${formatCost(cost.atMost * BigInt(trials), found.token)} at most.`);
+  const cost = dearestTrial(found) ?? { ratePerHour };
   await context.confirm(`Run ${trials} trials like this one?`);
   const isCapped = task.rateCap !== undefined && task.rateCap < cost.ratePerHour;
   return { found, rateCap: isCapped ? task.rateCap : cost.ratePerHour };

@@ -48,7 +48,7 @@ export type Start =
       readonly isAsWritten: boolean;
     }
   /** Another machine or process looks after the run, so this one can only show its log. */
-  | { readonly kind: "watched"; readonly run: NamedRun };
+  | { readonly kind: "watched"; readonly run: NamedRun; readonly isFollowedHere: boolean };
 
 /** Interval between looks at another process, in milliseconds. */
 const LOOK_MS = 200;
@@ -111,9 +111,9 @@ async function decide(
   const { choice, other } = await choose(context, [first, ...rest], given);
   if (choice === "both") return hired(context, wanted, task, { ...options, isAdded: true });
   if (choice === "replace") return hired(context, wanted, task, { ...options, replaces: other.run });
-  const isFollowed = followerOf(keepingOf(session, other.run.taskId)) !== undefined;
-  if (other.record === undefined || (isFollowed && context.out.isInteractive))
-    return { kind: "watched", run: other.run };
+  const isFollowedHere = followerOf(keepingOf(session, other.run.taskId)) !== undefined;
+  if (other.record === undefined || isFollowedHere)
+    return { kind: "watched", run: other.run, isFollowedHere };
   return followed(await goOnWith(context, other.record), task, options, other.work === "same");
 }
 
@@ -178,8 +178,8 @@ async function hired(
   return { kind: "own", run, task, told: briefingJson(task, found, resume), isAsWritten: true };
 }
 
-/** Waits until the process that follows a stopped run has its result, because the resumed run shares its folders. */
-async function awaitFollower(context: CommandContext, { taskId }: NamedRun): Promise<void> {
+/** Waits until the process that follows a run has its result, and has left its folders. */
+export async function awaitFollower(context: CommandContext, { taskId }: NamedRun): Promise<void> {
   const session = await context.session();
   while (followerOf(keepingOf(session, taskId)) !== undefined) {
     context.progress.step(`waiting for the result of ${taskId.slice(0, 10)}`);

@@ -24,6 +24,7 @@ import { partMemo } from "./part-memo.ts";
 import { checkTarget } from "./results.ts";
 import { readSettingsFile, whyUnreadable } from "./settings-file.ts";
 import { fetchedInputsOf } from "./sources/fetched-inputs.ts";
+import { unsentScripts } from "./unsent-scripts.ts";
 
 /** File names that say nothing about a task. The folder's name is used instead. */
 const GENERIC = /^(task|dekuper|job|config)$/i;
@@ -103,7 +104,11 @@ export async function loadTask(from: {
     });
     return {
       ...(from.runs ? await locateVolumes(task, { ...from.runs, key, signal }) : task),
-      warnings: [...(task.warnings ?? []), ...(inputs.warnings ?? [])],
+      warnings: [
+        ...(task.warnings ?? []),
+        ...(inputs.warnings ?? []),
+        ...unsentScripts(read, folder, inputs),
+      ],
       inputFacts: factsOf(inputs),
       signInputs,
       copyTo,

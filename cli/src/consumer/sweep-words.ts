@@ -1,0 +1,42 @@
+import { commandWords, type TrialValues } from "@dekuper/client";
+import { quoted } from "../invocation.ts";
+import { formatCost } from "../output/format.ts";
+import { costWith, hiredOf, type Offers } from "../running/offers.ts";
+
+/** Quotes a script's argument for the shell, except for `$lr` and `${lr}` if one of the sweeps sets `lr`. */
+export function sweptArgument(argument: string, sweeps: readonly string[]): string {
+  const isSwept = (name: string): boolean => sweeps.some((sweep) => sweep.startsWith(`${name}=`));
+  const [whole, ...pieces] = argument.split(/(\$\w+|\$\{\w+\})/);
+  const isVariable = (piece: string, at: number): boolean =>
+    at % 2 === 0 && isSwept(piece.replace(/\W/g, ""));
+  if (!pieces.some(isVariable)) return quoted(argument);
+  const rest = pieces.map((piece, at) => (isVariable(piece, at) ? `"${piece}"` : piece && quoted(piece)));
+  return [whole && quoted(whole), ...rest].join("");
+}
+
+/** The most that one trial costs. Each may fill its providers, so that the next one takes dearer ones. Undefined without an offer. */
+export function dearestTrial(found: Offers): ReturnType<typeof costWith> | undefined {
+  const offers = found.offers
+    .slice(0, (found.trials ?? 1) * found.hires)
+    .sort((one, other) => Number(other.ratePerHour - one.ratePerHour));
+  const hired = hiredOf({ ...found, offers });
+  return hired && costWith(hired, found);
+}
+
+/** Says what all trials cost, and how the values reach a script if the command does not pass them. */
+export function sweepWords(found: Offers, values: TrialValues): string[] {
+  const { task, token, trials = 1 } = found;
+  const cost = dearestTrial(found);
+  const unused = Object.keys(values).filter(
+    (name) => !new RegExp(`\\$\\{?${name}\\b`, "i").test(commandWords(task)),
+  );
+  return [
+    ...unused.map(
+      (name) =>
+        `The script gets ${name} only in its environment. If it takes a flag, pass $${name} in the command, as in: train.py -- --${name} '$${name}'`,
+    ),
+    ...(cost
+      ? [`All ${trials} trials cost ${formatCost(cost.atMost * BigInt(trials), token)} at most.`]
+      : []),
+  ];
+}
