@@ -75,6 +75,14 @@ describe("what fits on a node", () => {
     assert.equal(misfit({ gpus: 0, vCpus: 16, storageMiB: 256 }, 6), undefined);
   });
 
+  it("names a GPU's memory as it is sold", () => {
+    const named = [81_559, 46_068, 24_564, 15_360].map((gpuMemoryMiB) => {
+      const machines = offer.machines.map((machine) => ({ ...machine, gpuMemoryMiB }));
+      return misfitOf({ ...spec.resources, gpuModel: "A100" }, 1, { ...offer, machines })?.has;
+    });
+    assert.deepEqual(named, ["H100 80GB", "H100 48GB", "H100 24GB", "H100 16GB"]);
+  });
+
   it("is explained by the machine that comes closest", () => {
     assert.deepEqual(misfit({ gpus: 8 }), { reason: "gpus", needs: "8", has: "4" });
     assert.deepEqual(misfit({ gpuModel: "A100" }), { reason: "gpu-model", needs: "A100", has: "H100" });

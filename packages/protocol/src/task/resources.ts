@@ -124,6 +124,9 @@ function machineMisfits(need: Resources, machine: Machine): Misfit[] {
 
 /** Describes GPUs as a task file would, such as `T4 16GB`. */
 function gpuWords({ gpuModel, gpuMemoryMiB }: Machine): string {
-  const memory = gpuMemoryMiB && `${Math.floor((gpuMemoryMiB * 2 ** 20) / 1e9)}GB`;
+  // A GPU that is sold with 80 GB has nearly 80 GiB, which are 85 GB.
+  const gigabytes = (mib: number): number =>
+    Math.min(Math.floor((mib * 2 ** 20) / 1e9), 8 * Math.ceil(mib / 8192));
+  const memory = gpuMemoryMiB && `${gigabytes(gpuMemoryMiB)}GB`;
   return [gpuModel, memory].filter(Boolean).join(" ") || "none";
 }
