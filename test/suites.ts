@@ -180,7 +180,11 @@ const tests: readonly Suite[] = [
     [...oracle, ...kubernetes],
   ),
   {
-    ...clusterTests("realistic jobs", ["test/cases/*.test.ts"], [...network, "test/cases"]),
+    ...clusterTests(
+      "realistic jobs",
+      ["test/cases/*.test.ts"],
+      [...network, "test/cases", "frontend/features/draft"],
+    ),
     group: "cases",
   },
   {

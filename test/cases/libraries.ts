@@ -3,6 +3,9 @@ import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from "no
 import { join } from "node:path";
 import { it } from "node:test";
 import type { Run } from "@dekuper/client";
+import { readFigures } from "../../cli/src/output/figures.ts";
+import { EXAMPLES } from "../../frontend/features/draft/examples.ts";
+import { writeFiles } from "../../packages/protocol/test/scratch.ts";
 import { followGuide } from "../end-to-end/guides.ts";
 import { startProgram } from "../lib/command-line.ts";
 import { root } from "../lib/run-suite.ts";
@@ -60,6 +63,21 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
     assert.ok(after.length >= 2 && Math.max(...after) < (before[0] ?? 0), log);
     assert.match(await logOf(dekuper("show")), /loss/);
   });
+
+  for (const [name, result] of [
+    ["Fine-tune", "adapter/adapter_model.safetensors"],
+    ["Notebook", "model.pt"],
+  ] as const)
+    it(`runs the app's example ${name}, whose loss falls`, async () => {
+      const { cwd, dekuper } = await aConsumer(`example-${name}`);
+      const { yaml, texts } = EXAMPLES[name];
+      writeFiles(cwd, { ...texts, "task.yaml": yaml });
+      const index = ["--env", `PIP_INDEX_URL=${INDEX}`, "--env", `PIP_TRUSTED_HOST=${new URL(INDEX).host}`];
+      await logOf(dekuper("run", "task.yaml", ...index, "--to", "done"));
+      const loss = (await readFigures(join(cwd, "done/output"))).get("loss") ?? [];
+      assert.ok((loss.at(-1)?.value ?? 1) < (loss[0]?.value ?? 0) / 2, JSON.stringify(loss));
+      assert.ok(existsSync(join(cwd, "done/output", result)));
+    });
 
   it("runs a notebook as a job, and opens JupyterLab with one command", async (t) => {
     const { cwd, dekuper, env } = await aConsumer("lab");

@@ -61,7 +61,7 @@ export const CLUSTER_SUITES = 2;
 const COMPILED = join(defaultCacheDir(), "compiled");
 
 /** Time without output after which a suite counts as stuck, in milliseconds. A suite with output has no time limit. */
-export const SILENCE_MS = 15 * 60_000;
+export const SILENCE_MS = 25 * 60_000;
 /** How long a suite has to clean up after SIGTERM, milliseconds. */
 const CLEAN_UP_MS = 60_000;
 

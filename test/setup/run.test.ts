@@ -58,7 +58,7 @@ it("a suite is ended when it is silent for too long, however long it has worked 
   };
   const { failed } = await runSuite(suiteOf(script), write, never);
   assert.equal(failed, 1);
-  assert.deepEqual(lines.slice(3), ["-- tiny: silent for 15 minutes, ended\n"]);
+  assert.deepEqual(lines.slice(3), ["-- tiny: silent for 25 minutes, ended\n"]);
 });
 
 describe("the end of a test run", () => {
