@@ -16,6 +16,7 @@ const PAGE_HINTS: Partial<Record<ErrorCode, string>> = {
   CHAIN_CHANGED:
     "This site's network file was written for another history of the chain. Do not sign anything here.",
   TASK_FILE_INVALID: "Correct it in the form, or in task.yaml.",
+  USAGE: "Correct it in the form.",
   NO_NODE_FITS: "Lower the requirements, raise the price limit, or wait.",
   INSUFFICIENT_FUNDS: "Add money to your balance.",
   INSUFFICIENT_GAS: "Add a little money from a wallet: coin for gas comes with it.",

@@ -1,5 +1,5 @@
 import { createMarket } from "@dekuper/client";
-import { formatMoney, type Token } from "@dekuper/protocol";
+import { formatCost, formatMoney, type Token } from "@dekuper/protocol";
 import { type FormEvent, useState } from "react";
 import { formatUnits } from "viem";
 import { type Connector, useConfig, useConnection } from "wagmi";
@@ -27,6 +27,7 @@ export function AddMoney(props: {
   token: Token;
   /** Amount that is missing for a run, in token base units. */
   missing?: bigint | undefined;
+  isExact?: boolean | undefined;
   onAdded?: (() => void) | undefined;
 }) {
   const { token, missing = 0n, onAdded } = props;
@@ -35,7 +36,11 @@ export function AddMoney(props: {
   const { key, newest, isSafe } = useKey();
   const { address } = useConnection();
   const { data: wallet } = useAccountInfo(address);
-  const [text, setText] = useState(() => suggested(missing, token));
+  const [text, setText] = useState(() =>
+    props.isExact
+      ? (formatCost(missing, token).split(" ")[0] ?? "").replaceAll(",", "")
+      : suggested(missing, token),
+  );
   const amount = amountOf(text, token);
   const { chainId } = market.network.deployment;
   const connecting = useAction((connector: Connector) => connect(config, { connector, chainId }));

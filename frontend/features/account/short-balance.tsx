@@ -23,6 +23,7 @@ export function ShortBalance({ shortfall, token }: { shortfall: Shortfall; token
       <SignInDialog
         open={open}
         missing={missing}
+        isExact
         onAdded={() => setOpen(false)}
         onClose={() => setOpen(false)}
       />

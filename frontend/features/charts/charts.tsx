@@ -80,7 +80,9 @@ export function RunCharts({ token, ...shown }: Props) {
   }));
   const used = Object.entries(USAGE).flatMap(([name, read]) => {
     const points = view.usage.flatMap((usage) =>
-      [read(usage) ?? []].flat().map((value) => ({ step: (usage.time - run.orderedAt) / 60, value })),
+      [read(usage) ?? []]
+        .flat()
+        .map((value) => ({ step: Number(((usage.time - run.orderedAt) / 60).toFixed(2)), value })),
     );
     return points.length === 0 ? [] : { name, unit: "minute", series: [{ points }], isLog: false };
   });
@@ -95,7 +97,7 @@ export function RunCharts({ token, ...shown }: Props) {
     <ChartGrid charts={[...own, ...used]}>
       <Choices
         label="X axis"
-        options={{ step: "By step", cost: `By ${token.symbol}, about` }}
+        options={{ step: "By step", cost: `By cost in ${token.symbol}` }}
         value={unit}
         onChange={setUnit}
       />

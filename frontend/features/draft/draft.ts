@@ -21,6 +21,8 @@ export interface Draft {
   readonly resume?: Hex | undefined;
   /** What the page says above the draft. */
   readonly note?: string | undefined;
+  /** True once the user has changed it. */
+  readonly isEdited?: boolean | undefined;
 }
 
 export const TASK_FILE = "task.yaml";

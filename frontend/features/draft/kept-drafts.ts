@@ -7,8 +7,10 @@ import { EXAMPLES, type ExampleName } from "./examples.ts";
 import { releasedDrafts } from "./released-drafts.ts";
 import { withoutSecrets } from "./secrets.ts";
 
-/** Each example has a draft of its own. Links and earlier runs go to `Opened`, so that they replace nobody's work. */
-export type DraftName = ExampleName | "Opened";
+/** Each example has a draft of its own. Links and earlier runs go to `Opened`, and what the user has changed there to `Previous`. */
+export type DraftName = ExampleName | "Opened" | "Previous";
+
+export const isExample = (name: DraftName): name is ExampleName => name in EXAMPLES;
 
 const CURRENT = "dekuper.draft.3";
 /** The text is in localStorage, because a reload cancels unfinished writes to IndexedDB. */
@@ -23,6 +25,7 @@ const TEXT: RecordFormat<Omit<Draft, "files" | "secrets">> = {
     fitted: "object?",
     resume: "string?",
     note: "string?",
+    isEdited: "boolean?",
   },
 };
 const keptFiles = browserStore<Draft["files"]>("drafts");
@@ -34,7 +37,7 @@ const written = new Map<DraftName, Draft["files"]>();
 export function draftNames(): DraftName[] {
   return [
     ...(Object.keys(EXAMPLES) as ExampleName[]),
-    ...(readText(`${CURRENT}.Opened`) ? (["Opened"] as const) : []),
+    ...(["Opened", "Previous"] as const).filter((name) => readText(`${CURRENT}.${name}`)),
   ];
 }
 
@@ -43,7 +46,7 @@ export async function openDraft(wanted?: DraftName): Promise<readonly [DraftName
   const released = await releasedDrafts();
   const name =
     wanted ?? draftNames().find((one) => one === readText(CURRENT)) ?? released.current ?? "Script";
-  const example = name === "Opened" ? "Script" : name;
+  const example = isExample(name) ? name : "Script";
   keepText(CURRENT, name);
   return [name, held.get(name) ?? (await stored(name)) ?? released.drafts[example] ?? EXAMPLES[example]];
 }
@@ -66,4 +69,11 @@ export function keepDraft(name: DraftName, draft: Draft): void {
   written.set(name, files);
   if (before?.length !== files.length || files.some((file, at) => file !== before[at]))
     void keptFiles.put(`files of ${name}`, files);
+}
+
+/** Makes the draft of a link or of an earlier run the open one. */
+export async function keepOpened(draft: Draft): Promise<void> {
+  const before = held.get("Opened") ?? (await stored("Opened"));
+  if (before?.isEdited) keepDraft("Previous", before);
+  keepDraft("Opened", draft);
 }

@@ -65,14 +65,15 @@ export function GpuList() {
         </Card>
       )}
       <p className="muted">
-        By the second, at least 1 minute. A GPU's vCPUs cost extra: you see the whole price before you run.
+        By the second, at least 1 minute. Prices are for one GPU with one vCPU. You see the whole price before
+        you run.
       </p>
     </div>
   );
 }
 
 function ModelRow(props: GpuModel & { peers: PeerView; token: Token }) {
-  const { model, memoryGb, wish, nodes, inOneMachine, from, peers, token } = props;
+  const { model, memoryGb, wish, nodes, inOneMachine, runFrom, peers, token } = props;
   const [isOpen, setOpen] = useState(false);
   const name = model || "No GPU";
   const form = (more = {}) => ({ pathname: "/submit", query: { gpu: wish || "none", ...more } });
@@ -89,7 +90,7 @@ function ModelRow(props: GpuModel & { peers: PeerView; token: Token }) {
           <Availability {...props} />
         </span>
         <span className={styles.price}>
-          from <strong>{formatCost(from, token)}</strong> {model ? "an hour" : "a vCPU hour"}
+          from <strong>{formatCost(runFrom, token)}</strong> {model ? "an hour" : "a vCPU hour"}
         </span>
         <LinkButton href={form()} variant="primary" aria-label={`Use ${name}`}>
           Use

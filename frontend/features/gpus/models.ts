@@ -20,6 +20,8 @@ export interface GpuModel {
   readonly inOneMachine: number;
   /** The lowest price of one GPU, or else of one vCPU, in token base units per hour. Nodes that are online come first. */
   readonly from: bigint;
+  /** The same for the smallest run, which pays for a vCPU beside its GPU. */
+  readonly runFrom: bigint;
 }
 
 export const gigabytes = (mib: number): string =>
@@ -59,6 +61,13 @@ export function modelsOf(
     const hasSmaller = all.some((other) => other.machine.gpuModel === model && other.memoryGb < memoryGb);
     const freeAt = ([node, own]: (typeof byNode)[number]) =>
       Math.min(presence.get(node)?.heartbeat.freeGpus ?? 0, gpusOf(own.map(({ machine }) => machine)));
+    const lowest = (vCpus: bigint): bigint =>
+      (heard.length > 0 ? heard : same)
+        .map(
+          ({ machine, offer: { rates } }) =>
+            vCpus * rates.vCpuHour + (model === "" ? 0n : (machine.gpuHour ?? rates.gpuHour)),
+        )
+        .reduce((least, rate) => (rate < least ? rate : least));
     return {
       model,
       memoryGb,
@@ -70,11 +79,8 @@ export function modelsOf(
         offer.machines.every(({ gpus, gpuModel }) => gpus === 0 || gpuModel === model),
       ),
       inOneMachine: Math.max(...same.map(({ machine }) => machine.gpus)),
-      from: (heard.length > 0 ? heard : same)
-        .map(({ machine, offer: { rates } }) =>
-          model === "" ? rates.vCpuHour : (machine.gpuHour ?? rates.gpuHour),
-        )
-        .reduce((lowest, rate) => (rate < lowest ? rate : lowest)),
+      from: lowest(model === "" ? 1n : 0n),
+      runFrom: lowest(1n),
     };
   });
   return models.sort((one, other) => other.memoryGb - one.memoryGb || other.model.localeCompare(one.model));

@@ -58,7 +58,7 @@ export function NodeCard(props: {
             <Fact name="vCPU hour">{money(offer.rates.vCpuHour)}</Fact>
             {hasGpus && <Fact name="GPUs free now">{presence?.heartbeat.freeGpus ?? "Not known"}</Fact>}
           </dl>
-          <div className="row spread">
+          <div className={styles.foot}>
             <details className="muted">
               <summary>Details</summary>
               Isolation: {isolationNames[offer.isolation]}.{" "}

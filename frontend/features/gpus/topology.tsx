@@ -6,6 +6,10 @@ const WIDTH = 420;
 const HEIGHT = 260;
 const CENTRE = { x: WIDTH / 2, y: HEIGHT / 2 };
 const SHOWN = 24;
+const NAME_LENGTH = 16;
+
+const shortened = ([...letters]: string): string =>
+  letters.length > NAME_LENGTH ? `${letters.slice(0, NAME_LENGTH - 1).join("")}…` : letters.join("");
 
 /** This browser among the providers: a solid line leads to one that is online. */
 export function Topology({
@@ -44,7 +48,7 @@ export function Topology({
           <Peer
             key={address}
             at={position(index, shown.length)}
-            name={shown.length <= 8 ? (offer?.name ?? `${address.slice(0, 6)}…`) : undefined}
+            name={shown.length <= 8 ? shortened(offer?.name ?? address) : undefined}
             alive={peers.presence.has(address)}
             beat={peers.presence.get(address)?.heartbeat.seq}
           />

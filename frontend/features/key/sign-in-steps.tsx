@@ -12,6 +12,8 @@ import { useSignIn } from "./use-sign-in.ts";
 export interface SignInProps {
   /** Amount that is missing for a run, in token base units. */
   readonly missing?: bigint | undefined;
+  /** True to suggest just that amount, because a button has named it. */
+  readonly isExact?: boolean | undefined;
   /** Called once money has arrived. */
   readonly onAdded?: (() => void) | undefined;
 }
@@ -60,7 +62,7 @@ function Steps(props: SignInProps) {
         Runs are paid from your balance, by the second and for at least 1 minute. You can withdraw what is
         left at any time.
       </p>
-      <AddMoney token={token} missing={props.missing} onAdded={props.onAdded} />
+      <AddMoney token={token} {...props} />
     </div>
   );
 }

@@ -76,3 +76,7 @@ export function stopsAt(
   );
   return Math.min(...ends) - HAND_OVER_SECONDS - keep;
 }
+
+/** The seconds that extensions have added to a run. */
+export const extendedSecondsOf = ({ leases }: Pick<PaidRun, "leases">): number =>
+  Math.max(0, ...leases.map(({ extendedSeconds = 0 }) => extendedSeconds));

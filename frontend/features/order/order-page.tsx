@@ -75,7 +75,7 @@ function Progress(order: Order) {
       <p role="status">
         {isPaused
           ? "This order was left unfinished. Nothing is paid."
-          : `${doing} ${taskId ? "Waiting for the chain." : "This is free."}`}
+          : `${doing} ${taskId ? "Waiting for the chain. After a reload, that can take two minutes." : "This is free."}`}
       </p>
       <div className="row spread">
         <p className="muted">Keep a page of this site open until it runs. A reload does no harm.</p>

@@ -49,8 +49,10 @@ export function OwnNodes({ owner, ...view }: MarketView & { owner: Address }) {
   });
   if (data === undefined) return error ? <ErrorNotice error={error} /> : <Skeleton height="8rem" />;
   const nodes = data.filter((node) => node.owner === owner && !node.isRetired);
-  if (nodes.length === 0 && !free)
-    return <Notice>No node of this owner has announced itself in the last two days.</Notice>;
+  const none = nodes.length === 0 && (
+    <Notice>No node of this owner has announced itself in the last two days.</Notice>
+  );
+  if (none && !free) return none;
   const all = nodes.reduce((sum, { offer }) => sum + gpusOf(offer?.machines), 0);
   const busy = nodes.reduce((sum, { offer, address }) => {
     const beat = peers.presence.get(address)?.heartbeat;
@@ -58,12 +60,13 @@ export function OwnNodes({ owner, ...view }: MarketView & { owner: Address }) {
   }, 0);
   return (
     <>
+      {none}
       <Card className="stack">
         <Figures
           facts={[
             ["Earned today", <EarnedToday key="today" owner={owner} token={token} />],
             ["GPUs busy", `${busy} of ${all}`],
-            ["To withdraw", <Money key="free" amount={free} token={token} />],
+            ["Owner's balance", <Money key="free" amount={free} token={token} />],
           ]}
         />
         <div className="row">

@@ -7,6 +7,7 @@ import { Facts } from "../../ui/facts.tsx";
 import { Card, Cards } from "../../ui/page.tsx";
 import { isolationNames } from "../gpus/isolation-names.ts";
 import { gigabytes } from "../gpus/models.ts";
+import { extendedSecondsOf } from "../market/paid-runs.ts";
 import type { RunView } from "../watch/run-view.ts";
 import styles from "./run.module.css";
 import { machineWords, type Shown } from "./use-spec.ts";
@@ -19,7 +20,13 @@ export function Details({ run, view, spec }: Shown) {
   const { result, traffic } = view.status ?? {};
   const hexes = (label: string, values: readonly (string | undefined)[]) => {
     const shown = values.flatMap((value) =>
-      value ? <HexText key={value} value={value} label={label} /> : [],
+      value ? (
+        <div key={value}>
+          <HexText value={value} label={label} />
+        </div>
+      ) : (
+        []
+      ),
     );
     return shown.length > 0 ? [[label, shown] as const] : [];
   };
@@ -61,7 +68,7 @@ export function Details({ run, view, spec }: Shown) {
               run.leases.map(({ node }) => node),
             ),
             ["Ordered", new Date(run.orderedAt * 1000).toLocaleString()],
-            ["Ordered time, with that to save", formatSeconds(run.order.duration)],
+            ["Longest paid time", formatSeconds(run.order.duration + extendedSecondsOf(run))],
             ["Paid ahead", formatSeconds(run.order.prepaid)],
             ...hexes("Image's digest", [result?.statement.image]),
             ...hexes("Files and logs", [result?.statement.delivery]),

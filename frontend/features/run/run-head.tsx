@@ -11,7 +11,7 @@ import { useNow } from "../../ui/use-now.ts";
 import { ShortBalance } from "../account/short-balance.tsx";
 import { gigabytes } from "../gpus/models.ts";
 import { useCommitments } from "../market/market-queries.ts";
-import { costSoFar, stopsAt } from "../market/paid-runs.ts";
+import { costSoFar, extendedSecondsOf, stopsAt } from "../market/paid-runs.ts";
 import { useClient } from "../market/use-client.ts";
 import { keptEndReason } from "../watch/end-reasons.ts";
 import { idleSeconds } from "../watch/usage.ts";
@@ -100,6 +100,7 @@ function Outlook({ run, view, spec, token, now }: Shown & { token: Token; now: n
   const savedAt = view.sites?.[0]?.checkpoint?.takenAt;
   const sentences = [
     commitments && !shortfall && `Ends in ${formatSeconds(left)} at the latest.`,
+    extendedSecondsOf(run) > 0 && `Extended by ${formatSeconds(extendedSecondsOf(run))}.`,
     savedAt && `Checkpoint ${formatSeconds(now - savedAt)} ago.`,
     view.status?.phase === "running" &&
       view.silentSince === undefined &&

@@ -10,7 +10,7 @@ import { MainChart, RunCharts } from "../charts/charts.tsx";
 import { FilesTab } from "../files/files-tab.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { SignInFirst } from "../key/sign-in-dialog.tsx";
-import { useRun, useToken } from "../market/market-queries.ts";
+import { useRun, useRuns, useToken } from "../market/market-queries.ts";
 import type { PaidRun } from "../market/paid-runs.ts";
 import { OrderPage } from "../order/order-page.tsx";
 import { ORDER_PREFIX } from "../order/orders.ts";
@@ -25,6 +25,7 @@ import { RunMap } from "./run-map.tsx";
 import { useSpec } from "./use-spec.ts";
 
 const ShellTab = dynamic(async () => (await import("../workers/shell-tab.tsx")).ShellTab);
+const SHORT_ID = "0x12345678".length;
 const TABS = ["Overview", "Log", "Charts", "Shell", "Files", "Details"] as const;
 
 /** One run, by its task id; or the order that will become one. */
@@ -32,7 +33,14 @@ export function RunPage() {
   const { id } = useRouter().query;
   if (typeof id !== "string") return null;
   if (id.startsWith(ORDER_PREFIX)) return <OrderPage key={id} id={id} />;
-  if (isHash(id)) return <KnownRun key={id} id={id} />;
+  return isHash(id) ? <KnownRun key={id} id={id} /> : <ByShortId id={id} />;
+}
+
+/** The command shows only the beginning of an id. */
+function ByShortId({ id }: { id: string }) {
+  const [run, other] =
+    useRuns().data?.filter(({ taskId }) => id.length >= SHORT_ID && taskId.startsWith(id)) ?? [];
+  if (run !== undefined && other === undefined) return <KnownRun id={run.taskId} />;
   return (
     <>
       <PageHeader title="Run" />

@@ -18,7 +18,7 @@ export function StopButton({
   const market = useMarket();
   const links = useLinks();
   const [isAsking, setAsking] = useState(false);
-  const stop = useAction((now: boolean) => {
+  const end = (now: boolean): Promise<unknown> => {
     const why = { reason: "requested", by: "app" };
     setAsking(false);
     keepEndReason(run.taskId, why);
@@ -29,7 +29,9 @@ export function StopButton({
       why,
       now,
     });
-  });
+  };
+  const [saving, atOnce] = [useAction(() => end(false)), useAction(() => end(true))];
+  const stop = atOnce.isIdle ? saving : atOnce;
   const isUrgent =
     view.silentSince !== undefined || stop.isPending || keptEndReason(run.taskId)?.reason === "requested";
   return (
@@ -37,15 +39,15 @@ export function StopButton({
       <Button
         variant="danger"
         size={size}
-        busy={stop.isPending && stop.variables}
-        onClick={() => (isUrgent ? stop.mutate(true) : setAsking(true))}
+        busy={atOnce.isPending}
+        onClick={() => (isUrgent ? atOnce.mutate() : setAsking(true))}
       >
         {isUrgent && run.state === "running" ? "Stop paying now" : "Stop"}
       </Button>
       <Dialog open={isAsking} title={`Stop ${run.name}?`} onClose={() => setAsking(false)}>
         <div className="stack">
           <p>You keep what it has written, and can resume it. You pay until the provider has saved that.</p>
-          <Button variant="danger" onClick={() => stop.mutate(false)}>
+          <Button variant="danger" onClick={() => saving.mutate()}>
             Stop and save
           </Button>
         </div>

@@ -5,7 +5,7 @@ import Router from "next/router";
 import { type Draft, taskFileOf } from "../draft/draft.ts";
 import { withFields } from "../draft/edit.ts";
 import { draftOfSpec } from "../draft/from-spec.ts";
-import { keepDraft } from "../draft/kept-drafts.ts";
+import { keepOpened } from "../draft/kept-drafts.ts";
 import { releasedDraftOf } from "../draft/released-drafts.ts";
 import type { Client } from "../market/client.ts";
 import type { PaidRun } from "../market/paid-runs.ts";
@@ -13,7 +13,7 @@ import { useClient } from "../market/use-client.ts";
 import { originOf } from "../order/sealed-drafts.ts";
 import { usePlaceOrder } from "../order/use-place-order.tsx";
 
-/** Returns the draft from which this browser has ordered a run. Of a sweep, only that trial. */
+/** Returns the draft from which this browser has ordered a run. Of a sweep, only that trial. What was resumed goes on again. */
 async function ownDraft(client: Client, { taskId }: PaidRun): Promise<Draft | undefined> {
   const { draft, order } = (await originOf(client, taskId)) ?? {};
   if (draft === undefined) return releasedDraftOf(taskId);
@@ -21,13 +21,13 @@ async function ownDraft(client: Client, { taskId }: PaidRun): Promise<Draft | un
   return {
     ...(order?.trial ? withFields(draft, { name, env }) : draft),
     sweep: undefined,
-    resume: undefined,
+    resume: draft.resume && taskId,
   };
 }
 
 /**
  * Orders a run again, at no more than its price. It opens the form instead if it gets a change, if the balance is short, or if the run
- * was ordered elsewhere.
+ * was resumed or ordered elsewhere.
  */
 export function useAgain(run: PaidRun, spec: TaskSpec | undefined) {
   const client = useClient();
@@ -39,7 +39,8 @@ export function useAgain(run: PaidRun, spec: TaskSpec | undefined) {
       const ratePerHour = rateOfAll(run.tasks.slice(0, 1));
       const isShort = async () =>
         shortfallOf(await readCommitments(client.market, run.consumer), { ...run.order, ratePerHour });
-      if (own && change === undefined && !(await isShort())) return place({ draft: own, ratePerHour });
+      if (own && !own.resume && change === undefined && !(await isShort()))
+        return place({ draft: own, ratePerHour });
       const draft = own ?? (spec && draftOfSpec(spec, client.market.network));
       if (draft === undefined)
         throw new DekuperError(
@@ -47,7 +48,7 @@ export function useAgain(run: PaidRun, spec: TaskSpec | undefined) {
           "This browser did not order the run, and its provider does not give the task.",
           { hint: "Add its task.yaml under New run." },
         );
-      keepDraft("Opened", change?.(draft) ?? draft);
+      await keepOpened(change?.(draft) ?? draft);
       await Router.push("/submit");
     },
   });

@@ -86,7 +86,7 @@ export function RunRow({ run, ...row }: RowProps & { run: ListedRun }) {
         <Badge tone={tone} pulse={isLive}>
           {title}
         </Badge>
-        {hasFailed && <small title={lastLine}>{lastLine}</small>}
+        {hasFailed && <small title={lastLine}>{lastLine.replace(/^ModuleNotFoundError: /, "")}</small>}
       </div>
       <div className={styles.machine}>
         <span>{spec && machineWords(spec)}</span>
@@ -125,8 +125,12 @@ export function RunRow({ run, ...row }: RowProps & { run: ListedRun }) {
 }
 
 /** The trials of a sweep as one row. Opened, it lists them, the best first. */
-export function SweepRow({ runs, ...row }: RowProps & { runs: readonly ListedRun[] }) {
-  const [isOpen, setOpen] = useState(false);
+export function SweepRow({
+  runs,
+  isOpen,
+  onToggle,
+  ...row
+}: RowProps & { runs: readonly ListedRun[]; isOpen: boolean; onToggle: () => void }) {
   const known = useSummaries(runs, true);
   const { metric, ranked } = rankTrials(
     runs.map((run, at) => ({ run, values: run.values ?? {}, figures: known[at]?.figures ?? new Map() })),
@@ -164,7 +168,7 @@ export function SweepRow({ runs, ...row }: RowProps & { runs: readonly ListedRun
           </span>
         </div>
         <div className={styles.action}>
-          <Button size="small" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+          <Button size="small" aria-expanded={isOpen} onClick={onToggle}>
             {isOpen ? "Hide runs" : "Show runs"}
           </Button>
         </div>

@@ -9,6 +9,7 @@ import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { SearchField } from "../../ui/field.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { Card, Empty, PageHeader, Skeleton } from "../../ui/page.tsx";
+import { toggled } from "../../ui/toggled.ts";
 import { useNow } from "../../ui/use-now.ts";
 import { ChartGrid } from "../charts/charts.tsx";
 import { KeyReminder } from "../key/key-file.tsx";
@@ -50,6 +51,8 @@ function Runs() {
   const [search, setSearch] = useState("");
   const [state, setState] = useState<keyof typeof STATES>("all");
   const [ticked, setTicked] = useState<ReadonlySet<Hex>>(new Set());
+  /** A row that scrolls out of view would forget it. */
+  const [opened, setOpened] = useState<ReadonlySet<string>>(new Set());
   const runs = useMemo(() => {
     const trials = new Map(orders?.map(({ taskId, trial }) => [taskId, trial]));
     return data?.map((run) => ({ ...run, ...trials.get(run.taskId) }));
@@ -87,10 +90,16 @@ function Runs() {
         </Empty>
       ) : (
         <Card padded={false} className={styles.list}>
-          <WindowVirtualizer data={groups}>
+          <WindowVirtualizer data={groups} bufferSize={600}>
             {([id, some]) =>
               some.length > 1 ? (
-                <SweepRow key={id} runs={some} {...row} />
+                <SweepRow
+                  key={id}
+                  runs={some}
+                  isOpen={opened.has(id)}
+                  onToggle={() => setOpened(toggled(opened, id))}
+                  {...row}
+                />
               ) : (
                 <RunRow key={id} run={some[0] as ListedRun} {...row} />
               )

@@ -1,12 +1,5 @@
 import { commandWords, type FoundOffer, warningsOf } from "@dekuper/client";
-import {
-  costOf,
-  formatBytes,
-  formatCost,
-  HAND_OVER_SECONDS,
-  isDekuperError,
-  type Token,
-} from "@dekuper/protocol";
+import { costOf, formatCost, HAND_OVER_SECONDS, isDekuperError, type Token } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
@@ -85,6 +78,7 @@ function Price({ plan, draft, onChange }: Props) {
   const { offers, hires, declined } = found;
   const { missingNetwork, secrets = [] } = task;
   const { vCpus, memoryMiB, storageMiB } = task.spec.resources;
+  const { network } = task.spec;
   const canChoose = hires === 1 && offers.length > 1 && hasForm(draft);
   return (
     <>
@@ -103,6 +97,7 @@ function Price({ plan, draft, onChange }: Props) {
             <p className="muted">
               With up to {HAND_OVER_SECONDS / 60} min to save the result. By the second, at least 1 minute,
               plus gas.
+              {task.budget === undefined && " Without a limit, replacing a lost provider can cost more."}
             </p>
           </>
         )}
@@ -156,10 +151,16 @@ function Price({ plan, draft, onChange }: Props) {
           </details>
         )}
       </div>
+      {network && (
+        <p className="muted">
+          It can reach {network.includes("*") ? "all of the Internet" : network.join(", ")}.
+        </p>
+      )}
       <figure className="muted">
         <figcaption>
           Each worker has {counted(vCpus, "vCPU")}, {gigabytes(memoryMiB)} of memory and{" "}
-          {gigabytes(storageMiB)} of disk, returns up to {formatBytes(task.spec.output.maxBytes)}, and runs:
+          {gigabytes(storageMiB)} of disk. It returns up to {gigabytes(task.spec.output.maxBytes / 2 ** 20)},
+          and runs:
         </figcaption>
         <pre className={styles.command}>{commandWords(task)}</pre>
       </figure>

@@ -49,7 +49,10 @@ export function RunButton({ draft, plan }: { draft: Draft; plan: Plan }) {
         </Notice>
       )}
       {token && isShort && (
-        <Notice tone="warning">It needs {formatCost(ahead, token)} in your balance to start.</Notice>
+        <Notice tone="warning">
+          It needs {formatCost(ahead, token)} in your balance to start.
+          {shortfall && ` Add ${formatCost(shortfall.missing, token)} to reach its time limit.`}
+        </Notice>
       )}
       {token && isPaid && shortfall && <ShortBalance shortfall={shortfall} token={token} />}
       <Button

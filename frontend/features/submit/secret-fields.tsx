@@ -23,7 +23,7 @@ export function SecretFields({ draft, onChange, file }: Editing & { file: TaskFi
         <TextField
           label="Secrets"
           placeholder="A name, such as HF_TOKEN"
-          hint="In no link, and gone after a reload"
+          hint="Stored only with an order, and encrypted"
           value={name}
           onChange={({ target }) => setName(target.value.trim())}
           onKeyDown={({ key }) => key === "Enter" && canAdd && add()}

@@ -22,6 +22,11 @@ import { WithCommand } from "./with-command.tsx";
 
 type OpenDraft = NonNullable<ReturnType<typeof useDraft>>;
 
+const MACHINE_OF_SWEEP = {
+  ...FIELDS.machine,
+  budget: { ...FIELDS.machine.budget, label: "Most for each run" },
+};
+
 /** Orders a run. The form and task.yaml are two views of one draft. There is no `<form>`, so Enter orders nothing. */
 export function SubmitPage() {
   const open = useDraft();
@@ -61,7 +66,7 @@ function DraftForm({ draft, onChange, reset }: OpenDraft) {
           <TextField
             label="Sweep"
             placeholder="One run"
-            hint="A run for each value, such as LR=1e-3,1e-4"
+            hint="A run for each value of a variable: LR=1e-3,1e-4"
             value={draft.sweep ?? ""}
             error={problems.sweep}
             onChange={({ target }) => onChange({ ...draft, sweep: target.value })}
@@ -90,12 +95,13 @@ function DraftForm({ draft, onChange, reset }: OpenDraft) {
             </Button>
           )}
         </div>
+        <p className="muted">A link holds the files that the editor shows, without your secrets.</p>
       </div>
       <section className={styles.side} aria-label="Machine and price">
         <div className={`stack ${styles.plan}`}>
           <div className={styles.machine}>
             {isForm && <GpuFields {...editing} />}
-            {isForm && <Fields fields={FIELDS.machine} {...editing} />}
+            {isForm && <Fields fields={plan.runs > 1 ? MACHINE_OF_SWEEP : FIELDS.machine} {...editing} />}
             {(!isForm || draft.duration) && (
               <TextField
                 label="Time limit"

@@ -4,7 +4,7 @@ import { useEffect, useEffectEvent, useState } from "react";
 import type { Draft } from "../draft/draft.ts";
 import { gpuOf, hasForm, unlessWrong, withFields, withGpu } from "../draft/edit.ts";
 import { EXAMPLES } from "../draft/examples.ts";
-import { type DraftName, keepDraft, openDraft } from "../draft/kept-drafts.ts";
+import { type DraftName, isExample, keepDraft, keepOpened, openDraft } from "../draft/kept-drafts.ts";
 import { draftInLink } from "../draft/link.ts";
 import { useNodes } from "../market/market-queries.ts";
 
@@ -36,7 +36,7 @@ export function useDraft() {
     const wish = gpu === undefined ? undefined : unlessWrong(() => parseGpu(gpu));
     const last = await openDraft();
     const [name, draft] = wish && !hasForm(last[1]) ? await openDraft("Script") : last;
-    if (linked) keep("Opened", linked);
+    if (linked) await keepOpened(linked).then(() => setOpen(["Opened", linked]));
     else if (wish) keep(name, withFields(withGpu(draft, wish, machines ?? []), { only: only && [only] }));
     else return setOpen(last);
     await Router.replace("/submit", undefined, { shallow: true }); // a reload must not undo later changes
@@ -56,11 +56,11 @@ export function useDraft() {
   return {
     name,
     draft,
-    onChange: (next: Draft) => keep(name, next),
+    onChange: (next: Draft) => keep(name, { ...next, isEdited: true }),
     choose: async (other: DraftName) => {
       const [, next] = await openDraft(other);
       keep(other, Object.values(EXAMPLES).includes(next) ? fitted(next) : next);
     },
-    reset: name === "Opened" ? undefined : () => keep(name, fitted(EXAMPLES[name])),
+    reset: isExample(name) ? () => keep(name, fitted(EXAMPLES[name])) : undefined,
   };
 }

@@ -1,5 +1,6 @@
 import { type ReplaceOptions, type Run, replaceRun, stopRun } from "@dekuper/client";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import type { Hex } from "viem";
 import { pause } from "../../ui/pause.ts";
 import { loadDraft } from "../draft/load.ts";
 import type { Client } from "../market/client.ts";
@@ -9,6 +10,31 @@ import { keptEndReason } from "./end-reasons.ts";
 /** How long to look for another provider, and how often, in milliseconds. */
 const SEARCH_MS = 10 * 60_000;
 const AGAIN_MS = 10_000;
+
+/** Names the lock of a run's replacement, and the channel that tells other tabs of it. */
+const nameOf = (taskId: Hex): string => `dekuper.replace.${taskId}`;
+
+/** Calls `listener` once, when another tab has given a run more than this number of orders. */
+export function onReplaced(
+  { store }: Client,
+  taskId: Hex,
+  orders: number,
+  signal: AbortSignal,
+  listener: () => void,
+): void {
+  const channel = new BroadcastChannel(nameOf(taskId));
+  const look = (): Promise<void> =>
+    navigator.locks.request(nameOf(taskId), async () => {
+      const run = await store.load(taskId);
+      if (channel.onmessage === null || run === undefined || run.orders.length <= orders) return;
+      channel.onmessage = null;
+      channel.close();
+      listener();
+    });
+  channel.onmessage = look;
+  signal.addEventListener("abort", () => channel.close());
+  void look();
+}
 
 /** Hires another provider for a lost one. Of several tabs, the first does, and the others take its result. */
 export function replaceLost(
@@ -22,7 +48,10 @@ export function replaceLost(
 ): Promise<Run> {
   const { taskId } = lost;
   const isStopped = (): boolean => keptEndReason(taskId)?.reason === "requested";
-  return navigator.locks.request(`dekuper.replace.${taskId}`, { signal }, async () => {
+  return navigator.locks.request(nameOf(taskId), { signal }, async () => {
+    const others = new BroadcastChannel(nameOf(taskId));
+    others.postMessage(null);
+    others.close();
     const stored = (await client.store.load(taskId)) ?? lost;
     if (stored.leases[site]?.taskId !== lost.leases[site]?.taskId) return stored;
     const origin = await originOf(client, taskId);

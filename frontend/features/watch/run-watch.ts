@@ -22,7 +22,7 @@ import { figuresIn, mainFigure } from "./figures.ts";
 import { withStatus } from "./history.ts";
 import { LogBook } from "./log-book.ts";
 import { tellNews } from "./news.ts";
-import { replaceLost } from "./replace.ts";
+import { onReplaced, replaceLost } from "./replace.ts";
 import {
   endings,
   failedRank,
@@ -61,6 +61,8 @@ export class RunWatch {
   #files: ReadonlyMap<string, Uint8Array> = new Map();
   #isFollowing = false;
   #silent = 0;
+  /** Number of the run's orders that this tab has followed. */
+  #orders = 1;
 
   constructor(client: Client, taskId: Hex, signal: AbortSignal) {
     this.#client = client;
@@ -116,6 +118,12 @@ export class RunWatch {
     const found = await figuresIn(this.#files, log);
     const figures = found.size > 0 ? found : ((await summaries.get(this.#taskId))?.figures ?? found);
     this.#update({ figures, isSettled: true });
+    // A tab that has not stopped a lost provider itself sees only that the lease has ended.
+    if (status?.result === undefined)
+      onReplaced(this.#client, this.#taskId, this.#orders, this.#signal, () => {
+        this.#isFollowing = false;
+        this.follow();
+      });
     if (status === undefined) return;
     const thin = new Map([...figures].map(([name, points]) => [name, thinned(points)]));
     await summaries.put(this.#taskId, { figures: thin, lastLine: log.newest(failedRank(status)) });
@@ -123,6 +131,7 @@ export class RunWatch {
 
   async #watch(paid: PaidRun): Promise<void> {
     const run = await this.record();
+    this.#orders = run.orders?.length ?? 1;
     const isLive = paid.state === "running";
     // The page of a run that was lost long ago must not hire.
     const mayReplace = isLive && run.spec !== undefined;
@@ -177,7 +186,8 @@ export class RunWatch {
       over.abort();
     }
     const { title, hasFailed } = runWords({ state: "stopped" }, this.view, now());
-    void tell(hasFailed ? "failed" : "ended", title);
+    const mayGoOnElsewhere = this.view.silentSince !== undefined && !this.view.isLost;
+    if (!mayGoOnElsewhere) void tell(hasFailed ? "failed" : "ended", title);
   }
 
   async #take(event: RunEvent): Promise<void> {
@@ -199,6 +209,7 @@ export class RunWatch {
         return;
       case "replaced": {
         const { provider, output, checkpoint } = event.run.leases[event.site] ?? {};
+        this.#orders = event.run.orders.length;
         this.#countSilent(-1);
         this.#update({ notice: undefined, status: undefined });
         const from = (output ?? checkpoint) ? "the saved files" : "the beginning";
