@@ -115,7 +115,13 @@ export async function looksRight(
     const found = await violations(page);
     if (folder !== undefined) {
       await mkdir(folder, { recursive: true });
-      await page.screenshot({ path: join(folder, `${view}.png`), fullPage: true });
+      // With `fullPage`, a log would jump to its first line.
+      await page.setViewportSize({
+        width,
+        height: await page.evaluate("document.documentElement.scrollHeight"),
+      });
+      await page.screenshot({ path: join(folder, `${view}.png`) });
+      await page.setViewportSize({ width, height });
     }
     assert.deepEqual(found, [], view);
     assert.equal(await scrollsSideways(page), false, view);

@@ -21,7 +21,7 @@ export function Details({ run, view, spec }: Shown) {
   const hexes = (label: string, values: readonly (string | undefined)[]) => {
     const shown = values.flatMap((value) =>
       value ? (
-        <div key={value}>
+        <div key={value} className={styles.hex}>
           <HexText value={value} label={label} />
         </div>
       ) : (

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
-import { bytesToHex } from "viem";
+import { bytesToHex, getAddress } from "viem";
 import { NetworkFixture } from "../../../test/lib/network-fixture.ts";
 import { until } from "../../../test/lib/until.ts";
 import { launchBrowser, newProfile } from "../browser.ts";
@@ -14,12 +14,17 @@ export type AppMarket = Awaited<ReturnType<typeof openAppMarket>>;
 /** Starts a chain, the app, Chromium, and a provider with real pods for each of `names`: the first has H100s, the second L40Ss. */
 export async function openAppMarket(
   stack: AsyncDisposableStack,
-  names: readonly { provider: string; region: string }[],
+  names: readonly { provider: string; region: string; rates?: object }[],
 ) {
   const chain = stack.adopt(await startLocalMarket(), (open) => open.stop());
   const { deployment } = chain.network;
   const fixture = stack.use(
-    await NetworkFixture.open({ rpcUrl: chain.rpcUrl, deployment, providers: names.length }),
+    await NetworkFixture.open({
+      rpcUrl: chain.rpcUrl,
+      deployment,
+      providers: names.length,
+      images: ["busybox", "torch"],
+    }),
   );
   const { network, providers } = fixture.record;
   for (const [at, { nodeDir }] of providers.entries()) {
@@ -39,7 +44,7 @@ export async function openAppMarket(
     const account = await chain.account(balance === undefined ? { wallet: 100 } : { balance });
     const secret = bytesToHex(account.key.reveal());
     const key = {
-      name: `dekuper.key.${deployment.chainId}.${deployment.taskRegistry}`,
+      name: `dekuper.key.${deployment.chainId}.${getAddress(deployment.taskRegistry)}`,
       value: JSON.stringify({ secret, isSafe: true }),
     };
     const context = await newProfile(browser, {

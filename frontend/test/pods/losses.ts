@@ -24,7 +24,7 @@ export function describeLosses({ fixture, providers, url, visitor }: AppMarket):
       await using stayer = await visitor(20);
       await orderRun(stopper.page, url, { script: "sleep 1800", resources: { gpu: "H100" } });
       await untilRunning(stopper.page);
-      await openDraft(stayer.page, url, { script: SAVING, env: ["TOKEN"] });
+      await openDraft(stayer.page, url, { script: SAVING, env: ["TOKEN"], resources: { gpu: 1 } });
       await field(stayer.page, "TOKEN").fill("a-long-secret");
       await stayer.page.getByText(/Halle.*Gets your files/).waitFor();
       await runDraft(stayer.page);
@@ -50,9 +50,9 @@ export function describeLosses({ fixture, providers, url, visitor }: AppMarket):
       );
       await stopper.page.close();
 
-      await stayer.page.getByText("Oslo goes on from the saved files.").first().waitFor();
       await stayer.page.getByRole("log").getByText("found forty-two, 13").waitFor();
       for (const tab of [stayer.page, second]) await tab.getByRole("heading", { name: "Done" }).waitFor();
+      await stayer.page.getByText("Oslo goes on from the saved files.").first().waitFor();
       assert.equal((await stayer.runs()).length, 2);
       await openPage(second, url, "My runs");
       assert.match(await second.getByRole("article").innerText(), /Done.*Oslo/s);

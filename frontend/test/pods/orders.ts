@@ -108,14 +108,14 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
     it("starts at two providers from the form, with a shell in a worker of the second, and more time", async () => {
       await using user = await visitor(20);
       const { page } = user;
-      await openDraft(page, url, { ...LASTING, budget: 0.1 });
+      await openDraft(page, url, { ...LASTING, budget: 0.6 });
       await field(page, "Providers").fill("2");
       await runDraft(page);
       await page.getByText(/ms round trip|^Connected$/).waitFor();
       await openTab(page, "Shell");
       await page.getByLabel("Worker").selectOption("worker-1");
       const shell = page.getByRole("region", { name: "Shell" });
-      await shell.getByText(/[#$]/).first().waitFor();
+      await shell.getByText("/input").first().waitFor();
       await shell.getByRole("textbox").pressSequentially("echo rank=$NODE_RANK\n");
       await shell.getByText("rank=1").waitFor();
       await button(page, "Extend").click();
@@ -147,6 +147,34 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
       await button(page, "Run again").click();
       await runDraft(page);
       await page.getByRole("log").getByText("GPU 1: NVIDIA H100").waitFor();
+    });
+
+    it("moves money once at a double click, and offers the amount that its button names", async () => {
+      await using user = await visitor(5);
+      const { page, market, address } = user;
+      await injectWallet(user.context, { network, key: await chain.newAccount(), batches: true });
+      await openPage(page, url, "Balance");
+      await field(page, "Amount to withdraw").fill("1");
+      await field(page, "To").fill(address);
+      await button(page, "Withdraw").evaluate((element) => [1, 2].map(() => element.click()));
+      await page.getByText("Withdrawn.").waitFor();
+      await openDraft(page, url, { resources: { gpu: "H100", duration: "3h" } });
+      const named = await button(page, /^Add \d/).innerText();
+      await button(page, named).click();
+      await button(page, /^Browser wallet/).click();
+      await button(page.getByRole("dialog"), named).waitFor();
+      assert.equal((await market.funds(address)).free, 4_000_000n);
+    });
+
+    it("keeps the changes to an opened draft when a link opens another", async () => {
+      await using user = await visitor();
+      const { page } = user;
+      await openDraft(page, url, {});
+      await field(page, "Command").fill("echo my work");
+      for (const name of ["second", "third"]) await openDraft(page, url, { name });
+      await page.reload();
+      await page.getByRole("radio", { name: "Previous" }).click();
+      await page.getByRole("figure").getByText("echo my work").waitFor();
     });
 
     it("starts on a phone without a wallet, at a provider of one's choice", async () => {

@@ -10,17 +10,23 @@ import { type Release, releases } from "../../../test/releases/releases.ts";
 
 /** Builds the app of release 0.1.0 once, and serves it as its README says. */
 export async function serveReleasedApp(network: unknown) {
-  const root = await installRelease(releases[0] as Release, { isApp: true });
+  return serveWithNext(await installRelease(releases[0] as Release, { isApp: true }), network, {
+    isBuiltOnce: true,
+  });
+}
+
+/** Serves the app of the checkout `root` with `next build` and `next start`. */
+export async function serveWithNext(root: string, network: unknown, { isBuiltOnce = false } = {}) {
   const [cwd, next] = [join(root, "frontend"), join(root, "node_modules/next/dist/bin/next")];
   const folder = scratchFolder({ "network.json": JSON.stringify(network) });
   const env = { NEXT_TELEMETRY_DISABLED: "1", DEKUPER_NETWORK_FILE: join(folder, "network.json") };
-  if (!existsSync(join(cwd, ".next/prerender-manifest.json")))
+  if (!isBuiltOnce || !existsSync(join(cwd, ".next/prerender-manifest.json")))
     await promisify(execFile)(process.execPath, [next, "build"], { cwd, env: { ...process.env, ...env } });
   const port = await freePort();
   const url = `http://localhost:${port}`;
   const args = [next, "start", "--hostname", "127.0.0.1", "--port", `${port}`];
   const server = startDetached({
-    name: "released app",
+    name: "next",
     file: process.execPath,
     args,
     cwd,

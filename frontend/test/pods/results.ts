@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { promisify } from "node:util";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { until } from "../../../test/lib/until.ts";
 import {
   button,
   download,
@@ -150,7 +151,11 @@ printf ' at 7' > $CHECKPOINT_DIR/step; printf "$(cat data/*)" > saved.txt; sleep
       await page.getByText("It goes on from 2 saved files").waitFor();
       await runDraft(page);
       await page.getByRole("log").getByText("found forty-two at 7").waitFor();
-      await page.waitForFunction('document.title.startsWith("mine: Done")');
+      await until("the title", async () => (await page.title()).startsWith("mine: Done"));
+      await page.getByText(/ in all, at/).waitFor();
+      await page.goto(page.url().slice(0, -56));
+      await button(page, "Change and run").click();
+      await page.getByText("It goes on from 2 saved files").waitFor();
       await orderRun(page, url, { script: "cat saved.txt", inputs: ["run://mine/saved.txt"] });
       await page.getByRole("log").getByText("forty-two").waitFor();
     });

@@ -34,7 +34,7 @@ const stack = new AsyncDisposableStack();
 after(() => stack.disposeAsync());
 const { chain, network, providers, url, visitor } = await openAppMarket(stack, [
   { provider: "Halle 4", region: "Halle, DE" },
-  { provider: "Fjord Compute", region: "Oslo, NO" },
+  { provider: "Fjord Compute", region: "Oslo, NO", rates: { gpuHour: "0.85", vCpuHour: "0.04" } },
 ]);
 // They only fill the list: the runs ask for other models.
 for (const [name, gpuModel, gpus, gpuMemoryMiB, gpuHour] of [
@@ -101,7 +101,7 @@ describe("at 390 and 1280 px, light and dark", () => {
     await byKeyboard(button(page, "Install timm"));
     assert.equal(await field(page, "Install").inputValue(), "pip install timm");
     await page.getByText("More options").click();
-    await page.getByText("No provider fits").waitFor();
+    await page.getByText(/^(No provider fits|At most)/).waitFor(); // only some machines have a way to the Internet
     await look("more-options");
   });
 
@@ -132,6 +132,7 @@ describe("at 390 and 1280 px, light and dark", () => {
       [2, 3, 1].map((trial) => `learning-rate-${trial}`),
     );
     await look("runs");
+    await button(sweep, "Hide runs").waitFor();
   });
 
   it("a run at two providers, and its tabs", async () => {
@@ -149,7 +150,7 @@ describe("at 390 and 1280 px, light and dark", () => {
       ["Log", "480 lines"],
       ["Files", "adapter/"],
       ["Details", "Each worker"],
-      ["Shell", "#"],
+      ["Shell", "/input"],
       ["Overview", "at step 2,400"],
     ] as const) {
       await openTab(page, tab);

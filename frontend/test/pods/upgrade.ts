@@ -5,11 +5,20 @@ import { createServer } from "node:http";
 import { describe, it } from "node:test";
 import { dappFolder } from "../../../devnet/market/src/dapp.ts";
 import { staticSite } from "../../../devnet/market/src/static-site.ts";
-import { button, download, endOfRun, field, openPage, openTab, runDraft } from "../task-path.ts";
+import { root } from "../../../test/lib/run-suite.ts";
+import { button, download, endOfRun, field, openPage, openTab, orderRun, runDraft } from "../task-path.ts";
 import type { AppMarket } from "./app-market.ts";
-import { serveReleasedApp } from "./released-app.ts";
+import { serveReleasedApp, serveWithNext } from "./released-app.ts";
 
 export function describeUpgrade({ network, visitor }: AppMarket): void {
+  it("next start serves the app as it did in release 0.1.0", async () => {
+    await using user = await visitor();
+    await using served = await serveWithNext(root, { ...network, burnerKey: user.secret });
+    await orderRun(user.page, served.url, { wallet: "Local test account" });
+    assert.equal((await user.page.reload())?.status(), 200);
+    assert.equal(await endOfRun(user.page), "Done");
+  });
+
   describe("a browser profile of release 0.1.0", () => {
     it("keeps key, theme, drafts, runs and results", async (t) => {
       await using user = await visitor();
