@@ -1,23 +1,17 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { hideName, type Network, taskIdOf, taskRegistryAbi } from "@dekuper/protocol";
-import { bytesToHex, encodeFunctionData, type Hex, keccak256, toHex } from "viem";
+import type { Network } from "@dekuper/protocol";
+import { bytesToHex, type Hex } from "viem";
 import { DEV_DEPLOYER } from "../devnet/market/src/chain.ts";
 import { startDaemon } from "../devnet/market/src/provider.ts";
 import { startSimulatedNode } from "../frontend/test/simulated-node.ts";
-import {
-  deployMarket,
-  sendAs,
-  type TestAccount,
-  type TestChain,
-  testChainAt,
-} from "../packages/client/test/chain.ts";
-import { registerNode } from "../packages/client/test/operator.ts";
+import { deployMarket, type TestAccount, testChainAt } from "../packages/client/test/chain.ts";
 import { scratchFolder } from "../packages/protocol/test/scratch.ts";
 import { BLOCKS, startChain, startStrictRpc } from "../test/chain/public-chain.ts";
 import { runJson, start } from "../test/lib/command-line.ts";
 import type { NetworkFixture } from "../test/lib/network-fixture.ts";
 import { cleanedUp } from "./clean-up.ts";
+import { addEarlierRuns } from "./earlier-runs.ts";
 import { measureGas } from "./gas.ts";
 import { openMarketWithClient } from "./local-market.ts";
 import { markdownTable, quantile, type Report, say } from "./report.ts";
@@ -26,8 +20,6 @@ type Hooks = Parameters<typeof startChain>[0];
 type Calls = Record<"run" | "list" | "show" | "stop" | "withdraw" | "daemonStart", number>;
 
 const EARLIER_RUNS = 100;
-/** Orders in one transaction. */
-const AT_ONCE = 10;
 const IDLE_MINUTES = 3;
 /** Alchemy's compute units for each method, and those of its free plan in a month. */
 const UNITS: Readonly<Record<string, number>> = {
@@ -56,7 +48,8 @@ export async function measureChain(runs = 3): Promise<Report> {
   for (let round = 0; round < runs; round++)
     for (const age of ["hour", "year"] as const) {
       say(`a market of one ${age}, round ${round + 1} of ${runs}`);
-      const consumer = await withEarlierRuns(chain);
+      const consumer = await chain.account({ balance: 100 });
+      await addEarlierRuns(chain, consumer, EARLIER_RUNS);
       const rpc = await startStrictRpc(hooks, rpcUrl, BLOCKS[age]);
       const network = { ...chain.network, local: false, rpcUrls: [rpc.url] };
       const calls = await countCommands(network, consumer, node.address, () => rpc.asked.length);
@@ -92,42 +85,6 @@ export async function measureChain(runs = 3): Promise<Report> {
     figures: { young, old, idlePerMinute, shareOfFreePlan, gasOfLife },
     section: { title: "RPC calls as a market ages", table, method },
   };
-}
-
-/** Makes a consumer whose runs have ended with results. */
-async function withEarlierRuns(chain: TestChain): Promise<TestAccount> {
-  const { network } = chain;
-  const consumer = await chain.account({ balance: 100 });
-  const node = await registerNode(chain, chain.deployer.address);
-  const abi = taskRegistryAbi;
-  const sendAll = (from: TestAccount, calls: readonly Hex[]) =>
-    sendAs(network, from.key.account, {
-      address: network.deployment.taskRegistry,
-      abi,
-      functionName: "multicall",
-      args: [calls],
-      gas: 16_000_000n,
-    });
-  for (let first = 0; first < EARLIER_RUNS; first += AT_ONCE) {
-    const orders = Array.from({ length: AT_ONCE }, (_, at) => {
-      const specDigest = keccak256(toHex(first + at));
-      const label = hideName(`earlier-${first + at}`, consumer.key.reveal(), specDigest);
-      const order = { specDigest, label, duration: 3_600, prepaid: 3_600 };
-      return { order, taskId: taskIdOf(network.deployment, consumer.address, order) };
-    });
-    const created = orders.map(async ({ order, taskId }) => {
-      const quote = await node.quote(taskId, 100_000n, { expiry: 2 ** 32 - 1 });
-      return encodeFunctionData({ abi, functionName: "createTask", args: [order, [quote]] });
-    });
-    await sendAll(consumer, await Promise.all(created));
-    await sendAll(
-      node,
-      orders.map(({ taskId }) =>
-        encodeFunctionData({ abi, functionName: "complete", args: [taskId, 0n, taskId] }),
-      ),
-    );
-  }
-  return consumer;
 }
 
 async function countCommands(

@@ -18,6 +18,7 @@ export interface Part {
 const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   latency: async ({ runs }) => (await import("./latency.ts")).measureLatency(runs),
   loop: async ({ runs }) => (await import("./loop.ts")).measureLoop(runs),
+  app: async () => (await import("./app.ts")).measureApp(),
   gas: async () => (await import("./gas.ts")).measureGas(),
   chain: async ({ runs }) => (await import("./chain.ts")).measureChain(runs),
   scale: async () => (await import("./scale.ts")).measureScale(),

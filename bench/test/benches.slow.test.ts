@@ -39,3 +39,10 @@ test("a training on shared cores is counted beside a bare Job", async () => {
   const { ddpShared } = await bench("training/shared", "--rounds", "2");
   assertMeasured(ddpShared, ["ratio", "daemonPercent"]);
 });
+
+test("app weighs the scripts of both releases, and scrolls long lists in Chromium", async () => {
+  const figures = await bench("app");
+  assertMeasured(figures as never, ["firstViewKb", "untilOnlineKb", "landingToRunningMs"]);
+  assertMeasured(figures.released, ["firstViewKb", "untilOnlineKb"]);
+  assertMeasured(figures.frameMs, ["log", "files", "runs", "plain"]);
+});

@@ -1,0 +1,41 @@
+import { hideName, taskIdOf, taskRegistryAbi } from "@dekuper/protocol";
+import { encodeFunctionData, type Hex, keccak256, toHex } from "viem";
+import { sendAs, type TestAccount, type TestChain } from "../packages/client/test/chain.ts";
+import { registerNode } from "../packages/client/test/operator.ts";
+
+/** Orders in one transaction. */
+const AT_ONCE = 10;
+
+/** Gives a consumer `count` runs that have ended with results. */
+export async function addEarlierRuns(chain: TestChain, consumer: TestAccount, count: number): Promise<void> {
+  const { network } = chain;
+  const node = await registerNode(chain, chain.deployer.address);
+  const abi = taskRegistryAbi;
+  const sendAll = (from: TestAccount, calls: readonly Hex[]) =>
+    sendAs(network, from.key.account, {
+      address: network.deployment.taskRegistry,
+      abi,
+      functionName: "multicall",
+      args: [calls],
+      gas: 16_000_000n,
+    });
+  for (let first = 0; first < count; first += AT_ONCE) {
+    const orders = Array.from({ length: AT_ONCE }, (_, at) => {
+      const specDigest = keccak256(toHex(first + at));
+      const label = hideName(`earlier-${first + at}`, consumer.key.reveal(), specDigest);
+      const order = { specDigest, label, duration: 3_600, prepaid: 3_600 };
+      return { order, taskId: taskIdOf(network.deployment, consumer.address, order) };
+    });
+    const created = orders.map(async ({ order, taskId }) => {
+      const quote = await node.quote(taskId, 100_000n, { expiry: 2 ** 32 - 1 });
+      return encodeFunctionData({ abi, functionName: "createTask", args: [order, [quote]] });
+    });
+    await sendAll(consumer, await Promise.all(created));
+    await sendAll(
+      node,
+      orders.map(({ taskId }) =>
+        encodeFunctionData({ abi, functionName: "complete", args: [taskId, 0n, taskId] }),
+      ),
+    );
+  }
+}
