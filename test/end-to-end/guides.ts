@@ -12,6 +12,7 @@ export const slowGuides: readonly string[] = ["data.md", "looking-inside.md", "m
 export const quickGuides: readonly string[] = readdirSync(folder).filter(
   (name) =>
     !slowGuides.includes(name) &&
+    name !== "app.md" && // `frontend/test/pods` clicks through it
     !["found-a-market.md", "fine-tuning.md", "next-run.md", "your-tools.md"].includes(name), // `test/chain` and `test/cases` follow these
 );
 

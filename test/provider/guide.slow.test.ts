@@ -14,9 +14,9 @@ import { launchBrowser, newProfile } from "../../frontend/test/browser.ts";
 import { serveOverHttps } from "../../frontend/test/https-site.ts";
 import { endOfRun, runDraft } from "../../frontend/test/task-path.ts";
 import { injectWallet } from "../../frontend/test/test-wallet.ts";
-import { BLOCKS, startStrictRpc } from "../chain/public-chain.ts";
 import { startTestChain } from "../../packages/client/test/chain.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { BLOCKS, startStrictRpc } from "../chain/public-chain.ts";
 import { type CommandLine, start, startProgram } from "../lib/command-line.ts";
 import { root } from "../lib/run-suite.ts";
 import { until } from "../lib/until.ts";
@@ -65,7 +65,11 @@ const rpc = createServer((from) => {
   from.pipe(to).pipe(from);
 });
 await once(rpc.listen(Number(port), host).unref(), "listening");
-const network = { ...chain.network, rpcUrls: [`http://${host}:${port}`], images: { busybox: named.busybox ?? "" } };
+const network = {
+  ...chain.network,
+  rpcUrls: [`http://${host}:${port}`],
+  images: { busybox: named.busybox ?? "" },
+};
 writeFileSync(join(home, "network.json"), JSON.stringify(network));
 
 /** One volume on the first machine, as k3s' local-path provisioner would make it. */
@@ -255,14 +259,22 @@ describe("a provider who follows docs/running-a-node.md", { timeout: 1_800_000 }
   });
 
   it("serves a page from a plain https host, which has the strictest RPC and survives a reload", async (t) => {
-    const strict = await startStrictRpc(t, chain.rpcUrl, BLOCKS.year, { isLimited: (_, count) => count % 25 === 0 });
+    const strict = await startStrictRpc(t, chain.rpcUrl, BLOCKS.year, {
+      isLimited: (_, count) => count % 25 === 0,
+    });
     using site = await serveOverHttps({ ...network, rpcUrls: [strict.url] });
     await using browser = await launchBrowser(undefined, ["--ignore-certificate-errors"]);
     const context = await newProfile(browser);
     const key = bytesToHex((await chain.account({ wallet: 100 })).key.reveal());
     await injectWallet(context, { network: chain.network, key, batches: true });
     const page = await context.newPage();
-    const task = { template: "batch", command: "nvidia-smi -L", gpu: "H100", memory: "64Mi", duration: "20m" };
+    const task = {
+      template: "batch",
+      command: "nvidia-smi -L",
+      gpu: "H100",
+      memory: "64Mi",
+      duration: "20m",
+    };
     await page.goto(`${site.url}/submit#${new URLSearchParams({ "task.yaml": JSON.stringify(task) })}`);
     await runDraft(page, "Browser wallet");
     assert.equal((await page.reload())?.status(), 404);
