@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import type { Run } from "@dekuper/client";
@@ -12,15 +12,6 @@ import { root } from "../lib/run-suite.ts";
 import { until } from "../lib/until.ts";
 import { consumerAt, logOf, type testByCommand } from "./by-command.ts";
 import { INDEX } from "./mirrors.ts";
-
-const notebookOf = (...source: string[]) =>
-  JSON.stringify({
-    ...{ nbformat: 4, nbformat_minor: 4, metadata: { language_info: { name: "python" } } },
-    cells: source.map((source, at) => ({
-      ...{ cell_type: "code", source, outputs: [], execution_count: null },
-      metadata: at === 0 ? { tags: ["parameters"] } : {},
-    })),
-  });
 
 /** Other people's packages and a real model, from the tests' own index and hub. */
 export const testLibraries: typeof testByCommand = (network, servers) => {
@@ -81,15 +72,9 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
 
   it("runs a notebook as a job, and opens JupyterLab with one command", async (t) => {
     const { cwd, dekuper, env } = await aConsumer("lab");
-    mkdirSync(cwd);
-    writeFileSync(join(cwd, "sums.ipynb"), notebookOf("n = 1", "print('sum', n + 40)"));
-    const words = ["run", "sums.ipynb", "--yes", "--to", "done", "--", "-p", "n", "2"];
-    const job = startProgram(process.execPath, [join(root, "cli", "bin", "dekuper.mjs"), ...words], {
-      cwd,
-      env,
-    });
-    assert.match(await logOf(job), /^sum 42$/m);
-    assert.match(readFileSync(join(cwd, "done/output/sums.ipynb"), "utf8"), /sum 42\\n/);
+    await followGuide("notebooks.md", cwd, env);
+    assert.match(readFileSync(join(cwd, "done/log"), "utf8"), /^#008080$/m);
+    assert.match(readFileSync(join(cwd, "done/output/colour.ipynb"), "utf8"), /#008080\\n/);
 
     const open = async () => {
       const lab = dekuper("notebook", "--port", "0", "--to", "saved", "--env", `UV_DEFAULT_INDEX=${INDEX}`);
@@ -102,7 +87,7 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
     t.after(() => dekuper("stop", "notebook", "--now").ended);
     assert.equal((await fetch(`${origin}/api/contents`)).status, 403);
     assert.match(await (await fetch(`${origin}/lab${search}`)).text(), /JupyterLab/);
-    assert.match(await (await fetch(`${origin}/api/contents${search}`)).text(), /sums\.ipynb/);
+    assert.match(await (await fetch(`${origin}/api/contents${search}`)).text(), /colour\.ipynb/);
     const body = JSON.stringify({ type: "file", format: "text", content: "an idea" });
     assert.ok((await fetch(`${origin}/api/contents/notes.txt${search}`, { method: "PUT", body })).ok);
     assert.match(await logOf(dekuper("stats", "notebook")), /GPU MEMORY\nworker-0 .* 0% /);
