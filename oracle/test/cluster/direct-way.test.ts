@@ -72,6 +72,17 @@ describe("the direct way to a pod's agent", () => {
     assert.deepEqual(seen, ["unknown", "reached", "unknown", "not reached"]);
   });
 
+  it("waits for an agent that accepts at once and answers late", async (t) => {
+    const busy = createServer(({ url }, response) =>
+      setTimeout(() => response.end(), url === "/alive" ? 3_500 : 0),
+    );
+    await once(busy.listen(AGENT_PORT, AILING), "listening");
+    t.after(() => busy.close().closeAllConnections());
+    const way = new DirectWay(AILING, {});
+    assert.notEqual(await way.request(link, part, signal), undefined);
+    way.stop();
+  });
+
   it("pauses after a pod could not be reached", async () => {
     const network = {};
     const before = link.asked;

@@ -13,7 +13,7 @@ export const AGENT_PORT = 29_399;
 const REACH_MS = 3_000;
 /** Pause after a pod did not answer, in milliseconds. Usually the others cannot be reached either. */
 const PAUSE_MS = 5 * 60_000;
-/** Time limit for sending the token to the agent, in milliseconds. */
+/** Time limit for an answer of the agent, in milliseconds. */
 const ANSWER_MS = 15_000;
 /**
  * Maximum time without a byte in either direction, in milliseconds. It is long, because an agent may read a
@@ -115,7 +115,12 @@ export class DirectWay {
   private async open(link: AgentCaller): Promise<string | undefined> {
     if (isSilent(this.network)) return undefined;
     try {
-      const alive = await this.send({ method: "GET", path: "/alive" }, "", AbortSignal.timeout(REACH_MS));
+      // The kernel accepts at once, but the agent on a busy machine may answer much later.
+      const socket = connect({ host: this.address, port: AGENT_PORT });
+      await once(socket, "connect", { signal: AbortSignal.timeout(REACH_MS) }).finally(() =>
+        socket.destroy(),
+      );
+      const alive = await this.send({ method: "GET", path: "/alive" }, "", AbortSignal.timeout(ANSWER_MS));
       alive.resume();
     } catch {
       if (!this.network.hasAnswered) this.network.silentAt = performance.now();
