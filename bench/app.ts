@@ -1,4 +1,4 @@
-import type { Locator, Page } from "playwright-core";
+import type { Locator, Page } from "../frontend/test/browser.ts";
 import { type AppMarket, openAppMarket } from "../frontend/test/pods/app-market.ts";
 import { serveReleasedApp } from "../frontend/test/pods/released-app.ts";
 import { firstViewKb, kilobytesOf } from "../frontend/test/scripts-size.ts";

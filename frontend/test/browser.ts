@@ -11,6 +11,8 @@ import {
   type Page,
 } from "playwright-core";
 
+export type { Locator, Page };
+
 /** Features of Chromium that tests are better without. The list replaces Playwright's own, so it repeats what matters of that. */
 const DISABLED_FEATURES = [
   // Each window would load the hidden pop-ups of its address bar, which takes more processor time than the app does.
