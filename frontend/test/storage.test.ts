@@ -26,6 +26,7 @@ const { outputFiles } = await build({
   outdir: "/",
   format: "esm",
   jsx: "automatic",
+  define: { "process.env": "{}" }, // for next/link
   loader: { ".woff2": "dataurl" },
 });
 /** The store of release 0.1.0. */
