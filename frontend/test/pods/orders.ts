@@ -113,7 +113,7 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
       await runDraft(page);
       await page.getByText(/ms round trip|^Connected$/).waitFor();
       await openTab(page, "Shell");
-      await page.getByLabel("Worker").selectOption("worker-1");
+      await page.getByRole("combobox", { name: "Worker" }).selectOption("worker-1");
       const shell = page.getByRole("region", { name: "Shell" });
       await shell.getByText("/input").first().waitFor();
       await shell.getByRole("textbox").pressSequentially("echo rank=$NODE_RANK\n");
