@@ -47,7 +47,7 @@ export async function measureApp(): Promise<Report> {
       [`the same with ${RUNS} runs`, frameMs.runs, frameMs.plain, ""],
     ],
   );
-  const method = `Sizes are gzip. The first view is what the HTML names: it has the headline and the menu, and the list of GPUs needs the rest. The first run includes sign-in and deposit; a script clicks at once, the chain mines at once, the GPU is simulated, and the provider has the image. Each list moves ${PIXELS_A_FRAME} px in each of ${FRAMES} frames, in Chromium without a GPU, beside the market. 17 ms is the least that a frame takes.`;
+  const method = `Sizes are gzip. The first view is what the HTML names: it has the headline and the menu, and the list of GPUs needs the rest. The first run includes sign-in and deposit; a script clicks at once, the chain mines at once, the daemon reads it more often than a provider's, the GPU is simulated, and the provider has the image. Each list moves ${PIXELS_A_FRAME} px in each of ${FRAMES} frames, in Chromium without a GPU, beside the market. 17 ms is the least that a frame takes.`;
   return {
     figures: { ...ours, released, landingToRunningMs, frameMs },
     section: { title: "The app", table, method },
