@@ -54,6 +54,8 @@ disabled_plugins = [
   restrict_oom_score_adj = true
   netns_mounts_under_state_dir = true
   max_container_log_line_size = 16384
+  # By default it reads each container's cgroups every second, only for rates of CPU use. That takes a core for 80 idle pods.
+  stats_collect_period = "1m"
 [${runtime}.containerd]
   default_runtime_name = "runc"
 ${handler("runc", join(binDir, "runc"))}
