@@ -92,6 +92,20 @@ func sampleOf(root *os.Root, name string, size int64) (sample uint32) {
 	return crc32.ChecksumIEEE(ends[:])
 }
 
+// ownAmong returns the paths of those files of a tree that are the last whole copies of the folder's own.
+func (f *Folder) ownAmong(files map[string]*treeFile) map[string]bool {
+	own := map[string]bool{}
+	for name, file := range files {
+		isSame := func(saved savedPiece, piece [3]int64) bool {
+			return saved.name == file.names[piece[0]] && saved.offset == piece[1] && saved.length == piece[2]
+		}
+		if last := f.copies[location{name, false}]; last != nil && last.matches(file) && slices.EqualFunc(last.pieces, file.Parts, isSame) {
+			own[name] = true
+		}
+	}
+	return own
+}
+
 // rememberRestored records restored files as the last whole copies.
 func (f *Folder) rememberRestored(dir string, files []*treeFile, sizes map[string]int) {
 	root, err := os.OpenRoot(dir)

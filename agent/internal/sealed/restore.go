@@ -29,6 +29,7 @@ func (f *Folder) Restore(ctx context.Context, key *Key, store *Store, roots []st
 		trees[at].Files = slices.DeleteFunc(trees[at].Files, isHalfOfASave)
 	}
 	unions := []*union{unionOf(pick(trees, func(at location) bool { return !f.isInWork(at) }), f.dir)}
+	unions[0].own = f.ownAmong(unions[0].files)
 	work := unionOf(pick(trees, f.isInWork), filepath.Join(f.work, staging))
 	if len(work.places) > 0 {
 		unions = append(unions, work)

@@ -18,8 +18,10 @@ type union struct {
 	keep    []string // Places whose content does not come from the trees.
 	// former has the places of the tree that the folder had before. If set, only those are removed.
 	former places
-	dir    string
-	root   *os.Root // Of dir, while it is written.
+	// own has the files whose wanted version was copied from this very folder.
+	own  map[string]bool
+	dir  string
+	root *os.Root // Of dir, while it is written.
 }
 
 // unionOf combines trees for a folder.
@@ -99,7 +101,7 @@ func (u *union) clean(root *os.Root) error {
 				return nil
 			}
 		case 0:
-			if file != nil && info.Size() == file.Size && os.FileMode(mode) == file.rights() && info.ModTime().Equal(time.UnixMilli(file.MTime)) {
+			if file != nil && info.Size() == file.Size && os.FileMode(mode) == file.rights() && u.hasDateOf(file, info) {
 				delete(u.files, name)
 				return nil
 			}
@@ -116,6 +118,15 @@ func (u *union) clean(root *os.Root) error {
 		_ = root.Remove(name) // It stays if commands have written into it.
 	}
 	return err
+}
+
+// hasDateOf compares dates. A tree has whole milliseconds, and so has a file that was unpacked. A command's file has a finer
+// date, and another worker may have written other bytes in the same millisecond.
+func (u *union) hasDateOf(file *treeFile, info fs.FileInfo) bool {
+	if u.own[file.Path] {
+		return info.ModTime().UnixMilli() == file.MTime
+	}
+	return info.ModTime().Equal(time.UnixMilli(file.MTime))
 }
 
 // addStretches adds the contents that are to be written, by part.
