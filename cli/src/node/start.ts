@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import { existsSync } from "node:fs";
+import { setFlagsFromString } from "node:v8";
 import type { Handler } from "../run.ts";
 import { createMissingKey } from "./key.ts";
 import { ratesWords } from "./rates.ts";
@@ -15,6 +16,7 @@ export const start: Handler<{ config: string; createKey?: boolean }> = async (co
   if (options.createKey === true) await createMissingKey(config);
   const reload = (text?: string) => loadConfig(options.config, context.env, text);
   const oracle = await runOracle({ config, reload, signal: context.signal });
+  collectBuffersYoung();
   const interrupted = context.signal.aborted || once(context.signal, "abort");
   try {
     await Promise.race([oracle.ended, interrupted]);
@@ -23,3 +25,12 @@ export const start: Handler<{ config: string; createKey?: boolean }> = async (co
   }
   return { json: { stopped: true }, print: () => undefined };
 };
+
+/**
+ * The V8 of Node 24 marks its whole heap for every 16 MB of a checkpoint that passes, which doubles the cost. This flag is the
+ * default of later versions. Set before the start, it would make the cache of compiled code useless.
+ */
+function collectBuffersYoung(): void {
+  if (process.versions.v8.startsWith("13.6."))
+    setFlagsFromString("--external-memory-accounted-in-global-limit");
+}

@@ -114,7 +114,7 @@ export interface Parts {
   has(name: Digest): Promise<boolean>;
   /** The sealed bytes, at most `MAX_SEALED_BYTES`. Throws if the part is not there. */
   read(name: Digest): Promise<Uint8Array>;
-  /** Stores a sealed part with a verified name. Does nothing if the part exists. */
+  /** Stores a sealed part, unless it exists. Throws `BLOB_CORRUPT` if the name is not that of the bytes. */
   put(name: Digest, bytes: Uint8Array): Promise<void>;
 }
 

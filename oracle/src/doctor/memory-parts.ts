@@ -1,4 +1,4 @@
-import { DekuperError, type Digest } from "@dekuper/protocol";
+import { DekuperError, type Digest, requireName } from "@dekuper/protocol";
 import type { Parts } from "../cluster/driver.ts";
 
 /** Keeps the sealed parts of a test in memory. */
@@ -16,6 +16,7 @@ export class MemoryParts implements Parts {
   }
 
   async put(name: Digest, bytes: Uint8Array): Promise<void> {
+    await requireName(name, bytes);
     this.parts.set(name, bytes);
   }
 }

@@ -1,4 +1,4 @@
-import { DekuperError, type Digest, MAX_SEALED_BYTES, requireName } from "@dekuper/protocol";
+import { DekuperError, type Digest, MAX_SEALED_BYTES } from "@dekuper/protocol";
 import { bytesToHex, zeroHash } from "viem";
 import type { Parts, Snapshot } from "../driver.ts";
 
@@ -33,8 +33,7 @@ export async function receiveSnapshot(
       names.push(name);
       size += length;
       if (held.has(name)) continue;
-      const part = await bytes.take(length);
-      const stored = requireName(name, part).then(() => parts.put(name, part));
+      const stored = parts.put(name, await bytes.take(length));
       stored.catch(() => undefined); // it is awaited in its turn
       if (storing.push(stored) === STORED_AT_A_TIME) await storing.shift();
     }

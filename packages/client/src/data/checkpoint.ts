@@ -3,7 +3,9 @@ import {
   DekuperError,
   type Digest,
   inParallel,
+  MAX_SEALED_BYTES,
   openBundle,
+  PartMemory,
   partsOf,
   sealedSalt,
 } from "@dekuper/protocol";
@@ -24,6 +26,8 @@ export interface CheckpointStore {
   size(part: Digest): Promise<number | undefined>;
   read(part: Digest): Promise<Uint8Array>;
   save(part: Digest, bytes: Uint8Array): Promise<void>;
+  /** True if `save` is done with the bytes when it resolves. They may then lie in shared memory that is used again, which is faster. */
+  readonly isCopying?: boolean;
   /** Removes all parts except these and those of the checkpoints that it holds. */
   retain(parts: ReadonlySet<Digest>): Promise<void>;
   /** Makes a checkpoint the newest one. All its parts must have been stored. */
@@ -49,9 +53,9 @@ export async function copyCheckpoint(from: {
 }): Promise<void> {
   const { links, key, node, checkpoint, store, mostBytes, signal } = from;
   let total = 0;
-  const read = async (name: Digest): Promise<Uint8Array> => {
+  const read = async (name: Digest, memory?: Uint8Array): Promise<Uint8Array> => {
     if ((await store.size(name)) !== undefined) return store.read(name);
-    const bytes = await links.get(node, name, signal);
+    const bytes = await links.get(node, name, signal, memory);
     total += bytes.length;
     if (total > mostBytes)
       throw new DekuperError("BLOB_CORRUPT", "The node's checkpoint is larger than the task's storage.");
@@ -66,8 +70,10 @@ export async function copyCheckpoint(from: {
     if (tree !== undefined) for (const name of await partsOf(taskKey, tree, read)) names.add(name);
   names.add(checkpoint.digest);
   await store.retain(names); // an interrupted copy may have left some
+  const memory = store.isCopying && checkpoint.size > MAX_SEALED_BYTES ? new PartMemory() : undefined;
   await inParallel(names, AT_ONCE, async (name) => {
-    if ((await store.size(name)) === undefined) await read(name);
+    if ((await store.size(name)) !== undefined) return;
+    await (memory === undefined ? read(name) : memory.lend((room) => read(name, room)));
   });
   const parts = await Promise.all(
     [...names].map(async (name) => ({ name, size: (await store.size(name)) ?? 0 })),

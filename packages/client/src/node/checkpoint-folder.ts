@@ -27,6 +27,7 @@ export function checkpointFolder(folder: string): CheckpointStore {
     },
     size: async (part) => (await stat(pathOf(part)).catch(() => undefined))?.size,
     read: (part) => readFile(pathOf(part)),
+    isCopying: true,
     save: async (part, bytes) => {
       await mkdir(folder, { recursive: true, mode: 0o700 });
       await writeWhole(pathOf(part), bytes);
