@@ -1,6 +1,7 @@
 /** Runs that outlive their providers, through the command. The market has a network namespace, in which a bucket can have a public address. */
 import assert from "node:assert/strict";
-import { globSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { globSync, statSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
@@ -268,7 +269,11 @@ describe("checkpoints in a bucket", () => {
     try {
       await using run = await started(counter("inner", { checkpoints }, SAVING), inner.env);
       await run.command.until(/cannot write to the bucket: 127.0.0.1:9000 leads to/);
-      await until("a copy", () => heldHere(run).length > 0);
+      const sizes = () =>
+        heldHere(run).map(
+          (file) => statSync(join(run.consumer.stateDir, file), { throwIfNoEntry: false })?.size ?? 0,
+        );
+      await until("a copy", () => sizes().reduce((sum, size) => sum + size, 0) > 20e6);
     } finally {
       await inner.close();
     }
@@ -289,6 +294,33 @@ describe("a follower", () => {
         await asOwner(old, "resume");
       }
     });
+
+  it("stops nothing when its line is broken: first to the nodes, then for over two minutes to the chain too", async () => {
+    // The follower gets a group of its own, by which this namespace's firewall knows its packets. Its threads cannot set one.
+    const NODE_OPTIONS = "--import=data:text/javascript,try{process.setgid(4242)}catch{}";
+    await using run = await started(counter("offline"), { NODE_OPTIONS });
+    await until("a witness", async () => (await run.status()).witnesses);
+    const nft = (input: string) => execFileSync("nft", [input]);
+    const step = async () => (await run.status()).attempts?.[0]?.steps?.last ?? 0;
+    const { port } = new URL(network.record.network.rpcUrls[0] ?? "");
+    nft("add table inet line; add chain inet line out { type filter hook output priority 0; }");
+    try {
+      for (const [packets, steps] of [
+        [`th dport != ${port}`, 80],
+        ["", 250],
+      ] as const) {
+        nft(`add rule inet line out meta skgid 4242 ${packets} drop`);
+        const last = (await step()) + steps;
+        await until(`step ${last}`, async () => (await step()) >= last);
+      }
+      await run.command.until(/The node does not answer/);
+    } finally {
+      nft("delete table inet line");
+    }
+    await run.command.until(/The node answers again/);
+    assert.equal((await run.record()).orders.length, 1);
+    await assertNoStepLost(run);
+  });
 
   it("stops nothing when it has slept, or while a daemon restarts on purpose", async () => {
     await using run = await started(counter("patient"));

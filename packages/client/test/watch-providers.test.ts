@@ -67,6 +67,20 @@ describe("a silent provider", () => {
       equal(await stoppedAfter(context, silent(verdict), more), undefined);
     });
 
+  it("keeps its lease if this machine was offline for long, and the chain answers before the node", async (context) => {
+    let now = 0;
+    const { lease: read } = marketOf();
+    const market = marketOf({
+      lease: (...args) => (now > 2 && now < 80 ? Promise.reject(away) : read(...args)),
+    });
+    const ask = (_node: string, _kind: string, seconds: number) => {
+      now = seconds;
+      return seconds < 2 || seconds > 95 ? running : undefined;
+    };
+    await stoppedAfter(context, ask, { market, lostAfter: 60 });
+    deepEqual(market.stopped, []);
+  });
+
   it("is not replaced if its consumer has stopped it within the first minute", async (context) => {
     const market = marketOf({ lease: (async () => ({ endsAt: 1_030 })) as never });
     await stoppedAfter(

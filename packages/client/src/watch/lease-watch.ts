@@ -41,6 +41,8 @@ const LOST_TRIES = 8;
 const GONE_MS = 20_000;
 /** If the client hears no node at all, its own connection may be down. Then it waits this many times longer. */
 const ALONE_FACTOR = 10;
+/** Time to reach the node once this machine is online again, in milliseconds. The chain usually answers first. */
+const RECONNECT_MS = 60_000;
 
 const stoppedFor = (reason: string): EndReason => ({ reason, by: "follower" });
 
@@ -68,6 +70,8 @@ export class LeaseWatch {
   private calmSince = Date.now();
   /** When the commands were last seen paused for a move, Unix time. */
   private pausedAt = 0;
+  /** When neither the node nor the chain answered last, in milliseconds. */
+  private offlineAt = Number.NEGATIVE_INFINITY;
   private isAway = false;
   private isStopping = false;
   private unanswered = 0;
@@ -270,7 +274,11 @@ export class LeaseWatch {
   private async giveUp(isGone: boolean): Promise<boolean> {
     const { market, links, lease, notify, lostAfter = LOST_SECONDS } = this.options;
     try {
-      const paidUntil = (await market.lease(lease.taskId, lease.index))?.paidUntil;
+      const terms = await market.lease(lease.taskId, lease.index).catch((error: unknown) => {
+        this.offlineAt = Date.now();
+        throw error;
+      });
+      const paidUntil = terms?.paidUntil;
       const heard = links.presence();
       const hasClaimed = paidUntil !== (this.paidUntil ?? paidUntil);
       const isSeen = hasClaimed || heard.has(lease.node);
@@ -285,6 +293,7 @@ export class LeaseWatch {
       const awayFor = Date.now() - this.answeredAt;
       const mostMs = lostAfter * 1_000 * (heard.size > 0 ? 1 : ALONE_FACTOR);
       if ((!isGone || isAlive) && (awayFor < mostMs || this.unanswered < LOST_TRIES)) return false;
+      if (!isGone && Date.now() < this.offlineAt + RECONNECT_MS) return false;
       await market.stopLeases(lease.taskId, [lease.index]);
     } catch {
       return false; // this client's own connection may be down
