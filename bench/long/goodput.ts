@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { placeOf } from "@dekuper/client";
 import type { FollowedRun } from "../../test/lib/followed-run.ts";
 import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
 import { openMarketWithClient } from "../local-market.ts";
@@ -50,7 +49,7 @@ async function underKills(
   const disturbed = await rateDuring(run, async () => {
     for (let kill = 1; kill <= kills; kill++) {
       say(`kill ${kill} of ${kills}, at ${providers} providers`);
-      await Promise.all([killWorker(run), sleep(MINUTE_MS)]);
+      await Promise.all([run.consumer.exec(await run.record(), ["sh", "-c", KILL], 1), sleep(MINUTE_MS)]);
     }
   });
   const after = await rateDuring(run, () => sleep(MINUTE_MS / 2));
@@ -67,10 +66,4 @@ async function rateDuring(run: FollowedRun, work: () => Promise<void>): Promise<
   await work();
   const last = await run.line(STEP);
   return (numberIn(last.text, STEP) - numberIn(first.text, STEP)) / (last.at - first.at);
-}
-
-async function killWorker(run: FollowedRun): Promise<void> {
-  const { node, ...worker } = placeOf(await run.record(), 1, 2);
-  const shell = await run.consumer.session.links.shell(node, { ...worker, command: ["sh", "-c", KILL] });
-  for await (const piece of shell.pieces()) if ("exitCode" in piece) return shell.close();
 }

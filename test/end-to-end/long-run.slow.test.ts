@@ -8,21 +8,22 @@ import { asOwner, FollowedRun } from "../lib/followed-run.ts";
 import { NetworkFixture } from "../lib/network-fixture.ts";
 import { root } from "../lib/run-suite.ts";
 
+/** Slows the steps down. From step 7,000 on they crawl until /tmp/go exists, so that no machine finishes before both providers are replaced. */
+const PAUSE =
+  '__import__("time").sleep(0.05 if scheduler.last_epoch < 7000 or os.path.exists("/tmp/go") else 1)';
+
 it("one model at three providers, of which one drains and one dies, reaches the loss of an undisturbed run within 2 %", async (context) => {
   await using network = await NetworkFixture.open({ providers: 4, images: ["busybox", "torch"] });
-  // The example, with steps so slow that no machine finishes before both providers are replaced.
   const from = network.state.path("example");
   await cp(join(root, "examples/train-across"), from, { recursive: true });
   const script = await readFile(join(from, "train.py"), "utf8");
-  await writeFile(
-    join(from, "train.py"),
-    script.replace("    optimizer.step()\n", '$&    __import__("time").sleep(0.05)\n'),
-  );
+  await writeFile(join(from, "train.py"), script.replace("    optimizer.step()\n", `$&    ${PAUSE}\n`));
   const file = await readTaskFile(join(from, "task.yaml"));
   const resources = { ...file.resources, duration: "1h" };
   const task = { ...file, providers: 3, workers: 3, resources, env: { ...file.env, STEPS: 9_000 } };
 
   async function lossOf(run: FollowedRun) {
+    for (const rank of [0, 1, 2]) await run.consumer.exec(await run.record(), ["touch", "/tmp/go"], rank);
     assert.equal(await run.command.ended, 0, run.tail());
     const losses = await Promise.all(
       ["", "worker-1", "worker-2"].map(async (worker) => {
@@ -37,6 +38,7 @@ it("one model at three providers, of which one drains and one dies, reaches the 
   }
 
   await using calm = await FollowedRun.start(network, { task, from });
+  await calm.line(/3 of 3 providers/);
   const expected = await lossOf(calm);
 
   await using run = await FollowedRun.start(network, { task, from });

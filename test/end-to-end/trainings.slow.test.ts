@@ -1,13 +1,26 @@
 /** The trainings of the README and the guides at their full size. */
+import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { runJson } from "../lib/command-line.ts";
+import { NetworkFixture } from "../lib/network-fixture.ts";
+import { installRelease } from "../releases/install.ts";
+import { releases } from "../releases/releases.ts";
 import { followGuide, slowGuides } from "./guides.ts";
 import { demoTrainsAcross } from "./train-across.ts";
 
 it("npm run -s demo trains examples/train-across as it is, with two workers at each provider", () =>
   demoTrainsAcross("examples/train-across/task.yaml", { workers: 4, steps: 500 }));
+
+it("a copy of train-across from the first release, with its own outer optimizer, still trains one model", async () => {
+  const example = join(await installRelease(releases[0] ?? assert.fail()), "examples/train-across");
+  await using network = await NetworkFixture.open({ providers: 2, images: ["busybox", "torch"] });
+  const { log } = await network.result(await network.startExample(example, { workers: 2 }));
+  const losses = [...log.matchAll(/sync 5 {2}loss (\S+)/g)].map(([, loss]) => Number(loss));
+  assert.deepEqual(losses, [losses[0], losses[0]], log);
+  assert.ok(Number(losses[0]) < 2.7, log);
+});
 
 describe("a reader", { concurrency: 1 }, () => {
   const folder = scratchFolder();

@@ -239,9 +239,9 @@ export class NetworkFixture implements AsyncDisposable {
     );
   }
 
-  /** Runs a command beside worker 0's, and waits for its end. */
-  async exec(run: Run, command: readonly string[]): Promise<void> {
-    const { node, ...worker } = placeOf(run, 0, workersOf(run));
+  /** Runs a command beside a worker's, and waits for its end. */
+  async exec(run: Run, command: readonly string[], rank = 0): Promise<void> {
+    const { node, ...worker } = placeOf(run, rank, workersOf(run));
     const request = { ...worker, command: [...command] };
     const shell = await this.session.links.shell(node, request);
     for await (const piece of shell.pieces()) if ("exitCode" in piece) return shell.close();

@@ -139,6 +139,21 @@ for (const release of releases)
         assert.equal((await waiting.json<unknown[]>("list")).length, 1);
       });
 
+      it("a move away from the released provider asks for an upgrade, and the run goes on", {
+        skip,
+      }, async () => {
+        const user = await market.user(checkout);
+        const file = user.task("stays", COUNTING, { gpu: market.released.gpu });
+        const follower = user.start("run", file, "--yes", "--to", "stays");
+        await follower.until(/^step 2$/m);
+        const move = user.start("move", "stays", "--yes");
+        assert.notEqual(await move.ended, 0);
+        assert.match(move.stderr(), /upgrade/i);
+        await endCounting(user, "stays");
+        assert.equal(await follower.ended, 0, follower.stderr());
+        assert.equal(user.read("stays/output/starts"), "started\n");
+      });
+
       it("the new command warns that the released agent leaves secrets in the log", { skip }, async () => {
         const user = await market.user(checkout);
         const warningsAt = async ({ gpu }: Provider): Promise<string> =>

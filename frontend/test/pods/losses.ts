@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { stopProcess } from "../../../devnet/market/src/processes.ts";
 import { asOwner } from "../../../test/lib/followed-run.ts";
 import {
   button,
@@ -62,7 +63,8 @@ export function describeLosses({ fixture, providers, url, visitor }: AppMarket):
         await tab.getByText("1 file, 10 B").waitFor();
         await openTab(tab, "Overview");
       }
-      await fixture.killDaemon(providers[0] ?? assert.fail());
+      // After SIGTERM, pages wait two minutes for the daemon. A killed one might be replaced before the click.
+      await stopProcess(fixture.process(`${providers[0]?.name} daemon`));
 
       const state = stopper.page.getByRole("heading", { name: /^No answer for/ });
       assert.equal(await state.getAttribute("data-tone"), "warning");
