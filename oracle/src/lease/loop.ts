@@ -31,6 +31,8 @@ export interface LeaseLoopDeps {
 /** Interval while a consumer waits for the start or a transaction is not mined, in milliseconds. */
 const HURRY_MS = 200;
 const PENDING_MS = 1_000;
+/** Each look reads and plans all leases, so a node with many hurries less: milliseconds for each lease. */
+const LEASE_MS = 8;
 /** How long one call of `hurry` lasts, milliseconds. */
 const HURRY_FOR_MS = 15_000;
 /** A node without leases reads the chain only at every so many intervals, and every node looks for unknown hires that seldom. */
@@ -121,8 +123,9 @@ export class LeaseLoop {
   }
 
   private pause(): number {
-    const { clock, queue, pollMs } = this.deps;
-    if (clock.now() < this.hurryUntil) return Math.min(pollMs, HURRY_MS);
+    const { clock, queue, journal, pollMs } = this.deps;
+    if (clock.now() < this.hurryUntil)
+      return Math.min(pollMs, Math.max(HURRY_MS, LEASE_MS * journal.live().length));
     return queue.pending > 0 ? Math.min(pollMs, PENDING_MS) : pollMs;
   }
 

@@ -17,7 +17,10 @@ const POD_ADDRESSES = 253;
 /** Quotes a string for TOML, which writes our paths like JSON. */
 const text = (value: string): string => JSON.stringify(value);
 
-export function containerdConfig(layout: ClusterLayout, { binDir, gpuBinDir }: ClusterSettings): string {
+export function containerdConfig(
+  layout: ClusterLayout,
+  { binDir, gpuBinDir, moreMachines = [] }: ClusterSettings,
+): string {
   const runtime = "plugins.'io.containerd.cri.v1.runtime'";
   const handler = (name: string, program: string) => `[${runtime}.containerd.runtimes.${name}]
   runtime_type = "io.containerd.runc.v2"
@@ -47,6 +50,8 @@ disabled_plugins = [
   disable = true
 [plugins.'io.containerd.cri.v1.images']
   snapshotter = "overlayfs"
+  # Seconds between two counts of each container's files. See the kubelet's periods.
+  stats_collect_period = ${moreMachines.length === 0 ? 10 : 60}
 [plugins.'io.containerd.cri.v1.images'.pinned_images]
   sandbox = ${text(PAUSE_TAG)}
 [${runtime}]
