@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { publicClientOf, type Run } from "@dekuper/client";
-import { PREPAID_SECONDS, taskRegistryAbi } from "@dekuper/protocol";
+import { isDekuperError, PREPAID_SECONDS, taskRegistryAbi } from "@dekuper/protocol";
 import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
 import { until } from "../../test/lib/until.ts";
 import { DaemonMeter } from "../daemon-meter.ts";
 import { openMarketWithClient } from "../local-market.ts";
 import { markdownTable, type Report, rounded, say } from "../report.ts";
 
-const SIZE = { count: 200, accounts: 5, machines: 6, calmMs: 20_000 };
+const SIZE = { count: 200, accounts: 16, machines: 6, calmMs: 20_000 };
 /** A claim is late if it is mined so long after it was due. The lease's money would last for another half hour. */
 const LATE_SECONDS = 60;
 const TASK = { script: "while :; do date | tee /output/now; sleep 60; done", resources: { duration: "3h" } };
@@ -22,7 +22,8 @@ export async function measureLeases(): Promise<Report> {
       [`claims that were mined more than ${LATE_SECONDS} s after they were due`, leases.lateClaims, 0],
       ["the slowest claim, s", leases.slowestClaimSeconds, ""],
       ["the daemon's peak memory, MiB", leases.peakMiB, "under 1,024"],
-      ["its share of a core while all run", leases.cores, ""],
+      ["orders that failed on this full machine, and were made again", leases.repeatedOrders, ""],
+      ["the daemon's share of a core while all run", leases.cores, ""],
       ["its calls to the Kubernetes API in a minute", leases.apiCallsPerMinute, ""],
     ],
   );
@@ -33,7 +34,7 @@ export async function measureLeases(): Promise<Report> {
 export async function holdLeases({ count, accounts, machines, calmMs }: typeof SIZE) {
   await using network = await openMarketWithClient({ providers: 1, machines });
   const daemon = new DaemonMeter(network.state);
-  const runs = await orderAll(network, count, accounts);
+  const { runs, repeatedOrders } = await orderAll(network, count, accounts);
   await until("all commands", async () => {
     const { leases } = await daemon.status();
     return leases.filter(({ phase }) => phase === "running").length === count;
@@ -51,6 +52,7 @@ export async function holdLeases({ count, accounts, machines, calmMs }: typeof S
     }
   return {
     running,
+    repeatedOrders,
     claims: delays.length,
     lateClaims: delays.filter((seconds) => seconds > LATE_SECONDS).length,
     slowestClaimSeconds: Math.max(...delays),
@@ -62,16 +64,23 @@ export async function holdLeases({ count, accounts, machines, calmMs }: typeof S
 
 async function orderAll(network: NetworkFixture, count: number, accounts: number) {
   const runs: { readonly consumer: NetworkFixture; readonly run: Run }[] = [];
-  let left = count;
+  let [left, repeatedOrders] = [count, 0];
+  // All pods share this machine's cores, so one of the last may miss the client's time limit.
+  const order = (consumer: NetworkFixture): Promise<Run> =>
+    consumer.start(TASK).catch((error: unknown) => {
+      if (!isDekuperError(error, "NO_NODE_FITS") || ++repeatedOrders > count / 4) throw error;
+      say(`ordering again: ${error.hint}`);
+      return order(consumer);
+    });
   const orderInTurn = async () => {
     const consumer = await network.consumer();
     while (left-- > 0) {
-      runs.push({ consumer, run: await consumer.start(TASK) });
+      runs.push({ consumer, run: await order(consumer) });
       if (runs.length % 20 === 0) say(`${runs.length} leases`);
     }
   };
   await Promise.all(Array.from({ length: accounts }, orderInTurn));
-  return runs;
+  return { runs, repeatedOrders };
 }
 
 /** Makes all claims due. Returns the seconds from then to the block of each lease's claim. */
