@@ -9,8 +9,9 @@ import {
 } from "@dekuper/protocol";
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import { peerIdFromPrivateKey } from "@libp2p/peer-id";
-import { hexToBytes } from "viem";
+import { hexToBytes, numberToBytes } from "viem";
 import type { RegisteredNode } from "../../../bench/registered-nodes.ts";
+import { CURVE_ORDER, sOf } from "../../src/peer/gossip/native-signatures.ts";
 import { Pace } from "../../src/peer/gossip/pace.ts";
 import { PASS_ON_MS } from "../../src/peer/gossip/router.ts";
 import { asMessage, signHeartbeat } from "../../src/peer/gossip/signed-heartbeat.ts";
@@ -21,12 +22,23 @@ export const NEWS_MINUTES = 5;
 /** The released beat comes from other daemons, as in a market that has not upgraded. */
 const INSTANCES = { paced: "02".repeat(16), released: "01".repeat(16) };
 
+/** Returns the other signature that the mathematics allows for the same message, in DER. */
+export function mirrored(der: Uint8Array): Uint8Array {
+  const digits = numberToBytes(CURVE_ORDER - sOf(der));
+  const s = (digits[0] ?? 0) < 0x80 ? digits : [0, ...digits];
+  const body = [...der.subarray(2, 4 + (der[3] ?? 0)), 2, s.length, ...s];
+  return Uint8Array.of(0x30, body.length, ...body);
+}
+
 function signerOf({ key: secret, account }: RegisteredNode) {
   const key = privateKeyFromRaw(hexToBytes(secret));
   // libp2p signs in JavaScript, which is too slow for 500 heartbeats a second. The DER is that of RFC 5915.
   const der = Buffer.from(`302e0201010420${secret.slice(2)}a00706052b8104000a`, "hex");
   const native = createPrivateKey({ key: der, format: "der", type: "sec1" });
-  key.sign = (data) => sign("sha256", data.subarray(), native);
+  key.sign = (data) => {
+    const signature = sign("sha256", data.subarray(), native);
+    return sOf(signature) > CURVE_ORDER / 2n ? mirrored(signature) : signature;
+  };
   const state = { version: 1 as const, node: account.address, freeGpus: 8, leases: 0 };
   return { key, peerId: peerIdFromPrivateKey(key), state, pace: new Pace(), phase: Math.random() };
 }
