@@ -31,6 +31,7 @@ export async function measureGoodput(minutes = 10): Promise<Report> {
   const method =
     "The language model of `bench/long/lm` trains with `dekuper.torch`. At the beginning of each minute, the process of worker 1 gets SIGKILL. " +
     "Goodput is the rate of new steps in those minutes, divided by that of the undisturbed half minutes before and after them. " +
+    "That can be too kind: the other worker gets more of this machine meanwhile, and half minutes differ by up to a tenth. " +
     "`dekuper show` counts the whole run, with its start and those half minutes.";
   return {
     figures: { goodput: twoProviders.goodput, kills: { twoProviders, oneProvider } },

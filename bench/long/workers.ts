@@ -22,8 +22,6 @@ export interface RunCost {
   readonly peakMiB: number;
   readonly perWorker: {
     readonly startMs: number;
-    /** The daemon's peak, less what it had before its first run. */
-    readonly memoryMiB: number;
     readonly apiCalls: number;
     readonly daemonCpuMs: number;
   };
@@ -37,18 +35,12 @@ export async function measureWorkers(): Promise<Report> {
 export async function costsOf(sizes: typeof SIZES): Promise<{ few: RunCost; many: RunCost }> {
   await using market = await openLocalMarket({ providers: 1, machines: MACHINES });
   const daemon = new DaemonMeter(market.state);
-  daemon.resetPeak();
-  const idleMiB = daemon.peakMiB();
-  const run = (workers: number) => timeRun(market, daemon, { workers, idleMiB });
+  const run = (workers: number) => timeRun(market, daemon, workers);
   await run(MACHINES); // a cold start would flatter the large run
   return { few: await run(sizes.few), many: await run(sizes.many) };
 }
 
-async function timeRun(
-  { state }: LocalMarket,
-  daemon: DaemonMeter,
-  { workers, idleMiB }: { workers: number; idleMiB: number },
-): Promise<RunCost> {
+async function timeRun({ state }: LocalMarket, daemon: DaemonMeter, workers: number): Promise<RunCost> {
   await until("the end of the last lease", async () => (await daemon.status()).leases.length === 0);
   const [file, to] = [state.path("task.yaml"), state.path(`result-${workers}`)];
   const resources = { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "10m" };
@@ -69,7 +61,6 @@ async function timeRun(
     peakMiB: daemon.peakMiB(),
     perWorker: {
       startMs: Math.round(startMs / workers),
-      memoryMiB: rounded((daemon.peakMiB() - idleMiB) / workers),
       apiCalls: rounded(((await daemon.apiCalls()) - before.apiCalls) / workers),
       daemonCpuMs: Math.round((daemon.cpuMs() - before.cpuMs) / workers),
     },
@@ -102,8 +93,7 @@ function workersReport({ few, many }: { few: RunCost; many: RunCost }): Report {
         "for each worker: time to start, ms (aim: a ratio of at most 1.2)",
         (cost) => cost.perWorker.startMs,
       ),
-      row("for each worker: the daemon's memory above idle, MiB", (cost) => cost.perWorker.memoryMiB),
-      row("for each worker: its calls to the Kubernetes API", (cost) => cost.perWorker.apiCalls),
+      row("for each worker: the daemon's calls to the Kubernetes API", (cost) => cost.perWorker.apiCalls),
       row("for each worker: its processor time, ms", (cost) => cost.perWorker.daemonCpuMs),
     ],
   );
