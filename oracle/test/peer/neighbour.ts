@@ -49,7 +49,7 @@ export class Neighbour implements AsyncDisposable {
 
   /** Drops the message if the daemon does not keep up. */
   send(rpc: Partial<RPC>): void {
-    if (this.#stream?.status === "open" && !this.#stream.writableNeedsDrain)
+    if (this.#stream?.writeStatus === "writable" && !this.#stream.writableNeedsDrain)
       this.#stream.send(encodeFrame(RPC.encode(rpc)));
   }
 
