@@ -3,10 +3,10 @@ import { dirname } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
 
 /** Writes a file that appears whole or not at all, and that only this user can read. Makes its folder. */
-export function writeWhole(path: string, text: string): void {
+export function writeWhole(path: string, content: string | Uint8Array): void {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   const draft = `${path}.${process.pid}.draft`;
-  writeFileSync(draft, text, { mode: 0o600, flush: true });
+  writeFileSync(draft, content, { mode: 0o600, flush: true });
   renameSync(draft, path);
 }
 

@@ -52,6 +52,18 @@ export function testMove(network: NetworkFixture, ...providers: LocalProvider[])
     const made = await assertNoStepLost(run);
     assert.deepEqual(run.lines.flatMap(({ text }) => /^step (\d+)/.exec(text)?.[1] ?? []).map(Number), made);
     assert.match(run.command.stderr(), /has moved from \w+ to \w+, with its checkpoint and files/);
+    assert.match(run.command.stdout(), new RegExp(`paid .* to ${old.name} and ${other}`));
+    const logs = await Promise.all(
+      ["earlier-logs/1/worker-0", "log"].map((path) => readFile(join(run.folder, "got", path), "utf8")),
+    );
+    assert.deepEqual(
+      logs
+        .join("")
+        .match(/(?<=^step )\d+/gm)
+        ?.map(Number),
+      made,
+    );
+    assert.deepEqual((await run.ask("logs")).logs, [{ worker: 0, log: logs.join("") }]);
 
     const { market, links } = run.consumer.session;
     const { taskId } = await run.record();

@@ -1,3 +1,4 @@
+import { readFile } from "node:fs/promises";
 import type { LogPiece } from "@dekuper/client";
 import { ranksOfSite } from "@dekuper/protocol";
 import { formatBytes } from "../output/format.ts";
@@ -5,6 +6,7 @@ import { logEvents } from "../output/log-events.ts";
 import { logFilter } from "../output/log-filter.ts";
 import { printMerged } from "../output/merged-log.ts";
 import type { Handler } from "../run.ts";
+import { earlierLogs } from "../running/earlier-logs.ts";
 import { findRun, nameOf } from "../running/find-run.ts";
 import { readLogs } from "./read-logs.ts";
 import { countWorkers, readRank } from "./worker.ts";
@@ -43,6 +45,11 @@ export const logs: Handler<Options> = async (context, [text = ""], { follow = fa
     else merged.write(rank, shown(rank, bytes));
     if (stdout.writableNeedDrain) await new Promise((resolve) => stdout.once("drain", resolve));
   };
+  const record = await session.runs.load(taskId).catch(() => undefined);
+  const earlier = record ? await earlierLogs(session, record, signal, (words) => out.warn(words)) : [];
+  for (const { rank, path } of earlier)
+    if (ranks.includes(rank)) await onPiece(rank, { offset: 0, bytes: await readFile(path) });
+  ends.clear();
   await readLogs(session.links, run, { ranks, workers, follow, signal, onPiece }, async (old, site) => {
     const next = (await session.runs.load(taskId).catch(() => undefined))?.leases[site];
     if (next === undefined || next.taskId === old.taskId) return undefined;

@@ -15,6 +15,7 @@ import { formatBytes, plural } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { padEnd, widthOf } from "../output/width.ts";
+import { deliverLogs, earlierLogs } from "../running/earlier-logs.ts";
 import { keep } from "../running/keeping.ts";
 import { claimFolder } from "../running/result-folder.ts";
 import type { Session } from "../session.ts";
@@ -23,6 +24,8 @@ import type { Session } from "../session.ts";
 export interface SavedResult extends FetchedRun {
   readonly outputPath: string;
   readonly logPath: string;
+  /** The folder of the logs from before its moves. */
+  readonly earlierLogsPath?: string | undefined;
   /** Address of the copy in a bucket. */
   readonly copiedTo?: string | undefined;
   /** The copy has no log, because everyone can read it there. */
@@ -64,6 +67,7 @@ export async function saveResult(
   const own = await runs.load(run.taskId);
   if (own !== undefined) await claimFolder(session, own, sink.folder);
   const fetched = await fetchRun({ market, links, key, run: own ?? run, sink, onProgress, signal });
+  const earlierLogsPath = own && (await deliverLogs(await earlierLogs(session, own, signal), sink.folder));
   const name = own?.spec.name ?? "run";
   const copiedTo = copyTo && `${copyTo}/${defaultFolder({ name, taskId: run.taskId, round: fetched.round })}`;
   let isLogWithheld = false;
@@ -84,6 +88,7 @@ export async function saveResult(
     ...fetched,
     outputPath: join(sink.folder, "output"),
     logPath: join(sink.folder, "log"),
+    earlierLogsPath,
     copiedTo,
     isLogWithheld,
   };
@@ -97,6 +102,7 @@ export function resultJson(result: SavedResult, { deployment }: Network) {
     exitCode: statement.exitCode,
     outputPath,
     logPath,
+    ...(result.earlierLogsPath && { earlierLogsPath: result.earlierLogsPath }),
     ...(copiedTo && { copiedTo }),
     ...(result.isLogWithheld && { logWithheld: true }),
     ...(result.ended && { ended: result.ended }),
@@ -125,6 +131,7 @@ export function printResult(out: Terminal, result: SavedResult): void {
     ["outcome", statement.outcome === "Success" ? out.paint("green", ended) : out.paint("red", ended)],
     ["output", `${out.bold(outputPath)}`],
     ["log", logPath],
+    ["earlier", result.earlierLogsPath],
     ["copy", copiedTo],
     ["missing", missing.length > 0 ? `the result of ${plural(missing.length, "provider")}` : undefined],
     [

@@ -125,6 +125,7 @@ async function followToEnd(
   const result = await saveResult(context, session, last, kept.folder, task.copyTo, task.publicLog);
   const onChain = await findRun(session, taskId);
   const { paid } = onChain;
+  const payees = providersOf({ leases: [...(last.former ?? []), ...leases] });
   const { keepsUntil } = result;
   const hasFailed = resultExitCode(result) !== 0;
   const cause = hasFailed ? await missingModuleWords(result.logPath, kept.file) : undefined;
@@ -151,7 +152,7 @@ async function followToEnd(
       out.line();
       const reuse = `run://${name} is an input for other runs until ${formatTime(keptUntil)}`;
       printFields(out, [
-        ["paid", keepsUntil === undefined ? `${formatCost(paid, token)} to ${provider}` : undefined],
+        ["paid", keepsUntil === undefined ? `${formatCost(paid, token)} to ${payees}` : undefined],
         ["cause", cause],
         ["resume", resume && resumeAdvice(result.statement.outcome)],
         ["reuse", result.files.length > 0 && keepsUntil === undefined ? reuse : undefined],

@@ -1,6 +1,7 @@
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { findCurves, METRICS_FILE, readMetrics } from "@dekuper/protocol";
+import { wholeLogIn } from "../running/earlier-logs.ts";
 import { drawChart, formatFigure, sideBySide } from "./chart.ts";
 import { printFields } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
@@ -33,7 +34,7 @@ export async function readFigures(outputPath: string): Promise<Figures> {
   return findCurves(
     paths,
     (path) => readSmall(path).catch(() => new Uint8Array()),
-    () => read("../log"),
+    () => wholeLogIn(join(outputPath, "..")),
   );
 }
 

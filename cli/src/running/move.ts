@@ -2,6 +2,7 @@ import { type HiredLease, type MoveOptions, moveRun, type Run, stopRun } from "@
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { changeProviders } from "./change-providers.ts";
+import { earlierLogs } from "./earlier-logs.ts";
 import { report } from "./hire.ts";
 import { keptEndOf } from "./run-notes.ts";
 import { secretsGate } from "./secrets-gate.ts";
@@ -22,7 +23,7 @@ export async function moveElsewhere(
   const session = await context.session();
   const { market, links, key, runs: store } = session;
   const stopped = () => [keptEndOf(session, known.taskId)].find((end) => end?.by === "command");
-  return changeProviders(context, known, site, async (run) => {
+  const changed = await changeProviders(context, known, site, async (run) => {
     if (stopped()) throw new DekuperError("WRONG_STATE", "The run was stopped.");
     const task = await taskAsSent(context, run, file);
     const gate = secretsGate(context, run);
@@ -44,4 +45,6 @@ export async function moveElsewhere(
     if (stopped()) await stopRun({ market, links, run: moved, why: stopped() });
     return moved;
   });
+  await earlierLogs(session, changed, signal);
+  return changed;
 }

@@ -6,6 +6,7 @@ import { checkpointFolder, runFolder } from "@dekuper/client/node";
 import { digestOf } from "@dekuper/protocol";
 import { stringToBytes } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
+import { isLog } from "../src/node/result-files.ts";
 import { aRun } from "./builders.ts";
 
 const folder = scratchFolder();
@@ -51,4 +52,19 @@ describe("checkpointFolder", () => {
     equal(await store.size(one.name), undefined);
     equal(`${Buffer.from(await store.read(two.name))}`, "two");
   });
+});
+
+it("a public copy of a result knows the logs of earlier starts and providers too", () => {
+  const logs = [
+    "log",
+    "logs/worker-1",
+    "earlier-1/log",
+    "earlier-2/logs/worker-1",
+    "earlier-logs/1/worker-0",
+  ];
+  const all = [...logs, "output/log", "output/logs/a", "earlier-1/output/log"];
+  deepEqual(
+    all.filter((path) => isLog({ absolute: "", path: path.split("/"), size: 0 })),
+    logs,
+  );
 });

@@ -31,8 +31,9 @@ export interface CopiedResult {
   readonly isLogWithheld: boolean;
 }
 
-/** Tells whether a file is a worker's log: `log`, or one in `logs/`. The task's own files are in `output/`. */
-export const isLog = ({ path: [first] }: ResultFile): boolean => first === "log" || first === "logs";
+/** Tells whether a file is a worker's log, also of an earlier start or provider. The task's own files are in `output/`. */
+export const isLog = ({ path }: ResultFile): boolean =>
+  /^(earlier-|earlier-\d+\/)?logs?(\/|$)/.test(path.join("/"));
 
 /** Lists the files in a result's folder. Links are left out, because buckets have none. */
 export async function resultFiles(folder: string): Promise<readonly ResultFile[]> {
