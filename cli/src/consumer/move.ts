@@ -20,12 +20,12 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
   const name = await handleOf(session, found);
   if (!isRunning(session, found))
     throw new DekuperError("WRONG_STATE", `${name} has ended.`, {
-      hint: "`dekuper run --resume` goes on from what it saved.",
+      hint: `\`dekuper show ${name}\` says how, and whether it can go on.`,
     });
   const [run, { file }] = [await session.runs.load(taskId), notesOf(session, taskId)];
   if (run === undefined || file === undefined)
     throw new DekuperError("NOT_FOUND", `This machine does not know the task file of ${name}.`, {
-      hint: "Move it on the machine that started it. Or stop it, and go on with `dekuper run --resume`.",
+      hint: "Move it on the machine that started it. Or stop it, and go on with `dekuper run TASK --resume`.",
     });
   const site = siteOf(run, options.from);
   const old = run.leases[site] as HiredLease;
@@ -35,10 +35,10 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
     to: options.to === undefined ? undefined : await nodeCalled(session, options.to),
     confirmProvider: async ({ provider, ratePerHour }) => {
       const prices = `${formatCost(ratePerHour, token)} an hour instead of ${formatCost(old.ratePerHour, token)}`;
-      if (context.out.isInteractive)
-        await context.confirm(
-          `Move ${name} to ${provider}, for ${prices}? Its command starts again from what it saves.`,
-        );
+      if (!context.out.isInteractive) return;
+      context.progress.clear();
+      context.out.note(`${provider} costs ${prices}.`);
+      await context.confirm("Move there? The command starts again from what it saves.");
     },
     onStage: (stage) => {
       stages[stage] = Date.now();
@@ -70,7 +70,12 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
       out.paragraph(moveWords(moved, site));
       printFields(out, [
         ["state", bytes > 0 ? formatBytes(bytes) : undefined],
-        ["pause", pauseSeconds > 0 ? formatSeconds(Math.ceil(pauseSeconds)) : undefined],
+        [
+          "pause",
+          pauseSeconds > 0
+            ? `${formatSeconds(Math.ceil(pauseSeconds))}, plus the time in which your script starts`
+            : undefined,
+        ],
         ["price", `${formatCost(ratePerHour, token)} an hour`],
       ]);
       out.next(`dekuper logs ${name} -f`, `dekuper show ${name}`);
@@ -103,7 +108,7 @@ async function nodeCalled({ market }: Session, text: string): Promise<Address> {
     "USAGE",
     `--to: ${node ? "several providers are" : "no provider is"} called ${JSON.stringify(text)}.`,
     {
-      hint: "`dekuper plan` shows their names and addresses.",
+      hint: "`dekuper plan TASK` shows their names and addresses.",
     },
   );
 }

@@ -26,7 +26,8 @@ function goodput(
     leases: [{ ...leases[id], endedAt }],
   }));
   const run = { leases: leases.slice(-1), former: leases.slice(0, -1) };
-  return goodputOf({ run, tasks, statuses: [{ attempts: all.at(-1)?.attempts }], now } as never);
+  const attempts = all.at(-1)?.attempts;
+  return goodputOf({ run, tasks, statuses: [attempts && { attempts }], now } as never);
 }
 const usesOf = (...args: Parameters<typeof goodput>) =>
   Object.fromEntries(Object.entries(goodput(...args)?.seconds ?? {}).filter(([, time]) => time !== 0));
@@ -57,6 +58,11 @@ describe("a run's goodput", () => {
       { paid: [270], attempts: [attempt(272, undefined, 181, 395)] },
     );
     deepEqual(uses, { starting: 10, steps: 398, moving: 35, repeated: 20, silent: 25, restarts: 12 });
+  });
+
+  it("is unknown, and not low, if the present provider has missed a question", () => {
+    const first = { attempts: [attempt(0, 112, 0, 100)], at: 115, isMoved: true };
+    equal(goodput(500, { ...first, paid: [0, 130] }, { paid: [120] }), undefined);
   });
 
   it("falls while a running command makes no steps", () => {

@@ -78,7 +78,17 @@ describe("torchrun at several providers", () => {
     );
     const inputs = { "a.py": "import outer\n", "outer.py": 'os.environ["DEKUPER_PROVIDERS"]' };
     deepEqual(await kindsFor("torchrun a.py", two, inputs), []);
-    deepEqual(await kindsFor("torchrun a.py", two, { "a.py": "import dekuper.torch\n" }), []);
+    for (const line of [
+      "import dekuper.torch",
+      "import os, torch.distributed as dist, dekuper.torch",
+      "import os; from dekuper.torch import across",
+      "from dekuper import run, torch as dt",
+    ])
+      deepEqual(await kindsFor("torchrun a.py", two, { "a.py": `${line}\n` }), [], line);
+    deepEqual(
+      (await kindsFor("torchrun a.py", two, { "a.py": "# later: import dekuper.torch\n" })).length,
+      1,
+    );
   });
 });
 

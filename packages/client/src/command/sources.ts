@@ -2,7 +2,8 @@ import type { SourceFolder } from "@dekuper/protocol";
 import { namedScripts } from "../task/missing-network.ts";
 import type { TaskCommand } from "./task-command.ts";
 
-const IMPORTS_TORCH = /^[ \t]*(?:(?:from|import) dekuper\.torch\b|from dekuper import torch\b)/m;
+const IMPORTS_TORCH =
+  /^(?:[^#\n]*[;:])?[ \t]*(?:(?:from +|import (?:[\w., ]*,)? *)dekuper\.torch\b|from +dekuper +import [\w,( ]*\btorch\b)/m;
 
 /** Returns the texts of the scripts that a command names, and of those that these import or start. */
 export async function sourcesOf({ text }: TaskCommand, inputs: SourceFolder | undefined): Promise<string[]> {

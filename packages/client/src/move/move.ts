@@ -55,7 +55,11 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
   const status = await patientStatus(links, old, signal);
   requireUnfinished(status);
   if (status.attempt > 0 && status.attempts === undefined && !old.features?.includes("move"))
-    throw lacksFeatures("node", ["move"], "Stop the run, and go on elsewhere with `dekuper run --resume`.");
+    throw lacksFeatures(
+      "node",
+      ["move"],
+      "Stop the run, and go on elsewhere with `dekuper run TASK --resume`.",
+    );
   const options = { ...given, task: await sameTask(given) };
   const succession = await successionNow(options);
   const destination = await prepareDestination(options, succession);

@@ -25,6 +25,9 @@ export function tooDear(
   return undefined;
 }
 
+/** Tells whether a reason for declining an offer comes from `tooDear`. */
+export const isTooDear = (words: string): boolean => /the task allows|the budget is/.test(words);
+
 /** Returns as many of the first offers as the task can pay for together. */
 export function payable<Offer extends Priced>(
   task: Limits,

@@ -38,7 +38,8 @@ const STALLED_SECONDS = 120;
 
 /**
  * Splits a run's paid time by what its providers report, which nobody checks. `tasks`: the run's orders on the chain. `statuses`:
- * by site. `now` is Unix time. Returns undefined if no provider has reported an attempt, and for later runs on a kept machine.
+ * by site. `now` is Unix time. Returns undefined if no provider has reported an attempt, if nothing is known of a present
+ * one, and for later runs on a kept machine.
  */
 export function goodputOf(from: {
   readonly run: RunRef & Pick<Run, "former">;
@@ -67,6 +68,8 @@ export function goodputOf(from: {
       return paid === undefined ? [] : [{ ...paid, isMoved: lease.isMoved === true, progress }];
     }),
   );
+  if (sites.some((tenures, site) => (statuses[site] ?? tenures.at(-1)?.progress) === undefined))
+    return undefined;
   const attempts = sites.flat().flatMap(attemptsOf);
   if (attempts.length === 0 || statuses.some((status) => status?.round !== undefined)) return undefined;
   const seconds = Object.fromEntries(Object.keys(USES).map((use) => [use, 0])) as Record<Use, number>;

@@ -57,7 +57,7 @@ export function drainWords(at: number | undefined, canMove = false): string {
   if (at === undefined) return "The provider has called off its maintenance. The run goes on.";
   const time = new Date(at * 1000).toISOString().slice(0, 16).replace("T", " ");
   if (canMove)
-    return `The provider drains its machines at ${time} UTC. The run moves before then, if it must and another provider is free. Otherwise it saves its work and stops.`;
+    return `The provider drains its machines at ${time} UTC. The run moves before then if another provider is free, and at once if it has a checkpoint. Otherwise it saves its work and stops.`;
   return `The provider drains its machines at ${time} UTC. If the run has not ended by then, it saves its work and stops.`;
 }
 

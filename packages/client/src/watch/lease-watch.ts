@@ -173,7 +173,10 @@ export class LeaseWatch {
       if (status.drainAt !== this.status?.drainAt && status.phase !== "over")
         await notify("draining", drainWords(status.drainAt, this.options.move !== undefined));
       if (status.pause !== undefined && this.status?.pause === undefined)
-        await notify("moving", "The command saves its work, to move to another provider.");
+        await notify(
+          "moving",
+          "The command saves its work, to move to another provider. A report of SIGTERM in its log is no failure.",
+        );
       await this.preserve(status);
       const isSame = JSON.stringify(status) === JSON.stringify(this.status);
       this.status = status;
