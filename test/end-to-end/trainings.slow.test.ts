@@ -16,8 +16,10 @@ it("npm run -s demo trains examples/train-across as it is, with two workers at e
 it("a copy of train-across from the first release, with its own outer optimizer, still trains one model", async () => {
   const example = join(await installRelease(releases[0] ?? assert.fail()), "examples/train-across");
   await using network = await NetworkFixture.open({ providers: 2, images: ["busybox", "torch"] });
-  const { log } = await network.result(await network.startExample(example, { workers: 2 }));
-  const losses = [...log.matchAll(/sync 5 {2}loss (\S+)/g)].map(([, loss]) => Number(loss));
+  const { log, output } = await network.result(await network.startExample(example, { workers: 2 }));
+  const losses = ["metrics.jsonl", "worker-1/metrics.jsonl"].map(
+    (path) => JSON.parse(output.get(path)?.trim().split("\n").at(-1) ?? "{}").loss,
+  );
   assert.deepEqual(losses, [losses[0], losses[0]], log);
   assert.ok(Number(losses[0]) < 2.7, log);
 });
