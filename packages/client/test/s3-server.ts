@@ -29,8 +29,12 @@ export async function startS3(host = "127.0.0.1"): Promise<S3Server> {
   const ended = once(server, "exit");
   const request = (path: string, init?: RequestInit) => fetch(`${endpoint}${path}`, { ...init, headers });
   for (const until = Date.now() + START_MS; ; ) {
-    if (await request("/").catch(() => undefined)) break;
-    if (server.exitCode !== null || Date.now() > until) throw new Error("moto does not answer.");
+    const answer: unknown = await request("/").catch((error) => error);
+    if (!(answer instanceof Error)) break;
+    if (server.exitCode !== null || Date.now() > until)
+      throw new Error(`moto does not answer at ${endpoint}; exit code ${server.exitCode}.`, {
+        cause: answer,
+      });
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
   return {
