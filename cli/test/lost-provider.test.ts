@@ -24,7 +24,7 @@ describe("dekuper run, when a provider is lost", () => {
       stderr,
       /^Cheap GPUs is lost\. The run continues from the beginning at another provider\.$/m,
     );
-    assert.match(stdout, /^paid +0\.\d+ dUSD to Test GPUs$/m);
+    assert.match(stdout, /^paid +0\.\d+ dUSD to Cheap GPUs and Test GPUs$/m);
     assert.equal(await readFile(join(to, "output", "answer"), "utf8"), "42\n");
     const runs = (await market.run(["list", "--json"])).json<{ state: string }[]>();
     assert.deepEqual(

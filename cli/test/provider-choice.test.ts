@@ -117,6 +117,6 @@ describe("the choice of providers", () => {
     const { log } = (await market.run([...args, "--detach", "--json"])).json<{ log: string }>();
     const paid = async () => /^paid .+/m.exec(await readFile(log, "utf8"))?.[0];
     await until(async () => (await paid()) !== undefined);
-    assert.match((await paid()) ?? "", /to Test GPUs$/);
+    assert.match((await paid()) ?? "", /to Broken and Test GPUs$/);
   });
 });
