@@ -97,7 +97,7 @@ function workersReport({ few, many }: { few: RunCost; many: RunCost }): Report {
       row("for each worker: its processor time, ms", (cost) => cost.perWorker.daemonCpuMs),
     ],
   );
-  const method = `One \`dekuper run\` of each size, after one to warm up. Each worker is a real pod that prints one line. The cluster has ${MACHINES} kubelets, which share this machine's cores with the control plane, the chain and the daemon, so most of the time goes to starting containers. Separate machines have not been measured.`;
+  const method = `One \`dekuper run\` of each size, after one to warm up. Each worker is a real pod that prints one line. The cluster has ${MACHINES} kubelets, which share this machine's cores with the control plane, the chain and the daemon, so most of the time goes to starting containers. Kubelets and containerd collect usage once a minute, less often than by default. Separate machines have not been measured.`;
   const growth = rounded(many.perWorker.startMs / few.perWorker.startMs);
   return {
     figures: { workers: { growth, few, many } },
