@@ -30,6 +30,8 @@ export interface FileRoutesDeps {
 
 /** Time limit for each step: WebRTC, the relays' answers, a circuit. In milliseconds. */
 const STEP_MS = 8_000;
+/** WebRTC also fails by chance, and on a busy machine. If no other way is left, it gets this many tries in all, and twice the time. */
+const WEBRTC_TRIES = 3;
 /** Time before WebRTC is tried again with a node, in milliseconds. */
 const CLOSED_MS = 10 * 60_000;
 
@@ -37,7 +39,7 @@ const CLOSED_MS = 10 * 60_000;
 export class FileRoutes {
   private readonly deps: FileRoutesDeps;
   private readonly opened = new Map<Address, Promise<FileConnection>>();
-  private readonly noWebRtcAt = new Map<Address, number>();
+  private readonly webRtcFailures = new Map<Address, { readonly count: number; readonly at: number }>();
 
   constructor(deps: FileRoutesDeps) {
     this.deps = deps;
@@ -45,32 +47,60 @@ export class FileRoutes {
 
   /** `usual`: the connection for requests. Throws `BLOB_QUOTA` if no relay would carry another part. */
   async open(node: Address, usual: Connection): Promise<FileConnection> {
-    if (usual.direct) return { route: { kind: "direct" }, connection: usual };
-    const former = this.opened.get(node);
-    const known = await former?.catch(() => undefined);
-    if (known?.connection.status === "open") return known;
-    const newer = this.opened.get(node);
-    const next = newer !== undefined && newer !== former ? newer : this.connect(node, usual);
-    this.opened.set(node, next);
-    return next;
+    for (let tries = 1; ; tries = WEBRTC_TRIES) {
+      try {
+        return await this.shared(node, usual, tries);
+      } catch (error) {
+        if (!isDekuperError(error, "BLOB_QUOTA") || this.failuresWith(node) >= WEBRTC_TRIES) throw error;
+      }
+    }
   }
 
+  /** Tries WebRTC only once, because a plan waits for the answer. */
   async routeTo(node: Address, usual: Connection): Promise<FileRoute> {
     try {
-      return (await this.open(node, usual)).route;
+      return (await this.shared(node, usual, 1)).route;
     } catch (error) {
       if (isDekuperError(error, "BLOB_QUOTA")) return { kind: "relay", bytesLeft: 0 };
       throw error;
     }
   }
 
-  private async connect(node: Address, usual: Connection): Promise<FileConnection> {
+  /** Returns the node's open connection. If there is none, one caller connects for all. */
+  private async shared(node: Address, usual: Connection, tries: number): Promise<FileConnection> {
+    if (usual.direct) return { route: { kind: "direct" }, connection: usual };
+    const former = this.opened.get(node);
+    const known = await former?.catch(() => undefined);
+    if (known?.connection.status === "open") return known;
+    const newer = this.opened.get(node);
+    if (newer !== undefined && newer !== former) return newer;
+    const next = this.punch(node, usual, tries).then((punched) => punched ?? this.relay(node, usual));
+    this.opened.set(node, next);
+    return next;
+  }
+
+  /** Tries WebRTC, unless it has just failed `tries` times in a row. */
+  private async punch(node: Address, usual: Connection, tries: number): Promise<FileConnection | undefined> {
+    const count = this.failuresWith(node);
+    if (count >= tries) return undefined;
     const dialer = await this.deps.dialer();
-    if (Date.now() - (this.noWebRtcAt.get(node) ?? Number.NEGATIVE_INFINITY) >= CLOSED_MS) {
-      const connection = await dialer.punch(usual, this.step()).catch(() => undefined);
-      if (connection !== undefined) return { route: { kind: "webrtc" }, connection };
-      this.noWebRtcAt.set(node, Date.now());
+    try {
+      const connection = await dialer.punch(usual, this.step(count === 0 ? STEP_MS : 2 * STEP_MS));
+      this.webRtcFailures.delete(node);
+      return { route: { kind: "webrtc" }, connection };
+    } catch {
+      this.webRtcFailures.set(node, { count: count + 1, at: Date.now() });
+      return undefined;
     }
+  }
+
+  private failuresWith(node: Address): number {
+    const failures = this.webRtcFailures.get(node);
+    return failures !== undefined && Date.now() - failures.at < CLOSED_MS ? failures.count : 0;
+  }
+
+  private async relay(node: Address, usual: Connection): Promise<FileConnection> {
+    const dialer = await this.deps.dialer();
     const entry = this.deps.find(node);
     const answers = await Promise.all((entry?.relays ?? []).map((relay) => this.allowanceAt(relay)));
     const relays = answers.flat().sort((one, other) => other.bytesLeft - one.bytesLeft);
@@ -99,8 +129,8 @@ export class FileRoutes {
     }
   }
 
-  private step(): AbortSignal {
-    return AbortSignal.any([this.deps.stopped, AbortSignal.timeout(STEP_MS)]);
+  private step(ms: number = STEP_MS): AbortSignal {
+    return AbortSignal.any([this.deps.stopped, AbortSignal.timeout(ms)]);
   }
 }
 
