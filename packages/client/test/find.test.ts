@@ -115,6 +115,20 @@ describe("findOffers", () => {
     ]);
   });
 
+  it("marks the nodes whose announced or offered price is above the budget, whatever others say", async () => {
+    const nodes = [
+      { offer: cheap(10n ** 9n) },
+      { offer: cheap(1n), answer: offered(10n ** 9n) },
+      { offer: cheap(1n), answer: new DekuperError("NOT_ALLOWED", "the budget is too small") },
+    ];
+    const { declined } = await search(nodes, {}, 1_000n);
+    deepEqual(Object.fromEntries(declined.map(({ provider, exceedsLimit }) => [provider, exceedsLimit])), {
+      p0: true,
+      p1: true,
+      p2: undefined,
+    });
+  });
+
   it("asks the cheapest first, and two of eight without a record", async () => {
     const nodes = Array.from({ length: 30 }, (_, index) => ({
       offer: cheap(BigInt(1 + index)),

@@ -21,8 +21,8 @@ import { type Shape, shapesOf, spreadOver } from "../task/spread.ts";
 import type { Project } from "../volumes/project.ts";
 import { type Candidate as Asked, askInWaves, askingOrder, split } from "./asking.ts";
 import { chosenNodes, type NodeSource } from "./chosen-nodes.ts";
-import { type Limits, payable, rateOfAll, tooDear } from "./limits.ts";
-import type { DeclinedOffer, FoundOffer } from "./offer.ts";
+import { type Limits, payable, priceRefusal, rateOfAll } from "./limits.ts";
+import type { DeclinedOffer, DeclineReason, FoundOffer } from "./offer.ts";
 import { readProviderRecords } from "./provider-records.ts";
 import { isPassedOver, ranked } from "./ranking.ts";
 import { connect, type Way } from "./ways.ts";
@@ -89,7 +89,7 @@ async function choose(
 ): Promise<FoundOffers> {
   const token = await market.token();
   const { chosen, ways, apart } = await connect({ links, task, token, offers, most, members, signal });
-  const refused = apart.map(({ offer, words }) => ({ ...nameOf(offer), words, isForNow: false }));
+  const refused = apart.map(({ offer, reason }) => ({ ...nameOf(offer), ...reason }));
   if (chosen.length >= Math.max(1, fewest)) {
     const others = offers.filter(
       (offer) => !chosen.includes(offer) && !apart.some((each) => each.offer === offer),
@@ -101,21 +101,17 @@ async function choose(
       declined: [...declined, ...refused],
     };
   }
-  const words =
+  const dear =
     payable(task, offers, token).length < Math.min(fewest, offers.length)
-      ? tooDear(task, rateOfAll(offers.slice(0, fewest)), token)
+      ? priceRefusal(task, rateOfAll(offers.slice(0, fewest)), token, "together with others, ")
       : undefined;
+  const reason = dear ?? {
+    words: `is free, but the task needs ${fewest} providers`,
+    isForNow: offers.length + declined.filter(({ isForNow }) => isForNow).length >= fewest,
+  };
   const free = offers
     .filter((offer) => !apart.some((each) => each.offer === offer))
-    .map((offer) => ({
-      ...nameOf(offer),
-      words:
-        words === undefined
-          ? `is free, but the task needs ${fewest} providers`
-          : `together with others, ${words}`,
-      isForNow:
-        words === undefined && offers.length + declined.filter(({ isForNow }) => isForNow).length >= fewest,
-    }));
+    .map((offer) => ({ ...nameOf(offer), ...reason }));
   return { offers: [], hires: 0, ways: [], declined: [...free, ...declined, ...refused] };
 }
 
@@ -151,14 +147,15 @@ async function askForOffers(from: Search, shape: Shape): Promise<Pick<FoundOffer
     };
     const misfit =
       misfitOf(resources, fewest, node.offer) ?? closedTo(destinationsOf(task.spec), node.offer.network);
-    const words = misfit ? refusalWords(misfit) : tooDear(task, candidate.announcedRate, token);
-    if (words === undefined) candidates.push(candidate);
-    else declined.push({ node: node.address, provider: candidate.provider, words, isForNow: false });
+    const reason = misfit
+      ? { words: refusalWords(misfit), isForNow: false }
+      : priceRefusal(task, candidate.announcedRate, token);
+    if (reason === undefined) candidates.push(candidate);
+    else declined.push({ node: node.address, provider: candidate.provider, ...reason });
   }
 
-  type No = Pick<DeclinedOffer, "words" | "isForNow" | "mustUpgrade">;
-  const answers = new Map<Candidate, FoundOffer | No>();
-  const isOffer = (answer: FoundOffer | No): answer is FoundOffer => !("words" in answer);
+  const answers = new Map<Candidate, FoundOffer | DeclineReason>();
+  const isOffer = (answer: FoundOffer | DeclineReason): answer is FoundOffer => !("words" in answer);
   const countOffers = () =>
     [...answers.values()].filter((answer) => isOffer(answer) && !isPassedOver(answer)).length;
   const search = new AbortController();
@@ -178,14 +175,14 @@ async function askForOffers(from: Search, shape: Shape): Promise<Pick<FoundOffer
         { envelope: { ...envelope, workers }, ...(volumes?.length && { volumes }) },
         inTime,
       );
-      const words =
+      const reason =
         "refused" in answer
-          ? refusalWords(answer.refused)
+          ? { words: refusalWords(answer.refused), isForNow: isPassing(answer.refused) }
           : answer.workers < fewest || answer.workers > workers
-            ? `offers ${answer.workers} workers, which was not asked for`
+            ? { words: `offers ${answer.workers} workers, which was not asked for`, isForNow: false }
             : answer.ratePerHour === 0n
-              ? "names no price"
-              : tooDear(task, answer.ratePerHour, token);
+              ? { words: "names no price", isForNow: false }
+              : priceRefusal(task, answer.ratePerHour, token);
       const record = records?.get(address);
       const found = {
         ...answer,
@@ -195,8 +192,7 @@ async function askForOffers(from: Search, shape: Shape): Promise<Pick<FoundOffer
         paid,
         ...(record && { record }),
       } as FoundOffer;
-      const isForNow = "refused" in answer && isPassing(answer.refused);
-      answers.set(candidate, words === undefined ? found : { words, isForNow });
+      answers.set(candidate, reason ?? found);
       if (countOffers() >= shape.fewest && !until.aborted) grace ??= setInterval(tick, TICK_MS);
       return alive;
     } catch (error) {

@@ -1,6 +1,7 @@
 import { costOf, formatAmount, leaseSeconds } from "@dekuper/protocol";
 import type { TokenInfo } from "../chain/account.ts";
 import type { PreparedTask } from "../task/task.ts";
+import type { DeclineReason } from "./offer.ts";
 
 /** A task's `rate` and `budget`. Both count for all its providers together. */
 export type Limits = Pick<PreparedTask, "spec" | "rateCap" | "budget">;
@@ -25,8 +26,16 @@ export function tooDear(
   return undefined;
 }
 
-/** Tells whether a reason for declining an offer comes from `tooDear`. */
-export const isTooDear = (words: string): boolean => /the task allows|the budget is/.test(words);
+/** Returns why an offer is declined, if its hourly price breaks a limit. `before` begins the words. */
+export function priceRefusal(
+  task: Limits,
+  rate: bigint,
+  token: TokenInfo,
+  before = "",
+): DeclineReason | undefined {
+  const words = tooDear(task, rate, token);
+  return words === undefined ? undefined : { words: before + words, isForNow: false, exceedsLimit: true };
+}
 
 /** Returns as many of the first offers as the task can pay for together. */
 export function payable<Offer extends Priced>(

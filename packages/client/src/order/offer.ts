@@ -37,4 +37,8 @@ export interface DeclinedOffer {
   readonly isForNow: boolean;
   /** Set if the node or this client is too old. `words` say which. */
   readonly mustUpgrade?: true | undefined;
+  /** Set if the price is above the task's `rate` or `budget`. */
+  readonly exceedsLimit?: true | undefined;
 }
+
+export type DeclineReason = Omit<DeclinedOffer, "node" | "provider">;

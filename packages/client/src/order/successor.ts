@@ -8,7 +8,7 @@ import { taskOfRun } from "../task/same-work.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { locateVolumes } from "../volumes/project.ts";
 import { isClockStopped } from "../watch/stop.ts";
-import { isTooDear, rateOfAll } from "./limits.ts";
+import { rateOfAll } from "./limits.ts";
 import type { DeclinedOffer } from "./offer.ts";
 import type { StartOptions } from "./start-options.ts";
 
@@ -136,7 +136,7 @@ export function noSuccessor({ taskId }: Run, declined: readonly DeclinedOffer[],
     .join("; ");
   return new DekuperError("NO_NODE_FITS", `No other provider can go on with the run. ${why}`.trim(), {
     details: { taskId },
-    hint: declined.some(({ words }) => isTooDear(words))
+    hint: declined.some(({ exceedsLimit }) => exceedsLimit)
       ? `A higher \`rate\` or \`budget\` admits dearer providers. ${hint}`
       : hint,
     retryable: true,

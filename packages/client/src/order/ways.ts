@@ -2,8 +2,8 @@ import { isDekuperError, type Measured, refusalWords } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
 import type { Links } from "../peer/links.ts";
-import { type Limits, payable, rateOfAll, tooDear } from "./limits.ts";
-import type { FoundOffer } from "./offer.ts";
+import { type Limits, payable, priceRefusal, rateOfAll } from "./limits.ts";
+import type { DeclineReason, FoundOffer } from "./offer.ts";
 
 /** The measured connection between two providers of a run. */
 export interface Way extends Measured {
@@ -16,7 +16,7 @@ export interface Connected {
   /** Between all chosen ones. */
   readonly ways: readonly Way[];
   /** Providers that were passed over, with the reason. */
-  readonly apart: readonly { readonly offer: FoundOffer; readonly words: string }[];
+  readonly apart: readonly { readonly offer: FoundOffer; readonly reason: DeclineReason }[];
 }
 
 /** Time limit for measuring one connection, in milliseconds. */
@@ -55,19 +55,19 @@ async function gather(
 ): Promise<Connected> {
   const chosen: FoundOffer[] = [];
   const ways: Way[] = [];
-  const apart: { offer: FoundOffer; words: string }[] = [];
+  const apart: { offer: FoundOffer; reason: DeclineReason }[] = [];
   for (const offer of offers) {
     if (chosen.length === most) break;
-    const dear = tooDear(task, rateOfAll([...chosen, offer]), token);
+    const dear = priceRefusal(task, rateOfAll([...chosen, offer]), token, "together with others, ");
     if (dear !== undefined) {
-      apart.push({ offer, words: `together with others, ${dear}` });
+      apart.push({ offer, reason: dear });
       continue;
     }
     const others = [...members, ...chosen.map(({ node }) => node)];
     const found = await Promise.all(others.map((node) => measure(links, [offer.node, node], signal)));
     const problem = found.find((way) => typeof way === "string");
     if (problem !== undefined) {
-      apart.push({ offer, words: problem });
+      apart.push({ offer, reason: { words: problem, isForNow: false } });
       continue;
     }
     chosen.push(offer);
