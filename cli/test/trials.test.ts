@@ -57,3 +57,17 @@ describe("the trials of a sweep", () => {
     }
   });
 });
+
+it("the curve of a run that has moved goes over all its providers, in their order", async () => {
+  const result = scratchFolder({
+    "earlier-logs/2/worker-0": "step 1 loss 0.9\nstep 2 loss 0.8",
+    "earlier-logs/2/worker-1": "step 2 loss 7\n",
+    "earlier-logs/10/worker-0": "step 3 loss 0.7\n",
+    log: "step 4 loss 0.6\n",
+  });
+  const curve = (await readFigures(join(result, "output"))).get("loss");
+  assert.deepEqual(
+    curve?.map(({ step, value }) => `${step}: ${value}`),
+    ["1: 0.9", "2: 0.8", "3: 0.7", "4: 0.6"],
+  );
+});

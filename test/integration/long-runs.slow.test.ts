@@ -5,6 +5,7 @@ import { globSync, statSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { moveRun } from "@dekuper/client";
 import { checkpointBucket, loadTask } from "@dekuper/client/node";
 import { DekuperError, NO_COPY } from "@dekuper/protocol";
@@ -153,18 +154,23 @@ describe("a move", { concurrency: 3 }, () => {
       assert.notEqual(await command.ended, 0);
       return command.stderr().replace(/\s+/g, " ");
     };
-    assert.match(await refusal("--to", "provider3"), /`only` does not name/);
+    const asked = start("terminal", [`"${process.execPath}" cli/bin/dekuper.mjs move bound`], run.env);
+    await asked.until(/costs .* an hour instead of .*Move there\?/s);
+    asked.child.stdin?.write("n\r");
+    assert.notEqual(await asked.ended, 0);
+    assert.match(await refusal("--to", "provider3"), /`only` does not name.* hint: The run stays/);
     assert.match(await refusal("--to", (await run.provider()).name), /at that provider already/);
     assert.match(await refusal("--to", "nobody"), /no provider is called "nobody"/);
     for (const [limit, words] of [
-      ["rate", /the task allows/],
-      ["budget", /the budget is/],
+      ["rate", /the task allows.* admits dearer providers/],
+      ["budget", /the budget is.* admits dearer providers/],
     ] as const) {
       await writeFile(join(run.folder, "task.yaml"), JSON.stringify({ ...task, [limit]: 0.0001 }));
       assert.match(await refusal(), words);
     }
     assert.equal((await run.status()).attempt, 1);
     await assertNoStepLost(run);
+    assert.match(await refusal(), /bound has ended.*`dekuper show bound`/);
   });
 });
 
@@ -305,13 +311,14 @@ describe("a follower", () => {
     const { port } = new URL(network.record.network.rpcUrls[0] ?? "");
     nft("add table inet line; add chain inet line out { type filter hook output priority 0; }");
     try {
-      for (const [packets, steps] of [
-        [`th dport != ${port}`, 80],
-        ["", 250],
+      for (const [packets, seconds] of [
+        [`th dport != ${port}`, 40],
+        ["", 130],
       ] as const) {
         nft(`add rule inet line out meta skgid 4242 ${packets} drop`);
-        const last = (await step()) + steps;
-        await until(`step ${last}`, async () => (await step()) >= last);
+        await sleep(seconds * 1000);
+        const last = await step();
+        await until("another step", async () => (await step()) > last);
       }
       await run.command.until(/The node does not answer/);
     } finally {
