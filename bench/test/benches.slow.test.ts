@@ -36,7 +36,7 @@ test("train-across runs as a paid run over the long line, and tells the model's 
 });
 
 test("long/sync trains a model of 5 million parameters both ways, and gives no loss ratio for too short a run", async () => {
-  const { sync } = await bench("long/sync", "--rounds", "1");
+  const { sync } = await bench("long/sync", "--rounds", "2");
   assertMeasured(sync, ["bytesPerParameter", "computeShare", "syncs"]);
   assert.ok((sync?.parameters ?? 0) >= 5e6);
   assert.equal(sync?.lossRatio, null);
