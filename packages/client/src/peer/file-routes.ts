@@ -30,7 +30,7 @@ export interface FileRoutesDeps {
 
 /** Time limit for each step: WebRTC, the relays' answers, a circuit. In milliseconds. */
 const STEP_MS = 8_000;
-/** WebRTC also fails by chance, and on a busy machine. If no other way is left, it gets this many tries in all, and twice the time. */
+/** Tries of WebRTC if no other way is left. libp2p gives each only 6 s, which a busy machine can miss. */
 const WEBRTC_TRIES = 3;
 /** Time before WebRTC is tried again with a node, in milliseconds. */
 const CLOSED_MS = 10 * 60_000;
@@ -85,7 +85,7 @@ export class FileRoutes {
     if (count >= tries) return undefined;
     const dialer = await this.deps.dialer();
     try {
-      const connection = await dialer.punch(usual, this.step(count === 0 ? STEP_MS : 2 * STEP_MS));
+      const connection = await dialer.punch(usual, this.step());
       this.webRtcFailures.delete(node);
       return { route: { kind: "webrtc" }, connection };
     } catch {
@@ -129,8 +129,8 @@ export class FileRoutes {
     }
   }
 
-  private step(ms: number = STEP_MS): AbortSignal {
-    return AbortSignal.any([this.deps.stopped, AbortSignal.timeout(ms)]);
+  private step(): AbortSignal {
+    return AbortSignal.any([this.deps.stopped, AbortSignal.timeout(STEP_MS)]);
   }
 }
 
