@@ -48,6 +48,9 @@ it("npm start trains the sample, serves the app, and Ctrl-C stops everything", a
     await command.ended;
     assert.deepEqual(await leftOf(state), []);
   } finally {
+    // A command that runs on would keep this file from ending, and so from reporting its failure.
+    command.child.kill();
+    await command.ended;
     await runHere(["down"], { stateDir: state });
     for (const folder of [state, results()])
       if (folder !== undefined) await rm(folder, { recursive: true, force: true });
