@@ -22,7 +22,10 @@ const providers = [
   ["--never <node>", "never hire this node; can be repeated", REPEATED],
   ["--region <name>", "hire only nodes that name this region; can be repeated", REPEATED],
 ] as const;
-const resume = ["--resume", "go on from what this project's last run of this name has saved"] as const;
+const resume = [
+  "--resume [run]",
+  "go on from the newest work that a run of this name has saved, or from the run that you name",
+] as const;
 const to = ["--to <folder>", "where the result goes (default: ./NAME-ID)"] as const;
 
 const days = [
@@ -50,7 +53,8 @@ export const consumerCommands: readonly Entry[] = [
       ...providers,
       ["--dry-run", "show the price and hire no provider, like `dekuper plan`"],
       to,
-      ["-d, --detach", "follow the run in the background once its command has started"],
+      ["-d, --detach", "leave the run to a background supervisor, once it has a provider or waits for one"],
+      ["--stop-on-exit", "stop the run on Ctrl-C or SIGTERM, as when CI cancels its job"],
       resume,
       ["--replace", "stop a running run of this name first; its output is saved"],
       ["--new", "start another run even if one with this name is still running"],
@@ -58,8 +62,18 @@ export const consumerCommands: readonly Entry[] = [
       ["--sweep <name=values>", "run once for each value of a variable, such as lr=1e-3,1e-4", REPEATED],
       ["--metric <name>", "with --sweep: metric that ranks the runs, such as loss"],
     ],
-    more: "The first run of train.py writes train.task.yaml. Arguments after -- go to the script. Ctrl-C does not stop the run. If a run of this name is still running, the command asks on a terminal whether to follow it, replace it, or pay for both. Without a terminal it follows an unchanged run, and refuses a changed one unless you give --replace or --new.",
+    more: "The first run of train.py writes train.task.yaml. Arguments after -- go to the script. Ctrl-C and a closed terminal hand the run to a background supervisor. If a run of this name is still running, the command asks on a terminal whether to follow it, replace it, or pay for both. Without a terminal it follows an unchanged run, and refuses a changed one unless you give --replace or --new.",
     load: async () => (await import("./consumer/run.ts")).run,
+  },
+  {
+    usage: "attach [runs...]",
+    about: "follow a run or a sweep again, and download its result (default: the newest run)",
+    options: [
+      ["-d, --detach", "start a background supervisor instead, unless the run has one"],
+      ["--metric <name>", "for a sweep: metric that ranks the runs, such as loss"],
+    ],
+    more: "If the run has no supervisor, as after a restart of this machine, the command becomes that: it copies what the run saves, replaces lost providers and calls the webhook. It does not read the task file.",
+    load: async () => (await import("./consumer/attach.ts")).attach,
   },
   {
     usage: "list",
@@ -134,7 +148,7 @@ export const consumerCommands: readonly Entry[] = [
   {
     usage: "extend <run> <time>",
     about: "give a running task more time at the same price: dekuper extend RUN 4h",
-    more: "It asks before the run can cost more than its budget.",
+    more: "It asks on a terminal. Elsewhere it needs --yes to pass the run's budget.",
     load: async () => (await import("./consumer/extend.ts")).extend,
   },
   {
@@ -148,9 +162,12 @@ export const consumerCommands: readonly Entry[] = [
     load: async () => (await import("./consumer/move.ts")).move,
   },
   {
-    usage: "stop [run]",
-    about: "end a run and keep what it has written",
-    options: [["--now", "stop paying at once, without waiting for the last output"]],
+    usage: "stop [runs...]",
+    about: "end runs or a sweep, and keep what they have written",
+    options: [
+      ["--all", "stop all runs of your account, also those that wait"],
+      ["--now", "stop paying at once, without waiting for the last output"],
+    ],
     more: "In every command, a name means a running run before an ended one, and this project's before another's. If it fits several running runs, the command lists them and stops none: give an id then.",
     load: async () => (await import("./consumer/stop.ts")).stop,
   },

@@ -1,5 +1,7 @@
 import type { Market, ScanOptions, SpendingKey, TokenInfo } from "@dekuper/client";
+import type { NodeDekuper } from "@dekuper/client/node";
 import { DekuperError } from "@dekuper/protocol";
+import { BACKGROUND_LOG } from "./interrupt.ts";
 import { invocationOf } from "./invocation.ts";
 import { formerKeys, givenKey, type KeySources, openSpendingKey } from "./keys.ts";
 import { type FoundNetwork, findNetwork } from "./network-file.ts";
@@ -19,6 +21,8 @@ export interface Runtime {
   exitCode: number;
   /** The help of a group that was named without one of its commands. */
   help: string;
+  /** Makes a closed terminal or pipe fire `signal`, instead of ending the process at once. */
+  readonly holdRuns?: () => void;
 }
 
 /** Options that every command takes. */
@@ -40,12 +44,15 @@ export class CommandContext {
   readonly progress: Progress;
   readonly signal: AbortSignal;
   readonly env: NodeJS.ProcessEnv;
+  readonly holdRuns: Runtime["holdRuns"];
   /** The market's currency, once the session is open. */
   token: TokenInfo | undefined;
   private found: Promise<FoundNetwork> | undefined;
+  private connected: Promise<NodeDekuper> | undefined;
   private opened: Promise<Session> | undefined;
 
-  constructor(options: GlobalOptions, { streams, env, signal }: Runtime) {
+  constructor(options: GlobalOptions, { streams, env, signal, holdRuns }: Runtime) {
+    this.holdRuns = holdRuns;
     this.options = options;
     this.out = new Terminal(
       streams,
@@ -60,6 +67,12 @@ export class CommandContext {
   findNetwork(): Promise<FoundNetwork> {
     this.found ??= findNetwork(this.options.network, this.env);
     return this.found;
+  }
+
+  /** The consumer's account. It needs no answer from the chain. */
+  dekuper(): Promise<NodeDekuper> {
+    this.connected ??= this.connect();
+    return this.connected;
   }
 
   /** The consumer's session. */
@@ -100,11 +113,6 @@ export class CommandContext {
     return !isGiven && (await this.findNetwork()).burnerKey === undefined;
   }
 
-  /** Returns the keys that the session's key has replaced. */
-  async formerKeys(): ReturnType<typeof formerKeys> {
-    return (await this.usesOwnKey()) ? formerKeys(this.env) : [];
-  }
-
   /** The market with the key of a node's owner, or of another `role`. Throws if the user gave none. */
   async ownersMarket(role = "the node's owner"): Promise<{ market: Market; owner: SpendingKey }> {
     const owner = await givenKey(this.keySources);
@@ -126,17 +134,6 @@ export class CommandContext {
     await confirm(this.out, question, this.options.yes === true, this.signal);
   }
 
-  /** The same session, for work that runs beside other work: it asks nothing, and prints only warnings. */
-  quietly(): CommandContext {
-    const out = new Terminal(this.out.streams, true);
-    const options = { ...this.options, yes: true };
-    return Object.assign(Object.create(this) as CommandContext, {
-      out,
-      options,
-      progress: createProgress(out),
-    });
-  }
-
   /** The same session with other flags. */
   with(flags: object): CommandContext {
     return Object.assign(Object.create(this) as CommandContext, { options: { ...this.options, ...flags } });
@@ -144,25 +141,36 @@ export class CommandContext {
 
   async close(): Promise<void> {
     this.progress.clear();
-    const session = await this.opened?.catch(() => undefined);
-    await session?.stop();
+    await (await this.connected?.catch(() => undefined))?.close();
+  }
+
+  private async connect(): Promise<NodeDekuper> {
+    const found = await this.findNetwork();
+    const key = await openSpendingKey(this.keySources, found);
+    const { connect } = await import("@dekuper/client/node");
+    const told = new Set<string>();
+    return connect({
+      network: found.network,
+      key,
+      formerKeys: (await this.usesOwnKey()) ? await formerKeys(this.env) : [],
+      stateFolder: found.stateDir,
+      env: this.env,
+      scan: this.scan,
+      logFile: this.env[BACKGROUND_LOG],
+      onUnreadable: ({ message, hint }) => {
+        if (told.has(message)) return;
+        told.add(message);
+        this.progress.clear();
+        this.out.warn(`${message} ${hint}`);
+      },
+    });
   }
 
   private async openSession(): Promise<Session> {
-    const found = await this.findNetwork();
-    const key = await openSpendingKey(this.keySources, found);
     const { openSession } = await import("./session.ts");
-    const warn = (line: string) => {
-      this.progress.clear();
-      this.out.warn(line);
-    };
-    const formerAccounts = (await this.formerKeys()).map((former) => former.key.account.address);
-    const session = await openSession(found.network, key, found.stateDir, warn, this.scan);
+    const session = await openSession(await this.dekuper());
     this.token = session.token;
-    return {
-      ...session,
-      formerAccounts: formerAccounts.filter((address) => address !== key.account.address),
-    };
+    return session;
   }
 
   private get keySources(): KeySources {

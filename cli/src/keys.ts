@@ -23,21 +23,22 @@ export function spendingKeyFile(env: NodeJS.ProcessEnv): string {
   return join(configFolder(env), "spending-key");
 }
 
-/** Where a key lies after it was replaced. It still stops and fetches its runs. */
+/** Where a key lies after it was replaced. Its runs and volumes still count as the account's. */
 export function formerKeyFile(env: NodeJS.ProcessEnv, account: Address): string {
   return join(configFolder(env), "former-keys", account);
 }
 
 /** Returns the keys that this user has replaced. */
-export function formerKeys(env: NodeJS.ProcessEnv): Promise<{ file: string; key: SpendingKey }[]> {
+export function formerKeys(env: NodeJS.ProcessEnv): Promise<SpendingKey[]> {
   const files = globSync("former-keys/0x*", { cwd: configFolder(env) }).filter(
     (name) => !name.endsWith(".draft"),
   );
   return Promise.all(
-    files.sort().map(async (name) => {
-      const file = join(configFolder(env), name);
-      return { file, key: (await import("@dekuper/client")).readKeyFile(await readText(file)) };
-    }),
+    files
+      .sort()
+      .map(async (name) =>
+        (await import("@dekuper/client")).readKeyFile(await readText(join(configFolder(env), name))),
+      ),
   );
 }
 

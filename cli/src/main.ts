@@ -1,10 +1,12 @@
 import { DekuperError } from "@dekuper/protocol";
 import { CommanderError } from "commander";
 import type { Runtime } from "./context.ts";
+import { Interrupt } from "./interrupt.ts";
 import { invocationOf } from "./invocation.ts";
 import { exitCodeOf, exitCodes, printError, toDekuperError } from "./output/errors.ts";
 import { Terminal } from "./output/terminal.ts";
 import { addCommands, buildProgram } from "./program.ts";
+import { withResumeApart } from "./resume-flag.ts";
 import { runtimeOf } from "./run.ts";
 import { translateFormer } from "./translate-former.ts";
 
@@ -21,20 +23,29 @@ export async function main(argv: readonly string[]): Promise<number> {
     const again = interrupt.signal.aborted && performance.now() - firstAt > SAME_SIGNAL_MS;
     if (again) process.exit(exitCodes.interrupted); // a second Ctrl-C exits at once
     firstAt ||= performance.now();
-    interrupt.abort(new DOMException("interrupted", "AbortError"));
+    interrupt.abort(new Interrupt());
+  };
+  const onHangUp = () => interrupt.abort(new Interrupt());
+  let holdsRuns = false;
+  const holdRuns = () => {
+    holdsRuns = true;
+    process.on("SIGHUP", onHangUp);
+    process.stderr.on("error", () => undefined); // a closed terminal takes no more
   };
   process.on("SIGINT", onSignal);
   process.on("SIGTERM", onSignal);
-  // A reader that has seen enough (`| head`) is no error.
+  // A reader that has seen enough (`| head`) is no error, unless it leaves a run behind.
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-    if (error.code === "EPIPE") process.exit(0);
+    if (error.code === "EPIPE" && holdsRuns) onHangUp();
+    else if (error.code === "EPIPE") process.exit(0);
   });
   try {
-    const code = await runCommandLine(argv, runtimeOf(interrupt.signal));
+    const code = await runCommandLine(argv, { ...runtimeOf(interrupt.signal), holdRuns });
     return typeof process.exitCode === "number" ? process.exitCode : code;
   } finally {
     process.off("SIGINT", onSignal);
     process.off("SIGTERM", onSignal);
+    process.off("SIGHUP", onHangUp);
   }
 }
 
@@ -45,7 +56,7 @@ export async function runCommandLine(argv: readonly string[], runtime: Runtime):
     const { args, env, entry } = translateFormer(argv.slice(2), runtime.env, program);
     runtime.env = env;
     if (entry !== undefined) addCommands(program, [entry], runtime);
-    await program.parseAsync(args, { from: "user" });
+    await program.parseAsync(withResumeApart(args), { from: "user" });
     return runtime.exitCode;
   } catch (thrown) {
     if (thrown instanceof CommanderError && thrown.exitCode === 0) return 0; // help or version was asked for

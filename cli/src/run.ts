@@ -1,4 +1,4 @@
-import { isDekuperError, toJson } from "@dekuper/protocol";
+import { toJson } from "@dekuper/protocol";
 import type { Command } from "commander";
 import { CommandContext, type GlobalOptions, type Runtime } from "./context.ts";
 import type { Streams, Terminal } from "./output/terminal.ts";
@@ -48,27 +48,16 @@ export function handle(command: Command, runtime: Runtime, load: Entry["load"]):
     const args = called.slice(0, -2).flatMap((arg) => [arg ?? ""].flat().map(String));
     const options = command.optsWithGlobals() as GlobalOptions;
     const handler = (await load()) as Handler<GlobalOptions>;
-    const isAboutRun = command.registeredArguments[0]?.name() === "run";
-    /** `untried`: files of former keys that may have the run, once the current key has failed. */
-    const attempt = async (given: GlobalOptions, untried?: readonly string[]): Promise<void> => {
-      const context = new CommandContext(given, runtime);
-      try {
-        const answer = await handler(context, args, given);
-        context.progress.clear();
-        if (context.out.hasEvents) context.out.event("answer", { answer: answer.json });
-        else if (context.out.json) context.out.line(toJson(answer.json));
-        else answer.print(context.out);
-        runtime.exitCode = answer.exitCode ?? 0;
-      } catch (error) {
-        if (!isAboutRun || !isDekuperError(error, "NOT_FOUND") || error.details.run === undefined)
-          throw error;
-        const [key, ...rest] = untried ?? (await context.formerKeys()).map(({ file }) => file);
-        if (key === undefined) throw error;
-        await attempt({ ...given, key }, rest);
-      } finally {
-        await context.close();
-      }
-    };
-    await attempt(options);
+    const context = new CommandContext(options, runtime);
+    try {
+      const answer = await handler(context, args, options);
+      context.progress.clear();
+      if (context.out.hasEvents) context.out.event("answer", { answer: answer.json });
+      else if (context.out.json) context.out.line(toJson(answer.json));
+      else answer.print(context.out);
+      runtime.exitCode = answer.exitCode ?? 0;
+    } finally {
+      await context.close();
+    }
   });
 }

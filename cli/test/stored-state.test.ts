@@ -2,56 +2,53 @@ import assert from "node:assert/strict";
 import { globSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { runFolder } from "@dekuper/client/node";
+import { newSpendingKey, type RunRecord } from "@dekuper/client";
+import { connect } from "@dekuper/client/node";
 import { NetworkState } from "../../devnet/market/src/state.ts";
 import { until } from "../../oracle/test/until.ts";
 import { aRun } from "../../packages/client/test/builders.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { runsFolder } from "../src/folders.ts";
 import { findNetwork } from "../src/network-file.ts";
-import { keep, keepingOf } from "../src/running/keeping.ts";
-import { saltOf } from "../src/running/salt.ts";
-import type { Session } from "../src/session.ts";
 import { MarketFixture } from "./market-fixture.ts";
 
 const jsonOf = (path: string) => JSON.parse(readFileSync(path, "utf8"));
 
 /** A file for each release: the state folder that its code wrote, by path. The keys are made up. */
 const FIXTURES = join(import.meta.dirname, "fixtures");
-const TASK_FILE = "/home/ada/project/task.yaml";
 const { taskId } = aRun();
 
 async function stateOf(fixture: string) {
   const dir = scratchFolder(jsonOf(join(FIXTURES, fixture)));
   const found = await findNetwork(undefined, { DEKUPER_STATE: dir });
   const folder = runsFolder(dir, found.network);
-  const [begun = "", kept = ""] = ["begun", "kept"].flatMap((name) => globSync(join(folder, name, "*.json")));
-  const session = { folder, runs: runFolder(folder) } as unknown as Session;
-  return { dir, found, session, begun, kept, local: join(dir, "local.json") };
+  const [kept = ""] = globSync(join(folder, "kept", "*.json"));
+  const { account } = await connect({ network: found.network, key: newSpendingKey(), stateFolder: dir });
+  return { dir, found, store: account.host.store, folder, kept, local: join(dir, "local.json") };
 }
 
 for (const fixture of readdirSync(FIXTURES)) {
   it(`opens every record of a state folder of release ${fixture.replace(".json", "")}`, async () => {
-    const { dir, found, session, begun, kept, local } = await stateOf(fixture);
+    const { dir, found, store, kept, local } = await stateOf(fixture);
     assert.deepEqual({ ...found.network, burnerKey: found.burnerKey }, jsonOf(join(dir, "network.json")));
     assert.deepEqual(new NetworkState(dir).load(), jsonOf(local));
+    const [record, ...others] = await store.all(true);
+    assert.deepEqual([record?.id, record?.run?.taskId, others], [taskId, taskId, []]);
     assert.deepEqual(
-      (await session.runs.all()).map((run) => run.taskId),
-      [taskId],
+      [record?.folder, record?.isClosed ?? false],
+      [jsonOf(kept).folder, jsonOf(kept).isSettled],
     );
-    assert.deepEqual(keepingOf(session, taskId), jsonOf(kept));
-    const { salt } = jsonOf(begun);
-    assert.equal(await saltOf(session, TASK_FILE), salt);
   });
 }
 
 describe("the command's records", () => {
   async function rewritesAfter(change: object) {
-    const { dir, session, begun, kept, local } = await stateOf("0.1.0.json");
+    const { dir, store, folder, local } = await stateOf("0.1.0.json");
+    const record = (await store.load(taskId)) as RunRecord;
+    await store.save(record);
     const network = jsonOf(local);
     const rewrites: [string, () => Promise<unknown>][] = [
-      [begun, () => saltOf(session, TASK_FILE)],
-      [kept, async () => keep(session, taskId, { folder: "", isSettled: true })],
+      [join(folder, "records", `${taskId}.json`), () => store.save(record)],
       [local, async () => new NetworkState(dir).save(network)],
     ];
     for (const [path] of rewrites) writeFileSync(path, JSON.stringify({ ...jsonOf(path), ...change }));
@@ -98,9 +95,9 @@ describe("a running run whose records this release cannot read", () => {
       await until(() => globSync(started).length > 0);
     }
     const records = globSync(
-      ["runs/*/0x*.json", "runs/*/kept/0x*.json"].map((path) => join(market.stateDir, path)),
+      ["runs/*/0x*.json", "runs/*/{kept,records}/0x*.json"].map((path) => join(market.stateDir, path)),
     );
-    assert.equal(records.length, 2);
+    assert.equal(records.length, 3);
     const texts = records.map((path) => change(readFileSync(path, "utf8")));
     for (const [index, path] of records.entries()) writeFileSync(path, texts[index] ?? "");
     return { args, records, texts };

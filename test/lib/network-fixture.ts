@@ -27,7 +27,6 @@ import { isDekuperError, type TaskFile } from "@dekuper/protocol";
 import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
 import { privateKeyToAccount } from "viem/accounts";
 import { isAlive, type LocalProcess } from "../../cli/src/processes.ts";
-import { openSession, type Session } from "../../cli/src/session.ts";
 import { rpc } from "../../devnet/market/src/chain.ts";
 import { podOf } from "../../devnet/market/src/demo/pod.ts";
 import { stopNetwork } from "../../devnet/market/src/down.ts";
@@ -43,6 +42,7 @@ import {
 } from "../../devnet/market/src/state.ts";
 import { startNetwork, type UpOptions } from "../../devnet/market/src/up.ts";
 import { root } from "./run-suite.ts";
+import { openSession, type Session } from "./session.ts";
 import { until } from "./until.ts";
 
 /** The settings of a test's task. All others are small and fast. */

@@ -11,12 +11,13 @@ import type { CommandContext } from "../context.ts";
 import { formerKeyFile, formerKeys, spendingKeyFile } from "../keys.ts";
 import { formatAmount } from "../output/format.ts";
 import type { Answer } from "../run.ts";
+import { logStoreOf } from "../session.ts";
 import { writeWhole } from "../write-whole.ts";
 
 /** `dekuper account key --rotate`, and with `isNew` false `--collect`. */
 export async function rotate(context: CommandContext, isNew: boolean): Promise<Answer> {
   const { env, progress } = context;
-  const { key: before, market, token, logStore } = await context.session();
+  const { key: before, market, token } = await context.session();
   if (!(await context.usesOwnKey()))
     throw new DekuperError("USAGE", "Only this machine's own spending key can be replaced.", {
       hint: "Leave out --key and DEKUPER_KEY. A local market has a key of its own.",
@@ -30,10 +31,9 @@ export async function rotate(context: CommandContext, isNew: boolean): Promise<A
   }
   const { address } = key.account;
   const { network } = market;
+  const logStore = logStoreOf((await context.findNetwork()).stateDir, network);
   const moves: MovedBalance[] = [];
-  for (const { key: old } of (await formerKeys(env)).filter(
-    (former) => former.key.account.address !== address,
-  )) {
+  for (const old of (await formerKeys(env)).filter((former) => former.account.address !== address)) {
     progress.step(`moving the money of ${old.account.address}`);
     const from = createMarket({ network, logStore, wallet: walletClientOf(network, old.account) });
     moves.push(await moveBalance(from, address).catch(notMoved));
@@ -50,7 +50,7 @@ export async function rotate(context: CommandContext, isNew: boolean): Promise<A
         );
       if (!isNew) return;
       out.paragraph(
-        "You can still stop and fetch your earlier runs. In other markets, --collect moves your money.",
+        "Your earlier runs and volumes stay yours. In other markets, --collect moves your money.",
       );
       out.next("dekuper account key --export spending-key");
     },

@@ -16,7 +16,9 @@ export const show: Handler = async (context, [text = ""]) => {
     market.account(address),
     market.token(),
     runningRate(market, address),
-    Promise.all((own?.formerAccounts ?? []).map((old) => market.funds(old))),
+    Promise.all(
+      (own?.dekuper.account.signers.slice(1) ?? []).map(({ key }) => market.funds(key.account.address)),
+    ),
   ]);
   const atFormerKeys = former.reduce((sum, { free, tokens }) => sum + free + tokens, 0n);
   const { network } = market;

@@ -1,19 +1,10 @@
-import {
-  type ExtensionCost,
-  extendRun,
-  type Run,
-  readableRuns,
-  readCommitments,
-  shortfallOfRunning,
-  shortfallWords,
-} from "@dekuper/client";
-import { DekuperError, HAND_OVER_SECONDS, MAX_RUN_SECONDS, parseSeconds } from "@dekuper/protocol";
+import { type ExtensionProposal, shortfallWords } from "@dekuper/client";
+import { DekuperError, MAX_RUN_SECONDS, parseSeconds } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatCost, formatSeconds, formatTime } from "../output/format.ts";
 import type { Handler } from "../run.ts";
+import { PATIENCE_MS, withWishes } from "../running/background.ts";
 import { findRun, handleOf, nameOf } from "../running/find-run.ts";
-import { notesOf } from "../running/run-notes.ts";
-import type { Session } from "../session.ts";
 
 /** `dekuper extend RUN TIME` */
 export const extend: Handler = async (context, [text = "", time = ""]) => {
@@ -24,62 +15,69 @@ export const extend: Handler = async (context, [text = "", time = ""]) => {
       `Got ${time}, expected a time from 1s to ${formatSeconds(MAX_RUN_SECONDS)}.`,
     );
   const session = await context.session();
-  const { market, links, token } = session;
+  const { token } = session;
   const found = await findRun(session, text);
-  const record = (await readableRuns(session.runs)).find(({ taskId }) => taskId === found.taskId);
-  const name = nameOf({ ...found, name: record?.spec.name ?? found.name });
-  const extended = await extendRun({
-    ...{ market, links, seconds, signal: context.signal },
-    run: record ?? found,
-    confirm: async (cost) => {
-      await askIfOverBudget(context, session, { name, record, cost });
-      context.progress.step(`extending ${name}`);
-      return true;
-    },
-  });
-  const { atMost, more, endsAt, isConfirmed } = extended;
-  // A provider that replaces a lost one gets the rest of the budget.
-  if (record?.budget !== undefined && atMost > record.budget)
-    await session.runs.save({ ...((await session.runs.load(record.taskId)) ?? record), budget: atMost });
-  const shortfall = shortfallOfRunning(await readCommitments(market, found.consumer), found.leases);
-  const handle = await handleOf(session, { ...found, name });
+  const name = nameOf(found);
+  const handle = await session.dekuper.attach(found, { signal: context.signal });
+  let proposed: ExtensionProposal | undefined;
+  const confirm = async (proposal: ExtensionProposal): Promise<void> => {
+    proposed = proposal;
+    await agree(context, `${name} by ${formatSeconds(seconds)}`, name, proposal);
+    context.progress.step(`extending ${name}`);
+  };
+  const extended = await withWishes(context, [handle], () =>
+    handle.extend(seconds, { confirm, patienceMs: PATIENCE_MS }),
+  );
+  const run = await handle.overview();
+  const { taskId, timeLimitAt, atMost } = run;
+  const { more = extended?.more, shortfall = null } = proposed ?? {};
+  const typed = await handleOf(session, run);
   return {
-    json: { taskId: found.taskId, name: found.name, seconds, ...extended, shortfall: shortfall ?? null },
+    json: {
+      taskId,
+      name: run.name,
+      seconds,
+      more,
+      atMost,
+      ...extended,
+      timeLimitAt: timeLimitAt ?? null,
+      shortfall,
+    },
     print: (out) => {
-      const until = formatTime(endsAt - HAND_OVER_SECONDS);
-      out.paragraph(`${name} has ${formatSeconds(seconds)} more, until about ${until}.`);
-      out.paragraph(
-        `That costs ${formatCost(more, token)} at most, and the whole run ${formatCost(atMost, token)}.`,
-      );
-      if (!isConfirmed) out.warn("The provider has not yet confirmed the command's new time limit.");
-      if (shortfall !== undefined) out.warn(shortfallWords(shortfall, token));
-      out.next(`dekuper show ${handle}`);
+      const until = timeLimitAt === undefined ? "" : `, until about ${formatTime(timeLimitAt)}`;
+      out.paragraph(`${name} has ${formatSeconds(seconds)} more${until}.`);
+      if (more !== undefined)
+        out.paragraph(
+          `That costs ${formatCost(more, token)} at most, and the whole run ${formatCost(atMost, token)}.`,
+        );
+      if (extended?.isConfirmed === false)
+        out.warn("The provider has not yet confirmed the command's new time limit.");
+      out.next(`dekuper show ${typed}`);
     },
   };
 };
 
-/** Asks if the run would pass its budget, or if only another machine or an earlier release knew that. */
-async function askIfOverBudget(
+/** Asks on a terminal, as before an order. Elsewhere it needs --yes only to pass a budget, or one that this machine does not know. */
+async function agree(
   context: CommandContext,
-  session: Session,
-  {
-    name,
-    record,
-    cost,
-  }: { readonly name: string; readonly record: Run | undefined; readonly cost: ExtensionCost },
+  what: string,
+  name: string,
+  { more, atMost, budget, shortfall }: ExtensionProposal,
 ): Promise<void> {
-  const money = (amount: bigint) => formatCost(amount, session.token);
-  const budget = record?.budget;
-  const isKnown =
-    budget !== undefined || (record !== undefined && notesOf(session, record.taskId).file !== undefined);
-  if (isKnown && (budget === undefined || cost.atMost <= budget)) return;
-  const limit =
-    budget === undefined ? "this machine does not know its budget" : `its budget is ${money(budget)}`;
-  const words = `${name} could then cost ${money(cost.atMost)}, and ${limit}.`;
-  if (!context.out.isInteractive && context.options.yes !== true)
+  const { out } = context;
+  const { token } = await context.session();
+  const money = (amount: bigint) => formatCost(amount, token);
+  if (shortfall !== undefined) out.warn(shortfallWords(shortfall, token));
+  if (budget === null || (budget !== undefined && atMost > budget)) {
+    const limit =
+      budget === null ? "this machine does not know its budget" : `its budget is ${money(budget)}`;
+    const words = `${name} could then cost ${money(atMost)}, and ${limit}.`;
+    if (out.isInteractive || context.options.yes === true) return context.confirm(`${words} Extend it?`);
     throw new DekuperError("USAGE", words, {
-      details: { ...cost, budget },
+      details: { more, atMost, budget: budget ?? undefined },
       hint: "Add --yes to extend it all the same.",
     });
-  await context.confirm(`${words} Extend it?`);
+  }
+  if (out.isInteractive)
+    await context.confirm(`Extend ${what} for ${money(more)}, ${money(atMost)} in all at most?`);
 }

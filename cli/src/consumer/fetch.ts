@@ -1,17 +1,22 @@
 import { join } from "node:path";
-import { endWords, fetchCheckpoint, fetchLastOutput, listedPaths, type NamedRun } from "@dekuper/client";
-import { folderSink } from "@dekuper/client/node";
+import {
+  type Delivery,
+  endWords,
+  fetchCheckpoint,
+  listedPaths,
+  type RunHandle,
+  type RunOverview,
+} from "@dekuper/client";
+import { folderSink, resultName } from "@dekuper/client/node";
 import { isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { plural } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Answer, Handler } from "../run.ts";
-import { findRun, nameOf } from "../running/find-run.ts";
-import { bucketOf, checkpointsOf } from "../running/follow.ts";
-import { keep, keepingOf } from "../running/keeping.ts";
-import { claimFolder } from "../running/result-folder.ts";
-import { outputHere } from "../running/resume.ts";
-import { defaultFolder, leftOutProblem, printFiles, printResult, resultJson, saveResult } from "./result.ts";
+import { nameOf, openRun } from "../running/find-run.ts";
+import { Reporter } from "../running/reporter.ts";
+import type { Session } from "../session.ts";
+import { leftOutProblem, printFiles, printResult, resultJson } from "./result.ts";
 
 /** `dekuper fetch [RUN]` */
 export const fetch: Handler<{ to?: string; checkpoint?: boolean; previous?: boolean }> = async (
@@ -19,12 +24,14 @@ export const fetch: Handler<{ to?: string; checkpoint?: boolean; previous?: bool
   [text = ""],
   { to, checkpoint, previous = false },
 ) => {
-  const session = await context.session();
-  const run = await findRun(session, text);
-  if (checkpoint === true || previous) return saveCheckpoint(context, run, to, previous);
-  const folder = to ?? (keepingOf(session, run.taskId)?.folder || defaultFolder(run));
+  const { run, session } = await openRun(context, text);
+  if (checkpoint === true || previous) return saveCheckpoint(context, session, run, to, previous);
+  const handle = await session.dekuper.attach(run, {
+    signal: context.signal,
+    onEvent: new Reporter(context).show,
+  });
   try {
-    const result = await saveResult(context, session, run, folder);
+    const result = (await handle.fetch(to)) as Delivery;
     return {
       json: { ...namesOf(run), ...resultJson(result, session.market.network) },
       exitCode: leftOutProblem(result) === undefined ? 0 : 1,
@@ -40,7 +47,8 @@ export const fetch: Handler<{ to?: string; checkpoint?: boolean; previous?: bool
     const answer = await saveLastOutput(
       context,
       run,
-      folder,
+      handle,
+      to,
       isRefused ? error.message : endWords(undefined),
     );
     if (answer === undefined) throw error;
@@ -51,21 +59,22 @@ export const fetch: Handler<{ to?: string; checkpoint?: boolean; previous?: bool
 /** Errors of a node that is gone, or has forgotten the run. */
 const NO_ANSWER: ReadonlySet<string> = new Set(["PEER_UNREACHABLE", "TIMED_OUT", "NOT_FOUND"]);
 
-const namesOf = ({ taskId, name, leases }: NamedRun) => ({ taskId, name, node: leases[0]?.node });
+const namesOf = ({ taskId, id, name, leases }: RunOverview) => ({ taskId, id, name, node: leases[0]?.node });
 
 async function saveCheckpoint(
   context: CommandContext,
-  run: NamedRun,
+  session: Session,
+  run: RunOverview,
   to: string | undefined,
   previous: boolean,
 ): Promise<Answer> {
-  const session = await context.session();
-  const own = await session.runs.load(run.taskId);
-  const sink = await folderSink(to ?? `${defaultFolder(run)}${previous ? "-previous" : ""}-checkpoint`);
+  const { files: host } = session.dekuper.account.host;
+  const own = run.record?.run;
+  const sink = await folderSink(to ?? `${resultName(run)}${previous ? "-previous" : ""}-checkpoint`);
   const from = {
     run: own ?? run,
-    checkpoints: own && checkpointsOf(session, own),
-    bucket: bucketOf(context, own),
+    checkpoints: run.record && own && host.checkpoints(run.record),
+    bucket: own?.spec.checkpoints === undefined ? undefined : host.bucket?.(own.spec.checkpoints),
     previous,
   };
   context.progress.step("fetching the checkpoint");
@@ -85,21 +94,15 @@ async function saveCheckpoint(
 /** Saves the last copy of the output of a run that has no result. `ended` says why. Returns undefined if there is no copy. */
 async function saveLastOutput(
   context: CommandContext,
-  run: NamedRun,
-  folder: string,
+  run: RunOverview,
+  handle: RunHandle,
+  to: string | undefined,
   ended: string,
 ): Promise<Answer | undefined> {
-  const session = await context.session();
-  const { links, key, runs } = session;
-  const own = await runs.load(run.taskId);
-  const sink = await folderSink(folder);
-  if (own !== undefined) await claimFolder(session, own, sink.folder);
   context.progress.step("fetching the last copy of the output");
-  const from = { run: own ?? run, output: outputHere(session, run), signal: context.signal };
-  const copy = await fetchLastOutput({ links, key, sink, ...from });
+  const copy = await handle.fetchLastOutput(to);
   if (copy === undefined) return undefined;
-  keep(session, run.taskId, { isSettled: true, ...keepingOf(session, run.taskId), folder: sink.folder });
-  const outputPath = join(sink.folder, "output");
+  const outputPath = join(copy.folder ?? "", "output");
   const { files, skipped } = copy;
   const problem = leftOutProblem(copy);
   return {

@@ -3,7 +3,7 @@ import { type LeaseAt, placeOf } from "@dekuper/client";
 import { type ForwardState, forwardPort } from "@dekuper/client/node";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Handler } from "../run.ts";
-import { findRun, nameOf } from "../running/find-run.ts";
+import { nameOf, openRun } from "../running/find-run.ts";
 import type { Session } from "../session.ts";
 import { countWorkers, readRank } from "./worker.ts";
 
@@ -17,9 +17,8 @@ const LOOK_MS = 15_000;
 /** `dekuper forward RUN [LOCAL:]PORT` */
 export const forward: Handler<Options> = async (context, [text = "", ports = ""], { worker = "0" }) => {
   const { localPort, port } = readPorts(ports);
-  const session = await context.session();
   const { out, progress } = context;
-  const run = await findRun(session, text);
+  const { run, session } = await openRun(context, text);
   const { taskId, name } = run;
   const workers = await countWorkers(session, run, context.signal);
   const rank = readRank(worker, workers);

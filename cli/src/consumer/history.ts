@@ -1,7 +1,6 @@
-import { type Goodput, goodputOf, goodputWords, type NamedRun, type Run } from "@dekuper/client";
+import { type Goodput, goodputOf, goodputWords, type Run, type RunOverview } from "@dekuper/client";
 import type { RunStatus } from "@dekuper/protocol";
 import { formatBytes, formatTime } from "../output/format.ts";
-import type { Session } from "../session.ts";
 
 export interface Moment {
   /** Unix time. */
@@ -17,17 +16,10 @@ export interface History {
   readonly fields: readonly (readonly [string, string | undefined])[];
 }
 
-export async function historyOf(
-  { market, runs }: Session,
-  run: NamedRun,
-  statuses: readonly (RunStatus | undefined)[],
-): Promise<History> {
-  const record = await runs.load(run.taskId).catch(() => undefined); // a run can be shown without it
-  const { orders = [], former = [], leases = [] } = record ?? {};
-  const tasks =
-    orders.length < 2
-      ? [run]
-      : (await market.runs(run.consumer)).filter(({ taskId }) => orders.includes(taskId));
+export function historyOf(run: RunOverview, statuses: readonly (RunStatus | undefined)[]): History {
+  const { tasks } = run;
+  const record = run.record?.run;
+  const { former = [], leases = [] } = record ?? {};
   const goodput = goodputOf({ run: record ?? run, tasks, statuses, now: Math.floor(Date.now() / 1000) });
   const words = goodput && goodputWords(goodput);
   const moments = former.flatMap(({ site, provider, isMoved }, at) => {

@@ -1,31 +1,30 @@
-import { listRuns, type NamedRun } from "@dekuper/client";
-import { isKnownOutcome, type Outcome } from "@dekuper/protocol";
-import { formatCost, formatSeconds, formatTime, shortId } from "../output/format.ts";
+import { formatCost, formatSeconds, formatTime } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
-import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
-import { keepingOf } from "../running/keeping.ts";
-import { keptUntilOf } from "../running/kept-machine.ts";
+import { idOf } from "../running/find-run.ts";
+import { runJson, stateOf } from "../running/run-view.ts";
 
 /** `dekuper list` */
 export const list: Handler = async (context) => {
-  const session = await context.session();
-  const former = (await context.formerKeys()).map(({ key }) => key);
-  const keys = [
-    session.key,
-    ...former.filter(({ account }) => session.formerAccounts?.includes(account.address)),
-  ];
-  const ofKeys = await Promise.all(keys.map((key) => listRuns({ ...session, key })));
-  const runs = ofKeys.flat().sort((one, other) => other.orderedAt - one.orderedAt);
+  const { dekuper, token } = await context.session();
+  const runs = await dekuper.list();
   const now = Date.now() / 1000;
+  const earlier = Map.groupBy(
+    runs.filter(({ isSuperseded }) => isSuperseded),
+    ({ taskId }) => taskId,
+  );
   return {
-    json: runs,
+    // One entry for each order, so that `paid` adds up. The runs before on a kept machine are in `earlier`.
+    json: runs.flatMap((run) =>
+      run.isSuperseded ? [] : { ...runJson(run), earlier: earlier.get(run.taskId)?.map(runJson) ?? [] },
+    ),
     print: (out) => {
       const [newest] = runs;
       if (newest === undefined) {
         out.line("No runs yet.");
         return out.next("dekuper run --help");
       }
+      const hasLimits = runs.some(({ timeLimitAt }) => timeLimitAt !== undefined);
       printTable(
         out,
         [
@@ -33,33 +32,30 @@ export const list: Handler = async (context) => {
           { title: "ID" },
           { title: "STATE" },
           { title: "TIME", right: true },
-          { title: "PAID", right: true },
-          { title: "ORDERED", spare: 1 },
+          ...(hasLimits ? [{ title: "LEFT", right: true, spare: 1 }] : []),
+          { title: "COST", right: true },
+          { title: "STARTED", spare: 2 },
         ],
         runs.map((run) => [
           run.name,
-          shortId(run.taskId),
-          run.state === "running" && keptUntilOf(session, run.taskId)
-            ? out.paint("cyan", "kept")
-            : stateOf(out, run, keepingOf(session, run.taskId)?.outcome),
-          formatSeconds((run.endedAt ?? now) - run.orderedAt),
-          formatCost(run.paid, session.token),
-          formatTime(run.orderedAt),
+          idOf(run),
+          stateOf(out, run),
+          formatSeconds(Math.max(0, (run.isActive ? now : (run.endedAt ?? now)) - run.startedAt)),
+          ...(hasLimits
+            ? [run.timeLimitAt === undefined ? "-" : formatSeconds(Math.max(0, run.timeLimitAt - now))]
+            : []),
+          formatCost(run.cost, token),
+          formatTime(run.startedAt),
         ]),
       );
-      out.next(`dekuper show ${newest.taskId.slice(0, 10)}`);
+      const unattended = runs.filter(
+        ({ phase, supervisor }) => supervisor === undefined && (phase === "waiting" || phase === "replacing"),
+      );
+      if (unattended.length === 0) return out.next(`dekuper show ${idOf(newest)}`);
+      const names = [...new Set(unattended.map((run) => run.sweep ?? idOf(run)))].join(" ");
+      out.line();
+      out.paragraph(`Nobody looks for a provider for ${names}.`, "yellow");
+      out.next(`dekuper attach ${names} --detach`);
     },
   };
 };
-
-/** The state in colour. The chain does not know how the command ended; `outcome` does. */
-export function stateOf(out: Terminal, { state }: Pick<NamedRun, "state">, outcome?: Outcome): string {
-  if (outcome === "Stopped") return out.paint("yellow", "stopped");
-  if (outcome === "TimeLimit") return out.paint("yellow", "time limit");
-  if (outcome !== undefined && !isKnownOutcome(outcome)) return out.paint("yellow", outcome);
-  if (outcome !== undefined && outcome !== "Success") return out.paint("red", "failed");
-  if (outcome === undefined && state === "completed") return "ended";
-  const words = { running: "running", stopped: "stopping", completed: "done", left: "no result" } as const;
-  const colours = { running: "cyan", stopped: "yellow", completed: "green", left: "red" } as const;
-  return out.paint(colours[state], words[state]);
-}

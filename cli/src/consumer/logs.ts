@@ -1,13 +1,14 @@
 import { readFile } from "node:fs/promises";
-import type { LogPiece } from "@dekuper/client";
+import { type LeaseAt, type LogPiece, poll } from "@dekuper/client";
+import { earlierLogs } from "@dekuper/client/node";
 import { ranksOfSite } from "@dekuper/protocol";
+import type { CommandContext } from "../context.ts";
 import { formatBytes } from "../output/format.ts";
 import { logEvents } from "../output/log-events.ts";
 import { logFilter } from "../output/log-filter.ts";
 import { printMerged } from "../output/merged-log.ts";
 import type { Handler } from "../run.ts";
-import { earlierLogs } from "../running/earlier-logs.ts";
-import { findRun, nameOf } from "../running/find-run.ts";
+import { findRun, nameOf, openRun } from "../running/find-run.ts";
 import { readLogs } from "./read-logs.ts";
 import { countWorkers, readRank } from "./worker.ts";
 
@@ -18,9 +19,9 @@ interface Options {
 
 /** `dekuper logs [RUN]` */
 export const logs: Handler<Options> = async (context, [text = ""], { follow = false, worker }) => {
-  const session = await context.session();
   const { out, progress, signal } = context;
-  const run = await findRun(session, text);
+  const { run, session } = await openRun(context, follow ? await untilOrdered(context, text) : text);
+  const { account, folder } = session.dekuper;
   progress.step("reading the log");
   const { taskId, name } = run;
   const workers = await countWorkers(session, run, signal);
@@ -45,17 +46,30 @@ export const logs: Handler<Options> = async (context, [text = ""], { follow = fa
     else merged.write(rank, shown(rank, bytes));
     if (stdout.writableNeedDrain) await new Promise((resolve) => stdout.once("drain", resolve));
   };
-  const record = await session.runs.load(taskId).catch(() => undefined);
-  const earlier = record ? await earlierLogs(session, record, signal, (words) => out.warn(words)) : [];
+  const own = run.record?.run;
+  const earlier = own
+    ? await earlierLogs({ ...session, folder }, own, signal, (words) => out.warn(words))
+    : [];
   for (const { rank, path } of earlier)
     if (ranks.includes(rank)) await onPiece(rank, { offset: 0, bytes: await readFile(path) });
   ends.clear();
-  await readLogs(session.links, run, { ranks, workers, follow, signal, onPiece }, async (old, site) => {
-    const next = (await session.runs.load(taskId).catch(() => undefined))?.leases[site];
-    if (next === undefined || next.taskId === old.taskId) return undefined;
-    for (const rank of ranksOfSite({ workers, providers: run.leases.length }, site)) ends.delete(rank);
-    return next;
-  });
+  /** Waits while the run's supervisor may still give a site another lease. A log that `isCut` is read again meanwhile. */
+  const successorOf = async (old: LeaseAt, site: number, isCut: boolean): Promise<LeaseAt | undefined> => {
+    const look = async (): Promise<{ readonly next?: LeaseAt } | undefined> => {
+      const record = own && run.record && (await account.host.store.load(run.record.id));
+      const next = record?.pending ? old : record?.run?.leases[site];
+      if (record === undefined || next === undefined) return {};
+      if (next.taskId !== old.taskId) {
+        for (const rank of ranksOfSite({ workers, providers: run.leases.length }, site)) ends.delete(rank);
+        return { next };
+      }
+      if (record.end !== undefined || !(record.pending || (await account.host.locks.supervisorOf(record))))
+        return {};
+      return isCut ? { next: old } : undefined;
+    };
+    return (await poll(look, { everyMs: LOOK_MS, signal }))?.next;
+  };
+  await readLogs(session.links, run, { ranks, workers, follow, signal, onPiece }, successorOf);
   const texts = collected.map((pieces) => Buffer.concat(pieces).toString("utf8"));
   return {
     json: {
@@ -69,6 +83,21 @@ export const logs: Handler<Options> = async (context, [text = ""], { follow = fa
     },
   };
 };
+
+const LOOK_MS = 250;
+
+/** Waits while a run has no provider yet. Returns what names it from then on. */
+async function untilOrdered(context: CommandContext, text: string): Promise<string> {
+  const { progress, signal } = context;
+  const session = await context.session();
+  const { record, leases, isActive, id } = await findRun(session, text);
+  if (record === undefined || leases.length > 0 || !isActive) return id;
+  progress.step("waiting for a free provider");
+  const isOrdered = async () =>
+    !["waiting", "hiring"].includes((await session.dekuper.account.load(record.id)).phase);
+  await poll(isOrdered, { everyMs: LOOK_MS, signal });
+  return record.id;
+}
 
 const gapWords = (rank: number, bytes: number) =>
   `The log of worker-${rank} is very long: ${formatBytes(bytes)} from its middle are missing.`;

@@ -1,14 +1,14 @@
 import { type HiredLease, moveWords, providersOf, type Run } from "@dekuper/client";
-import { DekuperError } from "@dekuper/protocol";
+import { costOf, DekuperError, HAND_OVER_SECONDS } from "@dekuper/protocol";
 import { type Address, isAddress } from "viem";
 import { checksummed } from "../arguments.ts";
 import { formatBytes, formatCost, formatSeconds } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Handler } from "../run.ts";
+import { PATIENCE_MS, withWishes } from "../running/background.ts";
 import { findRun, handleOf } from "../running/find-run.ts";
-import { moveElsewhere } from "../running/move.ts";
-import { isRunning } from "../running/namesakes.ts";
-import { notesOf } from "../running/run-notes.ts";
+import { hiringQuestions } from "../running/questions.ts";
+import { Reporter } from "../running/reporter.ts";
 import type { Session } from "../session.ts";
 
 /** `dekuper move RUN` */
@@ -18,32 +18,52 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
   const found = await findRun(session, text);
   const { taskId } = found;
   const name = await handleOf(session, found);
-  if (!isRunning(session, found))
+  if (!found.isActive || found.phase === "warm")
     throw new DekuperError("WRONG_STATE", `${name} has ended.`, {
       hint: `\`dekuper show ${name}\` says how, and whether it can go on.`,
     });
-  const [run, { file }] = [await session.runs.load(taskId), notesOf(session, taskId)];
-  if (run === undefined || file === undefined)
-    throw new DekuperError("NOT_FOUND", `This machine does not know the task file of ${name}.`, {
-      hint: "Move it on the machine that started it. Or stop it, and go on with `dekuper run TASK --resume`.",
-    });
+  const run = found.record?.run;
+  if (run === undefined)
+    throw found.leases.length === 0
+      ? new DekuperError("WRONG_STATE", `${name} has no provider yet.`, {
+          hint: `\`dekuper show ${name}\` says why.`,
+        })
+      : new DekuperError("NOT_FOUND", `This machine has not ordered ${name}, so it lacks its task.`, {
+          hint: "Move it on the machine that started it. Or stop it, and go on with `dekuper run TASK --resume`.",
+        });
   const site = siteOf(run, options.from);
   const old = run.leases[site] as HiredLease;
-  const stages = { saving: 0, started: 0 };
-  const moved = await moveElsewhere(context, {
-    ...{ run, site, file },
-    to: options.to === undefined ? undefined : await nodeCalled(session, options.to),
-    confirmProvider: async ({ provider, ratePerHour }) => {
-      const prices = `${formatCost(ratePerHour, token)} an hour instead of ${formatCost(old.ratePerHour, token)}`;
-      if (!context.out.isInteractive) return;
-      context.progress.clear();
-      context.out.note(`${provider} costs ${prices}.`);
-      await context.confirm("Move there? The command starts again from what it saves.");
-    },
-    onStage: (stage) => {
-      stages[stage] = Date.now();
+  const reporter = new Reporter(context);
+  // The commands rest from the first activity of a move to the second.
+  const stages: number[] = [];
+  const handle = await session.dekuper.attach(found, {
+    signal: context.signal,
+    onEvent: (event) => {
+      if (event.kind === "activity" && event.detail === undefined) stages.push(Date.now());
+      return reporter.show(event);
     },
   });
+  const to = options.to === undefined ? undefined : await nodeCalled(session, options.to);
+  const { confirmProvider: askAboutSecrets } = hiringQuestions(context);
+  const confirmProvider: typeof askAboutSecrets =
+    askAboutSecrets &&
+    (async (offer, task) => {
+      const { provider, ratePerHour } = offer;
+      const rest = costOf(
+        ratePerHour,
+        Math.max(0, Math.ceil((found.timeLimitAt ?? 0) - Date.now() / 1000)) + HAND_OVER_SECONDS,
+      );
+      const prices = `${formatCost(ratePerHour, token)} an hour instead of ${formatCost(old.ratePerHour, token)}`;
+      context.progress.clear();
+      context.out.tell(
+        `${provider} costs ${prices}, and ${formatCost(rest, token)} at most for the rest of the run.`,
+      );
+      await context.confirm("Move there? The command starts again from what it saves.");
+      await askAboutSecrets(offer, task);
+    });
+  const moved = await withWishes(context, [handle], () =>
+    handle.move({ site, to, confirmProvider, patienceMs: PATIENCE_MS }),
+  );
   const {
     node,
     provider,
@@ -52,7 +72,7 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
     output,
     restoredBytes = 0,
   } = moved.leases[site] as HiredLease;
-  const pauseSeconds = (stages.started - stages.saving) / 1000;
+  const pauseSeconds = stages.length < 2 ? 0 : ((stages.at(-1) ?? 0) - (stages.at(-2) ?? 0)) / 1000;
   const bytes = (checkpoint ?? output) === undefined ? 0 : restoredBytes;
   return {
     json: {

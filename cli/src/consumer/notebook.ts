@@ -1,22 +1,17 @@
 import { createHmac } from "node:crypto";
 import { readdir, readFile, writeFile } from "node:fs/promises";
-import { resolve } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import { type NamedRun, placeOf, resourcesFor } from "@dekuper/client";
-import { forwardPort, readTaskFile } from "@dekuper/client/node";
+import { placeOf, poll, type RunOverview, resourcesFor } from "@dekuper/client";
+import { forwardPort, originOf, readTaskFile } from "@dekuper/client/node";
 import { DekuperError, isDekuperError, parseGpu, parseTaskFile, type TaskFile } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import type { Handler } from "../run.ts";
-import { detach } from "../running/detach.ts";
-import { findRun, handleOf } from "../running/find-run.ts";
-import { keepingOf } from "../running/keeping.ts";
-import { runningUnder } from "../running/namesakes.ts";
-import { originFor } from "../running/project.ts";
-import { notesOf } from "../running/run-notes.ts";
-import { type NamedTask, startOrFollow } from "../running/start.ts";
-import type { TaskFlags } from "../running/task-flags.ts";
+import { detach } from "../running/background.ts";
+import { handleOf } from "../running/find-run.ts";
+import { inFlags, questionsOf } from "../running/questions.ts";
+import { Reporter } from "../running/reporter.ts";
+import { type NamedTask, type TaskFlags, taskOptionsOf } from "../running/task-flags.ts";
+import { sessionFor } from "../session.ts";
 import { untilOver } from "./forward.ts";
-import { defaultFolder } from "./result.ts";
 import { changed, newTask, PROJECT, textOf } from "./script.ts";
 import { installationOf, withPackages } from "./script-packages.ts";
 
@@ -33,23 +28,24 @@ const COMMAND = `jupyter lab --ip 127.0.0.1 --port ${PORT} --no-browser --allow-
 /** `dekuper notebook` */
 export const notebook: Handler<Options> = async (context, _args, options) => {
   const { out, progress } = context;
-  const session = await context.session();
   const localPort = Number(options.port ?? PORT);
   if (!Number.isInteger(localPort) || localPort < 0 || localPort > 65_535)
     throw new DekuperError("USAGE", `--port: got ${options.port}, expected a number such as 8888.`);
   const wanted = await taskFor(context, options.gpu);
-  const { project = "" } = originFor(FILE);
+  const { project = "" } = originOf(FILE);
+  const { name } = wanted.file ?? (await readTaskFile(FILE));
+  const running = (await (await context.dekuper()).list()).find(
+    (run) =>
+      run.state === "running" && run.isActive && run.name === name && run.record?.origin.project === project,
+  );
+  const session = running ? sessionFor(await context.session(), running.consumer) : await context.session();
   // Other users of this machine can reach the port. The token is the same each time, so that the command can connect again.
   const token = createHmac("sha256", session.key.reveal())
     .update(`dekuper notebook ${project}`)
     .digest("hex");
-  const { name } = wanted.file ?? (await readTaskFile(FILE));
-  const running = (await runningUnder(session, name)).find(
-    ({ run }) => notesOf(session, run.taskId).project === project,
-  );
   const run =
-    running?.run ??
-    (await start(context.with({ env: [...(options.env ?? []), `JUPYTER_TOKEN=${token}`] }), wanted, options));
+    running ??
+    (await start(context, wanted, { ...options, env: [...(options.env ?? []), `JUPYTER_TOKEN=${token}`] }));
   const handle = await handleOf(session, run);
   if (running !== undefined)
     out.note(`${handle} is running already, with the settings and files of its start.`);
@@ -77,7 +73,7 @@ export const notebook: Handler<Options> = async (context, _args, options) => {
     .finally(() => ended.abort());
   progress.step("waiting for JupyterLab", `dekuper logs ${handle} shows the setup`);
   const url = `http://127.0.0.1:${forwarded.localPort}/lab?token=${token}`;
-  const folder = keepingOf(session, run.taskId)?.folder;
+  const folder = run.record?.folder;
   const isOpen = await Promise.race([answers(forwarded.localPort, signal), over]);
   progress.clear();
   if (isOpen) {
@@ -103,29 +99,30 @@ export const notebook: Handler<Options> = async (context, _args, options) => {
 
 /** Returns true once JupyterLab answers, and false at the signal. The port lets a request wait until then. */
 async function answers(port: number, signal: AbortSignal): Promise<boolean> {
-  while (!signal.aborted) {
+  const look = async (): Promise<boolean> => {
     const answer = await fetch(`http://127.0.0.1:${port}/api`, { signal }).catch(() => undefined);
     await answer?.body?.cancel();
-    if (answer !== undefined) return true;
-    await sleep(1_000, undefined, { signal }).catch(() => undefined);
-  }
-  return false;
+    return answer !== undefined;
+  };
+  return poll(look, { everyMs: 1_000, signal }).then(Boolean, () => false);
 }
 
-async function start(context: CommandContext, wanted: NamedTask, { to }: Options): Promise<NamedRun> {
+async function start(context: CommandContext, wanted: NamedTask, flags: Options): Promise<RunOverview> {
   const session = await context.session();
-  return startOrFollow(context, wanted, { to, new: true }, async (start) => {
-    if (start.kind === "watched") return start.run;
-    const { run } = start;
-    if (wanted.text !== undefined) {
-      await writeFile(FILE, wanted.text);
-      context.progress.clear();
-      context.out.note(`Saved ${FILE}. Edit it to change the notebook's machine.`);
-    }
-    const folder = resolve(to ?? defaultFolder({ name: run.spec.name, taskId: run.taskId }));
-    await detach(context, session, { run, file: FILE, folder }, {});
-    return findRun(session, run.taskId);
-  });
+  const run = await session.dekuper
+    .run(wanted.path, {
+      ...questionsOf(context, session, { new: true }, new Reporter(context)),
+      ...(await taskOptionsOf({ env: context.env, options: { ...context.options, ...flags } }, wanted)),
+      to: flags.to,
+    })
+    .catch((error: unknown) => Promise.reject(inFlags(session, error)));
+  if (wanted.text !== undefined) {
+    await writeFile(FILE, wanted.text);
+    context.progress.clear();
+    context.out.note(`Saved ${FILE}. Edit it to change the notebook's machine.`);
+  }
+  await detach(context, [run]);
+  return run.overview();
 }
 
 /** Returns the folder's task file for notebooks, or a new one. */

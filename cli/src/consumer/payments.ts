@@ -1,4 +1,4 @@
-import type { NamedRun, PayLine } from "@dekuper/client";
+import type { PayLine, RunOverview } from "@dekuper/client";
 import type { CommandContext } from "../context.ts";
 
 /** The single payments of a run. */
@@ -11,12 +11,12 @@ export interface Payments {
 /** Reads a run's payments: those that cost only a few requests, or with `isThorough` all. */
 export async function paymentsOf(
   context: CommandContext,
-  run: NamedRun,
+  run: RunOverview,
   isThorough: boolean,
 ): Promise<Payments> {
   if (run.paid === 0n) return { lines: [], isComplete: true };
-  const { market, runs } = await context.session();
-  const tasks = new Set((await runs.load(run.taskId))?.orders ?? [run.taskId]);
+  const { market } = await context.session();
+  const tasks = new Set(run.tasks.map(({ taskId }) => taskId));
   const statement = isThorough
     ? await market.statement(run.consumer, { from: run.orderedAt }, context.scan)
     : await market.recentStatement(run.consumer);

@@ -1,56 +1,60 @@
 import { trialsOf } from "@dekuper/client";
 import type { Handler } from "../run.ts";
-import { Briefing, briefingJson } from "../running/briefing.ts";
-import { askProviders, problemOf, readTask } from "../running/find-offers.ts";
-import { keptPlanWords, keptUntilOf } from "../running/kept-machine.ts";
-import { runLine, runningUnder } from "../running/namesakes.ts";
+import { briefingJson, printBriefing } from "../running/briefing.ts";
+import { runLine } from "../running/find-run.ts";
 import { offersJson } from "../running/offers.ts";
-import { lastRunOf } from "../running/project.ts";
-import { resumedTask } from "../running/resume.ts";
-import { unusedWorkWords, withResume } from "../running/resume-offer.ts";
+import { printPlan } from "../running/print-plan.ts";
+import { Reporter } from "../running/reporter.ts";
+import { withResume } from "../running/resume-words.ts";
+import { taskOptionsOf } from "../running/task-flags.ts";
 import { findTask, runCommand, type ScriptOptions } from "./script.ts";
 import { sweepWords } from "./sweep-words.ts";
 
+interface Flags extends ScriptOptions {
+  readonly resume?: boolean | string | undefined;
+  readonly wait?: boolean | undefined;
+}
+
 /** `dekuper plan FILE`, and `dekuper run FILE --dry-run`. It writes no file and hires no provider. */
-export const plan: Handler<ScriptOptions & { readonly resume?: boolean | undefined }> = async (
-  context,
-  args,
-  options,
-) => {
+export const plan: Handler<Flags> = async (context, args, flags) => {
   const session = await context.session();
-  const { path, file } = await findTask(args, options, session.market);
-  const read = await readTask(context, path, { file });
-  const { name } = read.spec;
-  const { task, resume } = options.resume
-    ? await resumedTask(context, { path, file, earlier: await lastRunOf(session, path, name) })
-    : { task: read, resume: undefined };
-  const [offered, running] = await Promise.all([askProviders(context, task), runningUnder(session, name)]);
-  const trials = options.sweep && trialsOf(options.sweep);
-  const found = trials ? { ...offered, trials: trials.length } : offered;
-  const kept = options.resume || trials ? undefined : await keptPlanWords(session, task, path);
-  const problem = kept === undefined ? problemOf(found) : undefined;
-  const unused = options.resume ? undefined : await unusedWorkWords(session, path, name);
-  const briefing = new Briefing(context);
-  if (context.out.json) briefing.brief(found, resume);
+  const wanted = await findTask(args, flags, session.market);
+  const trials = flags.sweep && trialsOf(flags.sweep);
+  const { resume, wait } = flags;
+  context.progress.step("reading the task and its inputs");
+  const proposal = await session.dekuper.plan(wanted.path, {
+    ...(await taskOptionsOf(context, wanted)),
+    resume,
+    wait,
+    trials: trials?.length,
+    signal: context.signal,
+    onEvent: new Reporter(context).show,
+  });
+  const { task, problem, warm, namesakes = [] } = proposal;
+  context.progress.clear();
+  if (context.out.json) printBriefing(context.out, proposal);
   return {
     json: {
-      ...offersJson(found),
-      ...briefingJson(task, found, resume),
+      ...offersJson(proposal),
+      ...briefingJson(task, proposal),
       ...(trials && { trials }),
-      running: running.map(({ run }) => run.taskId),
+      running: namesakes.map(({ taskId }) => taskId),
       problem: problem?.toJSON() ?? null,
     },
-    exitCode: found.offers.length === 0 && kept === undefined ? 1 : 0,
+    exitCode: proposal.offers.length === 0 ? 1 : 0,
     print: (out) => {
-      briefing.plan(found, resume);
-      for (const words of trials?.[0] ? sweepWords(found, trials[0]) : []) out.paragraph(`\n${words}`);
-      if (kept !== undefined) out.paragraph(`\n${kept}`, "cyan");
-      const others = running.filter(({ run }) => kept === undefined || !keptUntilOf(session, run.taskId));
+      printPlan(out, proposal);
+      for (const words of trials?.[0] ? sweepWords(proposal, trials[0]) : []) out.paragraph(`\n${words}`);
+      if (warm !== undefined)
+        out.paragraph(
+          `\n\`dekuper run\` hires nobody: it uses the machine that ${proposal.offers[0]?.provider} keeps for you.`,
+          "cyan",
+        );
+      const others = namesakes.filter(({ id }) => id !== warm?.run.id);
       if (others.length > 0) out.paragraph("\nStill running under this name:", "yellow");
-      for (const { run, record } of others) out.paragraph(runLine(session, run, record !== undefined));
-      if (unused !== undefined) out.paragraph(`\n${unused}`, "yellow");
-      const command = runCommand(args, options);
-      if (problem === undefined) return out.next(options.resume ? withResume(command) : command);
+      for (const run of others) out.paragraph(runLine(session, run));
+      const command = runCommand(args, flags);
+      if (problem === undefined) return out.next(resume ? withResume(command, resume) : command);
       out.line();
       out.paragraph(problem.message, "yellow");
       out.paragraph(problem.hint);

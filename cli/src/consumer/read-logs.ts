@@ -9,7 +9,7 @@ const TURN_MS = 1_000;
 /**
  * Reads workers' logs, one after the other. With `follow`, it reads all at the same time until the run has
  * ended. If a node does not allow that many streams, it reads them in turns. `successorOf` finds the lease that has
- * taken the site of one whose logs have ended.
+ * taken the site of one whose logs have ended or are cut. It returns the same one to try again.
  */
 export async function readLogs(
   links: Pick<Links, "logs" | "ask">,
@@ -22,14 +22,13 @@ export async function readLogs(
     readonly signal: AbortSignal;
     readonly onPiece: (rank: number, piece: LogPiece) => Promise<void>;
   },
-  successorOf?: (lease: LeaseAt, site: number) => Promise<LeaseAt | undefined>,
+  successorOf?: (lease: LeaseAt, site: number, isCut: boolean) => Promise<LeaseAt | undefined>,
 ): Promise<void> {
   const { ranks, workers, follow, signal, onPiece } = options;
-  const readSite = async (lease: LeaseAt, site: number): Promise<void> => {
+  const readLease = async (lease: LeaseAt, site: number, ends: Map<number, number>): Promise<void> => {
     const { node, taskId, index } = lease;
     const all = ranksOfSite({ workers, providers: run.leases.length }, site);
     const own = ranks.filter((rank) => all.includes(rank));
-    const ends = new Map<number, number>();
     const read = async (rank: number, follow: boolean) => {
       const request = { taskId, index, rank: all.indexOf(rank), offset: ends.get(rank) ?? 0, follow };
       for await (const piece of links.logs(node, request, signal)) {
@@ -47,8 +46,20 @@ export async function readLogs(
         await inParallel(own, MOST_FOLLOWED, (rank) => read(rank, false));
       }
     }
-    const next = follow ? await successorOf?.(lease, site) : undefined;
-    if (next !== undefined) await readSite(next, site);
+  };
+  const readSite = async (first: LeaseAt, site: number): Promise<void> => {
+    for (let [lease, ends] = [first, new Map<number, number>()]; ; ) {
+      const failure = await readLease(lease, site, ends).then(
+        () => undefined,
+        (error: unknown) => ({ error }),
+      );
+      const next =
+        follow && !signal.aborted ? await successorOf?.(lease, site, failure !== undefined) : undefined;
+      if (next === undefined && failure !== undefined) throw failure.error;
+      if (next === undefined) return;
+      if (next === lease) await sleep(TURN_MS, undefined, { signal });
+      else [lease, ends] = [next, new Map()];
+    }
   };
   if (follow) await Promise.all(run.leases.map(readSite));
   else for (const [site, lease] of run.leases.entries()) await readSite(lease, site);

@@ -1,165 +1,62 @@
-import { resolve } from "node:path";
-import { type NamedRun, providersOf, type Run, rateOfAll, workersOf } from "@dekuper/client";
-import { DekuperError, KEPT_FETCHED_SECONDS, KEPT_SECONDS } from "@dekuper/protocol";
-import type { CommandContext } from "../context.ts";
-import { formatCost, formatTime, shortId } from "../output/format.ts";
-import { printFields } from "../output/table.ts";
-import type { Answer, Handler } from "../run.ts";
-import { detach, FOLLOWED_RUN } from "../running/detach.ts";
-import { findRun, handleOf, named } from "../running/find-run.ts";
-import { followAll } from "../running/follow-all.ts";
-import { keep, keepHere, keepingOf } from "../running/keeping.ts";
-import { keptWords } from "../running/kept-machine.ts";
-import { isResumable, resumeAdvice, withResume } from "../running/resume-offer.ts";
-import { learnEnd } from "../running/run-notes.ts";
-import { keepInputs } from "../running/sent-inputs.ts";
-import { awaitFollower, type StartOptions, startOrFollow } from "../running/start.ts";
-import { logs } from "./logs.ts";
-import { missingModuleWords } from "./missing-module.ts";
+import type { RunHandle } from "@dekuper/client";
+import { DekuperError } from "@dekuper/protocol";
+import type { Handler } from "../run.ts";
+import { inForeground } from "../running/background.ts";
+import { briefingJson } from "../running/briefing.ts";
+import { handleOf } from "../running/find-run.ts";
+import { type ChoiceFlags, inFlags, questionsOf } from "../running/questions.ts";
+import { Reporter } from "../running/reporter.ts";
+import { taskOptionsOf } from "../running/task-flags.ts";
+import { detachedAnswer, followToEnd } from "./follow.ts";
 import { plan } from "./plan.ts";
-import { defaultFolder, printResult, resultExitCode, resultJson, saveResult } from "./result.ts";
 import { findTask, runCommand, type ScriptOptions, saveTask } from "./script.ts";
 import { sweep } from "./sweep.ts";
 
-interface Options extends ScriptOptions, StartOptions {
+export interface RunFlags extends ScriptOptions, ChoiceFlags {
+  readonly to?: string | undefined;
+  readonly wait?: boolean | undefined;
+  readonly resume?: boolean | string | undefined;
   readonly dryRun?: boolean;
   readonly detach?: boolean;
+  readonly stopOnExit?: boolean;
   readonly metric?: string;
   readonly keep?: string;
 }
 
 /** `dekuper run FILE` */
-export const run: Handler<Options> = async (context, args, options) => {
-  if (options.dryRun === true) return plan(context, args, options);
+export const run: Handler<RunFlags> = async (context, args, flags) => {
+  if (flags.dryRun === true) return plan(context, args, flags);
+  if (flags.detach && flags.stopOnExit)
+    throw new DekuperError("USAGE", "--detach and --stop-on-exit exclude each other.");
   const session = await context.session();
-  const wanted = await findTask(args, options, session.market);
+  const wanted = await findTask(args, flags, session.market);
   const save = () =>
     saveTask(wanted, (line) => {
       context.progress.clear();
       context.out.note(line);
     });
-  if (options.sweep !== undefined && options.keep !== undefined)
-    throw new DekuperError("USAGE", "--keep goes with one run, and not with --sweep.");
-  if (options.sweep !== undefined) return sweep(context, wanted, save, { ...options, sweep: options.sweep });
-  const rest = await startOrFollow(
-    context,
-    wanted,
-    options,
-    async (start): Promise<() => Promise<Answer>> => {
-      if (start.kind === "watched" && start.isFollowedHere && !options.detach)
-        return () => followBeside(context, start.run, options.to);
-      if (start.kind === "watched")
-        return () => logs(context, [start.run.taskId], { follow: !options.detach });
-      const { run: started, task, told } = start;
-      if (start.isAsWritten) await save();
-      const known =
-        keepingOf(session, started.taskId)?.folder ||
-        defaultFolder({ ...named(started), round: started.round });
-      const kept = { file: wanted.path, task, folder: resolve(options.to ?? known) };
-      if (options.detach === true) {
-        await keepInputs(session, started, task);
-        const answer = await detach(context, session, { ...kept, run: started }, told);
-        return async () => answer;
-      }
-      if (!context.env[FOLLOWED_RUN]) keepHere(session, started.taskId, kept);
-      return () => followToEnd(context, started, kept, { again: runCommand(args, options), told });
-    },
-  );
-  return rest();
+  if (flags.sweep !== undefined) return sweep(context, wanted, save, { ...flags, sweep: flags.sweep });
+  const { to, wait, resume } = flags;
+  const reporter = new Reporter(context);
+  const options = {
+    ...questionsOf(context, session, flags, reporter),
+    ...(await taskOptionsOf(context, wanted)),
+    to,
+    wait,
+    resume,
+  };
+  const runs: RunHandle[] = [];
+  const name = async () => handleOf(session, await (runs[0] as RunHandle).overview());
+  return inForeground(context, { runs, name, stopsOnExit: flags.stopOnExit }, async (onFollowing) => {
+    const started = await session.dekuper
+      .run(wanted.path, { ...options, onSubmitted: (run) => runs.splice(0, 1, run) })
+      .catch((error: unknown) => Promise.reject(inFlags(session, error)));
+    const { task, proposal } = started.admission;
+    if (task !== undefined) await save();
+    const known = task ?? (await started.record()).run;
+    const told = known && briefingJson(known, proposal);
+    if (flags.detach) return detachedAnswer(context, started, told);
+    onFollowing();
+    return followToEnd(context, started, reporter, { again: runCommand(args, flags), told });
+  });
 };
-
-/** Shows the log of a run that another process of this machine follows, and then its result. */
-async function followBeside(context: CommandContext, run: NamedRun, to: string | undefined): Promise<Answer> {
-  const session = await context.session();
-  const { taskId, name } = run;
-  context.progress.clear();
-  context.out.note(`Following run ${shortId(taskId)} beside another process. --new starts another.`);
-  const log = await logs(context, [taskId], { follow: true });
-  await awaitFollower(context, run);
-  const result = await saveResult(
-    context,
-    session,
-    run,
-    to ?? (keepingOf(session, taskId)?.folder || defaultFolder(run)),
-  );
-  return {
-    json: { taskId, name, ...resultJson(result, session.market.network) },
-    exitCode: resultExitCode(result),
-    print: (out) => {
-      out.line();
-      printResult(out, result);
-      log.print(out);
-    },
-  };
-}
-
-/** Follows a run, brings its result, and says how it ended. `again`: the command that started it. `told` adds keys to the JSON. */
-async function followToEnd(
-  context: CommandContext,
-  started: Run,
-  kept: Parameters<typeof followAll>[2],
-  { again, told }: { readonly again: string; readonly told: object },
-): Promise<Answer> {
-  const session = await context.session();
-  const { market, token } = session;
-  const { task } = kept;
-  const { last, over } = await followAll(context, started, kept);
-  const { taskId, leases } = last;
-  const provider = providersOf(last);
-  const node = leases[0]?.node;
-  const name = await handleOf(session, named(last));
-  const ended = learnEnd(session, taskId, over.status?.ended);
-  const resume =
-    !over.status?.keepsUntil && (await isResumable(session, last, over.status))
-      ? withResume(again)
-      : undefined;
-  if (over.status?.result === undefined) {
-    // A lost run can go on later, from its checkpoint.
-    if (!over.isLost) keep(session, taskId, { folder: kept.folder, isSettled: true });
-    throw new DekuperError("WRONG_STATE", over.words, {
-      details: { taskId, node, folder: kept.folder },
-      hint: `\`dekuper show ${name}\` says what was paid; ${resume === undefined ? "`dekuper run` starts anew" : `\`${resume}\` goes on from what was saved`}.`,
-    });
-  }
-  if (over.isLost) context.out.note(over.words);
-  const result = await saveResult(context, session, last, kept.folder, task.copyTo, task.publicLog);
-  const onChain = await findRun(session, taskId);
-  const { paid } = onChain;
-  const payees = providersOf({ leases: [...(last.former ?? []), ...leases] });
-  const { keepsUntil } = result;
-  const hasFailed = resultExitCode(result) !== 0;
-  const cause = hasFailed ? await missingModuleWords(result.logPath, kept.file) : undefined;
-  const fetchedAt = Math.floor(Date.now() / 1000);
-  const keptUntil = Math.min(fetchedAt + KEPT_FETCHED_SECONDS, result.statement.endedAt + KEPT_SECONDS);
-  return {
-    json: {
-      ...named(last),
-      node,
-      provider,
-      workers: workersOf(last),
-      ratePerHour: rateOfAll(leases),
-      paid,
-      keptUntil,
-      ...told,
-      ended: ended ?? null,
-      canResume: resume !== undefined,
-      ...resultJson(result, market.network),
-    },
-    exitCode: resultExitCode(result),
-    print: (out) => {
-      out.line();
-      printResult(out, { ...result, ...(ended && { ended }) });
-      out.line();
-      const reuse = `run://${name} is an input for other runs until ${formatTime(keptUntil)}`;
-      printFields(out, [
-        ["paid", keepsUntil === undefined ? `${formatCost(paid, token)} to ${payees}` : undefined],
-        ["cause", cause],
-        ["resume", resume && resumeAdvice(result.statement.outcome)],
-        ["reuse", result.files.length > 0 && keepsUntil === undefined ? reuse : undefined],
-        ["kept", keepsUntil === undefined ? undefined : keptWords(session, onChain, keepsUntil)],
-      ]);
-      if (keepsUntil !== undefined) return out.next(again, `dekuper shell ${name}`, `dekuper stop ${name}`);
-      out.next(...(resume ? [resume] : hasFailed ? [again] : []), `dekuper show ${name}`);
-    },
-  };
-}

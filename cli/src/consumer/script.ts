@@ -8,8 +8,7 @@ import { DekuperError, type Machine, parseGpu, parseTaskFile, type TaskFile } fr
 import { Document, parseDocument, visit } from "yaml";
 import { quoted } from "../invocation.ts";
 import { type ProviderFlags, providerWords } from "../running/provider-flags.ts";
-import type { NamedTask } from "../running/start.ts";
-import { type TaskFlags, taskFlagWords } from "../running/task-flags.ts";
+import { type NamedTask, type TaskFlags, taskFlagWords } from "../running/task-flags.ts";
 import { type Installation, installationOf, withPackages } from "./script-packages.ts";
 import { sweptArgument } from "./sweep-words.ts";
 

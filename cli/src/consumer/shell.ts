@@ -3,7 +3,7 @@ import { placeOf } from "@dekuper/client";
 import type { TerminalSize, WorkerSession } from "@dekuper/protocol";
 import type { Streams } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
-import { findRun } from "../running/find-run.ts";
+import { openRun } from "../running/find-run.ts";
 import { countWorkers, readRank, untilStarted } from "./worker.ts";
 
 interface Options {
@@ -12,14 +12,13 @@ interface Options {
 
 /** `dekuper shell RUN [-- COMMAND...]` */
 export const shell: Handler<Options> = async (context, [text = "", ...command], { worker = "0" }) => {
-  const session = await context.session();
   const { out, progress, signal } = context;
-  const run = await findRun(session, text);
+  const { run, session } = await openRun(context, text);
   progress.step("connecting to the provider");
   const workers = await countWorkers(session, run, signal);
   const rank = readRank(worker, workers);
   const { node, ...place } = placeOf(run, rank, workers);
-  await untilStarted(context, { node, ...place });
+  await untilStarted(context, session, { node, ...place });
   const { stdin, stdout, stderr } = out.streams;
   const hasTerminal = !out.json && stdin.isTTY === true && stdout.isTTY === true;
   const terminal = hasTerminal ? { ...sizeOf(stdout), type: context.env.TERM ?? "xterm" } : undefined;

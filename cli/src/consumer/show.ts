@@ -1,11 +1,12 @@
 import { homedir } from "node:os";
 import { join } from "node:path";
 import {
+  endKindOf,
   endWords,
   type LeaseAt,
   lineWords,
-  type NamedRun,
   type PayLine,
+  type RunOverview,
   readCommitments,
   shortfallOfRunning,
   shortfallWords,
@@ -14,8 +15,6 @@ import {
 } from "@dekuper/client";
 import {
   type EndReason,
-  HAND_OVER_SECONDS,
-  type Outcome,
   type RunStatus,
   ranksOfSite,
   resultTypedData,
@@ -27,15 +26,12 @@ import { formatBytes, formatCost, formatSeconds, formatTime, shortAddress } from
 import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
-import { findRun, handleOf } from "../running/find-run.ts";
-import { followerOf, type Keeping, keepingOf } from "../running/keeping.ts";
-import { keptWords } from "../running/kept-machine.ts";
-import { isRunning } from "../running/namesakes.ts";
-import { resumeCommandOf } from "../running/resume-offer.ts";
-import { learnEnd, notesOf } from "../running/run-notes.ts";
-import type { Session } from "../session.ts";
+import { findRun, handleOf, idOf } from "../running/find-run.ts";
+import { withResume } from "../running/resume-words.ts";
+import { runJson, stateOf, warmWords } from "../running/run-view.ts";
+import { type Session, sessionFor } from "../session.ts";
+import { runAgain } from "./follow.ts";
 import { historyOf, type Moment } from "./history.ts";
-import { stateOf } from "./list.ts";
 import { paymentsOf } from "./payments.ts";
 
 /** Maximum time to wait for the node's answer, in milliseconds. */
@@ -46,14 +42,15 @@ const SHOWN = 32;
 
 /** `dekuper show [RUN]` */
 export const show: Handler<{ payments?: boolean }> = async (context, [text = ""], options) => {
-  const session = await context.session();
+  const run = await findRun(await context.session(), text);
+  const session = sessionFor(await context.session(), run.consumer);
   const { market, token } = session;
-  const found = await findRun(session, text);
-  const run =
-    found.state === "running" && !isRunning(session, found) ? { ...found, state: "stopped" as const } : found;
+  const { record, supervisor, timeLimitAt, extendedSeconds } = run;
   context.progress.step("asking chain and provider");
   const [statuses, names, { lines: payments, isComplete }] = await Promise.all([
-    Promise.all(run.leases.map((lease) => askStatus(session, lease, context.signal))),
+    Promise.all(
+      run.leases.map((lease) => (run.isSuperseded ? undefined : askStatus(session, lease, context.signal))),
+    ),
     Promise.all(run.leases.map(async ({ node }) => (await market.node(node)).offer?.name ?? null)),
     paymentsOf(context, run, options.payments === true),
   ]);
@@ -61,33 +58,35 @@ export const show: Handler<{ payments?: boolean }> = async (context, [text = ""]
   const funded = run.leases.flatMap((lease) => lease.fundedUntil ?? []);
   const fundedUntil = funded.length === 0 ? null : Math.min(...funded);
   const wording = { format: formatCost, names: await providerNames(market, payments) };
-  const history = await historyOf(session, run, statuses);
+  const history = historyOf(run, statuses);
   context.progress.clear();
   const timeline = [
     ...timelineOf(run, payments, (line) => lineWords(line, token, wording)),
     ...history.moments,
   ].sort((one, other) => one.time - other.time);
-  const keeping = keepingOf(session, run.taskId);
-  const folder = keeping?.folder || undefined;
-  const follower = followerOf(keeping);
+  const folder = record?.folder;
   const figures = folder === undefined ? new Map() : await readFigures(join(folder, "output"));
   const result = status?.result;
-  const outcome = result?.statement.outcome ?? keeping?.outcome;
-  const isKept = status?.keepsUntil !== undefined;
-  const ended = learnEnd(session, run.taskId, status?.ended);
+  const ended = run.end?.ended ?? status?.ended;
+  // Without a supervisor, only the provider knows how the run has ended.
+  const kind =
+    run.end?.outcome === undefined && (result ?? status?.left) && run.phase === "ended"
+      ? endKindOf({ ...status, ended })
+      : run.end?.kind;
+  const warmUntil = run.isActive ? (status?.keepsUntil ?? run.warmUntil) : undefined;
   const [name, resume, shortfall] = await Promise.all([
     handleOf(session, run),
-    resumeCommandOf(session, run, status),
+    resumeCommandOf(session, run, kind, status),
     run.state === "running"
       ? readCommitments(market, run.consumer).then((account) => shortfallOfRunning(account, run.leases))
       : undefined,
   ]);
   return {
     json: {
-      ...found,
+      ...runJson(run),
       leases: run.leases.map((lease, site) => ({ ...lease, provider: names[site] })),
-      node: run.leases[0]?.node,
-      provider: names[0],
+      node: run.leases[0]?.node ?? null,
+      provider: names[0] ?? null,
       fundedUntil,
       status: status ?? null,
       statement: result === undefined ? null : resultTypedData(market.network.deployment, result.statement),
@@ -96,25 +95,24 @@ export const show: Handler<{ payments?: boolean }> = async (context, [text = ""]
       hasAllPayments: isComplete,
       timeline,
       folder: folder ?? null,
-      follower: follower ?? null,
+      follower: supervisor?.pid ?? null,
       figures,
       goodput: history.goodput ?? null,
       ended: ended ?? null,
       shortfall: shortfall ?? null,
       canResume: resume !== undefined,
-      project: notesOf(session, run.taskId).project ?? null,
+      project: record?.origin.project ?? null,
     },
     print: (out) => {
       const amount = (value: bigint) => formatCost(value, token);
-      const extended = Math.max(...run.leases.map(({ extendedSeconds = 0 }) => extendedSeconds));
       const restarts = (status?.attempt ?? 1) - 1;
       const prepaid = fundedUntil === null ? "" : `, prepaid until ${formatTime(fundedUntil)}`;
       printFields(out, [
         ["run", out.bold(run.name)],
-        ["id", run.taskId],
+        ["id", run.id],
         [
           "state",
-          `${isKept ? out.paint("cyan", "kept") : stateOf(out, run, outcome)}${detailOf(run, status, { outcome, ended })}`,
+          `${stateOf(out, warmUntil ? { ...run, phase: "warm" } : run, kind)}${detailOf(run, status, ended)}`,
         ],
         ...run.leases.map(({ node }, site) => {
           const name = `${names[site] ?? "unnamed"} (${shortAddress(node)})`;
@@ -124,22 +122,29 @@ export const show: Handler<{ payments?: boolean }> = async (context, [text = ""]
           ] as const;
         }),
         ...linkFields(statuses, names),
-        [
-          "time limit",
-          run.state === "running"
-            ? formatTime(run.orderedAt + run.order.duration + extended - HAND_OVER_SECONDS)
-            : undefined,
-        ],
-        ["extended", extended > 0 ? `by ${formatSeconds(extended)}` : undefined],
+        ["time limit", timeLimitAt === undefined || warmUntil ? undefined : formatTime(timeLimitAt)],
+        ["extended", extendedSeconds > 0 ? `by ${formatSeconds(extendedSeconds)}` : undefined],
         ["restarts", restarts > 0 ? `${restarts}` : undefined],
-        ["paid", `${amount(run.paid)} at ${amount(run.ratePerHour)} an hour${prepaid}`],
+        [
+          run.isActive ? "cost" : "paid",
+          run.leases.length === 0
+            ? undefined
+            : `${amount(run.cost)}${run.isActive ? " so far," : ""} at ${amount(run.ratePerHour)} an hour${prepaid}`,
+        ],
         ...history.fields,
-        ["kept", status?.keepsUntil === undefined ? undefined : keptWords(session, run, status.keepsUntil)],
+        ["kept", warmUntil === undefined ? undefined : warmWords(run, warmUntil, token)],
         ["balance", shortfall && shortfallWords(shortfall, token)],
         ["internet", trafficWords(status)],
-        ["followed by", follower === undefined ? undefined : `process ${follower}`],
-        ["its log", follower === undefined ? undefined : keeping?.logFile?.replace(homedir(), "~")],
-        [keeping?.isSettled === true && keeping.outcome ? "result" : "files so far", folder],
+        [
+          "supervisor",
+          supervisor
+            ? `process ${supervisor.pid}`
+            : isUnattended(run)
+              ? "none: nobody copies its work, or hires for it"
+              : undefined,
+        ],
+        ["its log", supervisor?.logFile?.replace(homedir(), "~")],
+        [record?.isDelivered ? "result" : "files so far", run.leases.length === 0 ? undefined : folder],
       ]);
       printWorkers(out, status);
       printFigures(out, figures);
@@ -151,14 +156,14 @@ export const show: Handler<{ payments?: boolean }> = async (context, [text = ""]
       );
       if (!isComplete)
         out.line(out.dim("--payments adds each payment. It reads the chain's logs, which may take long."));
-      if (isKept) return out.next(`dekuper shell ${name}`, `dekuper stop ${name}`);
-      out.next(...(resume === undefined ? [] : [resume]), ...nextOf(run, name, keeping));
+      if (warmUntil) return out.next(`dekuper shell ${name}`, `dekuper stop ${name}`);
+      out.next(...(resume === undefined ? [] : [resume]), ...nextOf(run, name));
     },
   };
 };
 
 /** Names the workers at one of several providers. */
-function workersAt({ leases }: NamedRun, site: number, status: RunStatus | undefined): string {
+function workersAt({ leases }: RunOverview, site: number, status: RunStatus | undefined): string {
   const workers = status?.workers.length ?? leases.length;
   const ranks = ranksOfSite({ workers, providers: leases.length }, site);
   const [first = 0] = ranks;
@@ -232,8 +237,13 @@ async function askStatus(
   return links.ask(node, "status", { taskId, index }, deadline).catch(() => undefined);
 }
 
-function timelineOf(run: NamedRun, payments: readonly PayLine[], words: (line: PayLine) => string): Moment[] {
+function timelineOf(
+  run: RunOverview,
+  payments: readonly PayLine[],
+  words: (line: PayLine) => string,
+): Moment[] {
   const count = run.leases.length;
+  if (count === 0) return [{ time: run.startedAt, words: "Submitted the task" }];
   const whom = count === 1 ? "The provider" : "The providers";
   const ends = {
     completed: `${whom} delivered the result`,
@@ -248,28 +258,53 @@ function timelineOf(run: NamedRun, payments: readonly PayLine[], words: (line: P
   ];
 }
 
-/** Says how the run ended, or for how long it has run. `outcome` and `ended` are known even if the node has forgotten it. */
-function detailOf(
-  run: NamedRun,
-  status: RunStatus | undefined,
-  { outcome, ended }: { readonly outcome: Outcome | undefined; readonly ended: EndReason | undefined },
-): string {
-  if (outcome === "Stopped") return ended === undefined ? "" : `. ${stopWords(ended)}`;
-  if (status?.result !== undefined || status?.left !== undefined)
+/** Says how the run ended, or what it does. */
+function detailOf(run: RunOverview, status: RunStatus | undefined, ended: EndReason | undefined): string {
+  const { end, phase, record } = run;
+  if (phase === "waiting" || phase === "replacing") {
+    const [last] = Object.values(record?.retries ?? {}).filter(({ againAt }) => againAt !== undefined);
+    const why = last && `. ${last.error.details.busy ?? last.error.message}`;
+    return `${phase === "waiting" ? " for a free provider" : " a provider"}${why ?? ""}`;
+  }
+  if (end?.outcome === undefined && (status?.result ?? status?.left) !== undefined)
     return `. ${endWords({ ...status, ended })}`;
-  if (outcome === "Success" || outcome === "NonZeroExit") return "";
-  if (outcome !== undefined)
-    return `. ${endWords({ result: { statement: { outcome, exitCode: 0 } }, ended })}`;
-  if (run.state !== "running") return ended === undefined ? "" : `. ${stopWords(ended)}`;
+  if (end?.words) return `. ${end.words}`;
+  if (phase !== "running" && phase !== "moving") return ended === undefined ? "" : `. ${stopWords(ended)}`;
   if (status === undefined) return ", but the provider does not answer";
   if (status.pause !== undefined) return ": paused, to move to another provider";
   if (status.startedAt === undefined) return `: ${status.phase}`;
-  return ` for ${formatSeconds(Date.now() / 1000 - status.startedAt)}`;
+  return phase === "running" ? ` for ${formatSeconds(Date.now() / 1000 - status.startedAt)}` : "";
 }
 
-function nextOf(run: NamedRun, name: string, keeping: Keeping | undefined): string[] {
-  if (run.state === "running") return [`dekuper logs ${name} -f`, `dekuper stop ${name}`];
-  const isHere = keeping?.isSettled === true && keeping.outcome !== undefined;
-  if (run.state === "completed" && !isHere) return [`dekuper fetch ${name}`];
-  return [`dekuper logs ${name}`, "dekuper list"];
+const isUnattended = ({ isActive, phase, supervisor, record }: RunOverview): boolean =>
+  isActive &&
+  phase !== "warm" &&
+  supervisor === undefined &&
+  record !== undefined &&
+  record.foreign === undefined;
+
+/** Returns the command that goes on from an unfinished run, if it has saved anything. */
+async function resumeCommandOf(
+  session: Session,
+  run: RunOverview,
+  kind: string | undefined,
+  status: RunStatus | undefined,
+): Promise<string | undefined> {
+  const { record } = run;
+  if (record?.run === undefined || run.isActive || kind === "succeeded") return undefined;
+  const handle = session.dekuper.handle(record.id);
+  if ((status?.checkpoint ?? status?.output) === undefined && !(await handle.hasSavedWork()))
+    return undefined;
+  const records = await session.dekuper.account.records();
+  const newest = records.find(
+    ({ name, origin, run }) => run && name === record.name && origin.project === record.origin.project,
+  );
+  return withResume(runAgain(record), newest?.id === record.id || idOf(run));
+}
+
+function nextOf(run: RunOverview, name: string): string[] {
+  if (run.isActive)
+    return [isUnattended(run) ? `dekuper attach ${name}` : `dekuper logs ${name} -f`, `dekuper stop ${name}`];
+  if (run.state === "completed" && !run.record?.isDelivered) return [`dekuper fetch ${name}`];
+  return [...(run.leases.length === 0 || run.isSuperseded ? [] : [`dekuper logs ${name}`]), "dekuper list"];
 }

@@ -7,6 +7,8 @@ import { fileURLToPath } from "node:url";
 import { DekuperError, nodeTooOld } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
+import { createProgress } from "../output/progress.ts";
+import { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 import { findRun } from "../running/find-run.ts";
 import { shell } from "./shell.ts";
@@ -25,7 +27,7 @@ export const proxy: Handler = async (context, [host = ""]) => {
   await context.session(); // one that the copy below opened would never be closed
   // The terminal belongs to ssh.
   const silent: CommandContext = Object.assign(Object.create(context), {
-    progress: context.quietly().progress,
+    progress: createProgress(new Terminal(context.out.streams, true)),
   });
   const answer = await shell(silent, [run, ...SERVER], { worker });
   // The server itself never fails, but an older agent does not know the word.

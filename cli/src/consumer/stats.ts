@@ -5,7 +5,7 @@ import { formatBytes } from "../output/format.ts";
 import { type Column, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
-import { findRun } from "../running/find-run.ts";
+import { openRun } from "../running/find-run.ts";
 import type { Session } from "../session.ts";
 import { countWorkers, readRank, untilStarted } from "./worker.ts";
 
@@ -26,16 +26,15 @@ const REQUESTS_PER_SECOND = 32;
 
 /** `dekuper stats [RUN]`: live on a terminal, once elsewhere. */
 export const stats: Handler<Options> = async (context, [text = ""], { worker }) => {
-  const session = await context.session();
   const { out, progress, signal } = context;
-  const run = await findRun(session, text);
+  const { run, session } = await openRun(context, text);
   progress.step("asking the workers");
   const workers = await countWorkers(session, run, signal);
   const ranks = worker === undefined ? [...Array(workers).keys()] : [readRank(worker, workers)];
   const waitMs = Math.max(LOOK_MS, (ranks.length / REQUESTS_PER_SECOND) * 1000);
-  const resources = (await session.runs.load(run.taskId))?.spec.resources;
+  const resources = run.record?.run?.spec.resources;
   const places = ranks.map((rank) => ({ ...placeOf(run, rank, workers), worker: rank }));
-  await Promise.all(run.leases.map((lease) => untilStarted(context, lease)));
+  await Promise.all(run.leases.map((lease) => untilStarted(context, session, lease)));
   let rows = await look(session, places, [], signal);
   await sleep(LOOK_MS / 2, undefined, { signal });
   rows = await look(session, places, rows, signal);

@@ -1,72 +1,173 @@
-import { listRuns, type NamedRun, readableRuns } from "@dekuper/client";
-import { DekuperError } from "@dekuper/protocol";
-import type { Hex } from "viem";
+import { type RunHandle, type RunOverview, type RunRecord, stopRun } from "@dekuper/client";
+import { originOf } from "@dekuper/client/node";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
-import type { Handler } from "../run.ts";
-import { endRun } from "../running/end-run.ts";
-import { findRun, handleOf, nameOf } from "../running/find-run.ts";
-import { findRunHere } from "../running/find-run-here.ts";
-import { followerOf, keepingOf } from "../running/keeping.ts";
-import { isRunning, runLine, runningUnder } from "../running/namesakes.ts";
-import { dropInputs } from "../running/sent-inputs.ts";
-import type { Session } from "../session.ts";
+import { plural } from "../output/format.ts";
+import type { Answer, Handler } from "../run.ts";
+import { PATIENCE_MS, withWishes } from "../running/background.ts";
+import { findRun, findRuns, handleOf, idOf, nameOf, runLine } from "../running/find-run.ts";
+import { type Session, sessionFor } from "../session.ts";
 
-/** `dekuper stop [RUN]`: without a name, the only one that runs. */
-export const stop: Handler<{ now?: boolean }> = async (context, [text = ""], { now = false }) => {
-  const session = await context.session();
-  const stopped = now && (await session.market.revision()) === 1 ? await stopFirst(context, text) : undefined;
-  const run =
-    stopped !== undefined
-      ? await findRun(session, stopped)
-      : text === ""
-        ? await onlyRunning(session)
-        : await findRun(session, text);
-  const records = await readableRuns(session.runs);
-  const fullName = records.find(({ taskId }) => taskId === run.taskId)?.spec.name ?? run.name;
-  const name = nameOf({ ...run, name: fullName });
-  const isOver = stopped === undefined && (run.state === "completed" || run.state === "left");
-  const isFollowed = followerOf(keepingOf(session, run.taskId)) !== undefined;
-  const isKept = keepingOf(session, run.taskId)?.keepsUntil !== undefined;
-  if (!isOver && stopped === undefined)
-    context.progress.step(now ? `stopping the clock of ${name}` : `ending ${name} and saving its output`);
-  if (stopped === undefined) await endRun(context, run, { reason: "requested", now });
-  await dropInputs(session, run);
-  const { state, paid } = await findRun(session, run.taskId);
-  const others = (await runningUnder(session, fullName)).filter((other) => other.run.taskId !== run.taskId);
-  const handle = await handleOf(session, { ...run, name: fullName });
+interface Flags {
+  readonly now?: boolean;
+  readonly all?: boolean;
+}
+
+/** `dekuper stop [RUN...]`: without a name, the only one that runs. */
+export const stop: Handler<Flags> = async (context, texts, flags) => {
+  const { now = false, all = false } = flags;
+  if (all && texts.length > 0) throw new DekuperError("USAGE", "--all goes without a name.");
+  const { session, runs, early } = await findAll(context, texts, flags).catch(async (error: unknown) => {
+    // The chain does not say which runs there are, but this machine's records may.
+    const known = isDekuperError(error, "RPC_UNAVAILABLE") ? await recordsMeant(context, texts, all) : [];
+    await stopAll(context, await handlesOf(context, known), { now, patienceMs: 0 });
+    throw error;
+  });
+  const isOver = ({ id, isActive, state }: RunOverview) =>
+    id !== early && !isActive && state !== "stopped" && state !== "running";
+  const stopping = runs.filter((run) => !isOver(run) && run.id !== early);
+  const [first] = runs;
+  const name = runs.length === 1 ? nameOf(first as RunOverview) : plural(stopping.length, "run");
+  if (stopping.length > 0)
+    context.progress.step(now ? `stopping the clock of ${name}` : `ending ${name} and saving the output`);
+  const handles = await Promise.all(stopping.map((run) => handleOrStop(context, session, run, now)));
+  await stopAll(context, handles.flat(), { now, patienceMs: PATIENCE_MS });
+  const listed = await session.dekuper.account.list();
+  const after = runs.map(
+    (run) =>
+      listed.find(({ id, record }) => id === run.id || (record && record.id === run.record?.id)) ?? run,
+  );
+  const isOne = !all && texts.length <= 1 && first !== undefined && first.sweep !== texts[0];
+  if (isOne || (texts.length === 0 && !all))
+    return answerForOne(session, after[0] as RunOverview, listed, isOver(first as RunOverview));
   return {
-    json: { taskId: run.taskId, name: run.name, state, paid },
+    json: { stopped: after.map(jsonOf) },
     print: (out) => {
-      out.line(isOver && !isFollowed ? `${name} has ended already.` : `${name} is stopped.`);
-      if (others.length > 0) out.line("Still running under this name:");
-      for (const other of others) out.paragraph(runLine(session, other.run, other.record !== undefined));
-      out.next(state === "left" || isKept ? `dekuper show ${handle}` : `dekuper fetch ${handle}`);
+      if (runs.length === 0) out.line("Nothing runs.");
+      for (const run of runs) out.line(`${nameOf(run)} ${isOver(run) ? "has ended already" : "is stopped"}.`);
+      out.next("dekuper list");
     },
   };
 };
 
-/** Stops the clock before any logs are read, if this machine knows the run. Returns its id then. */
-async function stopFirst(context: CommandContext, text: string): Promise<Hex | undefined> {
-  const record = await findRunHere(await context.session(), text);
-  if (record === undefined) return undefined;
-  const { taskId, leases, spec } = record;
-  await endRun(
-    context,
-    { taskId, leases, state: "running", orderedAt: 0 },
-    { reason: "requested", now: true },
-  );
-  context.out.note(`The clock of ${spec.name} is stopped.`);
-  return taskId;
+const jsonOf = ({ taskId, id, name, state, phase, paid, cost }: RunOverview) => ({
+  taskId,
+  id,
+  name,
+  state,
+  phase,
+  paid,
+  cost,
+});
+
+async function answerForOne(
+  session: Session,
+  run: RunOverview,
+  listed: readonly RunOverview[],
+  wasOver: boolean,
+): Promise<Answer> {
+  const others = listed.filter(({ id, name, isActive }) => isActive && name === run.name && id !== run.id);
+  const handle = await handleOf(session, run);
+  return {
+    json: jsonOf(run),
+    print: (out) => {
+      out.line(`${nameOf(run)} ${wasOver ? "has ended already" : "is stopped"}.`);
+      if (others.length > 0) out.line("Still running under this name:");
+      for (const other of others) out.paragraph(runLine(session, other));
+      out.next(
+        run.state === "left" || run.record?.isDelivered
+          ? `dekuper show ${handle}`
+          : `dekuper fetch ${handle}`,
+      );
+    },
+  };
 }
 
-async function onlyRunning(session: Session): Promise<NamedRun> {
-  const running = (await listRuns(session)).filter((run) => isRunning(session, run));
-  const [only] = running;
-  if (only !== undefined && running.length === 1) return only;
-  const lines = running.map(({ taskId, name }) => `${taskId.slice(0, 10)} ${name}`);
-  const message =
-    only === undefined ? "Nothing runs." : [`${running.length} runs go on.`, ...lines].join("\n");
-  throw new DekuperError("USAGE", message, {
-    hint: "`dekuper list` shows your runs; name the one to stop.",
+/** `early`: the id of a run whose clock was stopped before the search. */
+async function findAll(context: CommandContext, texts: readonly string[], { now, all }: Flags) {
+  const session = await context.session();
+  // With the contracts of release 0.1.0, the search reads logs, which may take long.
+  const isSlow = now && texts.length === 1 && (await session.market.revision()) === 1;
+  const [known, other] = isSlow ? await paidAmong(session, await recordsMeant(context, texts, false)) : [];
+  if (known !== undefined && other === undefined) {
+    await stopAll(context, await handlesOf(context, [known]), { now: true, patienceMs: PATIENCE_MS });
+    context.out.note(`The clock of ${known.name} is stopped.`);
+    const run = await findRun(session, known.id);
+    return { session, runs: [run], early: run.id };
+  }
+  if (texts.length > 0) return { session, runs: await findRuns(session, texts, false) };
+  const runs = (await session.dekuper.account.list()).filter(({ isActive }) => isActive);
+  if (all || runs.length === 1) return { session, runs };
+  const lines = [`${runs.length} runs go on.`, ...runs.map((run) => `${idOf(run)} ${run.name}`)];
+  throw new DekuperError("USAGE", runs.length === 0 ? "Nothing runs." : lines.join("\n"), {
+    hint: runs.length === 0 ? "`dekuper list` shows your runs." : "Name those to stop, or give --all.",
+  });
+}
+
+/** Returns the open records that these arguments surely mean. */
+async function recordsMeant(
+  context: CommandContext,
+  texts: readonly string[],
+  all: boolean,
+): Promise<RunRecord[]> {
+  const open = (await (await context.dekuper()).account.records()).filter(({ phase }) => phase !== "ended");
+  if (texts.length === 0) return all || open.length === 1 ? open : [];
+  return texts.flatMap((text) => {
+    const isId = (id = "") => /^0x[0-9a-f]{8}/i.test(text) && id.startsWith(text.toLowerCase());
+    const byId = open.filter(({ id, run, trial }) => isId(id) || isId(run?.taskId) || trial?.sweep === text);
+    const called = open.filter(({ name }) => name === text);
+    const own =
+      called.length === 1
+        ? called
+        : called.filter(({ origin }) => origin.project === originOf(".").startedIn);
+    return own.length === 1 ? own : byId;
+  });
+}
+
+async function paidAmong({ market }: Session, records: readonly RunRecord[]): Promise<RunRecord[]> {
+  const { timestamp } = await market.head();
+  const leases = await Promise.all(
+    records.map(({ run }) =>
+      Promise.all(run?.leases.map(({ taskId, index }) => market.lease(taskId, index)) ?? []),
+    ),
+  );
+  return records.filter((_, at) => leases[at]?.some((lease) => (lease?.endsAt ?? 0) > timestamp));
+}
+
+const optionsOf = ({ signal }: CommandContext) => ({ by: "command", signal });
+
+async function handlesOf(context: CommandContext, records: readonly RunRecord[]): Promise<RunHandle[]> {
+  const dekuper = await context.dekuper();
+  return records.map(({ id }) => dekuper.handle(id, optionsOf(context)));
+}
+
+/** A run whose record cannot be written, as after a newer release or on a full disk, is stopped without it. */
+async function handleOrStop(
+  context: CommandContext,
+  session: Session,
+  run: RunOverview,
+  now: boolean,
+): Promise<RunHandle[]> {
+  try {
+    const handle = await session.dekuper.attach(run, optionsOf(context));
+    await session.dekuper.account.update(handle.id, (record) => ({ ...record }));
+    return [handle];
+  } catch {
+    const why = { reason: "requested", by: "command" };
+    await stopRun({ ...sessionFor(session, run.consumer), run, now, why, signal: context.signal });
+    return [];
+  }
+}
+
+/** One that fails does not hold up the others. */
+function stopAll(
+  context: CommandContext,
+  runs: readonly RunHandle[],
+  how: Parameters<RunHandle["stop"]>[0],
+): Promise<void> {
+  return withWishes(context, runs, async () => {
+    const stops = runs.map((run) => run.stop(how));
+    await Promise.allSettled(stops);
+    await Promise.all(stops);
   });
 }

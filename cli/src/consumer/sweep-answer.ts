@@ -1,7 +1,18 @@
-import { rankTrials, trialWords } from "@dekuper/client";
+import { rankTrials, type TrialValues, trialWords } from "@dekuper/client";
+import type { Figures } from "../output/figures.ts";
 import { printTable } from "../output/table.ts";
 import type { Answer } from "../run.ts";
-import type { Trial } from "../running/plan-trials.ts";
+
+export interface Trial {
+  readonly name: string;
+  readonly values: TrialValues;
+  readonly folder: string;
+  readonly figures: Figures;
+  /** Undefined if the command succeeded. */
+  readonly problem?: string;
+  /** True if the log was kept out of a public copy of the result. */
+  readonly isLogWithheld?: boolean;
+}
 
 /** Compares the trials of a sweep by a metric. `more` adds keys to the JSON. */
 export function answerOf(trials: readonly Trial[], wanted: string | undefined, more: object): Answer {

@@ -1,7 +1,6 @@
-import { commandWords, type TrialValues } from "@dekuper/client";
+import { commandWords, type Proposal, type TrialValues } from "@dekuper/client";
 import { quoted } from "../invocation.ts";
 import { formatCost } from "../output/format.ts";
-import { costWith, hiredOf, type Offers } from "../running/offers.ts";
 
 /** Quotes a script's argument for the shell, except for `$lr` and `${lr}` if one of the sweeps sets `lr`. */
 export function sweptArgument(argument: string, sweeps: readonly string[]): string {
@@ -14,19 +13,9 @@ export function sweptArgument(argument: string, sweeps: readonly string[]): stri
   return [whole && quoted(whole), ...rest].join("");
 }
 
-/** The most that one trial costs. Each may fill its providers, so that the next one takes dearer ones. Undefined without an offer. */
-export function dearestTrial(found: Offers): ReturnType<typeof costWith> | undefined {
-  const offers = found.offers
-    .slice(0, (found.trials ?? 1) * found.hires)
-    .sort((one, other) => Number(other.ratePerHour - one.ratePerHour));
-  const hired = hiredOf({ ...found, offers });
-  return hired && costWith(hired, found);
-}
-
 /** Says what all trials cost, and how the values reach a script if the command does not pass them. */
-export function sweepWords(found: Offers, values: TrialValues): string[] {
-  const { task, token, trials = 1 } = found;
-  const cost = dearestTrial(found);
+export function sweepWords(found: Proposal, values: TrialValues): string[] {
+  const { task, token, trials, price: cost } = found;
   const unused = Object.keys(values).filter(
     (name) => !new RegExp(`\\$\\{?${name}\\b`, "i").test(commandWords(task)),
   );

@@ -1,156 +1,173 @@
-import { resolve } from "node:path";
-import { endWords, type NamedRun, providersOf, taskOfTrial, trialsOf, trialWords } from "@dekuper/client";
-import { readTaskFile } from "@dekuper/client/node";
+import { join } from "node:path";
+import { providersOf, type RunHandle, type TrialValues, trialsOf, trialWords } from "@dekuper/client";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { readFigures } from "../output/figures.ts";
+import { plural } from "../output/format.ts";
 import type { Answer } from "../run.ts";
-import { Briefing, briefingJson } from "../running/briefing.ts";
-import { givenChoice } from "../running/choice.ts";
-import { followAll } from "../running/follow-all.ts";
-import { hire, present } from "../running/hire.ts";
-import { keepHere } from "../running/keeping.ts";
-import { offersAfter, stopReplaced } from "../running/make-room.ts";
-import { claimName } from "../running/name-claim.ts";
-import type { Offers } from "../running/offers.ts";
-import { type PlannedTrial, planTrials, type Trial } from "../running/plan-trials.ts";
-import { learnEnd } from "../running/run-notes.ts";
-import type { NamedTask, StartOptions } from "../running/start.ts";
-import { withTaskFlags } from "../running/task-flags.ts";
-import { resultExitCode, saveResult } from "./result.ts";
-import { answerOf } from "./sweep-answer.ts";
-import { dearestTrial, sweepWords } from "./sweep-words.ts";
+import { detach, inForeground } from "../running/background.ts";
+import { briefingJson } from "../running/briefing.ts";
+import { inFlags, questionsOf } from "../running/questions.ts";
+import { Reporter, WARNINGS } from "../running/reporter.ts";
+import { type NamedTask, taskOptionsOf } from "../running/task-flags.ts";
+import { resultExitCode } from "./result.ts";
+import { answerOf, type Trial } from "./sweep-answer.ts";
+import { sweepWords } from "./sweep-words.ts";
+
+interface SweepFlags
+  extends Readonly<Partial<Record<"detach" | "stopOnExit" | "replace" | "new", boolean | undefined>>> {
+  readonly sweep: readonly string[];
+  readonly to?: string | undefined;
+  readonly resume?: boolean | string | undefined;
+  readonly keep?: string | undefined;
+  readonly metric?: string | undefined;
+}
 
 /**
  * Runs a task once for each combination of values, as many at a time as find a provider, and compares what they measured.
- * Calls `save` when the first trial has a provider.
+ * Calls `save` when the trials are submitted.
  */
 export async function sweep(
   context: CommandContext,
-  { path, file: parsed }: NamedTask,
+  wanted: NamedTask,
   save: () => Promise<void>,
-  options: StartOptions & { readonly sweep: readonly string[]; readonly metric?: string | undefined },
+  flags: SweepFlags,
 ): Promise<Answer> {
-  if (options.resume)
+  if (flags.keep !== undefined)
+    throw new DekuperError("USAGE", "--keep goes with one run, and not with --sweep.");
+  if (flags.resume)
     throw new DekuperError("USAGE", "--resume goes with a single run, not with --sweep.", {
       hint: "The same command without --resume follows the trials that run, and starts the missing ones.",
     });
-  const given = givenChoice(options);
-  const combinations = trialsOf(options.sweep);
-  const file = (await withTaskFlags(context, path, parsed)) ?? (await readTaskFile(path));
-  const trials = combinations.map((values, index) => ({
-    values,
-    file: taskOfTrial(file, index + 1, values),
-  }));
-  const to = resolve(options.to ?? `${file.name}-sweep`);
-  const releases: (() => void)[] = [];
-  try {
-    for (const trial of trials) releases.push(await claimName(context, trial.file.name, given === "both"));
-    context.progress.step("reading the task and its inputs");
-    const planned = await planTrials(context, trials, { path, to, given });
-    return await runTrials(context, planned, { path, metric: options.metric }, async (index) => {
-      releases[index]?.();
-      if (index === 0) await save();
-    });
-  } finally {
-    for (const release of releases) release();
-  }
-}
-
-/** Hires for the trials one after the other, and follows them all. Calls `onBegun` when a trial has a provider. */
-async function runTrials(
-  context: CommandContext,
-  planned: readonly PlannedTrial[],
-  { path, metric }: { readonly path: string; readonly metric: string | undefined },
-  onBegun: (index: number) => Promise<void>,
-): Promise<Answer> {
-  const { out, progress, signal } = context;
-  const fresh = planned.filter(({ earlier, run }) => earlier === undefined && run === undefined);
-  const stopped = fresh.flatMap(({ replaces }) => replaces ?? []);
-  const agreed = fresh[0] && (await agreeToAll(context, fresh[0], fresh.length, stopped));
-  const rateCap = agreed?.rateCap;
-  await stopReplaced(context, stopped);
-  const done: Promise<Trial>[] = [];
-  let ended = 0;
-  try {
-    for (const [index, next] of planned.entries()) {
-      progress.step(
-        `${index} of ${planned.length} trials have begun`,
-        `next is ${trialWords(next.trial.values)}`,
-      );
-      const trial = await begin(context, path, {
-        ...next,
-        task: { ...next.task, ...(rateCap && { rateCap }) },
-      });
-      await onBegun(index);
-      const told = trial.ended.finally(() =>
-        progress.step(`${++ended} of ${planned.length} trials have ended`),
-      );
-      told.catch(() => undefined); // the sweep reports errors itself
-      done.push(told);
-    }
-    const task = (fresh[0] ?? planned[0])?.task;
-    return answerOf(await Promise.all(done), metric, task ? briefingJson(task, agreed?.found) : {});
-  } catch (error) {
-    progress.clear();
-    if (signal.aborted && done.length > 0)
-      out.note("The trials that have started go on. Run the same command to follow them again.");
-    throw error;
-  }
-}
-
-/** Waits for a price, shows what the trials will run, and asks on a terminal. `rateCap`: the hourly price of a trial that the user agreed to. */
-async function agreeToAll(
-  context: CommandContext,
-  { task, trial }: PlannedTrial,
-  trials: number,
-  stopped: readonly NamedRun[],
-): Promise<{ readonly found: Offers; readonly rateCap?: bigint }> {
-  const { out } = context;
-  const found = { ...(await offersAfter(context, task, { stopped, isPatient: true })), trials };
-  const { ratePerHour } = present(context, found, { briefing: new Briefing(context) });
-  for (const words of sweepWords(found, trial.values)) out.tell(words);
-  if (!out.isInteractive) return { found };
-  const cost = dearestTrial(found) ?? { ratePerHour };
-  await context.confirm(`Run ${trials} trials like this one?`);
-  const isCapped = task.rateCap !== undefined && task.rateCap < cost.ratePerHour;
-  return { found, rateCap: isCapped ? task.rateCap : cost.ratePerHour };
-}
-
-/** Hires a provider for a trial as soon as one is free. */
-async function begin(
-  context: CommandContext,
-  path: string,
-  { trial, task, earlier, run: found, isAdded }: PlannedTrial,
-): Promise<{ readonly ended: Promise<Trial> }> {
-  if (earlier !== undefined) return { ended: Promise.resolve({ ...trial, ...earlier }) };
   const session = await context.session();
-  const quiet = context.quietly();
-  const run =
-    found ?? (await hire(quiet, { task, file: path, isPatient: true, isAdded, asking: context })).run;
-  keepHere(session, run.taskId, trial);
-  context.progress.clear();
-  context.out.note(`${trial.name}: ${trialWords(trial.values)} at ${providersOf(run)}`);
-  const follow = async (): Promise<Trial> => {
-    try {
-      const { last, over } = await followAll(quiet, run, { file: path, task, folder: trial.folder });
-      const ended = learnEnd(session, run.taskId, over.status?.ended);
-      if (over.status?.result === undefined) return { ...trial, problem: over.words };
-      const result = await saveResult(quiet, session, last, trial.folder, task.copyTo, task.publicLog);
-      const { statement, isLogWithheld } = result;
-      const measured = {
-        ...trial,
-        figures: await readFigures(result.outputPath),
-        ...(isLogWithheld && { isLogWithheld }),
-      };
-      if (statement.outcome !== "Success")
-        return { ...measured, problem: endWords({ result: { statement }, ended }) };
-      if (resultExitCode(result) === 0) return measured;
-      return { ...measured, problem: "Files of its output were left out. Raise `output.maxSize`." };
-    } catch (error) {
-      if (context.signal.aborted || !isDekuperError(error)) throw error;
-      return { ...trial, problem: error.message };
-    }
+  const reporter = new Reporter(context);
+  const [values = {}] = trialsOf(flags.sweep);
+  let isSubmitted = false;
+  const runs = await session.dekuper
+    .sweep(wanted.path, flags.sweep, {
+      ...questionsOf(context, session, flags, reporter, (proposal) => sweepWords(proposal, values)),
+      ...(await taskOptionsOf(context, wanted)),
+      to: flags.to,
+      onEvent: (event) => (isSubmitted ? undefined : reporter.show(event)),
+    })
+    .catch((error: unknown) => Promise.reject(inFlags(session, error)));
+  isSubmitted = true;
+  const first = runs.find(({ admission }) => admission.isNew) ?? (runs[0] as RunHandle);
+  const { task, proposal } = first.admission;
+  const told = task && briefingJson(task, proposal);
+  const { name, trial } = await first.record();
+  const sweepName = trial?.sweep ?? name;
+  return inForeground(
+    context,
+    { runs, name: async () => sweepName, stopsOnExit: flags.stopOnExit },
+    async (onFollowing) => {
+      await save();
+      if (flags.detach) return detachedTrials(context, runs, sweepName, told);
+      onFollowing();
+      return followTrials(context, runs, flags.metric, { told, values: trialsOf(flags.sweep) });
+    },
+  );
+}
+
+/** Hands several runs to one background supervisor. `name` is what the user can type for them. */
+export async function detachedTrials(
+  context: CommandContext,
+  runs: readonly RunHandle[],
+  name: string,
+  told?: object,
+): Promise<Answer> {
+  const { pid, logFile } = await detach(context, runs);
+  const records = await Promise.all(runs.map((run) => run.record()));
+  const trials = records.map(({ id, name, run, trial, folder }) => ({
+    name,
+    taskId: run?.taskId ?? id,
+    id: run?.taskId ?? id,
+    values: trial?.values ?? {},
+    folder,
+  }));
+  return {
+    json: { name, trials, pid: pid ?? null, log: logFile ?? null, ...told },
+    print: (out) => {
+      const folder =
+        records[0]?.trial &&
+        records[0].folder &&
+        ` Their results will be in ${join(records[0].folder, "..")}.`;
+      out.paragraph(`${name}: ${plural(runs.length, "run")} in the background.${folder ?? ""}`);
+      out.next("dekuper list", `dekuper attach ${name}`, `dekuper stop ${name}`);
+    },
   };
-  return { ended: follow() };
+}
+
+/** Follows several runs without their logs, and compares them. `values`: of each, where an earlier release has stored none. */
+export async function followTrials(
+  context: CommandContext,
+  runs: readonly RunHandle[],
+  metric: string | undefined,
+  { told, values }: { readonly told?: object | undefined; readonly values?: readonly TrialValues[] } = {},
+): Promise<Answer> {
+  const { progress } = context;
+  let ended = 0;
+  const showProgress = () => progress.step("running the trials", `${ended} of ${runs.length} have ended`);
+  const trials = runs.map(async (run, at) => {
+    const trial = await followTrial(context, run, values?.[at], showProgress);
+    ended++;
+    showProgress();
+    return trial;
+  });
+  showProgress();
+  await Promise.allSettled(trials);
+  return answerOf(await Promise.all(trials), metric, told ?? {});
+}
+
+async function followTrial(
+  context: CommandContext,
+  run: RunHandle,
+  given: TrialValues | undefined,
+  showProgress: () => void,
+): Promise<Trial> {
+  const { out, progress, signal } = context;
+  const { name, trial, folder = "", end: before } = await run.record();
+  const values = given ?? trial?.values ?? {};
+  const known = { name, values, folder, figures: new Map() };
+  if (run.admission.isDone) {
+    const problem = "It did not succeed last time. Delete its folder to try the same again.";
+    return {
+      ...known,
+      figures: await readFigures(join(folder, "output")),
+      ...(before?.kind !== "succeeded" && { problem }),
+    };
+  }
+  const say = (words: string, isWarning: boolean): void => {
+    progress.clear();
+    if (isWarning) out.warn(`${name}: ${words}`);
+    else out.note(`${name}: ${words}`);
+    showProgress();
+  };
+  try {
+    let isBegun = false;
+    for await (const event of run.events()) {
+      if (event.kind === "message") say(event.words, event.isWarning);
+      if (event.kind === "notice" && WARNINGS.includes(event.notice)) say(event.words, true);
+      if (isBegun || event.kind !== "phase" || event.phase !== "running") continue;
+      isBegun = true;
+      const { run: own } = await run.record();
+      say(`${trialWords(values)}${own ? ` at ${providersOf(own)}` : ""}`.trim(), false);
+    }
+    const { end, delivery } = await run.result();
+    if (delivery === undefined) return { ...known, problem: end.words };
+    const { isLogWithheld, outputPath } = delivery;
+    const measured = {
+      ...known,
+      folder: delivery.folder,
+      figures: await readFigures(outputPath),
+      ...(isLogWithheld && { isLogWithheld }),
+    };
+    if (end.kind !== "succeeded") return { ...measured, problem: end.words };
+    return resultExitCode(delivery) === 0
+      ? measured
+      : { ...measured, problem: "Files of its output were left out. Raise `output.maxSize`." };
+  } catch (error) {
+    if (signal.aborted || !isDekuperError(error)) throw error;
+    return { ...known, problem: error.message };
+  }
 }

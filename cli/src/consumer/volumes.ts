@@ -15,7 +15,10 @@ const nameOf = ({ kind, name }: Volume): string => (kind === "named" ? name : `c
 async function find(context: CommandContext): Promise<{ volumes: Shown[]; silent: string[] }> {
   const session = await context.session();
   context.progress.step("asking the providers of your runs");
-  const { volumes, silent } = await listVolumes({ ...session, signal: context.signal });
+  const { volumes, silent } = await listVolumes({
+    ...session.dekuper.account.access(),
+    signal: context.signal,
+  });
   const providerOf = async (node: Volume["node"]) =>
     (await session.market.node(node)).offer?.name || shortAddress(node);
   const nodes = [...new Set(volumes.map(({ node }) => node))];
@@ -82,7 +85,10 @@ export const remove: Handler<{ project?: string }> = async (context, names, opti
   const bytes = formatBytes(removed.reduce((sum, volume) => sum + volume.bytes, 0));
   if (removed.some(({ kind }) => kind === "named"))
     await context.confirm(`Delete ${names.join(", ")} of ${project} for ever, with ${bytes}?`);
-  await removeVolumes((await context.session()).links, removed, context.signal);
+  const { account } = await context.dekuper();
+  // The oldest first, so that a failure never leaves an outdated copy as the newest.
+  for (const volume of removed.toReversed())
+    await removeVolumes(account.access(volume.owner).links, [volume], context.signal);
   return {
     json: { removed, silent },
     print: (out) => {

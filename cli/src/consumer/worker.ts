@@ -1,8 +1,7 @@
-import { setTimeout as sleep } from "node:timers/promises";
-import { type LeaseAt, type NamedRun, workersOf } from "@dekuper/client";
+import { type LeaseAt, poll, type RunOverview, workersOf } from "@dekuper/client";
 import { DekuperError, MAX_WORKERS } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
-import type { Session } from "../session.ts";
+import { type Session, sessionFor } from "../session.ts";
 
 /** Interval between questions to a node whose workers are starting, in milliseconds. */
 const LOOK_MS = 500;
@@ -16,27 +15,31 @@ export function readRank(text: string, workers: number = MAX_WORKERS): number {
 
 /** Returns the number of a run's workers, from this machine's record or else from the first provider. */
 export async function countWorkers(
-  { runs, links }: Session,
-  { taskId, leases }: NamedRun,
+  session: Session,
+  { record, consumer, leases }: RunOverview,
   signal: AbortSignal,
 ): Promise<number> {
-  const known = await runs.load(taskId);
+  const known = record?.run;
   if (known !== undefined) return workersOf(known);
   const [first] = leases;
   if (first === undefined) return 1;
   const lease = { taskId: first.taskId, index: first.index };
-  const { workers } = await links.ask(first.node, "status", lease, signal);
+  const { workers } = await sessionFor(session, consumer).links.ask(first.node, "status", lease, signal);
   return Math.max(1, workers.length) * leases.length;
 }
 
 /** Waits while the commands of a lease are about to start. If the node does not say so, the caller's own request finds out why. */
-export async function untilStarted(context: CommandContext, { node, taskId, index }: LeaseAt): Promise<void> {
+export async function untilStarted(
+  context: CommandContext,
+  { links }: Session,
+  { node, taskId, index }: LeaseAt,
+): Promise<void> {
   const { progress, signal } = context;
-  const { links } = await context.session();
-  for (;;) {
+  const hasStarted = async (): Promise<boolean> => {
     const status = await links.ask(node, "status", { taskId, index }, signal).catch(() => undefined);
-    if (status?.phase !== "waiting" && status?.phase !== "starting") return;
+    if (status?.phase !== "waiting" && status?.phase !== "starting") return true;
     progress.step("waiting for the command to start");
-    await sleep(LOOK_MS, undefined, { signal });
-  }
+    return false;
+  };
+  await poll(hasStarted, { everyMs: LOOK_MS, signal });
 }

@@ -1,7 +1,6 @@
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { findCurves, METRICS_FILE, readMetrics } from "@dekuper/protocol";
-import { wholeLogIn } from "../running/earlier-logs.ts";
 import { drawChart, formatFigure, sideBySide } from "./chart.ts";
 import { printFields } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
@@ -36,6 +35,16 @@ export async function readFigures(outputPath: string): Promise<Figures> {
     (path) => readSmall(path).catch(() => new Uint8Array()),
     () => wholeLogIn(join(outputPath, "..")),
   );
+}
+
+/** Reads what the first worker wrote at all its providers, from a result folder. */
+async function wholeLogIn(result: string): Promise<string> {
+  const changes = await readdir(join(result, "earlier-logs")).catch(() => []);
+  const earlier = changes
+    .sort((one, other) => Number(one) - Number(other))
+    .map((change) => join("earlier-logs", change, "worker-0"));
+  const read = (path: string): Promise<string> => readFile(join(result, path), "utf8").catch(() => "");
+  return (await Promise.all([...earlier, "log"].map(read))).join("\n");
 }
 
 /** Draws the first two metrics, usually loss and throughput, side by side in 80 columns. Prints the last value of the others. */

@@ -1,80 +1,136 @@
-import { listRuns, type NamedRun, type Run, readableRuns, runName } from "@dekuper/client";
+import { isAbsolute, relative, resolve, sep } from "node:path";
+import type { Namesake, RunOverview, RunRecord } from "@dekuper/client";
+import { originOf } from "@dekuper/client/node";
 import { DekuperError } from "@dekuper/protocol";
-import type { Hex } from "viem";
-import type { Session } from "../session.ts";
-import { isRunning, runLine } from "./namesakes.ts";
-import { hasName, nearest } from "./project.ts";
+import type { CommandContext } from "../context.ts";
+import { formatCost, formatTime } from "../output/format.ts";
+import { type Session, sessionFor } from "../session.ts";
 
 /**
- * Finds the run for an argument: a name, or the beginning of an id. Without an argument, returns the newest run.
- * Throws `USAGE` if the argument fits several runs.
+ * Finds the run for an argument: a name, or the beginning of an id. Without an argument, returns the newest run. A name means an
+ * active run before an ended one, and this project's before another's. Throws `USAGE` if it fits several active runs.
+ * `runs`: the account's, if the caller has them.
  */
-export async function findRun(session: Session, text: string): Promise<NamedRun> {
-  const wanted = text.toLowerCase().replace(/…$/, "");
-  if (/^0x[0-9a-f]{64}$/.test(wanted)) {
-    const known = (await listRuns(session)).find(({ taskId }) => taskId === wanted);
-    if (known !== undefined) return known;
-    const run = await session.market.run(wanted as Hex);
-    if (!session.formerAccounts?.includes(run.consumer))
-      return { ...run, name: runName(session.key, run.order) };
-  }
-  const runs = await listRuns(session);
-  const byName = text === "" ? runs[0] : await runCalled(session, runs, text);
-  if (byName !== undefined) return byName;
-  const matching = runs.filter(({ taskId }) => /^0x[0-9a-f]/.test(wanted) && taskId.startsWith(wanted));
-  const [only] = matching;
-  if (only !== undefined && matching.length === 1) return only;
-  const hint = "`dekuper list` shows your runs.";
-  if (only !== undefined) {
-    throw new DekuperError("USAGE", `${matching.length} runs begin with ${text}.`, {
-      hint: `Give more digits. ${hint}`,
-    });
-  }
-  throw new DekuperError(
-    "NOT_FOUND",
-    text === "" ? "You have no runs yet." : `You have no run called ${text}.`,
-    {
+export function findRun(session: Session, text: string, runs?: readonly RunOverview[]): Promise<RunOverview> {
+  const among = (called: readonly RunOverview[]): RunOverview | undefined => {
+    const { startedIn: here = "" } = originOf(".");
+    const scores = called.map(({ record }) => nearness(record?.origin ?? {}, here));
+    const best = called.filter((_, at) => scores[at] === Math.max(...scores));
+    if (!best[1]?.isActive) return best[0];
+    const lines = [
+      `${best.length} runs called ${text} are running:`,
+      ...best.map((run) => runLine(session, run)),
+    ];
+    throw new DekuperError("USAGE", lines.join("\n"), {
       details: { run: text },
-      hint: text === "" ? "`dekuper run --help` says how to start one." : hint,
-    },
-  );
+      hint: "Nothing was done. Give the id of the one that you mean.",
+    });
+  };
+  return session.dekuper.find(text, { among, runs });
 }
 
-/** A name means a running run before an ended one, and this project's before another's. Of ended runs it means the newest. */
-async function runCalled(
+/** `findRun` for several arguments. The name of a sweep means its active trials, and with `isWhole` all of its last submission. */
+export async function findRuns(
   session: Session,
-  runs: readonly NamedRun[],
-  name: string,
-): Promise<NamedRun | undefined> {
-  const records = new Map((await readableRuns(session.runs)).map((record) => [record.taskId, record]));
-  const called = runs.filter((run) => run.name === name || hasName(run, records.get(run.taskId), name));
-  const running = nearest(
-    session,
-    called.filter((run) => isRunning(session, run)),
-  );
-  if (running.length < 2) return running[0] ?? nearest(session, called)[0];
-  const lines = running.map((run) => runLine(session, run, records.has(run.taskId)));
-  throw new DekuperError(
-    "USAGE",
-    [`${running.length} runs called ${name} are running:`, ...lines].join("\n"),
-    {
-      details: { run: name },
-      hint: "Nothing was done. Give the id of the one that you mean.",
-    },
-  );
+  texts: readonly string[],
+  isWhole: boolean,
+): Promise<RunOverview[]> {
+  const runs = await session.dekuper.account.list();
+  const found = (texts.length === 0 ? [""] : texts).map(async (text) => {
+    const trials = runs.filter(({ sweep }) => sweep === text);
+    const newest = trials.filter((trial) => trials.find(({ name }) => name === trial.name) === trial);
+    const active = trials.filter(({ isActive }) => isActive);
+    const named = runs.filter(({ name }) => name === text);
+    if (
+      trials.length === 0 ||
+      named.some(({ isActive }) => isActive) ||
+      (named.length > 0 && active.length === 0)
+    )
+      return [await findRun(session, text, runs)];
+    const meant = isWhole || active.length === 0 ? [...active, ...newest] : active;
+    return meant.sort((one, other) => (one.record?.trial?.number ?? 0) - (other.record?.trial?.number ?? 0));
+  });
+  return [...new Set((await Promise.all(found)).flat())];
+}
+
+/** `findRun` for a command that talks to the run's providers. Returns the session of the run's key too. */
+export async function openRun(
+  context: CommandContext,
+  text: string,
+): Promise<{ run: RunOverview; session: Session }> {
+  const session = await context.session();
+  const run = await findRun(session, text);
+  const name = nameOf(run);
+  if (run.leases.length === 0)
+    throw new DekuperError(
+      "WRONG_STATE",
+      run.isActive ? `${name} has no provider yet.` : `${name} was never ordered.`,
+      {
+        hint: `\`dekuper show ${name}\` says why.`,
+      },
+    );
+  if (run.isSuperseded)
+    throw new DekuperError("WRONG_STATE", `A later run has taken the machine of ${idOf(run)}.`, {
+      hint: `Its output and its log are in ${run.record?.folder}.`,
+    });
+  return { run, session: sessionFor(session, run.consumer) };
 }
 
 /** Returns what a user can type for a run here and now: its name if that means this run, else the beginning of its id. */
-export async function handleOf(session: Session, run: Parameters<typeof nameOf>[0]): Promise<string> {
-  const name = nameOf(run);
-  const meant = await findRun(session, name).catch(() => undefined);
-  return meant?.taskId === run.taskId ? name : run.taskId.slice(0, 10);
+export async function handleOf(session: Session, run: RunOverview): Promise<string> {
+  const meant = await findRun(session, nameOf(run)).catch(() => undefined);
+  return meant?.id === run.id ? nameOf(run) : idOf(run);
 }
 
-/** A run's name and id. */
-export const named = ({ spec, taskId }: Run) => ({ name: spec.name, taskId });
-
 /** Returns what a user can type for a run: its name, or the beginning of its id. */
-export function nameOf({ name, taskId }: { readonly name: string; readonly taskId: Hex }): string {
-  return /^[a-z0-9][a-z0-9-]*$/.test(name) ? name : taskId.slice(0, 10);
+export const nameOf = (run: Pick<RunOverview, "name" | "id">): string =>
+  /^[a-z0-9][a-z0-9-]*$/.test(run.name) ? run.name : idOf(run);
+
+/** The beginning of a run's id, with its number on a kept machine. */
+export const idOf = ({ id }: Pick<RunOverview, "id">): string => id.slice(0, 10) + id.slice(66);
+
+/**
+ * Measures how well a run belongs to the folder in which the user is: 0 if not at all. It belongs to its project with all
+ * folders below, and to the folder in which it was started. The deepest folder has the highest number.
+ */
+export function nearness({ project, startedIn }: RunRecord["origin"], here: string): number {
+  if (project === here) return here.length + 2;
+  if (startedIn === here) return here.length + 1;
+  return project !== undefined && isWithin(here, project) ? project.length : 0;
+}
+
+/** Returns a path as the user would type it here. */
+export function typedPath(path: string): string {
+  return isWithin(path, resolve(".")) ? relative(".", path) || "." : path;
+}
+
+function isWithin(path: string, folder: string): boolean {
+  const way = relative(folder, path);
+  return way.split(sep)[0] !== ".." && !isAbsolute(way);
+}
+
+/** Describes an active run in one line, so that the user can tell it from others of its name. */
+export function runLine({ token }: Session, run: RunOverview): string {
+  const { project, startedIn } = run.record?.origin ?? {};
+  const folder = run.record?.foreign ? undefined : (project ?? startedIn);
+  const path = folder && typedPath(folder);
+  const from =
+    path === "." ? "this folder" : (path ?? (run.record?.run ? "this machine" : "another machine"));
+  const price = run.state === "running" ? `${formatCost(run.ratePerHour, token)} an hour` : run.phase;
+  return `${run.taskId.slice(0, 10)} since ${formatTime(run.startedAt)}, ${price}, from ${from}`;
+}
+
+/** Says which runs of a name are active, with a line for each. */
+export function namesakeWords(session: Session, namesakes: readonly Namesake[]): string {
+  const texts = [...Map.groupBy(namesakes, ({ run }) => run.name)].map(([name, found]) => {
+    const heads = {
+      same: `${name} is running already, and the task has not changed:`,
+      changed: `${name} is still running, and the task has changed since it began:`,
+      unknown: `${name} is running already. Only the machine that started it can tell whether it is the same task:`,
+    };
+    const head =
+      found.length > 1 ? `${found.length} runs called ${name} are running:` : heads[found[0]?.work ?? "same"];
+    return [head, ...found.map(({ run }) => runLine(session, run))].join("\n");
+  });
+  return texts.join("\n");
 }

@@ -1,34 +1,14 @@
 import {
-  type Commitments,
   type FoundOffer,
   type FoundOffers,
-  type NamedRun,
-  type PreparedTask,
+  type Proposal,
   providersOf,
   rateOfAll,
   type Shortfall,
   shortfallOf,
-  type TokenInfo,
 } from "@dekuper/client";
 import { costOf } from "@dekuper/protocol";
 import { syncsOf } from "./link-fields.ts";
-
-/** The market's answer to a task, and the money for it. */
-export interface Priced extends FoundOffers {
-  readonly task: PreparedTask;
-  readonly account: Pick<Commitments, "free">;
-  readonly token: TokenInfo;
-}
-
-/** The same, next to the account's other runs. */
-export interface Offers extends Priced {
-  /** The balance and the account's other runs, without those that the task replaces. */
-  readonly account: Commitments;
-  /** The running runs that the task replaces. */
-  readonly stopped: readonly NamedRun[];
-  /** Number of runs like this one that are ordered together. Default: 1. */
-  readonly trials?: number;
-}
 
 /** Returns the providers that the run would hire, with their workers and their price together. Undefined if there are too few. */
 export function hiredOf({ offers, hires }: FoundOffers) {
@@ -39,7 +19,7 @@ export function hiredOf({ offers, hires }: FoundOffers) {
 }
 
 /** Returns the maximum cost of the run at this rate, and how long the free balance lasts. Amounts in base units. */
-export function costWith({ ratePerHour }: Pick<FoundOffer, "ratePerHour">, { task, account }: Priced) {
+export function costWith({ ratePerHour }: Pick<FoundOffer, "ratePerHour">, { task, account }: Proposal) {
   const { duration, prepaid } = task.order;
   return {
     ratePerHour,
@@ -50,18 +30,18 @@ export function costWith({ ratePerHour }: Pick<FoundOffer, "ratePerHour">, { tas
 }
 
 /** Tells whether the balance ends before the run does, or before all its trials do. */
-export function shortfallWith(found: Offers): Shortfall | undefined {
-  const { task, account, trials = 1 } = found;
+export function shortfallWith(found: Proposal): Shortfall | undefined {
+  const { task, account, trials } = found;
   const hired = hiredOf(found);
   return hired && shortfallOf(account, { ...task.order, ratePerHour: hired.ratePerHour * BigInt(trials) });
 }
 
 /** The keys are documented in docs/guides/costs.md. */
-export function offersJson(found: Offers): Record<string, unknown> {
+export function offersJson(found: Proposal): Record<string, unknown> {
   const { task, offers, declined, account } = found;
   const hired = hiredOf(found);
   const { name, image, resources, workers, minWorkers = workers, duration } = task.spec;
-  const cost = hired && costWith(hired, found);
+  const cost = hired && { ...costWith(hired, found), ...(found.warm && { atMost: found.price?.atMost }) };
   const { ratePerHour = null, atMost = null, prepaid = null, lastsSeconds = null } = cost ?? {};
   return {
     ratePerHour,

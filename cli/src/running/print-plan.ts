@@ -2,6 +2,7 @@ import {
   commandWords,
   type InputFacts,
   networkWords,
+  type Proposal,
   type ProviderRecord,
   shortfallWords,
   warningsOf,
@@ -19,8 +20,9 @@ import {
 import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { linkFields } from "./link-fields.ts";
-import { costWith, hiredOf, type Offers, shortfallWith } from "./offers.ts";
+import { costWith, hiredOf, shortfallWith } from "./offers.ts";
 import { projectFields, silenceWarning } from "./project-fields.ts";
+import { resumeFields, unusedWords } from "./resume-words.ts";
 
 /** Maximum number of offers to show on a terminal. */
 const SHOWN = 8;
@@ -48,8 +50,8 @@ export function leftOutWords({ leftOut }: InputFacts): string {
 }
 
 /** Says that the balance ends before the run or the sweep does. Undefined if it is enough. */
-export function balanceWarning(found: Offers): string | undefined {
-  const { token, trials = 1 } = found;
+export function balanceWarning(found: Proposal): string | undefined {
+  const { token, trials } = found;
   const shortfall = shortfallWith(found);
   if (shortfall === undefined) return undefined;
   if (trials === 1) return shortfallWords(shortfall, token);
@@ -57,17 +59,14 @@ export function balanceWarning(found: Offers): string | undefined {
 }
 
 /** Prints what will run, the offers with the cheapest first, the cost, the reasons of the other providers, and all warnings. */
-export function printPlan(
-  out: Terminal,
-  found: Offers,
-  more: readonly (readonly [string, string])[] = [],
-): void {
+export function printPlan(out: Terminal, found: Proposal): void {
   const { task } = found;
-  printOffers(out, found, more);
+  printOffers(out, found);
   const warnings = [
     task.missingNetwork && networkWords(task.missingNetwork),
     ...warningsOf(task, hiredOf(found)?.chosen ?? []).map(({ message }) => message),
     silenceWarning(task),
+    unusedWords(found),
     balanceWarning(found),
   ];
   for (const warning of warnings) {
@@ -89,7 +88,7 @@ function recordWords({ runs, failed }: ProviderRecord): string {
   return `${runs} there, ${failed === 0 ? "each with" : `${failed} without`} a result`;
 }
 
-function printOffers(out: Terminal, found: Offers, more: readonly (readonly [string, string])[]): void {
+function printOffers(out: Terminal, found: Proposal): void {
   const { task, offers, declined, account, token } = found;
   const { spec } = task;
   const needs = formatResources(spec.resources);
@@ -103,7 +102,7 @@ function printOffers(out: Terminal, found: Offers, more: readonly (readonly [str
   out.line(`${out.bold(spec.name)}: ${pods}, ${formatSeconds(spec.duration)} at most`);
   printFields(out, [
     ["command", commandWords(task)],
-    ...more,
+    ...resumeFields(found.resume),
     ...(task.inputFacts === undefined ? [] : inputFields(task.inputFacts)),
     ["fetches", spec.remoteInputs?.map(fetchedWords).join(", ")],
     [
@@ -138,23 +137,28 @@ function printOffers(out: Terminal, found: Offers, more: readonly (readonly [str
           region ?? "-",
           ...(isElastic ? [`${workers}`] : []),
           formatCost(ratePerHour, token),
-          hasImage
-            ? "at once"
-            : spec.login
-              ? "once it has the image, on paid time"
-              : "after it has the image",
+          found.isWaiting
+            ? "when it is free"
+            : hasImage
+              ? "at once"
+              : spec.login
+                ? "once it has the image, on paid time"
+                : "after it has the image",
         ]),
     );
     if (offers.length > SHOWN) out.line(out.dim(`and ${offers.length - SHOWN} more`));
     out.line();
-    const { atMost, lastsSeconds } = costWith(hired, found);
+    const { lastsSeconds, ...own } = costWith(hired, found);
+    const { atMost } = (found.warm || found.isWaiting ? found.price : undefined) ?? own;
     const free = formatMoney(account.free, token);
     const saving = formatSeconds(HAND_OVER_SECONDS);
     printFields(out, [
       ...hired.chosen.flatMap(({ provider, node, paid, record }) => [
         [
           "data to",
-          `${provider}, which has earned ${paid === 0n ? "nothing yet" : formatMoney(paid, token)}`,
+          found.warm
+            ? `${provider}, which keeps a machine for you`
+            : `${provider}, which has earned ${paid === 0n ? "nothing yet" : formatMoney(paid, token)}`,
         ] as const,
         ["its node", node] as const,
         ["your runs", record && recordWords(record)] as const,
@@ -172,7 +176,7 @@ function printOffers(out: Terminal, found: Offers, more: readonly (readonly [str
       ],
       [
         "cost",
-        `${out.bold(formatCost(atMost, token))} at most, with ${saving} to save the result; you pay by the second`,
+        `${out.bold(formatCost(atMost, token))} at most, with ${found.warm ? "the machine's earlier runs and " : ""}${saving} to save the result; you pay by the second`,
       ],
       [
         "login",

@@ -1,4 +1,4 @@
-import { readTaskFile } from "@dekuper/client/node";
+import { readTaskFile, type TaskOptions } from "@dekuper/client/node";
 import {
   DekuperError,
   formatSeconds,
@@ -9,8 +9,9 @@ import {
 } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
+import { choiceOfFlags, type ProviderFlags } from "./provider-flags.ts";
 
-/** Holds the flags as JSON, for a background process or from the Python package. In its arguments, every user of the machine could read the variables. */
+/** Holds the flags as JSON, from the Python package. In its arguments, every user of the machine could read the variables. */
 export const TASK_FLAGS = "DEKUPER_TASK_FLAGS";
 
 /** Flags that change a task for one run. They are not saved. */
@@ -21,9 +22,30 @@ export interface TaskFlags {
   readonly keep?: string | undefined;
 }
 
+/** A task from the command line. */
+export interface NamedTask {
+  /** Of its task file. */
+  readonly path: string;
+  /** New text for the task file, or undefined if it need not change. */
+  readonly text?: string;
+  /** The parsed `text`. */
+  readonly file?: TaskFile;
+}
+
+/** Returns what the flags change about a task, for the SDK. */
+export async function taskOptionsOf(
+  context: Context,
+  { path, file }: NamedTask,
+): Promise<Pick<TaskOptions, "file" | "choice">> {
+  return {
+    choice: choiceOfFlags(context.options as ProviderFlags),
+    file: await withTaskFlags(context, path, file),
+  };
+}
+
 type Context = Pick<CommandContext, "options" | "env">;
 
-export function taskFlagsOf({ options, env: own }: Context): TaskFlags {
+function taskFlagsOf({ options, env: own }: Context): TaskFlags {
   const { env, duration, keep }: TaskFlags = { ...JSON.parse(own[TASK_FLAGS] ?? "{}"), ...options };
   // `dekuper demo --keep` has no value.
   return { env, duration, keep: typeof keep === "string" ? keep : undefined };
@@ -38,7 +60,7 @@ export function taskFlagWords({ env = [], duration, keep }: TaskFlags): string[]
 }
 
 /** Returns a task file as the flags change it. `known`: the file, if it has been read. Without flags, returns `known`. */
-export async function withTaskFlags(
+async function withTaskFlags(
   context: Context,
   path: string,
   known?: TaskFile,

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
+import { backgroundSupervisorsIn } from "@dekuper/client/node";
 import { stopCluster } from "@dekuper/kubernetes";
 import { runsFolder } from "../../../cli/src/folders.ts";
-import { backgroundIn } from "../../../cli/src/running/keeping.ts";
 import { clearCluster } from "./external-cluster.ts";
 import { stopProcess } from "./processes.ts";
 import type { Progress } from "./progress.ts";
@@ -14,7 +14,7 @@ import type { NetworkState } from "./state.ts";
 export async function stopNetwork(state: NetworkState, progress: Progress): Promise<{ stopped: boolean }> {
   const record = state.load();
   if (record === undefined) return { stopped: false };
-  const followers = record.network ? backgroundIn(runsFolder(state.dir, record.network)) : [];
+  const followers = record.network ? backgroundSupervisorsIn(runsFolder(state.dir, record.network)) : [];
   await Promise.all(followers.map((identity) => stopProcess({ name: "run", identity, logFile: "" })));
   const chain = record.processes.filter(({ name }) => name === "chain");
   const others = record.processes.filter(({ name }) => name !== "chain");

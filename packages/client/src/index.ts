@@ -73,6 +73,7 @@ export { fetchLastOutput } from "./results/fetch-last-output.ts";
 export { fetchSpec } from "./results/fetch-spec.ts";
 export { findSavedWork, type SavedWork, type SavedWorkOptions } from "./resume/find-saved.ts";
 export { type ResumeFacts, type ResumeOptions, resumeTask } from "./resume/resume-task.ts";
+export type { EndKind } from "./runs/ends.ts";
 export { type ExtendedRun, type ExtendOptions, type ExtensionCost, extendRun } from "./runs/extend.ts";
 export { type Goodput, goodputOf, goodputWords } from "./runs/goodput.ts";
 export { listRuns, type NamedRun } from "./runs/list-runs.ts";
@@ -89,6 +90,14 @@ export {
 export { decodeRun, encodeRun, type ListableRuns, readableRuns } from "./runs/run-record.ts";
 export { lineWords, statementCsv } from "./statement/render.ts";
 export type { PayLine, Period, Statement, StatementLine, TransferLine } from "./statement/statement.ts";
+export type { SupervisorEvent } from "./supervisor/events.ts";
+export type { Delivery } from "./supervisor/host.ts";
+export type { Choice, Namesake } from "./supervisor/namesakes.ts";
+export type { RunOverview } from "./supervisor/overview.ts";
+export type { Proposal } from "./supervisor/proposal.ts";
+export type { Phase } from "./supervisor/record.ts";
+export type { ExtensionProposal, RunHandle, RunResult } from "./supervisor/run-handle.ts";
+export type { RunOptions } from "./supervisor/submission.ts";
 export type { InputFacts } from "./task/input-facts.ts";
 export { type MissingNetwork, missingNetworkOf, networkWords } from "./task/missing-network.ts";
 export { loadPickedTask, loginsOf } from "./task/picked-task.ts";
@@ -135,13 +144,23 @@ export type { EnvFiles } from "./env/task-variables.ts";
 /** @internal */
 export { isKeyPath } from "./inputs/key-files.ts";
 /** @internal */
-export { wasOrdered } from "./order/order.ts";
+export { wasOrdered } from "./order/mining.ts";
 /** @internal */
 export { listedPaths } from "./resume/resume-task.ts";
+/** @internal */
+export { endKindOf, ruleOf } from "./runs/ends.ts";
 /** @internal */
 export { decodeRecord, encodeRecord, isUnreadable, type RecordFormat } from "./runs/record-format.ts";
 /** @internal */
 export { placeOf } from "./runs/run.ts";
+/** @internal */
+export { Dekuper } from "./supervisor/dekuper.ts";
+/** @internal */
+export type { Host } from "./supervisor/host.ts";
+/** @internal */
+export type { RunRecord } from "./supervisor/record.ts";
+/** @internal */
+export { recordText } from "./supervisor/record-format.ts";
 /** @internal */
 export { pythonStarter, resourcesFor } from "./task/defaults.ts";
 /** @internal */
@@ -150,6 +169,8 @@ export type { ReleasedWork } from "./task/released-work.ts";
 export { imageNameOf } from "./task/task.ts";
 /** @internal */
 export { rankTrials, type TrialValues, taskOfTrial, trialsOf, trialWords } from "./task/trials.ts";
+/** @internal */
+export { poll } from "./time/polling.ts";
 /** @internal */
 export { FOLLOWED_LOGS } from "./watch/logs.ts";
 /** @internal */

@@ -25,7 +25,7 @@ const silentFrom =
 /** What node, witnesses and chain say `t` seconds after the Unix time `start`. */
 interface World {
   status: (t: number, start: number) => object;
-  heard?: () => string[];
+  heard?: (t: number) => string[];
   isOnline?: (t: number) => boolean;
   paidUntil?: (t: number) => number;
   isGone?: (t: number) => boolean;

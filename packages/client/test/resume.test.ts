@@ -183,7 +183,10 @@ describe("resumeTask", () => {
     await writeFile(join(sink.folder, "output/added"), "my own");
     const { workers, facts } = await resume(task, { run, links: gone, output: sink });
     deepEqual(workers, [first, { "work/step": "6" }]);
-    deepEqual(facts.notes, ["Left out, because they were changed on this machine: notes."]);
+    deepEqual(facts.notes, [
+      "No answer from gpu.farm, which may have newer work than this copy.",
+      "Left out, because they were changed on this machine: notes.",
+    ]);
   });
 
   it("says so if workers are fewer now, and refuses storage that the files do not fit into", async () => {

@@ -2,19 +2,26 @@
 
 from __future__ import annotations
 
+import atexit
 import json
 import os
+import signal
+import sys
+import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Literal, Union
 
 from dekuper.command import DekuperError, Json, answer, events
 
-__all__ = ["DekuperError", "Json", "LogPiece", "Run", "find", "plan", "run"]
+__all__ = ["DekuperError", "Json", "LogPiece", "Run", "find", "plan", "run", "sweep"]
 
 # Pods import this package with the Python of their image, which may be 3.8.
 Path = Union[str, "os.PathLike[str]"]
+Words = Union[str, Sequence[str]]
+
+_BEFORE_ORDER = ("waiting", "hiring")
 
 
 @dataclass(frozen=True)
@@ -33,7 +40,7 @@ class Run:
     name: str
 
     def show(self) -> Json:
-        """Returns its state, workers, loss and money."""
+        """Returns its phase, workers, loss and money."""
         return answer(["show", self.id])
 
     def follow(self) -> Iterator[LogPiece]:
@@ -43,10 +50,16 @@ class Run:
                 yield LogPiece(event["worker"], event["text"])
 
     def wait(self, seconds_between_looks: float = 2) -> Json:
-        """Waits until it costs nothing more, and returns the same as `show`."""
-        while (shown := self.show())["state"] == "running":
-            time.sleep(seconds_between_looks)
-        return shown
+        """Waits until it has ended and its result is here, through all moves and replacements. Returns the same as `show`."""
+        return self._show_when(lambda phase: phase in ("ended", "warm"), seconds_between_looks)
+
+    def extend(self, by: str) -> Json:
+        """Adds time, such as `4h`, also beyond its budget."""
+        return answer(["extend", self.id, by])
+
+    def move(self, to: str | None = None) -> Json:
+        """Moves it to another provider, by default the best one."""
+        return answer(["move", self.id, *_flags(to=to)])
 
     def stop(self, *, now: bool = False) -> Json:
         """Ends it. With `now`, the pay stops at once, and the last output is lost."""
@@ -55,7 +68,14 @@ class Run:
     def fetch(self, to: Path | None = None) -> Json:
         """Waits for its end, downloads its result and checks it. `outputPath` has the files."""
         self.wait()
-        return answer(["fetch", self.id, *_flag("--to", to)])
+        return answer(["fetch", self.id, *_flags(to=to)])
+
+    def _show_when(self, is_reached: Callable[[str], bool], seconds: float) -> Json:
+        while not is_reached((shown := self.show())["phase"]):
+            if shown["supervisor"] is None and shown["project"] is not None:  # it has died, as in a restart
+                answer(["attach", "--detach", self.id])
+            time.sleep(seconds)
+        return shown
 
 
 def plan(
@@ -65,9 +85,15 @@ def plan(
     gpu: str | None = None,
     duration: str | None = None,
     env: Mapping[str, str] | None = None,
+    keep: str | None = None,
+    resume: bool | str = False,
+    only: Words = (),
+    never: Words = (),
+    region: Words = (),
 ) -> Json:
     """Returns the price of a script or task file, and who would take it. Hires nobody."""
-    return answer(["plan", *_task(file, args, gpu, duration)], _own(env))
+    flags = _flags(gpu=gpu, duration=duration, keep=keep, resume=resume, only=only, never=never, region=region)
+    return answer(["plan", *flags, "--", os.fspath(file), *args], _own(env))
 
 
 def run(
@@ -80,29 +106,94 @@ def run(
     to: Path | None = None,
     if_running: Literal["replace", "new"] | None = None,
     wait: bool = False,
+    keep: str | None = None,
+    resume: bool | str = False,
+    only: Words = (),
+    never: Words = (),
+    region: Words = (),
+    detach: bool = False,
+    stop_on_exit: bool = False,
 ) -> Run:
     """Hires a provider without a question, and returns when the task has started.
 
-    A background process then follows the run, and brings its result to `to`. `if_running` decides what happens to a
-    running run of this name. With `wait`, it waits for a free provider.
+    A background supervisor then follows the run, and brings its result to `to`. `if_running` decides what happens to a
+    running run of this name. With `wait`, it waits for a free provider, and with `detach` it does so in the background.
+    `resume` is true, or names a run. `stop_on_exit` stops the run when this program ends, unless it is killed.
     """
-    flags = [*_flag("--to", to), *([f"--{if_running}"] if if_running else []), *(["--wait"] if wait else [])]
-    started = answer(["run", "--detach", *flags, *_task(file, args, gpu, duration)], _own(env))
-    return Run(started["taskId"], started["name"])
+    flags = _flags(gpu=gpu, duration=duration, keep=keep, resume=resume, only=only, never=never, region=region)
+    submitted = _submit(file, args, env, if_running, [*flags, *_flags(to=to, wait=wait)])
+    started = _run_of(submitted, stop_on_exit)
+    if detach or submitted["phase"] not in _BEFORE_ORDER:
+        return started
+    try:
+        shown = started._show_when(lambda phase: phase not in _BEFORE_ORDER, 1)
+    except KeyboardInterrupt:
+        started.stop()
+        raise
+    if not shown["leases"]:
+        raise DekuperError(shown["end"]["error"] or {"code": "WRONG_STATE", "message": shown["end"]["words"]})
+    return Run(shown["id"], shown["name"])
+
+
+def sweep(
+    file: Path,
+    values: Mapping[str, Sequence[object]],
+    args: Sequence[str] = (),
+    *,
+    gpu: str | None = None,
+    duration: str | None = None,
+    env: Mapping[str, str] | None = None,
+    to: Path | None = None,
+    if_running: Literal["replace", "new"] | None = None,
+    only: Words = (),
+    never: Words = (),
+    region: Words = (),
+    stop_on_exit: bool = False,
+) -> list[Run]:
+    """Submits a trial for each combination of `values`, such as `{"lr": [0.1, 0.01]}`. They hire in the background."""
+    texts = {name: [str(value) for value in some] for name, some in values.items()}
+    if any("," in text for some in texts.values() for text in some):
+        raise DekuperError({"code": "USAGE", "message": "A value of a sweep cannot hold a comma."})
+    swept = [f"{name}={','.join(some)}" for name, some in texts.items()]
+    flags = _flags(gpu=gpu, duration=duration, to=to, only=only, never=never, region=region, sweep=swept)
+    return [_run_of(trial, stop_on_exit) for trial in _submit(file, args, env, if_running, flags)["trials"]]
 
 
 def find(name: str) -> Run:
     """Returns the run with this name or id."""
     shown = answer(["show", "--", name])
-    return Run(shown["taskId"], shown["name"])
+    return Run(shown["id"], shown["name"])
 
 
-def _flag(name: str, value: Path | None) -> list[str]:
-    return [] if value is None else [f"{name}={os.fspath(value)}"]
+def _submit(
+    file: Path, args: Sequence[str], env: Mapping[str, str] | None, if_running: str | None, flags: Sequence[str]
+) -> Json:
+    choice = [f"--{if_running}"] if if_running else []
+    submitted: Json = answer(["run", "--detach", *choice, *flags, "--", os.fspath(file), *args], _own(env))
+    return submitted
 
 
-def _task(file: Path, args: Sequence[str], gpu: str | None, duration: str | None) -> list[str]:
-    return [*_flag("--gpu", gpu), *_flag("--duration", duration), "--", os.fspath(file), *args]
+def _run_of(submitted: Json, stop_on_exit: bool) -> Run:
+    started = Run(submitted["id"], submitted["name"])
+    if stop_on_exit:
+        atexit.register(started.stop)
+        # Without a handler, SIGTERM skips what is registered.
+        if threading.current_thread() is threading.main_thread() and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
+            signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    return started
+
+
+def _flags(**values: bool | Path | Sequence[str] | None) -> list[str]:
+    """Turns arguments into the flags of the same names. A list repeats its flag."""
+    words = []
+    for name, value in values.items():
+        if isinstance(value, (str, os.PathLike)):
+            words.append(f"--{name}={os.fspath(value)}")
+        elif value is True:
+            words.append(f"--{name}")
+        elif value:
+            words.extend(f"--{name}={each}" for each in value)
+    return words
 
 
 def _own(env: Mapping[str, str] | None) -> dict[str, str]:

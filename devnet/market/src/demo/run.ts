@@ -2,23 +2,19 @@ import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import {
-  fetchRun,
-  findOffers,
+  type Delivery,
   type HiredLease,
   providersOf,
   type Run,
+  type RunHandle,
   spendingKeyOf,
-  startRun,
-  watchRun,
   workersOf,
 } from "@dekuper/client";
-import { folderSink, loadTask } from "@dekuper/client/node";
+import { connect, type NodeDekuper } from "@dekuper/client/node";
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { plural, shortId } from "../../../../cli/src/output/format.ts";
 import { MergedLog } from "../../../../cli/src/output/merged-log.ts";
-import { problemOf } from "../../../../cli/src/running/find-offers.ts";
-import { openSession, type Session } from "../../../../cli/src/session.ts";
 import { repositoryRoot } from "../deploy.ts";
 import type { Progress } from "../progress.ts";
 import type { NetworkState } from "../state.ts";
@@ -40,92 +36,79 @@ export async function runDemo(
     readonly signal: AbortSignal;
   },
 ): Promise<DemoResult> {
-  const { progress, signal } = options;
   const record = state.require();
-  const session = await openSession(
-    record.network,
-    spendingKeyOf(record.accounts.consumer.privateKey),
-    state.dir,
-  );
-  const { market, links, key } = session;
-  try {
-    const { run, transaction, createdAt } = await order(session, options);
-    const [{ node }] = run.leases as readonly [HiredLease];
-    const provider = providerOf(record, node);
-    const pod = await podOf(provider.kubeconfig, run.taskId);
-    const times = await follow(session, run, createdAt, progress, signal);
-    const sink = await folderSink(join(await mkdtemp(join(tmpdir(), "dekuper-demo-")), "result"));
-    const fetched = await fetchRun({ market, links, key, run, sink, signal });
-    const timelineMs = { created: 0, ...times, fetched: Date.now() - createdAt };
-    progress.done("the result is here, as it was signed");
-    return await demoResult({
-      record,
-      market,
-      run,
-      transaction,
-      pod,
-      timelineMs,
-      fetched,
-      folder: sink.folder,
-    });
-  } finally {
-    await session.stop();
-  }
+  const key = spendingKeyOf(record.accounts.consumer.privateKey);
+  await using dekuper = await connect({ network: record.network, key, stateFolder: state.dir });
+  const { handle, transaction, createdAt } = await order(dekuper, options);
+  const run = (await handle.record()).run as Run;
+  const [{ node }] = run.leases as readonly [HiredLease];
+  const pod = await podOf(providerOf(record, node).kubeconfig, run.taskId);
+  const { fetched, ...times } = await follow(handle, run, createdAt, options.progress);
+  const timelineMs = { created: 0, ...times, fetched: Date.now() - createdAt };
+  options.progress.done("the result is here, as it was signed");
+  const [{ market }] = dekuper.account.signers;
+  return await demoResult({
+    record,
+    market,
+    run,
+    transaction,
+    pod,
+    timelineMs,
+    fetched,
+    folder: fetched.folder,
+  });
 }
 
 async function order(
-  session: Session,
+  dekuper: NodeDekuper,
   { sample, taskFile, progress, signal }: Parameters<typeof runDemo>[1],
-): Promise<{ run: Run; transaction: Hex; createdAt: number }> {
-  const { market, links, key, runs: store, token } = session;
-  const path = taskFile ?? join(repositoryRoot, "examples", samples[sample], "task.yaml");
-  const task = await loadTask({ path, network: market.network, token, key, env: process.env, signal });
-  const found = await findOffers({ market, links, task, signal });
-  const account = await market.account(key.account.address);
-  const problem = problemOf({ ...found, task, account, token });
-  for (const { provider, words } of found.declined) progress.detail(`${provider}: ${words}`);
-  if (problem !== undefined) throw problem;
-  progress.done(`${plural(found.offers.length, "provider")} can run ${task.spec.name}`);
+): Promise<{ handle: RunHandle; transaction: Hex; createdAt: number }> {
   let ordered = { transaction: "0x" as Hex, createdAt: 0 };
-  const run = await startRun({
-    ...session,
-    store,
-    task,
-    offers: found.offers,
-    signal,
-    onProgress: (event) => {
-      if (event.step === "preparing") progress.activity(`${event.provider}: ${event.doing}`);
-      if (event.step === "failed") progress.detail(`${event.provider}: ${event.words}`);
-      if (event.step !== "ordered") return;
-      ordered = { transaction: event.transaction, createdAt: Date.now() };
-      progress.done(`ordered by one transaction: task ${shortId(event.taskId)}`);
+  const handle = await dekuper.run(
+    taskFile ?? join(repositoryRoot, "examples", samples[sample], "task.yaml"),
+    {
+      to: join(await mkdtemp(join(tmpdir(), "dekuper-demo-")), "result"),
+      ifRunning: "both",
+      signal,
+      confirm: async ({ task, offers, declined, problem }) => {
+        for (const { provider, words } of declined) progress.detail(`${provider}: ${words}`);
+        if (problem === undefined)
+          progress.done(`${plural(offers.length, "provider")} can run ${task.spec.name}`);
+      },
+      onEvent: (event) => {
+        const step = event.kind === "progress" ? event.progress : undefined;
+        if (step?.step === "preparing") progress.activity(`${step.provider}: ${step.doing}`);
+        if (step?.step === "failed") progress.detail(`${step.provider}: ${step.words}`);
+        if (step?.step !== "ordered" || ordered.createdAt > 0) return;
+        ordered = { transaction: step.transaction, createdAt: Date.now() };
+        progress.done(`ordered by one transaction: task ${shortId(step.taskId)}`);
+      },
     },
-  });
-  return { run, ...ordered };
+  );
+  return { handle, ...ordered };
 }
 
-/** Prints the log until the run is over. `COMPONENT_FAILED` if it ends without a result. */
+/** Prints the log until the result is here. `COMPONENT_FAILED` if the run ends without one. */
 async function follow(
-  { market, links, key }: Session,
+  handle: RunHandle,
   run: Run,
   createdAt: number,
   progress: Progress,
-  signal: AbortSignal,
-): Promise<Pick<TimelineMs, "running" | "completed">> {
+): Promise<Pick<TimelineMs, "running" | "completed"> & { fetched: Delivery }> {
   const log = new MergedLog(workersOf(run), (line) => progress.detail(`│ ${line}`));
-  let running: number | undefined;
-  for await (const event of watchRun({ market, links, key, run, signal })) {
+  let [running, completed] = [undefined as number | undefined, 0];
+  for await (const event of handle.events()) {
     if (event.kind === "status" && event.status.startedAt !== undefined && running === undefined) {
       running = Date.now() - createdAt;
       progress.done(`running on ${providersOf(run)}`);
     } else if (event.kind === "log") log.write(event.rank, event.bytes);
-    else if (event.kind === "notice") progress.detail(event.words);
+    else if (event.kind === "notice" || event.kind === "message") progress.detail(event.words);
     else if (event.kind === "over") {
       log.end();
-      if (event.status?.result === undefined) throw new DekuperError("COMPONENT_FAILED", event.words);
-      const completed = Date.now() - createdAt;
-      return { running: running ?? completed, completed };
+      completed = Date.now() - createdAt;
     }
   }
-  throw new DekuperError("INTERNAL", "The run's events ended before the run.");
+  const { end, delivery } = await handle.result();
+  if (delivery === undefined) throw new DekuperError("COMPONENT_FAILED", end.words);
+  return { running: running ?? completed, completed, fetched: delivery };
 }

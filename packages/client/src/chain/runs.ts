@@ -1,5 +1,5 @@
-import { costOf, type Digest, type Order } from "@dekuper/protocol";
-import { type Address, zeroHash } from "viem";
+import { costOf, type Digest, MIN_SECONDS, type Order, worth } from "@dekuper/protocol";
+import { type Address, type Hex, zeroHash } from "viem";
 import type { LeaseAt, RunRef } from "../runs/run.ts";
 import { type LeaseState, lockedFor } from "./leases.ts";
 
@@ -90,4 +90,29 @@ export function mostCostOf({ leases, orderedAt, order }: RunSummary): bigint {
     return state === "completed" || state === "left" ? paid : costOf(ratePerHour, seconds);
   });
   return costs.reduce((sum, cost) => sum + cost, 0n);
+}
+
+/** Returns what the providers of an order have got, or could claim if it were stopped `now`, in token base units. */
+export function costSoFarOf({ leases, orderedAt }: RunSummary, now: number): bigint {
+  const costs = leases.map(({ state, ratePerHour, paid, locked = 0n, fundedUntil = now }) => {
+    if (state !== "running") return paid + locked;
+    const earned = worth(
+      ratePerHour,
+      orderedAt,
+      Math.min(fundedUntil, Math.max(orderedAt + MIN_SECONDS, now)),
+    );
+    return earned > paid ? earned : paid;
+  });
+  return costs.reduce((sum, cost) => sum + cost, 0n);
+}
+
+/** Reads the orders of a run. It leaves out those that were never mined, because a run is saved before each order. */
+export async function ordersOf(
+  market: { task(taskId: Hex): Promise<unknown>; run(taskId: Hex): Promise<RunSummary> },
+  taskIds: readonly Hex[],
+): Promise<RunSummary[]> {
+  const read = [...new Set(taskIds)].map(async (id) =>
+    (await market.task(id)) ? [await market.run(id)] : [],
+  );
+  return (await Promise.all(read)).flat();
 }

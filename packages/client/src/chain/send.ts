@@ -11,7 +11,7 @@ import {
   type PublicClient,
   type TransactionReceipt,
 } from "viem";
-import { pause } from "../peer/retries.ts";
+import { pause } from "../time/clock.ts";
 import { chainError } from "./errors.ts";
 import { chainOf, type MarketWallet } from "./network-client.ts";
 import { type Clients, MINE_TIMEOUT_MS, type Prepared, receiptOf } from "./pending.ts";

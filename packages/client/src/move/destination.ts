@@ -27,6 +27,7 @@ export async function prepareDestination(
   for (const offer of found.offers) {
     await options.confirmProvider?.(offer);
     const task = await fitted(key, wanted, 1, offer.workers);
+    await options.fund?.({ ...task.order, ratePerHour: offer.ratePerHour });
     const lease = { taskId: taskIdOf(market.network.deployment, key.account.address, task.order), index: 0 };
     const preparation = { links, key, offer, lease, task, onProgress, signal };
     try {

@@ -24,8 +24,9 @@ import {
   successionOf,
   withSuccessor,
 } from "../order/successor.ts";
-import { pause } from "../peer/retries.ts";
 import { type HiredLease, type Run, withProgress } from "../runs/run.ts";
+import { within } from "../time/clock.ts";
+import { poll } from "../time/polling.ts";
 import { endWords } from "../watch/end-words.ts";
 import { hasBegun, standstillOf } from "../watch/standstill.ts";
 import { stopRun } from "../watch/stop.ts";
@@ -158,8 +159,11 @@ async function stateOf(options: MoveOptions, { checkpoint, output, result }: Run
 }
 
 /** Tells the run's other providers who has the site. One that is away hears it from `watchRun`. */
-async function tellPartners({ market, links, key, site = 0 }: MoveOptions, run: Run): Promise<void> {
-  const telling = { market, links, key, run, signal: AbortSignal.timeout(20_000) };
+async function tellPartners(
+  { market, links, key, otherKeys, site = 0 }: MoveOptions,
+  run: Run,
+): Promise<void> {
+  const telling = { market, links, key, otherKeys, run, signal: within(20_000) };
   await Promise.allSettled(run.leases.map((_, other) => other !== site && giveKey(telling, other)));
 }
 
@@ -170,14 +174,17 @@ async function requireStart({ links, run: { spec }, signal }: MoveOptions, lease
     silentFor: 0,
     idle: 0,
   };
-  for (const since = Date.now(); ; await pause(POLL_MS, signal)) {
+  const since = Date.now();
+  const hasStarted = async (): Promise<boolean> => {
     const status = await patientStatus(links, lease, signal);
-    if (hasBegun(status.phase) && status.attempt > 0) return;
+    if (hasBegun(status.phase) && status.attempt > 0) return true;
     if (status.phase === "over")
       throw new DekuperError("NO_NODE_FITS", `${lease.provider} did not start the run. ${endWords(status)}`);
     if (standstillOf(status.phase, { ...load, waitingFor: (Date.now() - since) / 1000 }) !== undefined)
       throw new DekuperError("TIMED_OUT", `${lease.provider} did not start the run in time.`);
-  }
+    return false;
+  };
+  await poll(hasStarted, { everyMs: POLL_MS, signal });
 }
 
 /** Lets the old provider go on. `moved`: the record with the new lease, if that may have been ordered. */

@@ -1,28 +1,25 @@
 import { DekuperError, MAX_PAUSE_SECONDS, type RunStatus } from "@dekuper/protocol";
 import type { Links } from "../peer/links.ts";
-import { isCut, pause } from "../peer/retries.ts";
+import { isCut } from "../peer/retries.ts";
+import { ANSWER_MS, askStatus } from "../peer/status.ts";
 import type { LeaseAt } from "../runs/run.ts";
+import { within } from "../time/clock.ts";
+import { poll, retry } from "../time/polling.ts";
 import { endWords, isHandedOn } from "../watch/end-words.ts";
 
 /** A node ends the pause if its client is silent for this long, in seconds. */
 const SILENCE_SECONDS = 60;
 const RENEW_MS = 15_000;
 const POLL_MS = 250;
-const ANSWER_MS = 10_000;
 
 /** Asks for a lease's status, and waits out a short break of the connection. */
-export async function patientStatus(
+export function patientStatus(
   links: Pick<Links, "ask">,
-  { node, taskId, index }: LeaseAt,
+  lease: LeaseAt,
   signal?: AbortSignal,
 ): Promise<RunStatus> {
-  for (const until = Date.now() + SILENCE_SECONDS * 500; ; await pause(1_000, signal)) {
-    try {
-      return await links.ask(node, "status", { taskId, index }, AbortSignal.timeout(ANSWER_MS));
-    } catch (error) {
-      if (!isCut(error) || Date.now() > until) throw error;
-    }
-  }
+  const pace = { everyMs: 1_000, forMs: SILENCE_SECONDS * 500, mayPass: isCut, signal };
+  return retry(() => askStatus(links, lease, signal), pace);
 }
 
 /** Throws `WRONG_STATE` if a lease's work is over, or if its consumer has stopped it. */
@@ -55,13 +52,19 @@ export class PausedLease {
   /** Has the commands save and end. Returns the status that names what they left. `seconds`: time to copy that. */
   async save(seconds: number, signal?: AbortSignal): Promise<RunStatus> {
     this.timer = setInterval(() => this.ask(SILENCE_SECONDS).catch(() => undefined), RENEW_MS);
-    const until = Date.now() + (MAX_PAUSE_SECONDS + seconds) * 1_000;
-    for (let status = await this.ask(SILENCE_SECONDS); Date.now() < until; ) {
+    let first: RunStatus | undefined = await this.ask(SILENCE_SECONDS);
+    const look = async () => {
+      const status = first ?? (await patientStatus(this.links, this.lease, signal));
+      first = undefined;
       requireUnfinished(status);
-      if (isSaved(status)) return status;
-      await pause(POLL_MS, signal);
-      status = await patientStatus(this.links, this.lease, signal);
-    }
+      return isSaved(status) && status;
+    };
+    const saved = await poll(look, {
+      everyMs: POLL_MS,
+      forMs: (MAX_PAUSE_SECONDS + seconds) * 1_000,
+      signal,
+    });
+    if (saved !== undefined) return saved;
     throw new DekuperError("TIMED_OUT", "The provider did not save the run in time.");
   }
 
@@ -90,9 +93,7 @@ export class PausedLease {
   private ask(seconds: number): Promise<RunStatus> {
     const { node, taskId, index } = this.lease;
     const request = { taskId, index, seconds, isFinal: this.isFinal };
-    const asked = this.asking.then(() =>
-      this.links.ask(node, "pause", request, AbortSignal.timeout(ANSWER_MS)),
-    );
+    const asked = this.asking.then(() => this.links.ask(node, "pause", request, within(ANSWER_MS)));
     this.asking = asked.catch(() => undefined);
     return asked;
   }

@@ -1,6 +1,7 @@
 export { resolveImage } from "@dekuper/protocol/node";
 export { checkpointBucket } from "./bucket/checkpoints.ts";
 export { checkpointFolder } from "./checkpoint-folder.ts";
+export { type ConnectOptions, connect, type NodeDekuper, type TaskOptions } from "./connect.ts";
 export { type FolderSink, folderSink } from "./folder-sink.ts";
 export { type ForwardOptions, type ForwardState, forwardPort, type PortForward } from "./forward.ts";
 export { createNodeLinks } from "./links.ts";
@@ -12,6 +13,14 @@ export { loadTask, readTaskFile } from "./task-file.ts";
 
 // Internal: these serve Dekuper's own packages. Released names stay, but new programs should not use them.
 
+/** @internal */
+export { originOf } from "./connect.ts";
+/** @internal */
+export { earlierLogs } from "./earlier-logs.ts";
+/** @internal */
+export { resultName } from "./host/files.ts";
+/** @internal */
+export { backgroundSupervisorsIn } from "./host/locks.ts";
 /** @internal */
 export { readInputs } from "./inputs.ts";
 /** @internal */

@@ -46,7 +46,11 @@ type IsLeftOut = (error: unknown) => error is DekuperError;
 
 const isDamaged: IsLeftOut = (error) => isDekuperError(error, "STATE_DAMAGED");
 
-async function taskIdsIn(folder: string, onUnreadable?: (error: DekuperError) => void): Promise<Hex[]> {
+/** Returns the ids of the files `ID.json` in a folder. */
+export async function taskIdsIn(
+  folder: string,
+  onUnreadable?: (error: DekuperError) => void,
+): Promise<Hex[]> {
   const names = await readdir(folder).catch(({ code }: NodeJS.ErrnoException) => {
     if (code !== "ENOENT")
       onUnreadable?.(damagedRecord({ name: "folder of runs" }, folder, `it cannot be read (${code})`));

@@ -9,9 +9,11 @@ import {
 } from "@dekuper/protocol";
 import { type Address, isAddressEqual } from "viem";
 import { isCut } from "../peer/retries.ts";
+import { ANSWER_MS } from "../peer/status.ts";
 import type { Run } from "../runs/run.ts";
 import { shapesOf } from "../task/spread.ts";
 import { fitted, type PreparedTask } from "../task/task.ts";
+import { within } from "../time/clock.ts";
 import { rateOfAll, tooDear } from "./limits.ts";
 import type { FoundOffer } from "./offer.ts";
 import { keepReady, prepareNode, unready } from "./prepare.ts";
@@ -47,7 +49,6 @@ export interface AgreeOptions
 const LEAST_SECONDS = 20;
 /** Maximum time until a quote expires, in seconds. Until then, an order that was sent may still be mined. */
 const MOST_SECONDS = 600;
-const ANSWER_MS = 10_000;
 
 /** One of several providers failed, so another one may succeed in its place. */
 class ProviderFailed extends Error {
@@ -158,8 +159,7 @@ async function quoteOf(
   lease: LeaseRef,
   signal: AbortSignal,
 ): Promise<Quote> {
-  const until = AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS)]);
-  const answer = await links.ask(offer.node, "quote", lease, until);
+  const answer = await links.ask(offer.node, "quote", lease, within(ANSWER_MS, signal));
   if ("refused" in answer) throw unready(offer, refusalWords(answer.refused));
   const { quote } = answer;
   const signer = await quoteSigner(market.network.deployment, lease, quote);

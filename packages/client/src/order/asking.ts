@@ -1,7 +1,7 @@
 import type { Address } from "viem";
 import type { MarketNode } from "../chain/nodes.ts";
 import type { Links } from "../peer/links.ts";
-import { pause } from "../peer/retries.ts";
+import { pause } from "../time/clock.ts";
 
 /** Number of nodes to ask first. */
 const FIRST_WAVE = 8;

@@ -2,18 +2,20 @@ import { DekuperError } from "@dekuper/protocol";
 import { bytesToHex } from "viem";
 import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
 import { grantBucket } from "../data/bucket-checkpoints.ts";
-import { pause } from "../peer/retries.ts";
+import { ANSWER_MS, askStatus } from "../peer/status.ts";
 import { type HiredLease, type LeaseAt, membersFor, type Run } from "../runs/run.ts";
-import { volumeKeysOf } from "../volumes/keys.ts";
+import { within } from "../time/clock.ts";
+import { backoff, retry } from "../time/polling.ts";
+import { type OtherKeys, volumeKeysOf } from "../volumes/keys.ts";
 import { isUnreadable } from "../watch/answers.ts";
 import type { StartOptions } from "./start-options.ts";
 
 /** Time for a hired node to accept the key, in milliseconds. */
 const HAND_OVER_MS = 180_000;
-const ANSWER_MS = 10_000;
 
 type HandOverOptions = Pick<StartOptions, "market" | "links" | "key" | "onProgress" | "signal"> & {
   readonly run: Run;
+  readonly otherKeys?: OtherKeys;
   readonly task?: Pick<StartOptions["task"], "bucket">;
 };
 
@@ -45,15 +47,15 @@ export async function handOver(options: HandOverOptions, sites: readonly number[
 }
 
 /** Tells whether a node has taken the key, although no confirmation arrived. */
-async function hasKey({ links }: HandOverOptions, { node, ...lease }: LeaseAt): Promise<boolean> {
-  return links.ask(node, "status", lease, AbortSignal.timeout(ANSWER_MS)).then(
+async function hasKey({ links }: HandOverOptions, lease: LeaseAt): Promise<boolean> {
+  return askStatus(links, lease).then(
     ({ phase }) => phase !== "waiting",
     () => false,
   );
 }
 
 /** Returns what the node of a lease needs to start the run's command. */
-export async function handOverOf(key: SpendingKey, run: Run, lease: HiredLease) {
+export async function handOverOf(key: SpendingKey, run: Run, lease: HiredLease, otherKeys?: OtherKeys) {
   const { taskId, index, node, sealedSpec, volumes, inputs = run.inputs?.root } = lease;
   const { salt } = run.spec;
   return {
@@ -61,7 +63,7 @@ export async function handOverOf(key: SpendingKey, run: Run, lease: HiredLease) 
     key: bytesToHex(taskKeyOf(key, salt).reveal()),
     ...(inputs && { inputs }),
     ...(run.secrets && { secrets: [...run.secrets] }),
-    ...(volumes && { volumes: await volumeKeysOf(key, node, volumes) }),
+    ...(volumes && { volumes: await volumeKeysOf(key, node, volumes, otherKeys) }),
   };
 }
 
@@ -71,7 +73,7 @@ export async function handOverOf(key: SpendingKey, run: Run, lease: HiredLease) 
  * takes what is new.
  */
 export async function giveKey(
-  { market, links, key, run, onProgress, signal }: HandOverOptions,
+  { market, links, key, otherKeys, run, onProgress, signal }: HandOverOptions,
   site: number,
 ): Promise<void> {
   const lease = run.leases[site];
@@ -79,26 +81,25 @@ export async function giveKey(
   const { taskId, index, node, checkpoint, output } = lease;
   const members = membersFor(run, site);
   const request = {
-    ...(await handOverOf(key, run, lease)),
+    ...(await handOverOf(key, run, lease, otherKeys)),
     ...(checkpoint && { checkpoint }),
     ...(output && { output }),
     ...(members.length > 0 && { members }),
   };
-  const until = Date.now() + HAND_OVER_MS;
-  for (let wait = 100; ; wait = Math.min(2 * wait, 2_000)) {
-    const timeout = AbortSignal.timeout(ANSWER_MS);
+  const give = async (): Promise<void> => {
     try {
-      await links.ask(node, "start", request, signal ? AbortSignal.any([signal, timeout]) : timeout);
-      return onProgress?.({ step: "started", taskId, node });
+      await links.ask(node, "start", request, within(ANSWER_MS, signal));
     } catch (error) {
       signal?.throwIfAborted();
       // The node has answered, and may well have the key. `watchRun` gives it again to a node that still waits.
-      if (isUnreadable(error)) return onProgress?.({ step: "started", taskId, node });
-      // The lease is over, and its status says why. An RPC that lags behind may not know the task yet.
-      if ((await market.task(taskId)) !== undefined && (await market.lease(taskId, index)) === undefined)
-        return;
-      if (Date.now() > until) throw error;
-      await pause(wait, signal);
+      if (!isUnreadable(error)) {
+        // The lease is over, and its status says why. An RPC that lags behind may not know the task yet.
+        if ((await market.task(taskId)) !== undefined && (await market.lease(taskId, index)) === undefined)
+          return;
+        throw error;
+      }
     }
-  }
+    onProgress?.({ step: "started", taskId, node });
+  };
+  await retry(give, { everyMs: backoff(100, 2_000), forMs: HAND_OVER_MS, mayPass: () => true, signal });
 }

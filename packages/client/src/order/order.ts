@@ -10,22 +10,21 @@ import { type Address, formatEther, type Hex } from "viem";
 import { readCommitments, shortfallOf } from "../account/balance.ts";
 import type { Market } from "../chain/market.ts";
 import { type LeaseData, leaseDataOf } from "../data/restore.ts";
-import { pause } from "../peer/retries.ts";
 import { inputDigestsOf } from "../resume/changed-inputs.ts";
 import type { HiredLease, Run, RunStore } from "../runs/run.ts";
 import { isSameSpec, isSameWork, type Work } from "../task/same-work.ts";
 import { shapesOf } from "../task/spread.ts";
 import type { PreparedTask } from "../task/task.ts";
+import { retry } from "../time/polling.ts";
 import { volumesAt } from "../volumes/project.ts";
 import { type Agreed, type AgreeOptions, agree } from "./agree.ts";
 import { handOver } from "./hand-over.ts";
 import { payable, rateOfAll } from "./limits.ts";
+import { wasOrdered } from "./mining.ts";
 import type { StartOptions } from "./start-options.ts";
 
 /** Errors that arise before a transaction is sent. */
 const UNSENT: ReadonlySet<ErrorCode> = new Set(["NOT_ALLOWED", "INSUFFICIENT_GAS", "NETWORK_MISMATCH"]);
-/** Maximum difference between this machine's clock and the chain's, in seconds. */
-const CLOCK_SECONDS = 60;
 
 /**
  * Prepares as many providers as the task needs, sends them the spec and the inputs, orders with one transaction,
@@ -57,7 +56,7 @@ export async function startRun(options: StartOptions): Promise<Run> {
 
 /** Orders the leases of a task with one transaction. `runWith` makes the record that is saved before. */
 export async function orderLeases(
-  options: Omit<AgreeOptions, "order"> & Pick<StartOptions, "store">,
+  options: Omit<AgreeOptions, "order"> & Pick<StartOptions, "store" | "fund" | "onUnordered">,
   runWith: (task: PreparedTask, leases: readonly [HiredLease, ...HiredLease[]]) => Promise<Run>,
 ): Promise<Run> {
   const { market, key, task, offers, store, onProgress, signal } = options;
@@ -65,6 +64,7 @@ export async function orderLeases(
   const { most = 1 } = shapesOf(task.spec).find(({ each }) => each === offers[0]?.workers) ?? {};
   const hires = payable(task, offers.slice(0, most), await market.token());
   await market.reclaim().catch(() => undefined); // the next order tries again
+  await options.fund?.({ ...task.order, ratePerHour: rateOfAll(hires) });
   await requireFunds(market, key.account.address, task, rateOfAll(hires));
   // A warning must not fail the order.
   const commitments = await readCommitments(market, key.account.address).catch(() => undefined);
@@ -88,8 +88,11 @@ export async function orderLeases(
         onProgress?.({ step: "ordered", taskId, transaction: hash });
       } catch (error) {
         // An RPC may fail after it has sent the transaction. So the client must know that no node was hired before it tries others.
-        if (isRefused(error) || !(await wasOrdered(market, leases[0], signal).catch(() => false)))
-          throw error;
+        const isMined = () => wasOrdered(market, leases[0], signal);
+        if (!isRefused(error) && (await retry(isMined, { everyMs: 1_000, mayPass: isDekuperError, signal })))
+          return run;
+        await options.onUnordered?.();
+        throw error;
       }
       return run;
     },
@@ -161,23 +164,6 @@ export async function findRun(from: {
     }
   }
   return undefined;
-}
-
-/** Tells whether an order was mined. Waits until an order that was just sent is either mined or expired. */
-export async function wasOrdered(
-  market: Pick<Market, "task" | "head">,
-  lease: Pick<HiredLease, "taskId" | "orderBefore"> | undefined,
-  signal?: AbortSignal,
-): Promise<boolean> {
-  if (lease === undefined) return false;
-  for (;;) {
-    // Read the time before the task, so that an order in a later block has expired.
-    const { timestamp } = await market.head();
-    if ((await market.task(lease.taskId)) !== undefined) return true;
-    // If the chain is quiet, its head is old, but the next block will have the current time.
-    if (Math.max(Number(timestamp), Date.now() / 1000 - CLOCK_SECONDS) > lease.orderBefore) return false;
-    await pause(1_000, signal);
-  }
 }
 
 /** Tells whether the order certainly failed: the contract refused it, or it was never sent. */

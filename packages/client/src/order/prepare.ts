@@ -12,8 +12,9 @@ import {
 import type { SpendingKey } from "../account/keys.ts";
 import { sendTask } from "../data/send.ts";
 import type { Links } from "../peer/links.ts";
-import { isCut, pause } from "../peer/retries.ts";
+import { isCut } from "../peer/retries.ts";
 import type { PreparedTask } from "../task/task.ts";
+import { pause } from "../time/clock.ts";
 import { volumesAt } from "../volumes/project.ts";
 import { sendProject } from "../volumes/send.ts";
 import type { FoundOffer } from "./offer.ts";

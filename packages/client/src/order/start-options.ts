@@ -1,6 +1,7 @@
 import type { Address, Hex } from "viem";
-import type { Shortfall } from "../account/balance.ts";
+import type { Demand, Shortfall } from "../account/balance.ts";
 import type { SpendingKey } from "../account/keys.ts";
+import type { Signer } from "../account/signer.ts";
 import type { Market } from "../chain/market.ts";
 import type { Restoring } from "../data/restore.ts";
 import type { Links } from "../peer/links.ts";
@@ -50,5 +51,11 @@ export interface StartOptions {
   readonly confirmRate?: ((offer: FoundOffer, ratePerHour: bigint) => Promise<boolean>) | undefined;
   /** Called once before a node gets any data, also one that takes the place of another. An error ends the start. */
   readonly confirmProvider?: ((offer: FoundOffer) => Promise<void>) | undefined;
+  /** @internal The account's other keys, whose volumes count too. */
+  readonly otherKeys?: readonly Signer[] | undefined;
+  /** @internal Called before the balance must suffice for an order or an extension. */
+  readonly fund?: ((demand: Demand) => Promise<void>) | undefined;
+  /** @internal Called if the order of a saved run will never be mined. */
+  readonly onUnordered?: (() => Promise<void>) | undefined;
   readonly signal?: AbortSignal | undefined;
 }

@@ -1,8 +1,9 @@
 import { costOf, DekuperError, MAX_RUN_SECONDS, needsLinks, type TaskSpec } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { mostCostOf, type RunSummary } from "../chain/runs.ts";
+import { mostCostOf, ordersOf, type RunSummary } from "../chain/runs.ts";
 import type { Restoring } from "../data/restore.ts";
 import type { HiredLease, Run } from "../runs/run.ts";
+import { limitOf, timeOf } from "../runs/time-limit.ts";
 import { withChoice } from "../task/provider-choice.ts";
 import { taskOfRun } from "../task/same-work.ts";
 import type { PreparedTask } from "../task/task.ts";
@@ -73,13 +74,13 @@ export async function successionOf(
 ): Promise<Succession> {
   const { market, run, task, site = 0 } = options;
   const old = leaseOf(options);
-  // A run is saved before each order, which may never have been mined.
-  const mined = await Promise.all(run.orders.map(async (id) => (await market.task(id)) && market.run(id)));
-  const orders = mined.filter((order) => order !== undefined);
+  const orders = await ordersOf(market, run.orders);
   const before = orders.find(({ taskId }) => taskId === old.taskId);
   const own = before?.leases[old.index];
-  const done = Math.max(0, doneAt - (before?.orderedAt ?? doneAt));
-  const left = old.duration + (own?.extendedSeconds ?? 0) - done;
+  const left =
+    before === undefined
+      ? old.duration
+      : Math.min(limitOf(run, old, before) - doneAt, timeOf(run, old, before));
   const duration = Math.min(MAX_RUN_SECONDS, Math.max(Math.min(LEAST_SECONDS, old.duration), left));
   const { minProviders: _, ...same } = run.spec;
   const spread = run.leases.length > 1 ? { ...run.spec, site } : { ...same, workers: task.spec.workers };
@@ -102,11 +103,13 @@ export async function successionOf(
       ...order,
       leases: order.leases.map((one) => (one === own ? { ...one, endedAt: one.endedAt ?? paidUntil } : one)),
     });
+  const budget = restOf(largerOf(task.budget, run.budget), sum(orders.map(mostCost)));
+  if (budget === 0n) throw new DekuperError("WRONG_STATE", "The run has used up its `budget`.");
   const mostRate = task.rateCap ?? (task.budget === undefined ? MOST_RISE * firstRate : undefined);
   return {
     spec: { ...spread, duration, after: old.taskId },
     limits: {
-      budget: restOf(largerOf(task.budget, run.budget), sum(orders.map(mostCost))),
+      budget,
       rateCap: restOf(mostRate, rateOfAll(going)),
       choice: withChoice(task.choice, run.choice),
     },

@@ -7,7 +7,7 @@ import {
   whoMustUpgrade,
 } from "@dekuper/protocol";
 import type { Connection, Libp2p, Stream } from "@libp2p/interface";
-import { pause } from "./retries.ts";
+import { pause } from "../time/clock.ts";
 
 /** Time to wait for a node's list of protocols, in milliseconds. Identify asks for it when a connection opens. */
 const IDENTIFY_MS = 2_000;

@@ -9,9 +9,9 @@ import {
 } from "@dekuper/protocol";
 import { TopicValidatorResult } from "@libp2p/gossipsub";
 import type { Address } from "viem";
+import { pause } from "../time/clock.ts";
 import { type AskHeartbeats, Backfill } from "./backfill.ts";
 import type { ClientLibp2p } from "./libp2p.ts";
-import { pause } from "./retries.ts";
 
 /** Number of connections that a listener keeps. Each node forwards the heartbeats of the whole market. */
 const CONNECTIONS = 3;

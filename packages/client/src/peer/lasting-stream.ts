@@ -6,7 +6,7 @@ import {
   sessionFrame,
   sessionStreams,
 } from "@dekuper/protocol";
-import { pause } from "./retries.ts";
+import { pause } from "../time/clock.ts";
 
 /** Number of received bytes after which to send a confirmation. The worker buffers 1 MiB of unconfirmed bytes. */
 const CONFIRM_BYTES = 256 * 1024;

@@ -1,9 +1,10 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol/thread";
+import { pause } from "../time/clock.ts";
+import { backoff } from "../time/polling.ts";
 
 /** Maximum number of attempts without progress before a transfer fails. */
 const TRIES = 6;
-const FIRST_WAIT_MS = 250;
-const LONGEST_WAIT_MS = 5_000;
+const waitMs = backoff(250, 5_000);
 
 /** Counts attempts without progress. */
 export class Retries {
@@ -17,22 +18,7 @@ export class Retries {
   async pause(error: unknown, signal?: AbortSignal): Promise<void> {
     signal?.throwIfAborted();
     if (!isCut(error) || ++this.failed >= TRIES) throw error;
-    await pause(Math.min(LONGEST_WAIT_MS, FIRST_WAIT_MS * 2 ** (this.failed - 1)), signal);
-  }
-}
-
-/** Waits. Throws the signal's reason if it fires. */
-export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
-  signal?.throwIfAborted();
-  const done = Promise.withResolvers<void>();
-  const timer = setTimeout(done.resolve, ms);
-  const abort = () => done.reject(signal?.reason);
-  signal?.addEventListener("abort", abort, { once: true });
-  try {
-    await done.promise;
-  } finally {
-    clearTimeout(timer);
-    signal?.removeEventListener("abort", abort);
+    await pause(waitMs(this.failed), signal);
   }
 }
 

@@ -14,8 +14,9 @@ import type { Market } from "../chain/market.ts";
 import { type Delivered, download } from "../data/download.ts";
 import type { ResultSink } from "../data/sink.ts";
 import type { Links } from "../peer/links.ts";
-import { isCut, pause } from "../peer/retries.ts";
+import { isCut } from "../peer/retries.ts";
 import type { HiredLease, LeaseAt, Run, RunRef } from "../runs/run.ts";
+import { pause } from "../time/clock.ts";
 import { endWords } from "../watch/end-words.ts";
 import { decisive } from "../watch/whole-status.ts";
 
@@ -61,7 +62,7 @@ export async function fetchRun(options: {
   readonly links: Pick<Links, "ask" | "get" | "openPart">;
   readonly key: SpendingKey;
   /** With its spec, the result can be no larger than that allows. */
-  readonly run: RunRef & Partial<Pick<Run, "spec" | "inputs" | "round">>;
+  readonly run: RunRef & Partial<Pick<Run, "spec" | "specDigest" | "inputs" | "round">>;
   readonly sink: ResultSink;
   /** Bytes of files done so far and in all. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
@@ -129,7 +130,7 @@ export async function fetchRun(options: {
 export async function signedResults(
   market: Pick<Market, "network" | "run">,
   links: Pick<Links, "ask">,
-  run: RunRef & Partial<Pick<Run, "inputs" | "spec" | "round">>,
+  run: RunRef & Partial<Pick<Run, "inputs" | "spec" | "specDigest" | "round">>,
   signal: AbortSignal,
 ): ReturnType<typeof resultsOf> {
   const found = await resultsOf(market, links, run, signal);
@@ -183,14 +184,14 @@ async function resultsOf(
 async function requireSigned(
   { network }: Pick<Market, "network">,
   lease: LeaseAt & Pick<HiredLease, "inputs">,
-  run: Partial<Pick<Run, "inputs" | "spec" | "round">>,
+  run: Partial<Pick<Run, "inputs" | "spec" | "specDigest" | "round">>,
   { statement, signature }: Result,
   round: number | undefined,
 ): Promise<void> {
   const { taskId, index, node, inputs = run.inputs?.root } = lease;
   if (run.spec !== undefined && round !== run.round) throw differs("round", round ?? 1, run.round ?? 1);
-  if (run.spec !== undefined && round !== undefined && statement.spec !== specDigest(run.spec))
-    throw differs("spec", statement.spec, specDigest(run.spec));
+  const sent = round === undefined ? undefined : (run.specDigest ?? (run.spec && specDigest(run.spec)));
+  if (sent !== undefined && statement.spec !== sent) throw differs("spec", statement.spec, sent);
   if (statement.taskId !== taskId) throw differs("task", statement.taskId, taskId);
   if (statement.index !== index) throw differs("lease", statement.index, index);
   if (inputs !== undefined && statement.inputs !== inputs) throw differs("inputs", statement.inputs, inputs);

@@ -1,8 +1,7 @@
 import type { Digest, FolderTree, TaskSpec } from "@dekuper/protocol";
-import type { InputDigests } from "../runs/run.ts";
+import type { InputDigests, KnownRun } from "../runs/run.ts";
 import { taskOfRun } from "../task/same-work.ts";
 import type { PreparedTask } from "../task/task.ts";
-import type { KnownRun } from "./find-saved.ts";
 
 /** Limits of a run's record: number of files, and bytes that are read again for their digests. */
 const MOST_FILES = 2_000;

@@ -8,12 +8,11 @@ import type { Restore } from "../data/restore.ts";
 import { openTrees, type SavedTree, type SavedTrees } from "../data/saved-tree.ts";
 import type { ResultSink } from "../data/sink.ts";
 import type { Links } from "../peer/links.ts";
-import { type LeaseAt, leasesAt, type Run, type RunRef } from "../runs/run.ts";
+import { askStatus } from "../peer/status.ts";
+import { type KnownRun, type LeaseAt, leasesAt } from "../runs/run.ts";
 
-const ANSWER_MS = 20_000;
-
-/** A run, with what this machine's record says about it, if there is one. */
-export type KnownRun = RunRef & Partial<Omit<Run, keyof RunRef>>;
+/** A node that is slow still has the newest state. In milliseconds. */
+const STATUS_MS = 20_000;
 
 /** The checkpoints and files that a run has saved. */
 export interface SavedWork extends Restore {
@@ -24,6 +23,10 @@ export interface SavedWork extends Restore {
   readonly edited: readonly string[];
   /** When the newest of the checkpoints was taken, Unix time. */
   readonly checkpointAt?: number | undefined;
+  /** When the newest of the checkpoints and files was saved, Unix time. */
+  readonly savedAt?: number | undefined;
+  /** Nodes that did not answer, and may have newer work. */
+  readonly silent?: readonly LeaseAt["node"][] | undefined;
 }
 
 export interface SavedWorkOptions {
@@ -71,10 +74,13 @@ export async function findSavedWork(options: SavedWorkOptions): Promise<SavedWor
   const checkpoints = sites.map((at) => at?.checkpoint ?? []);
   if (![...outputs, ...checkpoints.flat()].some(Boolean)) return undefined;
   const checkpointAt = Math.max(...sites.map((at) => at?.takenAt ?? 0));
+  const files = outputs.flatMap((tree) => tree?.index.files ?? []);
   return {
     run,
     salt,
     checkpointAt,
+    savedAt: files.reduce((newest, { mtime }) => Math.max(newest, Math.floor(mtime / 1000)), checkpointAt),
+    silent: run.leases.flatMap(({ node }, site) => (sites[site]?.isSilent ? node : [])),
     key: taskKey,
     checkpoints,
     outputs: Array.from(outputs),
@@ -86,6 +92,7 @@ interface SavedAtSite {
   readonly salt: Hex | undefined;
   readonly checkpoint?: SavedTrees | undefined;
   readonly takenAt?: number;
+  readonly isSilent: boolean;
   readonly output: SavedTrees | undefined;
 }
 
@@ -121,11 +128,16 @@ async function savedAt(options: SavedWorkOptions, lease: LeaseAt, site: number):
       return undefined;
     }
   };
+  let isSilent = false;
   const ask = async (
     one: LeaseAt | undefined,
   ): Promise<Record<"checkpoint" | "output", Source | undefined>> => {
+    const isAsked = one !== undefined && links !== undefined && one.node !== options.unasked;
+    const answer = isAsked ? await statusOf(links, one, signal) : undefined;
+    isSilent ||= answer === null;
+    // A kept machine has only the work of its newest run.
     const status =
-      one && links && one.node !== options.unasked ? await statusOf(links, one, signal) : undefined;
+      run.spec !== undefined && one === lease && answer?.round !== run.round ? undefined : answer;
     const at = (digest?: Digest, takenAt = 0): Source | undefined =>
       one && digest && { digest, takenAt, node: one.node };
     const { checkpoint, output, result } = status ?? {};
@@ -140,7 +152,7 @@ async function savedAt(options: SavedWorkOptions, lease: LeaseAt, site: number):
     takenAt = 0,
   ): Promise<SavedAtSite> => {
     const trees = await open(output);
-    return { salt, checkpoint, takenAt, output: trees?.some(Boolean) ? trees : undefined };
+    return { salt, checkpoint, takenAt, isSilent, output: trees?.some(Boolean) ? trees : undefined };
   };
   const own = await ask(lease);
   const atNode = await open(own.checkpoint);
@@ -161,16 +173,15 @@ async function savedAt(options: SavedWorkOptions, lease: LeaseAt, site: number):
   return found(output);
 }
 
-/** Returns undefined if the node is gone, or has forgotten the lease. */
-export async function statusOf(
+/** Returns null if the node does not answer, and undefined if it has forgotten the lease. */
+function statusOf(
   links: Pick<Links, "ask">,
-  { node, taskId, index }: LeaseAt,
+  lease: LeaseAt,
   signal?: AbortSignal,
-): Promise<RunStatus | undefined> {
-  const until = AbortSignal.any([AbortSignal.timeout(ANSWER_MS), ...(signal ? [signal] : [])]);
-  return links.ask(node, "status", { taskId, index }, until).catch((error: unknown) => {
+): Promise<RunStatus | null | undefined> {
+  return askStatus(links, lease, signal, STATUS_MS).catch((error: unknown) => {
     signal?.throwIfAborted();
     if (isDekuperError(error, "VERSION_UNSUPPORTED")) throw error; // it may have newer data than this machine
-    return undefined;
+    return isDekuperError(error, "NOT_FOUND") ? undefined : null;
   });
 }

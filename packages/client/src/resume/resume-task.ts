@@ -17,6 +17,8 @@ import { guessPlaces } from "./guess-places.ts";
 export interface ResumeFacts {
   /** The run that saved it. Null: the task starts from the beginning. */
   readonly from: Hex | null;
+  /** When it saved the newest of it, Unix time. */
+  readonly savedAt?: number | undefined;
   /** Number of files for CHECKPOINT_DIR. */
   readonly checkpointFiles: number;
   /** Number of files for the working folder and /output. */
@@ -77,7 +79,10 @@ export async function resumeTask(
   const sent = isPartial ? [] : outputs;
   requireRoom(task.spec, sent, saved.checkpoints);
   const tooLarge = saved.outputs.flatMap((tree) => tree?.index.skipped ?? []).filter(isTooLarge);
+  const silent = saved.run.leases.filter(({ node }) => saved.silent?.includes(node));
+  const names = silent.map((lease) => ("provider" in lease ? lease.provider : lease.node));
   const notes = [
+    silent.length > 0 && `No answer from ${names.join(", ")}, which may have newer work than this copy.`,
     isPartial &&
       "The providers that fit this task must upgrade to restore files, so only the checkpoint comes back.",
     !isPartial &&
@@ -93,6 +98,7 @@ export async function resumeTask(
   const [kept, files] = [filesOf(checkpoints), filesOf(sent)];
   const facts = {
     from: [...checkpoints, ...sent].some(Boolean) ? saved.run.taskId : null,
+    ...(saved.savedAt && { savedAt: saved.savedAt }),
     checkpointFiles: new Set(kept.map(({ path }) => path)).size,
     files: files.length,
     bytes: [...kept, ...files].reduce((sum, { size }) => sum + size, 0),

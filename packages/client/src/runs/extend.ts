@@ -1,11 +1,13 @@
 import { costOf, DekuperError, type LeaseRef, refusalWords } from "@dekuper/protocol";
-import type { Hex } from "viem";
 import type { Market } from "../chain/market.ts";
-import { type LeaseSummary, mostCostOf } from "../chain/runs.ts";
+import { type LeaseSummary, mostCostOf, ordersOf } from "../chain/runs.ts";
 import type { SentTransaction } from "../chain/send.ts";
 import { rateOfAll } from "../order/limits.ts";
+import type { StartOptions } from "../order/start-options.ts";
 import type { Links } from "../peer/links.ts";
-import { pause } from "../peer/retries.ts";
+import { askStatus } from "../peer/status.ts";
+import { within } from "../time/clock.ts";
+import { poll } from "../time/polling.ts";
 import type { LeaseAt, Run, RunRef } from "./run.ts";
 
 /** What an extension costs at most, in token base units. */
@@ -16,7 +18,7 @@ export interface ExtensionCost {
   readonly atMost: bigint;
 }
 
-export interface ExtendOptions {
+export interface ExtendOptions extends Pick<StartOptions, "fund"> {
   /** Its wallet must belong to the spending key. */
   readonly market: Market;
   readonly links: Pick<Links, "ask">;
@@ -28,6 +30,10 @@ export interface ExtendOptions {
   readonly confirm?: ((cost: ExtensionCost) => Promise<boolean>) | undefined;
   /** True for a machine that is kept: it has no command whose time limit could move. */
   readonly isKept?: boolean | undefined;
+  /** @internal Called with the leases' new ends, before the transaction is sent. */
+  readonly onSigned?:
+    | ((ends: readonly (LeaseRef & { readonly endsAt: number })[]) => Promise<void>)
+    | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -38,7 +44,7 @@ export interface ExtendedRun extends SentTransaction, ExtensionCost {
   readonly isConfirmed: boolean;
 }
 
-const ANSWER_MS = 15_000;
+const SIGN_MS = 15_000;
 const CONFIRM_MS = 60_000;
 const POLL_MS = 300;
 
@@ -50,9 +56,7 @@ export async function extendRun(options: ExtendOptions): Promise<ExtendedRun> {
   const { market, run, seconds, signal } = options;
   const { budget, orders = run.leases.map(({ taskId }) => taskId) } = run;
   await market.requireRevision(2, "extend a run");
-  // A run is saved before each order, which may never have been mined.
-  const read = [...new Set<Hex>(orders)].map(async (id) => (await market.task(id)) && market.run(id));
-  const tasks = (await Promise.all(read)).filter((task) => task !== undefined);
+  const tasks = await ordersOf(market, orders);
   const own = tasks
     .flatMap(({ leases }) => leases)
     .filter((lease) => run.leases.some((one) => isSame(one, lease)));
@@ -65,8 +69,10 @@ export async function extendRun(options: ExtendOptions): Promise<ExtendedRun> {
     throw new DekuperError("NOT_ALLOWED", "The run was not extended: it could cost more than you allow.", {
       details: { ...cost, budget },
     });
+  await options.fund?.({ ratePerHour: rateOfAll(leases), duration: seconds, prepaid: seconds });
   const signed = await Promise.all(leases.map((lease) => signedBy(options, lease)));
   signal?.throwIfAborted();
+  await options.onSigned?.(signed.map(({ extension: { endsAt }, ...lease }) => ({ ...lease, endsAt })));
   const sent = await market.extendLeases(signed);
   const confirmed = await Promise.all(leases.map((lease) => options.isKept || isApplied(options, lease)));
   const endsAt = Math.min(...signed.map(({ extension }) => extension.endsAt));
@@ -78,7 +84,7 @@ async function signedBy(options: ExtendOptions, { node, taskId, index }: LeaseAt
   const lease = await market.lease(taskId, index);
   if (lease === undefined) throw hasEnded("The run has ended");
   const endsAt = lease.endsAt + seconds;
-  const answer = await links.ask(node, "extend", { taskId, index, endsAt }, within(options));
+  const answer = await links.ask(node, "extend", { taskId, index, endsAt }, within(SIGN_MS, options.signal));
   if ("refused" in answer) {
     throw new DekuperError("WRONG_STATE", `The provider declines: ${refusalWords(answer.refused)}.`, {
       details: { node, reason: answer.refused.reason },
@@ -91,24 +97,23 @@ async function signedBy(options: ExtendOptions, { node, taskId, index }: LeaseAt
 
 /** Waits until a node has moved its command's time limit. */
 async function isApplied(options: ExtendOptions, lease: LeaseSummary): Promise<boolean> {
-  const { node, taskId, index, extendedSeconds = 0 } = lease;
-  for (const until = Date.now() + CONFIRM_MS; Date.now() < until; await pause(POLL_MS, options.signal)) {
-    const status = await options.links
-      .ask(node, "status", { taskId, index }, within(options))
-      .catch(() => undefined);
-    if ((status?.extendedSeconds ?? 0) >= extendedSeconds + options.seconds) return true;
-    if (status?.phase === "ending" || status?.phase === "over")
-      throw hasEnded("The command ended before the extension reached it, and the added time costs nothing");
-  }
-  return false;
+  const { links, seconds, signal } = options;
+  const look = async (): Promise<boolean> => {
+    const status = await askStatus(links, lease, signal).catch(() => undefined);
+    if ((status?.extendedSeconds ?? 0) >= (lease.extendedSeconds ?? 0) + seconds) return true;
+    if (status?.phase !== "ending" && status?.phase !== "over") return false;
+    throw hasEnded(
+      "The command ended before the extension reached it, and the added time costs nothing",
+      true,
+    );
+  };
+  return (await poll(look, { everyMs: POLL_MS, forMs: CONFIRM_MS, signal })) === true;
 }
 
 const isSame = (one: LeaseRef, other: LeaseRef) => one.taskId === other.taskId && one.index === other.index;
 
-const within = ({ signal }: ExtendOptions) =>
-  AbortSignal.any([AbortSignal.timeout(ANSWER_MS), ...(signal ? [signal] : [])]);
-
-const hasEnded = (words: string) =>
+const hasEnded = (words: string, isTooLate = false) =>
   new DekuperError("WRONG_STATE", `${words}.`, {
+    ...(isTooLate && { details: { isTooLate } }),
     hint: "`dekuper run --resume` goes on from what it has saved.",
   });

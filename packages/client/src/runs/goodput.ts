@@ -42,7 +42,7 @@ const STALLED_SECONDS = 120;
  * one, and for later runs on a kept machine.
  */
 export function goodputOf(from: {
-  readonly run: RunRef & Pick<Run, "former">;
+  readonly run: RunRef & Pick<Run, "former" | "rerun">;
   readonly tasks: readonly RunSummary[];
   readonly statuses: readonly (RunStatus | undefined)[];
   readonly now: number;
@@ -71,7 +71,8 @@ export function goodputOf(from: {
   if (sites.some((tenures, site) => (statuses[site] ?? tenures.at(-1)?.progress) === undefined))
     return undefined;
   const attempts = sites.flat().flatMap(attemptsOf);
-  if (attempts.length === 0 || statuses.some((status) => status?.round !== undefined)) return undefined;
+  if (attempts.length === 0 || run.rerun || statuses.some((status) => status?.round !== undefined))
+    return undefined;
   const seconds = Object.fromEntries(Object.keys(USES).map((use) => [use, 0])) as Record<Use, number>;
   for (const tenures of sites) for (const [use, time] of usesOf(tenures)) seconds[use] += time;
   for (const { from, to } of unplaced.values()) seconds.moving += to - from; // a move that was called off

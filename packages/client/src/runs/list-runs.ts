@@ -2,7 +2,7 @@ import type { Hex } from "viem";
 import { runName, type SpendingKey } from "../account/keys.ts";
 import type { Market } from "../chain/market.ts";
 import { type RunSummary, totalOf } from "../chain/runs.ts";
-import type { RunStore } from "./run.ts";
+import type { RunRef, RunStore } from "./run.ts";
 import { readableRuns } from "./run-record.ts";
 
 /** A run with its decrypted name. */
@@ -26,14 +26,21 @@ export async function listRuns(from: {
   ]);
   const recordOf = (taskId: Hex) => own.find(({ orders }) => orders.includes(taskId));
   const groups = Map.groupBy(tasks.toReversed(), ({ taskId }) => recordOf(taskId)?.taskId ?? taskId);
-  return [...groups].reverse().flatMap(([taskId, same]) => {
-    const [first] = same;
-    if (first === undefined) return [];
-    const name = runName(key, first.order);
-    const leases = (recordOf(taskId)?.leases ?? []).flatMap(
-      (lease) => same.find((task) => task.taskId === lease.taskId)?.leases[lease.index] ?? [],
-    );
-    if (same.length === 1 || leases.length === 0) return { ...first, name };
-    return { ...first, ...totalOf(leases), paid: same.reduce((sum, { paid }) => sum + paid, 0n), name };
+  return [...groups].reverse().map(([taskId, same]) => {
+    const run = joinedOrders(same as [RunSummary], recordOf(taskId));
+    return { ...run, name: runName(key, run.order) };
   });
+}
+
+/** Joins the orders of one run, the oldest first. It has the leases that `record` names, and all payments. */
+export function joinedOrders(
+  orders: readonly [RunSummary, ...RunSummary[]],
+  record: RunRef | undefined,
+): RunSummary {
+  const [first] = orders;
+  const leases = (record?.leases ?? []).flatMap(
+    (lease) => orders.find((task) => task.taskId === lease.taskId)?.leases[lease.index] ?? [],
+  );
+  if (orders.length === 1 || leases.length === 0) return first;
+  return { ...first, ...totalOf(leases), paid: orders.reduce((sum, { paid }) => sum + paid, 0n) };
 }

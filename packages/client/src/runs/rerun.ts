@@ -1,4 +1,5 @@
 import {
+  costOf,
   DekuperError,
   formatAmount,
   HAND_OVER_SECONDS,
@@ -12,19 +13,24 @@ import { sendTask } from "../data/send.ts";
 import { handOverOf } from "../order/hand-over.ts";
 import { recordedInputs } from "../order/order.ts";
 import type { StartOptions } from "../order/start-options.ts";
-import { isCut, pause } from "../peer/retries.ts";
+import { isCut } from "../peer/retries.ts";
+import { ANSWER_MS } from "../peer/status.ts";
 import { fitted, type PreparedTask } from "../task/task.ts";
+import { within } from "../time/clock.ts";
+import { poll } from "../time/polling.ts";
 import { sendProject } from "../volumes/send.ts";
 import { extendRun } from "./extend.ts";
 import type { HiredLease, Run } from "./run.ts";
 
 export interface RerunOptions
-  extends Pick<StartOptions, "market" | "links" | "key" | "store" | "task" | "onProgress" | "signal"> {
+  extends Pick<
+    StartOptions,
+    "market" | "links" | "key" | "store" | "task" | "onProgress" | "otherKeys" | "fund" | "signal"
+  > {
   /** The run whose machine is kept. Fetch its result first: the node keeps only the newest. */
   readonly run: Run;
 }
 
-const ANSWER_MS = 10_000;
 /** Time for a node to see an extension, or to answer again, in milliseconds. */
 const PATIENCE_MS = 30_000;
 const POLL_MS = 200;
@@ -77,65 +83,88 @@ export async function rerun(options: RerunOptions): Promise<Run> {
   await (volumes
     ? sendProject({ links, key, node, lease, task, volumes, isRerun: true }, sending)
     : sendTask(links, node, lease, task, sending));
-  const [inputs] = await Promise.all([recordedInputs(task, kept), requireTime({ ...options, task }, kept)]);
+  const [inputs, start] = await Promise.all([
+    recordedInputs(task, kept),
+    requireTime({ ...options, task }, kept),
+  ]);
   const { spec, sealedSpec, secrets, budget } = task;
   const { checkpoint: _checkpoint, output: _output, restoredBytes: _restored, ...same } = kept;
   const hired = { ...same, duration: spec.duration, sealedSpec: sealedSpec.name, inputs: inputs?.root };
   const round = (run.round ?? 1) + 1;
-  const next: Run = { ...run, leases: [hired], spec, inputs, secrets, budget, round };
+  const next: Run = { ...run, leases: [hired], spec, inputs, secrets, budget, round, rerun: start };
   const request = {
-    ...(await handOverOf(key, next, hired)),
+    ...(await handOverOf(key, next, hired, options.otherKeys)),
     round,
     specDigest: specDigest(spec),
     setsUp: mustSetUp(run, next),
   };
   await store.save(next);
-  for (const end = Date.now() + PATIENCE_MS; ; await pause(POLL_MS, signal)) {
-    const until = AbortSignal.any([AbortSignal.timeout(ANSWER_MS), ...(signal ? [signal] : [])]);
-    const answer = await links.ask(node, "rerun", request, until).catch(async (error: unknown) => {
-      if (isCut(error) && Date.now() < end) return undefined;
-      if (!isCut(error) && signal?.aborted !== true) await store.save(run);
-      throw error;
-    });
-    if (answer === undefined) continue;
-    if (!("refused" in answer)) break;
-    if (answer.refused.reason === "too-short" && Date.now() < end) continue;
+  const end = Date.now() + PATIENCE_MS;
+  const isTaken = async (): Promise<boolean> => {
+    const answer = await links
+      .ask(node, "rerun", request, within(ANSWER_MS, signal))
+      .catch(async (error: unknown) => {
+        if (isCut(error) && Date.now() < end) return undefined;
+        if (!isCut(error) && signal?.aborted !== true) await store.save(run);
+        throw error;
+      });
+    if (answer === undefined || !("refused" in answer)) return answer !== undefined;
+    if (answer.refused.reason === "too-short" && Date.now() < end) return false;
     await store.save(run);
     throw declined(answer.refused);
-  }
+  };
+  await poll(isTaken, { everyMs: POLL_MS, signal });
   onProgress?.({ step: "started", taskId, node });
   return next;
 }
 
-/** Makes the lease last for the task's time limit. An extension adds the time to keep too, so that the next runs need none. */
-async function requireTime(
-  { market, links, run, task, signal }: RerunOptions,
-  { taskId, index }: HiredLease,
-): Promise<void> {
-  const { budget, spec } = task;
+/** What one more run asks of a kept machine's lease. */
+export interface RerunCost {
+  /** The extension that it needs: none, or enough for the time to keep too, so that the next runs need none. */
+  readonly seconds: number;
+  /** The most that the lease can cost with it, for all its runs. Token base units. */
+  readonly atMost: bigint;
+  /** The chain's time, and the lease's extensions before this one. */
+  readonly at: number;
+  readonly extendedSeconds: number;
+}
+
+/** Throws `WRONG_STATE` if the lease is over or cannot be extended, and `NOT_ALLOWED` for the budget. `inSeconds`: when the run starts. */
+export async function rerunCostOf(
+  market: StartOptions["market"],
+  { taskId, index, ratePerHour }: HiredLease,
+  { spec, budget }: PreparedTask,
+  inSeconds = 0,
+): Promise<RerunCost> {
   const [lease, head, order] = await Promise.all([
     market.lease(taskId, index),
     market.head(),
-    budget && market.run(taskId),
+    market.run(taskId),
   ]);
-  if (lease === undefined) throw declined({ reason: "not-kept" });
-  const now = Math.max(Number(head.timestamp), Math.floor(Date.now() / 1000));
-  const missing = now + spec.duration + HAND_OVER_SECONDS - lease.endsAt;
-  const confirm = async ({ atMost }: { readonly atMost: bigint }): Promise<boolean> => {
-    if (budget === undefined || atMost <= budget) return true;
-    const token = await market.token();
-    throw new DekuperError(
-      "NOT_ALLOWED",
-      `With this run the kept machine may cost ${formatAmount(atMost, token)} in all, and the budget is ${formatAmount(budget, token)}.`,
-      {
-        details: { atMost, budget },
-        hint: "Raise `budget` or lower `duration`. After `dekuper stop`, the next run has a budget of its own.",
-      },
-    );
-  };
-  if (missing <= 0) return void (order && (await confirm({ atMost: mostCostOf(order) })));
-  if ((await market.revision()) < 2) throw declined({ reason: "lease-over" });
-  await extendRun({ market, links, run, seconds: missing + (spec.keep ?? 0), confirm, signal, isKept: true });
+  const at = Math.max(Number(head.timestamp), Math.floor(Date.now() / 1000));
+  if (lease === undefined || lease.endsAt <= at) throw declined({ reason: "not-kept" });
+  const missing = at + inSeconds + spec.duration + HAND_OVER_SECONDS - lease.endsAt;
+  if (missing > 0 && (await market.revision()) < 2) throw declined({ reason: "lease-over" });
+  const seconds = missing > 0 ? missing + (spec.keep ?? 0) : 0;
+  const atMost = mostCostOf(order) + costOf(ratePerHour, seconds);
+  if (budget === undefined || atMost <= budget)
+    return { seconds, atMost, at, extendedSeconds: order.leases[index]?.extendedSeconds ?? 0 };
+  const token = await market.token();
+  throw new DekuperError(
+    "NOT_ALLOWED",
+    `With this run the kept machine may cost ${formatAmount(atMost, token)} in all, and the budget is ${formatAmount(budget, token)}.`,
+    {
+      details: { atMost, budget },
+      hint: "Raise `budget` or lower `duration`. After `dekuper stop`, the next run has a budget of its own.",
+    },
+  );
+}
+
+/** Makes the lease last for the task's time limit. Returns where the run begins in the lease's time. */
+async function requireTime(options: RerunOptions, lease: HiredLease): Promise<Run["rerun"]> {
+  const { seconds, at, extendedSeconds } = await rerunCostOf(options.market, lease, options.task);
+  if (seconds > 0) await extendRun({ ...options, seconds, confirm: async () => true, isKept: true });
+  return { taskId: lease.taskId, at, extendedSeconds: extendedSeconds + seconds };
 }
 
 /** Tells whether a file has changed that the setup names, or that installers read. */

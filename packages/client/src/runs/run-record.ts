@@ -9,10 +9,21 @@ import {
 import type { HiredLease, Run, RunStore } from "./run.ts";
 
 /** The fields of a run record that are checked. All others pass as they are. */
-export interface RunRecord
+export interface StoredRun
   extends Pick<
     Run,
-    "taskId" | "orders" | "consumer" | "order" | "spec" | "inputs" | "secrets" | "choice" | "round" | "former"
+    | "taskId"
+    | "orders"
+    | "consumer"
+    | "order"
+    | "spec"
+    | "inputs"
+    | "secrets"
+    | "choice"
+    | "round"
+    | "former"
+    | "rerun"
+    | "specDigest"
   > {
   readonly leases: readonly (Omit<HiredLease, "ratePerHour"> & { readonly ratePerHour: string })[];
   readonly budget?: string | undefined;
@@ -20,7 +31,7 @@ export interface RunRecord
   readonly specNeeds?: TaskSpec["needs"];
 }
 
-export const RUN_RECORD: RecordFormat<RunRecord> = {
+export const RUN_RECORD: RecordFormat<StoredRun> = {
   name: "run record",
   version: 2,
   fields: {
@@ -37,6 +48,8 @@ export const RUN_RECORD: RecordFormat<RunRecord> = {
     budget: "string?",
     round: "number?",
     former: "array?",
+    rerun: "object?",
+    specDigest: "string?",
   },
 };
 
@@ -71,7 +84,7 @@ export function readableRuns(store: Pick<RunStore, "all"> & Partial<ListableRuns
   return store.readable?.() ?? store.all();
 }
 
-export function recordOf({ spec: { needs, ...spec }, leases, budget, ...run }: Run): RunRecord {
+export function recordOf({ spec: { needs, ...spec }, leases, budget, ...run }: Run): StoredRun {
   return {
     ...run,
     leases: leases.map((lease) => ({ ...lease, ratePerHour: lease.ratePerHour.toString() })),
@@ -82,7 +95,7 @@ export function recordOf({ spec: { needs, ...spec }, leases, budget, ...run }: R
 }
 
 /** @throws `VERSION_UNSUPPORTED`, `STATE_DAMAGED` */
-export function runOf({ specNeeds, budget, ...record }: RunRecord, path?: string): Run {
+export function runOf({ specNeeds, budget, ...record }: StoredRun, path?: string): Run {
   const spec = specNeeds === undefined ? record.spec : { ...record.spec, needs: specNeeds };
   // The schemas only check: their output would lack the fields that they do not know.
   for (const [name, { error }] of [
@@ -113,7 +126,7 @@ function isPresent(value: unknown, path: readonly PropertyKey[]): boolean {
   );
 }
 
-function isLease(lease: RunRecord["leases"][number] | null): boolean {
+function isLease(lease: StoredRun["leases"][number] | null): boolean {
   return (
     typeof lease?.taskId === "string" &&
     typeof lease.node === "string" &&

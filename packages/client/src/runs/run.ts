@@ -98,9 +98,24 @@ export interface Run extends RunRef {
   readonly choice?: ProviderChoice | undefined;
   /** Set from the second run on a kept machine on: see `rerun`. `spec` and `inputs` are then those of that run. */
   readonly round?: number | undefined;
+  /** Set for such a run too, also after it has moved: its lease's task, and that lease's time before it. */
+  readonly rerun?:
+    | { readonly taskId: Hex; readonly at: number; readonly extendedSeconds: number }
+    | undefined;
+  /** The digest of `spec` as it was sent, if the secrets in `spec` are concealed. */
+  readonly specDigest?: Digest | undefined;
   /** The task's `budget`, in token base units. */
   readonly budget?: bigint | undefined;
 }
+
+/** A run, with what this machine's record says about it, if there is one. */
+export type KnownRun = RunRef & Partial<Omit<Run, keyof RunRef>>;
+
+/** Tells whether this client has ordered a run. */
+export const isOwn = (run: KnownRun): run is Run => run.orders !== undefined;
+
+/** Names a lease, for maps and comparisons. */
+export const leaseKey = ({ taskId, index }: LeaseRef): string => `${taskId}/${index}`;
 
 /** Where a client keeps its runs: a folder, or a browser's storage. */
 export interface RunStore {

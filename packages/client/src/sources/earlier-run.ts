@@ -5,5 +5,7 @@ import type { FetchedSource } from "./source.ts";
 export const earlierRunSource: FetchedSource = {
   pattern: /^run:\/\//,
   usage: "run://RUN/FOLDER",
-  pin: async (input, { runs, signal }) => ({ earlier: await runInputsOf({ inputs: [input] }, runs, signal) }),
+  pin: async (input, { file, runs, signal }) => ({
+    earlier: await runInputsOf({ name: file.name, inputs: [input] }, runs, signal),
+  }),
 };

@@ -38,6 +38,7 @@ export async function pinInputs(
       .sort((one, other) => Number(needsLinks(one)) - Number(needsLinks(other))),
     runInputs: {
       inputs: earlier.flatMap(({ inputs }) => inputs),
+      pinned: earlier.flatMap(({ pinned = [] }) => pinned),
       parts: earlier.flatMap(({ parts }) => parts),
       size: earlier.reduce((sum, { size }) => sum + size, 0),
     },

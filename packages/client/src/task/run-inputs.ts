@@ -15,6 +15,7 @@ import {
 } from "@dekuper/protocol";
 import { bytesToHex } from "viem";
 import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
+import type { Signer } from "../account/signer.ts";
 import type { Market } from "../chain/market.ts";
 import { saltOf } from "../data/checkpoint.ts";
 import { layoutOf, type PlacedFile, type WorkerData } from "../data/layout.ts";
@@ -32,6 +33,10 @@ export interface EarlierRuns {
   readonly key: SpendingKey;
   /** Records of the runs, which a run needs if one of its providers was replaced. */
   readonly runs?: Pick<RunStore, "all"> | undefined;
+  /** @internal The account's other keys, whose runs count too. */
+  readonly otherKeys?: readonly Signer[] | undefined;
+  /** @internal All runs of the account, the newest first: also those that wait, and each one of a kept machine. */
+  readonly list?: (() => Promise<readonly EarlierRun[]>) | undefined;
 }
 
 /** Outputs of earlier runs that a task gets. */
@@ -41,6 +46,15 @@ export interface RunInputs {
   readonly size: number;
   /** Their parts. Most lie at the earlier runs' nodes. */
   readonly parts: readonly TreePart[];
+  /** @internal The same inputs, with each run's id in the place of its name. */
+  readonly pinned?: readonly { readonly from: string; readonly to: string }[] | undefined;
+}
+
+interface EarlierRun extends Pick<NamedRun, "taskId" | "name" | "leases" | "consumer"> {
+  readonly id?: string;
+  readonly state: string;
+  /** True if its machine has gone on to another run. */
+  readonly isSuperseded?: boolean;
 }
 
 const ADDRESS = /^run:\/\/([^/]+)\/?(.*?)\/*$/;
@@ -50,53 +64,68 @@ const ADDRESS = /^run:\/\/([^/]+)\/?(.*?)\/*$/;
  * files: the contents go from node to node. Throws `INPUT_MISSING`.
  */
 export async function runInputsOf(
-  file: Pick<TaskFile, "inputs">,
+  file: Pick<TaskFile, "inputs"> & Partial<Pick<TaskFile, "name">>,
   runs: EarlierRuns | undefined,
   signal: AbortSignal = new AbortController().signal,
 ): Promise<RunInputs> {
   const inputs: RunInput[] = [];
   const parts: TreePart[] = [];
+  const pinned: { from: string; to: string }[] = [];
   let size = 0;
   for (const { from, to } of file.inputs ?? []) {
     if (!from.startsWith("run://")) continue;
     const [, name = "", path = ""] = ADDRESS.exec(from) ?? [];
     if (runs === undefined) throw missing(from, "the caller did not say where earlier runs are found");
-    const found = await outputOf(await findRun(from, name, runs), path, to, runs, signal).catch(
-      (error: unknown) => {
-        if (!isDekuperError(error, "BLOB_NOT_FOUND") && !isDekuperError(error, "NOT_FOUND")) throw error;
-        throw missing(from, "its provider has deleted the output", {
-          hint: "Providers keep it for 7 days, or for one day after you have it. Name your own copy: a folder beside the task file.",
+    const run = await findRun(from, name, runs, file.name);
+    const owner = runs.otherKeys?.find(({ key }) => key.account.address === run.consumer) ?? runs;
+    const found = await outputOf(run, path, to, owner, signal).catch((error: unknown) => {
+      if (isDekuperError(error, "WRONG_STATE"))
+        throw missing(from, `run ${idOf(run)}: ${error.message.replace(/\.$/, "")}`, {
+          hint: BY_ID,
           cause: error,
         });
-      },
-    );
+      if (!isDekuperError(error, "BLOB_NOT_FOUND") && !isDekuperError(error, "NOT_FOUND")) throw error;
+      throw missing(from, "its provider has deleted the output", {
+        hint: "Providers keep it for 7 days, or for one day after you have it. Name your own copy: a folder beside the task file.",
+        cause: error,
+      });
+    });
     if (found === undefined) throw missing(from, `the run has written nothing at output/${path}`);
     inputs.push(found.input);
     parts.push(...found.parts);
+    pinned.push({ from: `run://${run.id ?? run.taskId}/${path}`, to: found.input.to });
     size += found.size;
   }
-  return { inputs, size, parts };
+  return { inputs, size, parts, pinned };
 }
 
-/** Returns the newest run with a result that has this name, or whose id begins so. */
-async function findRun(from: string, name: string, earlier: EarlierRuns): Promise<NamedRun> {
-  const isId = /^0x[0-9a-f]{4,64}$/.test(name);
-  const matching = (await listRuns(earlier)).filter((run) =>
-    isId ? run.taskId.startsWith(name) : run.name === name,
+const BY_ID =
+  "To take an older run's output, write its id in the place of the name: `dekuper list` shows it.";
+const idOf = ({ taskId, id = taskId }: EarlierRun): string => id.slice(0, 10) + id.slice(66);
+
+/** Returns the newest run that has this name, or whose id begins so. A task that goes on from its own name means the run before. */
+async function findRun(from: string, name: string, earlier: EarlierRuns, own?: string): Promise<EarlierRun> {
+  const [, digits, round] = /^(0x[0-9a-f]{4,64})(-\d+)?$/.exec(name) ?? [];
+  const runs: readonly EarlierRun[] = await (earlier.list?.() ?? listRuns(earlier));
+  const matching = runs.filter(({ taskId, id = taskId, ...run }) =>
+    digits === undefined ? run.name === name : taskId.startsWith(digits) && id.endsWith(round ?? ""),
   );
-  const done = matching.find(({ state }) => state === "completed");
-  if (done !== undefined) return done;
-  const hint = "`dekuper list` shows your runs.";
-  throw missing(from, matching.length > 0 ? "that run has no result yet" : `there is no run called ${name}`, {
-    hint,
-  });
+  const run = (name === own && matching.find(({ state }) => state === "completed")) || matching[0];
+  if (run === undefined)
+    throw missing(from, `there is no run called ${name}`, { hint: "`dekuper list` shows your runs." });
+  if (run.isSuperseded)
+    throw missing(from, `a later run on the machine of run ${idOf(run)} has taken the place of its output`, {
+      hint: "Name your own copy: a folder beside the task file.",
+    });
+  if (run.leases.length > 0 && run.state !== "left") return run;
+  throw missing(from, `run ${idOf(run)} has no result${run.state === "left" ? "" : " yet"}`, { hint: BY_ID });
 }
 
 async function outputOf(
-  run: NamedRun,
+  run: EarlierRun,
   path: string,
   to: string | undefined,
-  { market, links, key }: EarlierRuns,
+  { market, links, key }: Pick<EarlierRuns, "market" | "links" | "key">,
   signal: AbortSignal,
 ): Promise<
   { readonly input: RunInput; readonly size: number; readonly parts: readonly TreePart[] } | undefined

@@ -1,7 +1,7 @@
 import {
   DekuperError,
   encodeSpec,
-  FolderTree,
+  type FolderTree,
   hideName,
   type InputLinks,
   isImageByDigest,
@@ -21,13 +21,10 @@ import {
   privateBytesOf,
   type RegistryLogin,
   type RemoteInput,
-  type SealPieces,
   type SourceFolder,
   specDigest,
   type TaskFile,
-  type TaskKey,
   type TaskSpec,
-  type TreeOptions,
   type TreePart,
   templates,
   type WantedLinks,
@@ -41,9 +38,10 @@ import { commandOf } from "../command/task-command.ts";
 import { commandWarnings } from "../command/warnings.ts";
 import type { CheckpointBucket } from "../data/bucket-checkpoints.ts";
 import { type EnvFiles, reviewVariables, variablesOf } from "../env/task-variables.ts";
-import { type Project, projectOf } from "../volumes/project.ts";
+import type { Project } from "../volumes/project.ts";
 import { checked, invalid, requireApart, requireDistinct } from "./checks.ts";
 import type { InputFacts } from "./input-facts.ts";
+import { inputsOf, type Sealing } from "./input-trees.ts";
 import { type MissingNetwork, missingNetworkOf } from "./missing-network.ts";
 import { choiceOf, type ProviderChoice } from "./provider-choice.ts";
 import { type ReleasedWork, releasedWorkOf } from "./released-work.ts";
@@ -61,6 +59,8 @@ export interface PreparedTask {
   readonly inputs?: FolderTree | undefined;
   /** Parts of earlier runs' outputs in /input. */
   readonly borrowed?: readonly TreePart[] | undefined;
+  /** @internal Its inputs in buckets and earlier runs, from which `signInputs` and `borrowed` can be made again. */
+  readonly sources?: readonly { readonly from: string; readonly to?: string | undefined }[] | undefined;
   /** What it shares with other runs. Missing if it shares nothing. */
   readonly project?: Project | undefined;
   /** Summary of the inputs, if they were read from a disk. */
@@ -81,7 +81,7 @@ export interface PreparedTask {
   readonly budget?: bigint | undefined;
   /** Which providers may run it. Default: all. */
   readonly choice?: ProviderChoice | undefined;
-  /** Time that is paid ahead, seconds. */
+  /** Time to pay ahead, in seconds. Each order cuts it to its own duration. */
   readonly prepaid: number;
   /** Network access that the task seems to need but does not have. Undefined if it has all that it needs. */
   readonly missingNetwork?: MissingNetwork | undefined;
@@ -105,52 +105,42 @@ const DEFAULT_GRACE_SECONDS = 30;
  * Turns a task file into a sealed spec. Reads no inputs: they are sealed while they are sent. Works in browsers:
  * the caller resolves image tags and files on disk before (`loadTask` does both).
  */
-export async function prepareTask(from: {
-  readonly file: TaskFile;
-  readonly network: Network;
-  readonly token: Pick<TokenInfo, "symbol" | "decimals">;
-  readonly key: SpendingKey;
-  /** Files below /input: see `bytesFile` and `blobFile`. Default: none. */
-  readonly inputs?: SourceFolder | undefined;
-  /** Inputs that the provider downloads from the Internet: see `fetchedInputsOf`. Default: none. */
-  readonly remoteInputs?: readonly RemoteInput[] | undefined;
-  /** Outputs of earlier runs: see `runInputsOf`. Default: none. */
-  readonly runInputs?: RunInputs | undefined;
-  /** The host of the file's `checkpoints`, which `loadTask` finds. */
-  readonly bucketHost?: string | undefined;
-  /** Image with digest. Default: the image of the file or its template, if the network file resolves it. */
-  readonly image?: string | undefined;
-  /** Registry login for a private image. Only the hired node receives it. */
-  readonly login?: RegistryLogin | undefined;
-  /** Environment for names in `env` without a value. Default: empty. */
-  readonly env?: Readonly<Record<string, string | undefined>> | undefined;
-  /** What the files under `envFile` contain: `loadTask` reads them. Default: nothing. */
-  readonly envFiles?: EnvFiles | undefined;
-  /** Salt of an earlier task whose data this one continues with: see `replaceRun`. Default: a random one. */
-  readonly salt?: Hex | undefined;
-  /** Name of the project, unless the file has one. Without any, nodes keep nothing for the next run. */
-  readonly project?: string | undefined;
-  /** Remembers the parts of unchanged files. Default: all are read. */
-  readonly memoOf?: ((key: TaskKey) => TreeOptions["memo"]) | undefined;
-  /** Seals the inputs. Default: this thread. */
-  readonly sealer?: ((key: TaskKey) => SealPieces) | undefined;
-}): Promise<PreparedTask> {
+export async function prepareTask(
+  from: Sealing & {
+    readonly file: TaskFile;
+    readonly network: Network;
+    readonly token: Pick<TokenInfo, "symbol" | "decimals">;
+    readonly key: SpendingKey;
+    /** Files below /input: see `bytesFile` and `blobFile`. Default: none. */
+    readonly inputs?: SourceFolder | undefined;
+    /** Inputs that the provider downloads from the Internet: see `fetchedInputsOf`. Default: none. */
+    readonly remoteInputs?: readonly RemoteInput[] | undefined;
+    /** Outputs of earlier runs: see `runInputsOf`. Default: none. */
+    readonly runInputs?: RunInputs | undefined;
+    /** The host of the file's `checkpoints`, which `loadTask` finds. */
+    readonly bucketHost?: string | undefined;
+    /** Image with digest. Default: the image of the file or its template, if the network file resolves it. */
+    readonly image?: string | undefined;
+    /** Registry login for a private image. Only the hired node receives it. */
+    readonly login?: RegistryLogin | undefined;
+    /** Environment for names in `env` without a value. Default: empty. */
+    readonly env?: Readonly<Record<string, string | undefined>> | undefined;
+    /** What the files under `envFile` contain: `loadTask` reads them. Default: nothing. */
+    readonly envFiles?: EnvFiles | undefined;
+    /** Salt of an earlier task whose data this one continues with: see `replaceRun`. Default: a random one. */
+    readonly salt?: Hex | undefined;
+    /** Name of the project, unless the file has one. Without any, nodes keep nothing for the next run. */
+    readonly project?: string | undefined;
+  },
+): Promise<PreparedTask> {
   const { file, network, token, key, inputs: folder } = from;
   if (folder !== undefined) requireDistinct(folder);
   const elsewhere = [...(from.remoteInputs ?? []), ...(from.runInputs?.inputs ?? [])].map(({ to }) => to);
   requireApart(elsewhere, folder?.files ?? []);
   const salt = from.salt ?? bytesToHex(crypto.getRandomValues(new Uint8Array(32)));
-  const taskKey = taskKeyOf(key, salt);
-  const hasInputs = folder !== undefined && Object.values(folder).some((entries) => entries.length > 0);
   const mounts = Object.entries(file.volumes ?? {});
   const name = file.project ?? from.project ?? (mounts.length > 0 ? file.name : undefined);
-  const isSteady = hasInputs && name !== undefined;
-  const treeOf = (files: SourceFolder, own = taskKey, options: TreeOptions = {}) =>
-    new FolderTree(own, files, from.sealer?.(own), options);
-  const inputs = hasInputs ? treeOf(folder, taskKey, { isSteady }) : undefined;
-  const keptTreeOf = hasInputs
-    ? (own: TaskKey) => treeOf(folder, own, { isSteady, memo: from.memoOf?.(own) })
-    : undefined;
+  const { inputs, project, treeOf, isSteady } = inputsOf({ ...from, salt, project: name }, file);
   const gpu = parseGpu(file.resources.gpu ?? 0);
   const template = templates[file.template ?? "container"];
   const image = from.image ?? imageOf(file, network);
@@ -223,8 +213,12 @@ export async function prepareTask(from: {
     secrets,
     asReleased: releasedWorkOf({ file, spec, folder, treeOf, isSteady }),
     inputs,
-    ...(name !== undefined && { project: projectOf(name, file, key, keptTreeOf) }),
+    ...(project && { project }),
     borrowed: from.runInputs?.parts,
+    sources: [
+      ...(file.inputs ?? []).filter(({ from }) => from.startsWith("s3:")),
+      ...(from.runInputs?.pinned ?? []),
+    ],
     choice: choiceOf(file),
     ...(file.notify !== undefined && { notify: webhookOf(file.notify, from.env) }),
     ...limitsOf(file, token),
@@ -264,7 +258,7 @@ export async function sealedWork(
     spec,
     order: { specDigest: digest, label, duration, prepaid: Math.min(duration, prepaid) },
     sealedSpec: partOf(await taskKeyOf(key, spec.salt).seal(bytes)),
-    prepaid: Math.min(duration, prepaid),
+    prepaid,
   };
 }
 

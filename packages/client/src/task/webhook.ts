@@ -1,6 +1,7 @@
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { pause } from "../peer/retries.ts";
+import { within } from "../time/clock.ts";
+import { poll } from "../time/polling.ts";
 
 /** What a webhook is told. */
 export interface RunNews {
@@ -12,7 +13,7 @@ export interface RunNews {
 }
 
 const TRIES = 3;
-const ANSWER_MS = 10_000;
+const CALL_MS = 10_000;
 const WAIT_MS = 1_000;
 
 /** Returns the URL of a task file's `notify`. Throws `ENV_MISSING` if its variable holds none. */
@@ -37,15 +38,14 @@ export async function callWebhook(url: string, news: RunNews): Promise<string | 
     headers: { "content-type": "application/json" },
     body: JSON.stringify({ ...news, text, content: text }),
   };
-  for (let tries = 1; ; tries++) {
-    const answer = await fetch(url, { ...request, signal: AbortSignal.timeout(ANSWER_MS) }).catch(
-      () => undefined,
-    );
+  let tries = 0;
+  const call = async () => {
+    const answer = await fetch(url, { ...request, signal: within(CALL_MS) }).catch(() => undefined);
     await answer?.body?.cancel();
-    if (answer?.ok) return undefined;
+    if (answer?.ok) return {};
     const mayPass = answer === undefined || answer.status === 429 || answer.status >= 500;
-    if (!mayPass || tries === TRIES)
-      return `${new URL(url).host} ${answer ? `answered ${answer.status}` : "does not answer"}`;
-    await pause(tries * WAIT_MS);
-  }
+    const problem = `${new URL(url).host} ${answer ? `answered ${answer.status}` : "does not answer"}`;
+    return (!mayPass || ++tries === TRIES) && { problem };
+  };
+  return (await poll<{ problem?: string }>(call, { everyMs: (tries) => tries * WAIT_MS }))?.problem;
 }

@@ -23,10 +23,10 @@ export interface LeaseVolumes {
   readonly project: string;
   /** True if the node keeps the inputs and the caches. */
   readonly isCached: boolean;
-  /** In the order of the spec's mounts. `from`: a newer copy that has come from another node, and its id there. */
+  /** In the order of the spec's mounts. `from`: a newer copy that has come from another node, and its id there. `owner`: the key that it has, if that is another one. */
   readonly named: readonly {
     readonly name: string;
-    readonly from?: { readonly root: Digest; readonly id: Hex };
+    readonly from?: { readonly root: Digest; readonly id: Hex; readonly owner?: Address };
   }[];
 }
 
@@ -54,17 +54,26 @@ export function foldersOf({
   ];
 }
 
+/** The other keys of an account. */
+export type OtherKeys = readonly { readonly key: SpendingKey }[] | undefined;
+
 /** Returns what a hired node needs to open and save a lease's volumes. */
-export function volumeKeysOf(key: SpendingKey, node: Address, volumes: LeaseVolumes): Promise<VolumeKey[]> {
+export function volumeKeysOf(
+  key: SpendingKey,
+  node: Address,
+  volumes: LeaseVolumes,
+  otherKeys?: OtherKeys,
+): Promise<VolumeKey[]> {
   const seedOf = (own: TaskKey) => bytesToHex(own.reveal());
   return Promise.all(
     foldersOf(volumes).map(async (volume, at) => {
       const own = volumeKeyOf(key, node, volume);
       const { from } = volumes.named[at] ?? {};
+      const owner = otherKeys?.find((other) => other.key.account.address === from?.owner)?.key ?? key;
       return {
         ...{ id: own.salt, seed: seedOf(own), folder: volume.folder },
         label: bytesToHex((await own.seal(encoded(volume))).bytes),
-        ...(from && { from: { root: from.root, salt: from.id, seed: seedOf(taskKeyOf(key, from.id)) } }),
+        ...(from && { from: { root: from.root, salt: from.id, seed: seedOf(taskKeyOf(owner, from.id)) } }),
       };
     }),
   );

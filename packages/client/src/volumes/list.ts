@@ -4,11 +4,14 @@ import type { SpendingKey } from "../account/keys.ts";
 import type { Market } from "../chain/market.ts";
 import type { RunSummary } from "../chain/runs.ts";
 import type { Links } from "../peer/links.ts";
+import { within } from "../time/clock.ts";
 import { type VolumeName, volumeKeyOf, volumeNameOf } from "./keys.ts";
 
 /** A volume as one node keeps it. */
 export interface Volume extends VolumeName, Omit<KeptVolume, "label"> {
   readonly node: Address;
+  /** Set if it belongs to another key of the account than the one that searches. */
+  readonly owner?: Address | undefined;
   /** True if another node has a newer copy of this named volume. */
   readonly isOutdated: boolean;
 }
@@ -24,6 +27,8 @@ export interface VolumeSearch {
   readonly market: Pick<Market, "runs">;
   readonly links: Pick<Links, "ask">;
   readonly key: SpendingKey;
+  /** @internal The account's other keys, whose volumes count too. */
+  readonly otherKeys?: readonly Pick<VolumeSearch, "links" | "key">[] | undefined;
   /** Default: all. */
   readonly only?: readonly VolumeName[] | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -32,10 +37,28 @@ export interface VolumeSearch {
 /** Maximum number of nodes to ask: those of the newest runs. */
 const MOST_NODES = 64;
 const MOST_PAGES = 1_000;
-const ANSWER_MS = 15_000;
+const PAGE_MS = 15_000;
 
 /** Asks the nodes that the account has hired for its volumes. The chain names them, so every machine with the key finds the same. */
 export async function listVolumes(search: VolumeSearch): Promise<FoundVolumes> {
+  const found = await Promise.all(
+    [search, ...(search.otherKeys ?? [])].map(async ({ key, links }) => {
+      const { copies, ...rest } = await copiesOf({ ...search, key, links });
+      const owner = key.account.address;
+      return { ...rest, copies: key === search.key ? copies : copies.map((copy) => ({ ...copy, owner })) };
+    }),
+  );
+  const runs = found.flatMap(({ runs }) => runs).sort((one, other) => other.orderedAt - one.orderedAt);
+  return {
+    volumes: newestFirst(
+      found.flatMap(({ copies }) => copies),
+      runs,
+    ),
+    silent: [...new Set(found.flatMap(({ silent }) => silent))],
+  };
+}
+
+async function copiesOf(search: VolumeSearch) {
   const runs = await search.market.runs(search.key.account.address);
   const nodes = [...new Set(runs.flatMap(({ leases }) => leases.map(({ node }) => node)))].slice(
     0,
@@ -50,10 +73,8 @@ export async function listVolumes(search: VolumeSearch): Promise<FoundVolumes> {
     ),
   );
   return {
-    volumes: newestFirst(
-      answers.flatMap((volumes) => volumes ?? []),
-      runs,
-    ),
+    runs,
+    copies: answers.flatMap((volumes) => volumes ?? []),
     silent: nodes.filter((_, at) => answers[at] === undefined),
   };
 }
@@ -83,7 +104,7 @@ async function volumesAt(
   const found: Omit<Volume, "isOutdated">[] = [];
   let after: Hex | undefined;
   for (let page = 0; page < MOST_PAGES; page++) {
-    const until = AbortSignal.any([AbortSignal.timeout(ANSWER_MS), ...(signal ? [signal] : [])]);
+    const until = within(PAGE_MS, signal);
     const { volumes, hasMore } = await links.ask(
       node,
       "volumes",

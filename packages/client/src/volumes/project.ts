@@ -8,6 +8,7 @@ import {
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
+import type { Signer } from "../account/signer.ts";
 import { openTree } from "../data/saved-tree.ts";
 import type { FoundOffer } from "../order/offer.ts";
 import type { Links } from "../peer/links.ts";
@@ -22,7 +23,12 @@ export interface Project {
   /** True if nodes may keep the inputs and the caches. */
   readonly isCached: boolean;
   /** The named volumes, in the order of the spec's mounts. `newest`: see `locateVolumes`. */
-  readonly named: readonly { readonly name: string; readonly newest?: Volume | undefined }[];
+  readonly named: readonly {
+    readonly name: string;
+    readonly newest?: Volume | undefined;
+    /** @internal Opens `newest`, if that belongs to another key of the account. */
+    readonly owner?: Pick<VolumeSearch, "key"> & { readonly links: Pick<Links, "get"> };
+  }[];
   /** Nodes that may have a newer copy, but did not answer. */
   readonly silent?: readonly Address[] | undefined;
   /** Returns the ids that the task's volumes have at a node. */
@@ -63,7 +69,10 @@ export function volumesAt(
   const isCached = project.isCached && volumeSeconds !== undefined;
   const named = project.named.map(({ name, newest }) => ({
     name,
-    ...(newest?.root && newest.node !== node && { from: { root: newest.root, id: newest.id } }),
+    ...(newest?.root &&
+      (newest.node !== node || newest.owner !== undefined) && {
+        from: { root: newest.root, id: newest.id, ...(newest.owner && { owner: newest.owner }) },
+      }),
   }));
   return isCached || named.length > 0 ? { project: project.name, isCached, named } : undefined;
 }
@@ -87,7 +96,11 @@ export async function locateVolumes<
   Task extends { readonly spec: TaskSpec; readonly project?: Project | undefined },
 >(
   task: Task,
-  search: Omit<VolumeSearch, "only"> & { readonly runs?: Pick<RunStore, "all"> | undefined },
+  search: Omit<VolumeSearch, "only" | "otherKeys"> & {
+    readonly runs?: Pick<RunStore, "all"> | undefined;
+    /** @internal */
+    readonly otherKeys?: readonly Signer[] | undefined;
+  },
 ): Promise<Task> {
   const { project, spec } = task;
   if (project === undefined || project.named.length === 0) return task;
@@ -113,7 +126,9 @@ export async function locateVolumes<
           retryable: true,
         },
       );
-    return { name, newest: volumes.find((volume) => volume.name === name) };
+    const newest = volumes.find((volume) => volume.name === name);
+    const owner = search.otherKeys?.find(({ key }) => key.account.address === newest?.owner);
+    return { name, newest, ...(owner && { owner }) };
   });
   const mib = Math.ceil(
     named.reduce((sum, { newest }) => sum + (newest?.bytes ?? 0), spec.inputBytes) / 2 ** 20,

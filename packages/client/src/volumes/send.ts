@@ -24,8 +24,12 @@ export async function sendProject(sending: Sending, options: SendOptions = {}): 
   const { signal } = options;
   const moved = isRerun
     ? []
-    : volumes.named.flatMap(({ from }, at) => (from && task.project?.named[at]?.newest) ?? []);
-  const borrowed = await Promise.all(moved.map((volume) => partsOfVolume(links, key, volume, signal)));
+    : volumes.named.flatMap(({ from }, at) => (from && task.project?.named[at]) ?? []);
+  const borrowed = await Promise.all(
+    moved.map(({ newest, owner = { links, key } }) =>
+      newest ? partsOfVolume(owner.links, owner.key, newest, signal) : [],
+    ),
+  );
   const own = volumes.isCached ? task.project?.inputsAt(node) : undefined;
   const known = own?.tree.contents.flatMap(({ knownName }) => knownName ?? []) ?? [];
   const there = own ? await reuse(sending, own.id, known, signal) : new Set<Digest>();

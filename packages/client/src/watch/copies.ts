@@ -12,6 +12,7 @@ import { download, type SiteBundle } from "../data/download.ts";
 import type { NewStart, ResultSink } from "../data/sink.ts";
 import type { Links } from "../peer/links.ts";
 import type { LeaseAt, Run, RunRef } from "../runs/run.ts";
+import { isFinal } from "./plan-sites.ts";
 
 /** Minimum time between two copies of the output, in milliseconds. */
 const OUTPUT_MS = 3_000;
@@ -164,10 +165,6 @@ export class Copies {
     return true;
   }
 }
-
-/** Tells whether a site's work is over, so that it needs no checkpoint. */
-export const isFinal = (result: RunStatus["result"]) =>
-  result !== undefined && result.statement.outcome !== "CutOff";
 
 /** Reads the output of one site. Keeps the list of its files, because the site may end long before the others. */
 function outputOf(

@@ -1,6 +1,6 @@
 import type { Links } from "../peer/links.ts";
-import { pause } from "../peer/retries.ts";
 import type { LeaseAt } from "../runs/run.ts";
+import { pause } from "../time/clock.ts";
 
 /** Number of workers whose logs are followed: the first ones. */
 export const FOLLOWED_LOGS = 16;
@@ -23,7 +23,10 @@ interface LogsOptions {
 /** Follows the logs of one site's workers. Events have the ranks that the workers have in the run. */
 export class Logs {
   private readonly options: LogsOptions;
-  private readonly following = new Map<number, Promise<void>>();
+  /** Called when the last open log has ended. */
+  onEnded: () => void = () => undefined;
+  private readonly followed = new Set<number>();
+  private open = 0;
   private isOver = false;
 
   constructor(options: LogsOptions) {
@@ -34,7 +37,11 @@ export class Logs {
   follow(workers: number): void {
     const first = this.options.site * workers;
     for (let rank = first; rank < Math.min(first + workers, FOLLOWED_LOGS); rank++)
-      if (!this.following.has(rank)) this.following.set(rank, this.read(rank, rank - first));
+      if (!this.followed.has(rank)) {
+        this.followed.add(rank);
+        this.open++;
+        void this.read(rank, rank - first).then(() => --this.open === 0 && this.onEnded());
+      }
   }
 
   /** Call it when the lease is over. Logs that fail afterwards are not tried again. */
@@ -42,14 +49,13 @@ export class Logs {
     this.isOver = true;
   }
 
-  /** False before `follow`, and at a site whose workers all come after the first `FOLLOWED_LOGS`. */
-  get isFollowing(): boolean {
-    return this.following.size > 0;
+  get isOpen(): boolean {
+    return this.open > 0;
   }
 
-  /** Resolves when all have ended. */
-  async ended(): Promise<void> {
-    await Promise.all(this.following.values());
+  /** False before `follow`, and at a site whose workers all come after the first `FOLLOWED_LOGS`. */
+  get hasEnded(): boolean {
+    return this.followed.size > 0 && this.open === 0;
   }
 
   /** Reads one log. `place`: the worker's rank at its site. */

@@ -1,14 +1,15 @@
 import { type EndReason, HAND_OVER_SECONDS } from "@dekuper/protocol";
 import type { Market } from "../chain/market.ts";
 import type { Links } from "../peer/links.ts";
-import { pause } from "../peer/retries.ts";
+import { ANSWER_MS } from "../peer/status.ts";
 import type { LeaseAt, RunRef } from "../runs/run.ts";
+import { within } from "../time/clock.ts";
+import { poll } from "../time/polling.ts";
 
 /** Time without progress after which the client sends the transaction `stop`, in milliseconds. */
 const STANDSTILL_MS = 120_000;
 /** Maximum time for a node to end a run, even if it makes progress, in milliseconds. */
 const MOST_MS = HAND_OVER_SECONDS * 1_000;
-const ANSWER_MS = 10_000;
 const POLL_MS = 1_000;
 const CHAIN_POLL_MS = 300;
 
@@ -48,33 +49,30 @@ const askLease = (
   { node, taskId, index }: LeaseAt,
   kind: "stop" | "status",
 ) => {
-  const timeout = AbortSignal.timeout(ANSWER_MS);
   const request = { taskId, index, ...(kind === "stop" && why && { why }) };
-  return links.ask(node, kind, request, signal ? AbortSignal.any([signal, timeout]) : timeout);
+  return links.ask(node, kind, request, within(ANSWER_MS, signal));
 };
 
 async function stopLease(options: StopOptions, lease: LeaseAt): Promise<void> {
   const { market, signal } = options;
   let kind: "stop" | "status" = "stop";
-  let isOver = false;
-  let seen = "";
-  const last = Date.now() + MOST_MS;
-  for (let movedAt = Date.now(); !isOver && Date.now() < Math.min(last, movedAt + STANDSTILL_MS); ) {
+  let seen = { state: "", at: Date.now() };
+  const look = async () => {
     try {
       const { phase, lastLogAt, workers } = await askLease(options, lease, kind);
       kind = "status";
-      isOver = phase === "over";
+      if (phase === "over") return "over";
       const state = `${phase} ${lastLogAt} ${workers}`;
-      if (state !== seen) movedAt = Date.now();
-      seen = state;
+      if (state !== seen.state) seen = { state, at: Date.now() };
     } catch {
       signal?.throwIfAborted();
-      if ((await market.lease(lease.taskId, lease.index)) === undefined) return;
+      if (await isClockStopped(market, lease)) return "unpaid";
     }
-    if (!isOver) await pause(POLL_MS, signal);
-  }
-  if (isOver) await endClock(market, lease, signal);
-  else await market.stopLeases(lease.taskId, [lease.index]);
+    return Date.now() >= seen.at + STANDSTILL_MS && "stalled";
+  };
+  const found = await poll(look, { everyMs: POLL_MS, forMs: MOST_MS, signal });
+  if (found === "over") await endClock(market, lease, signal);
+  else if (found !== "unpaid") await market.stopLeases(lease.taskId, [lease.index]);
 }
 
 /**
@@ -87,8 +85,8 @@ export async function endClock(
   lease: LeaseAt,
   signal?: AbortSignal,
 ): Promise<boolean> {
-  for (const until = Date.now() + STANDSTILL_MS; Date.now() < until; await pause(CHAIN_POLL_MS, signal))
-    if (await isClockStopped(market, lease).catch(() => false)) return false;
+  const isStopped = () => isClockStopped(market, lease).catch(() => false);
+  if (await poll(isStopped, { everyMs: CHAIN_POLL_MS, forMs: STANDSTILL_MS, signal })) return false;
   await market.stopLeases(lease.taskId, [lease.index]);
   return true;
 }

@@ -1,8 +1,10 @@
-import type { RunStatus } from "@dekuper/protocol";
+import type { EndReason, RunStatus } from "@dekuper/protocol";
+import type { SpendingKey } from "../account/keys.ts";
 import type { Market } from "../chain/market.ts";
 import type { CheckpointBucket } from "../data/bucket-checkpoints.ts";
 import type { Links } from "../peer/links.ts";
-import type { Run, RunRef } from "../runs/run.ts";
+import type { KnownRun, LeaseAt, Run } from "../runs/run.ts";
+import type { Clock } from "../time/clock.ts";
 import type { CopyOptions } from "./copies.ts";
 import type { LogEvent } from "./logs.ts";
 
@@ -47,7 +49,7 @@ export type Notice =
 export interface WatchOptions extends CopyOptions {
   readonly market: Market;
   readonly links: Links;
-  readonly run: RunRef & Partial<Omit<Run, keyof RunRef>>;
+  readonly run: KnownRun;
   /** Time after which a silent provider counts as lost if others are heard, in seconds. Default: 120, and with `replace` less if other nodes miss it too. */
   readonly lostAfter?: number | undefined;
   /** Hires another provider for a lost one: see `replaceRun`. The other providers go on meanwhile. Default: the run ends. */
@@ -60,4 +62,18 @@ export interface WatchOptions extends CopyOptions {
   /** The folder of the spec's `checkpoints`. With it, nodes get new links before theirs expire. */
   readonly bucket?: CheckpointBucket | undefined;
   readonly signal?: AbortSignal | undefined;
+}
+
+/** What the owner of a `RunWatch` gives it. */
+export interface Watching extends Omit<WatchOptions, "replace" | "move"> {
+  readonly clock: Clock;
+  /** The account's other keys, for volumes that come from them. */
+  readonly otherKeys?: readonly { readonly key: SpendingKey }[] | undefined;
+  /** False if another client looks after the run. Then the watch stops no provider that is lost or stands still. */
+  readonly mayStop: boolean;
+  readonly canReplace: boolean;
+  readonly canMove: boolean;
+  /** Called before the watch stops a lease. If it throws, the stop is tried again later. */
+  readonly onStop?: ((lease: LeaseAt, why: EndReason) => Promise<void>) | undefined;
+  readonly onEvent: (event: RunEvent) => Promise<void>;
 }

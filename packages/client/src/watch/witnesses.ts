@@ -1,7 +1,8 @@
 import type { Address } from "viem";
 import type { Links } from "../peer/links.ts";
+import { within } from "../time/clock.ts";
 
-const ANSWER_MS = 8_000;
+const PROBE_MS = 8_000;
 /** Witnesses must miss a node for this long, in milliseconds. They begin to 10 seconds after its last heartbeat. */
 const GONE_MS = 12_000;
 const AGAIN_MS = 2_000;
@@ -37,9 +38,7 @@ export class Witnesses {
     const { links, node } = this;
     const verdicts = await Promise.all(
       [...new Set([...neighbours, ...partners])].map(async (witness) => {
-        const answer = await links
-          .ask(witness, "probe", { node }, AbortSignal.timeout(ANSWER_MS))
-          .catch(() => undefined);
+        const answer = await links.ask(witness, "probe", { node }, within(PROBE_MS)).catch(() => undefined);
         return { witness, isGone: answer?.isGone };
       }),
     );

@@ -1,0 +1,38 @@
+import type { RunHandle } from "@dekuper/client";
+import type { Hex } from "viem";
+import { BACKGROUND_LOG } from "../interrupt.ts";
+import type { Handler } from "../run.ts";
+import { inForeground } from "../running/background.ts";
+import { findRuns, handleOf } from "../running/find-run.ts";
+import { hiringQuestions } from "../running/questions.ts";
+import { Reporter } from "../running/reporter.ts";
+import { detachedAnswer, followToEnd } from "./follow.ts";
+import { detachedTrials, followTrials } from "./sweep.ts";
+
+/** `dekuper attach [RUN...]` */
+export const attach: Handler<{ detach?: boolean; metric?: string }> = async (context, texts, flags) => {
+  const dekuper = await context.dekuper();
+  const reporter = new Reporter(context);
+  let isOne = true;
+  const options = { ...hiringQuestions(context), signal: context.signal, by: "command" };
+  const onEvent: Reporter["show"] = async (event) => (isOne ? reporter.show(event) : undefined);
+  // The background gets the ids of records, so that it can begin while the chain does not answer.
+  const runs: RunHandle[] =
+    context.env[BACKGROUND_LOG] === undefined
+      ? await Promise.all(
+          (await findRuns(await context.session(), texts, true)).map((run) =>
+            dekuper.attach(run, { ...options, onEvent }),
+          ),
+        )
+      : texts.map((id) => dekuper.handle(id as Hex, { ...options, onEvent }));
+  const [run] = runs as [RunHandle];
+  isOne = runs.length === 1;
+  if (flags.detach)
+    return isOne ? detachedAnswer(context, run) : detachedTrials(context, runs, texts.join(" "));
+  const name = async () =>
+    isOne ? handleOf(await context.session(), await run.overview()) : texts.join(" ");
+  return inForeground(context, { runs, name }, (onFollowing) => {
+    onFollowing();
+    return isOne ? followToEnd(context, run, reporter) : followTrials(context, runs, flags.metric);
+  });
+};

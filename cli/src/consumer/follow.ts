@@ -1,0 +1,125 @@
+/** How `run` and `attach` answer for one run. */
+import { providersOf, type RunHandle, type RunRecord, ruleOf, workersOf } from "@dekuper/client";
+import { DekuperError, KEPT_FETCHED_SECONDS, KEPT_SECONDS } from "@dekuper/protocol";
+import type { CommandContext } from "../context.ts";
+import { quoted } from "../invocation.ts";
+import { formatCost, formatTime } from "../output/format.ts";
+import { printFields } from "../output/table.ts";
+import type { Answer } from "../run.ts";
+import { detach } from "../running/background.ts";
+import { handleOf, typedPath } from "../running/find-run.ts";
+import type { Reporter } from "../running/reporter.ts";
+import { withResume } from "../running/resume-words.ts";
+import { warmWords } from "../running/run-view.ts";
+import { missingModuleWords } from "./missing-module.ts";
+import { printResult, resultExitCode, resultJson } from "./result.ts";
+import { countWorkers } from "./worker.ts";
+
+/** Returns the command line that runs a record's task file again. Release 0.1.0 did not store its path. */
+export const runAgain = ({ origin: { file } }: RunRecord): string =>
+  `dekuper run ${file === undefined ? "FILE" : quoted(typedPath(file))}`;
+
+/** Hands a run to the background. `told` adds keys to the JSON. */
+export async function detachedAnswer(
+  context: CommandContext,
+  handle: RunHandle,
+  told?: object,
+): Promise<Answer> {
+  const session = await context.session();
+  const { pid, logFile } = await detach(context, [handle]);
+  const run = await handle.overview();
+  const { id, name, taskId, phase, leases, record } = run;
+  const typed = await handleOf(session, run);
+  const folder = record && (record.folder ?? session.dekuper.account.host.files.defaultFolder?.(record));
+  const at = { node: leases[0]?.node ?? null, provider: record?.run ? providersOf(record.run) : null };
+  return {
+    json: { name, taskId, id, phase, ...at, pid: pid ?? null, folder, log: logFile ?? null, ...told },
+    print: (out) => {
+      const doing = phase === "waiting" ? "waits for a provider" : run.isActive ? "runs" : "ends";
+      out.paragraph(`${typed} ${doing} in the background. Its result will be in ${folder}.`);
+      out.next(`dekuper logs ${typed} -f`, `dekuper show ${typed}`, `dekuper stop ${typed}`);
+    },
+  };
+}
+
+/** Follows a run until its result is here, and says how it has ended. `again`: the command that started it. */
+export async function followToEnd(
+  context: CommandContext,
+  handle: RunHandle,
+  reporter: Reporter,
+  { again: typedAgain, told }: { readonly again?: string; readonly told?: object | undefined } = {},
+): Promise<Answer> {
+  const first = await handle.record();
+  const known = first.run ?? first.foreign;
+  context.out.event("started", { name: first.name, taskId: known?.taskId ?? first.id });
+  reporter.workers = first.foreign
+    ? await workersElsewhere(context, handle)
+    : first.run
+      ? workersOf(first.run)
+      : (first.task?.spec.workers ?? 1);
+  const { run, end, delivery, canResume } = await handle.result();
+  const session = await context.session();
+  const { market, token } = session;
+  const { id, taskId, leases, ratePerHour, paid, cost, warmUntil } = run;
+  const record = run.record as RunRecord;
+  const node = leases[0]?.node;
+  const name = await handleOf(session, run);
+  const again = typedAgain ?? runAgain(record);
+  const resume = canResume ? withResume(again) : undefined;
+  if (delivery === undefined)
+    throw new DekuperError("WRONG_STATE", end.words, {
+      details: { taskId, node, folder: record.folder },
+      hint: `\`dekuper show ${name}\` says what was paid; ${resume === undefined ? "`dekuper run` starts anew" : `\`${resume}\` goes on from what was saved`}.`,
+    });
+  const exitCode = resultExitCode(delivery);
+  const cause =
+    exitCode === 0 || !record.origin.file
+      ? undefined
+      : await missingModuleWords(delivery.logPath, typedPath(record.origin.file));
+  const keptUntil = Math.min(
+    Math.floor(Date.now() / 1000) + KEPT_FETCHED_SECONDS,
+    delivery.statement.endedAt + KEPT_SECONDS,
+  );
+  const own = record.run;
+  const payees = own ? ` to ${providersOf({ leases: [...(own.former ?? []), ...own.leases] })}` : "";
+  const { advice } = ruleOf(end.kind);
+  return {
+    json: {
+      ...{
+        name: run.name,
+        taskId,
+        id,
+        node,
+        provider: own ? providersOf(own) : null,
+        workers: reporter.workers,
+      },
+      ...{ ratePerHour, paid, cost, keptUntil, ...told, ended: end.ended ?? null, canResume },
+      ...resultJson(delivery, market.network),
+    },
+    exitCode,
+    print: (out) => {
+      const isWarm = warmUntil !== undefined;
+      out.line();
+      printResult(out, delivery, end.words);
+      out.line();
+      const reuse = `run://${name} is an input for other runs until ${formatTime(keptUntil)}`;
+      printFields(out, [
+        ["paid", isWarm ? undefined : `${formatCost(paid, token)}${payees}`],
+        ["cause", cause],
+        [
+          "resume",
+          resume && `${advice === undefined ? "" : `${advice}; `}--resume goes on from what it has saved`,
+        ],
+        ["reuse", delivery.files.length > 0 && !isWarm ? reuse : undefined],
+        ["kept", isWarm ? warmWords(run, warmUntil, token) : undefined],
+      ]);
+      if (isWarm) return out.next(again, `dekuper shell ${name}`, `dekuper stop ${name}`);
+      out.next(...(resume ? [resume] : exitCode !== 0 && own ? [again] : []), `dekuper show ${name}`);
+    },
+  };
+}
+
+async function workersElsewhere(context: CommandContext, handle: RunHandle): Promise<number> {
+  const counting = async () => countWorkers(await context.session(), await handle.overview(), context.signal);
+  return counting().catch(() => 1);
+}

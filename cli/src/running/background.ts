@@ -1,0 +1,170 @@
+/** The background supervisor is `dekuper attach` in a process of its own. All that it needs is in the runs' records. */
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { poll, type RunHandle } from "@dekuper/client";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { bytesToHex } from "viem";
+import type { CommandContext } from "../context.ts";
+import { BACKGROUND_LOG, Interrupt } from "../interrupt.ts";
+import { isAlive, type LocalProcess, startDetached } from "../processes.ts";
+import { TASK_FLAGS } from "./task-flags.ts";
+
+const entry = fileURLToPath(new URL("../../bin/dekuper.mjs", import.meta.url));
+
+const LOOK_MS = 50;
+/** For how long a command repeats a wish that gets no answer, before it leaves that to the background. In milliseconds. */
+export const PATIENCE_MS = 15_000;
+
+/** The process that supervises runs now. Missing values: they have ended. */
+export interface Background {
+  readonly pid: number | undefined;
+  readonly logFile: string | undefined;
+}
+
+async function startSupervisor(context: CommandContext, runs: readonly RunHandle[]): Promise<LocalProcess> {
+  const { folder, account } = await context.dekuper();
+  const { network, key } = context.options;
+  const logFile = join(folder, "supervisors", `${runs[0]?.id}.log`);
+  // It cannot ask for the password of a keystore. Only this user can read its environment.
+  const own = (key ?? context.env.DEKUPER_KEY) && {
+    DEKUPER_KEY: bytesToHex(account.signers[0].key.reveal()),
+  };
+  const command = [
+    "attach",
+    ...runs.map(({ id }) => id),
+    "--yes",
+    ...(network ? ["--network", network] : []),
+  ];
+  return startDetached({
+    name: "The background supervisor",
+    file: process.execPath,
+    args: ["--disable-warning=ExperimentalWarning", entry, ...command],
+    logFile,
+    env: {
+      ...(context.env as Record<string, string>),
+      ...own,
+      [BACKGROUND_LOG]: logFile,
+      [TASK_FLAGS]: "{}",
+    },
+  });
+}
+
+/** Hands runs to a background supervisor, unless they have one, and returns once it has them all. Throws if it ends before. */
+export async function detach(
+  context: CommandContext,
+  runs: readonly RunHandle[],
+  started?: LocalProcess,
+): Promise<Background> {
+  const { account } = await context.dekuper();
+  /** Undefined for a run that needs a supervisor, and has none. */
+  const holderOf = async ({ id }: RunHandle) => {
+    const record = await account.load(id);
+    const isDone = record.isClosed && record.wishes.every(({ settledAt }) => settledAt !== undefined);
+    return (await account.host.locks.supervisorOf(record)) ?? (isDone ? {} : undefined);
+  };
+  await Promise.all(runs.map((run) => run.release()));
+  const before = await Promise.all(runs.map(holderOf));
+  const orphans = runs.filter((_, at) => before[at] === undefined);
+  const child = started ?? (orphans.length > 0 ? await startSupervisor(context, orphans) : undefined);
+  const look = async () => {
+    const isRunning = child !== undefined && isAlive(child.identity);
+    const holders = await Promise.all(runs.map(holderOf));
+    if (holders.every(Boolean)) return holders.find((holder) => holder?.pid !== undefined) ?? {};
+    if (isRunning) return undefined;
+    throw new DekuperError("COMPONENT_FAILED", "The background supervisor has ended, but the run goes on.", {
+      details: { log: child?.logFile },
+      hint: `\`dekuper attach ${runs[0]?.id.slice(0, 10)}\` supervises it here, and \`dekuper stop\` ends it.`,
+    });
+  };
+  const { pid = child?.identity.pid, logFile = child?.logFile } =
+    (await poll(look, { everyMs: LOOK_MS })) ?? {};
+  return { pid, logFile };
+}
+
+/** Stops runs although the command has been interrupted. What gets no answer is left to the background. */
+async function stopAll(context: CommandContext, runs: readonly RunHandle[]): Promise<void> {
+  const dekuper = await context.dekuper();
+  context.progress.step("stopping");
+  const own = runs.map(({ id }) => dekuper.handle(id, { by: "command" }));
+  await Promise.all(runs.map((run) => run.release()));
+  await withWishes(context, own, () => Promise.all(own.map((run) => run.stop({ patienceMs: PATIENCE_MS }))));
+  context.progress.clear();
+}
+
+/**
+ * Does work that supervises runs in the foreground. After Ctrl-C, SIGTERM or a closed terminal, the background takes them over,
+ * or with `stopsOnExit` they are stopped. `runs` grows while the work submits them. `name` is what the user can type for them.
+ */
+export async function inForeground<Result>(
+  context: CommandContext,
+  {
+    runs,
+    name,
+    stopsOnExit,
+  }: {
+    readonly runs: readonly RunHandle[];
+    name(): Promise<string>;
+    readonly stopsOnExit?: boolean | undefined;
+  },
+  work: (onFollowing: () => void) => Promise<Result>,
+): Promise<Result> {
+  const { out, progress, signal, env } = context;
+  const isInterrupted = () => signal.reason instanceof Interrupt && env[BACKGROUND_LOG] === undefined;
+  let started: Promise<LocalProcess | undefined> | undefined;
+  // A second Ctrl-C ends this process at once, so the next supervisor starts first.
+  const handOver = (): void => {
+    if (isInterrupted() && !stopsOnExit) started = startSupervisor(context, runs).catch(() => undefined);
+  };
+  context.holdRuns?.();
+  try {
+    return await work(() => signal.addEventListener("abort", handOver, { once: true }));
+  } catch (error) {
+    const { account } = await context.dekuper();
+    const records = await Promise.all(runs.map(({ id }) => account.load(id)));
+    const open = runs.filter((_, at) => !records[at]?.isClosed);
+    if (!isInterrupted() || open.length === 0) throw error;
+    progress.clear();
+    out.note("");
+    if (stopsOnExit) await stopAll(context, open);
+    else await detach(context, open, await started);
+    const typed = await name();
+    if (stopsOnExit) out.tell(`${typed} is stopped.`);
+    else {
+      const isWaiting = records.some(({ phase }) => phase === "waiting");
+      out.tell(
+        `${typed} keeps running in the background${isWaiting ? ", and hires when a provider is free" : ""}.`,
+      );
+      out.note(
+        `follow: ${out.typed(`dekuper attach ${typed}`)}\nstop:   ${out.typed(`dekuper stop ${typed}`)}`,
+      );
+    }
+    throw error;
+  } finally {
+    signal.removeEventListener("abort", handOver);
+  }
+}
+
+/** Does work that records wishes. If one gets no answer, or the user interrupts, a background supervisor goes on with it. */
+export async function withWishes<Result>(
+  context: CommandContext,
+  runs: readonly RunHandle[],
+  work: () => Promise<Result>,
+): Promise<Result> {
+  context.holdRuns?.();
+  try {
+    return await work();
+  } catch (error) {
+    const { account } = await context.dekuper();
+    const records = await Promise.all(runs.map(({ id }) => account.load(id)));
+    const open = runs.filter(
+      (_, at) => records[at]?.wishes.some(({ settledAt }) => settledAt === undefined) || records[at]?.pending,
+    );
+    const isLeft =
+      context.signal.reason instanceof Interrupt || (isDekuperError(error) && error.details.isRecorded);
+    if (!isLeft || open.length === 0) throw error;
+    await detach(context, open);
+    context.progress.clear();
+    if (context.signal.aborted) context.out.warn("That is recorded, and goes on in the background.");
+    throw error;
+  }
+}

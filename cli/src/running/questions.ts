@@ -1,0 +1,162 @@
+/** What the command asks and says before money is spent. Every order passes here, also on a kept machine or in a sweep. */
+import type { Choice, FoundOffer, Namesake, PreparedTask, Proposal, RunOptions } from "@dekuper/client";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import type { CommandContext } from "../context.ts";
+import { formatCost, formatSeconds } from "../output/format.ts";
+import { askText } from "../output/prompt.ts";
+import type { Session } from "../session.ts";
+import { printBriefing } from "./briefing.ts";
+import { nameOf, namesakeWords } from "./find-run.ts";
+import { hiredOf, shortfallWith } from "./offers.ts";
+import { printPlan } from "./print-plan.ts";
+import type { Reporter } from "./reporter.ts";
+
+/** The flags of `dekuper run` that choose what happens to a running run of the same name. `--yes` does not. */
+export interface ChoiceFlags {
+  readonly replace?: boolean | undefined;
+  readonly new?: boolean | undefined;
+}
+
+/** Returns the SDK's options with which it asks the user. `more` gives further lines of a proposal's briefing. */
+export function questionsOf(
+  context: CommandContext,
+  session: Session,
+  flags: ChoiceFlags,
+  reporter: Reporter,
+  more: (proposal: Proposal) => readonly string[] = () => [],
+): RunOptions {
+  const { out, signal } = context;
+  if (flags.replace && flags.new)
+    throw new DekuperError("USAGE", "--replace and --new exclude each other.", {
+      hint: "--replace stops a running run of this name; --new pays for both.",
+    });
+  return {
+    ...hiringQuestions(context),
+    signal,
+    by: "command",
+    onEvent: reporter.show,
+    ifRunning: flags.replace
+      ? "replace"
+      : flags.new
+        ? "both"
+        : (found, preset) => choose(context, session, found, preset),
+    confirm: async (proposal) => {
+      reporter.together = proposal.hires > 1 ? hiredOf(proposal)?.providers : undefined;
+      reporter.hasWarnedOfBalance = shortfallWith(proposal) !== undefined;
+      await agree(context, proposal, more(proposal));
+    },
+    confirmRevival: async (run) => {
+      if (out.isInteractive)
+        await context.confirm(
+          `${nameOf(run)} lost its provider. Continue at another one from what it saved?`,
+        );
+    },
+  };
+}
+
+/** On a terminal, asks before a provider gets more money than was shown, or secrets for the first time. */
+export function hiringQuestions(
+  context: CommandContext,
+): Pick<RunOptions, "confirmRate" | "confirmProvider"> {
+  if (!context.out.isInteractive || context.options.yes === true) return {};
+  return {
+    confirmRate: async ({ provider }, rate) => {
+      const { token } = await context.session();
+      await context.confirm(
+        `${provider} asks ${formatCost(rate, token)} an hour, more than you agreed to. Hire it?`,
+      );
+      return true;
+    },
+    confirmProvider: (offer, task) => askAboutSecrets(context, offer, task),
+  };
+}
+
+/** Shows what the user is about to order, and asks on a terminal. Throws if it cannot be ordered. */
+async function agree(context: CommandContext, proposal: Proposal, lines: readonly string[]): Promise<void> {
+  const { out } = context;
+  const { problem, price, warm, stopped, trials, isWaiting, token } = proposal;
+  const hired = hiredOf(proposal);
+  // A run that fits into a kept machine's lease spends nothing that the user has not agreed to.
+  const isAsked = out.isInteractive && warm?.seconds !== 0;
+  context.progress.clear();
+  if (!out.json && (problem !== undefined || isAsked)) {
+    printPlan(out, proposal);
+    out.line();
+  } else printBriefing(out, proposal);
+  if (problem !== undefined || price === undefined || hired === undefined) throw problem;
+  for (const line of lines) out.tell(line);
+  const [rate, most] = [price.ratePerHour, price.atMost].map((amount) => formatCost(amount, token));
+  const whom = hired.workers === 1 ? hired.providers : `${hired.providers} with ${hired.workers} workers`;
+  const terms = `${whom} for ${rate} an hour, ${most} at most`;
+  const limits = `up to ${rate} an hour, ${most} at most`;
+  const machine = `the machine that ${hired.providers} keeps for you, at ${rate} an hour`;
+  const longer = `${warm?.seconds ? `, for ${formatSeconds(warm.seconds)} more` : ""}; with its earlier runs ${most} at most`;
+  const [question, note] = warm
+    ? [`Use ${machine}${longer}?`, `Using ${machine}${longer}.`]
+    : lines.length > 0
+      ? [`Run ${trials} trials like this one?`, undefined]
+      : isWaiting
+        ? [`Wait for a provider, and hire it for ${limits}?`, `Waiting to hire a provider for ${limits}.`]
+        : [`${stopped.length > 0 ? "Stop it and hire" : "Hire"} ${terms}?`, `Hiring ${terms}.`];
+  if (isAsked && context.options.yes !== true) await context.confirm(question);
+  else if (note !== undefined && !out.json) out.tell(note);
+}
+
+/** Shows what is running and asks until the answer is one of the choices. `preset` is the choice of an empty answer. */
+async function choose(
+  context: CommandContext,
+  session: Session,
+  found: readonly Namesake[],
+  preset: "follow" | undefined,
+): Promise<Choice | undefined> {
+  const { out, progress, signal } = context;
+  if (!out.isInteractive || (preset && context.options.yes)) return preset;
+  progress.clear();
+  out.warn(namesakeWords(session, found));
+  const question = `Follow, replace, or pay for both? ${out.paintNote("gray", preset ? "[F/r/b]" : "[f/r/b]")}`;
+  for (;;) {
+    const answer = (await askText(out, question, signal)).toLowerCase();
+    if (answer === "") break;
+    const choice = (["follow", "replace", "both"] as const).find((each) => each.startsWith(answer));
+    if (choice !== undefined) return choice;
+  }
+  if (preset !== undefined) return preset;
+  throw new DekuperError("NOT_ALLOWED", "You did not choose, so nothing was done.", {
+    hint: "Answer f to follow, r to replace, or b to pay for both.",
+  });
+}
+
+/** Puts the SDK's refusal to hire beside a namesake into the command's words. */
+export function inFlags(session: Session, error: unknown): unknown {
+  const { namesakes = [] } = error as { readonly namesakes?: readonly Namesake[] };
+  if (!isDekuperError(error, "RUN_EXISTS") || namesakes.length === 0) return error;
+  const hint =
+    namesakes.length > 1
+      ? "Stop them with `dekuper stop ID`, follow one with `dekuper logs ID -f`, or give --new to pay for one more."
+      : `Give --replace to stop it first, or --new to pay for both. \`dekuper logs ${error.details.run} -f\` follows it.`;
+  return new DekuperError("RUN_EXISTS", namesakeWords(session, namesakes), { details: error.details, hint });
+}
+
+/** Names what a provider could misuse: secret variables, and the login for a private image. */
+function secretsOf({ spec, secrets = [] }: Pick<PreparedTask, "spec" | "secrets">): string[] {
+  return [...secrets, ...(spec.login ? ["your registry login"] : [])];
+}
+
+async function askAboutSecrets(
+  context: CommandContext,
+  { node, provider }: FoundOffer,
+  task: PreparedTask,
+): Promise<void> {
+  const secrets = secretsOf(task);
+  if (secrets.length === 0) return;
+  const records = await (await context.dekuper()).account.records();
+  if (
+    records.some(
+      ({ run }) => run && secretsOf(run).length > 0 && run.leases.some((lease) => lease.node === node),
+    )
+  )
+    return;
+  context.progress.clear();
+  context.out.warn(`${provider} (${node}) has never had your secrets, and can read them.`);
+  await context.confirm(`Give it ${new Intl.ListFormat("en").format(secrets)}?`);
+}

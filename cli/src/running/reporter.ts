@@ -1,0 +1,147 @@
+import { once } from "node:events";
+import {
+  moveWords,
+  providersOf,
+  type StartProgress,
+  type SupervisorEvent,
+  shortfallWords,
+} from "@dekuper/client";
+import type { RunPhase, WorkerState } from "@dekuper/protocol";
+import type { CommandContext } from "../context.ts";
+import { formatBytes } from "../output/format.ts";
+import { logEvents } from "../output/log-events.ts";
+import { logFilter } from "../output/log-filter.ts";
+import { printMerged } from "../output/merged-log.ts";
+
+const WORDS: Readonly<Record<RunPhase, string>> = {
+  waiting: "starting the command",
+  starting: "handing over the inputs",
+  running: "running",
+  ending: "saving the output",
+  over: "ended",
+  unknown: "running",
+};
+
+/** These appear with --json too. */
+export const WARNINGS: readonly string[] = ["money-short", "unreadable", "draining"];
+
+/** Prints the logs of a run's workers on stdout, and what else happens on stderr. */
+export class Reporter {
+  /** Names of several providers that get ready at the same time. */
+  together: string | undefined;
+  /** True once the user has heard that the balance is short. */
+  hasWarnedOfBalance = false;
+  /** Number of the run's workers. Set it before the first log arrives. */
+  workers = 1;
+  readonly #context: CommandContext;
+  readonly #shown: ReturnType<typeof logFilter>;
+  readonly #asEvent: ReturnType<typeof logEvents>;
+  #merged: ReturnType<typeof printMerged> | undefined;
+  #states: readonly WorkerState[] = [];
+  #state = "";
+  #isMoving = false;
+
+  constructor(context: CommandContext) {
+    this.#context = context;
+    this.#shown = logFilter(context.out);
+    this.#asEvent = logEvents(context.out);
+  }
+
+  readonly show = async (event: SupervisorEvent): Promise<void> => {
+    const { out, progress } = this.#context;
+    switch (event.kind) {
+      case "phase":
+        this.#isMoving = event.phase === "moving";
+        return out.event("phase", { phase: event.phase });
+      case "progress":
+        return this.#showProgress(event.progress);
+      case "activity":
+        return progress.step(event.doing, event.detail);
+      case "message":
+        return this.#note(event.words, event.isWarning);
+      case "notice":
+        return this.#note(event.words, WARNINGS.includes(event.notice));
+      case "status":
+        return this.#showStatus(event.status);
+      case "log":
+        return this.#showLog(event.rank, event.bytes);
+      case "gap":
+        return this.#note(
+          `The log of worker-${event.rank} is very long: ${formatBytes(event.bytes)} are missing here.`,
+        );
+      case "replaced":
+        return event.isMoved ? this.#note(moveWords(event.run, event.site)) : undefined;
+      case "over":
+        progress.clear();
+        return out.json ? undefined : this.#merged?.end();
+    }
+  };
+
+  #note(words: string, isWarning = false): void {
+    const { out, progress } = this.#context;
+    progress.clear();
+    this.#merged?.clear();
+    out.event("notice", { words, isWarning });
+    if (isWarning || !out.json) out.warn(words);
+  }
+
+  #showStatus({ phase, workers, lastLogAt, pause }: (SupervisorEvent & { kind: "status" })["status"]): void {
+    const { out, progress } = this.#context;
+    for (const [rank, state] of workers.entries())
+      if (state === "lost" && this.#states[rank] !== "lost")
+        this.#note(`worker-${rank} is lost. A new pod replaces it.`);
+    if (this.#state !== `${phase} ${workers}`) out.event("status", { phase, workers });
+    [this.#states, this.#state] = [workers, `${phase} ${workers}`];
+    if (phase !== "running" || lastLogAt === undefined) this.#merged?.clear();
+    if (pause === undefined) progress.step(WORDS[phase]);
+  }
+
+  async #showLog(rank: number, bytes: Uint8Array): Promise<void> {
+    const { out, progress, signal } = this.#context;
+    const { stdout } = out.streams;
+    progress.clear();
+    if (out.hasEvents) this.#asEvent(rank, bytes);
+    else if (out.json) return;
+    else if (this.workers === 1) stdout.write(this.#shown(rank, bytes));
+    else {
+      this.#merged ??= printMerged(out, this.workers);
+      this.#merged.write(rank, this.#shown(rank, bytes));
+    }
+    if (stdout.writableNeedDrain) await once(stdout, "drain", { signal }).catch(() => undefined);
+  }
+
+  #showProgress(event: StartProgress): void {
+    const { out, progress, token } = this.#context;
+    const { together } = this;
+    const preparing = (provider: string, doing: string) =>
+      progress.step(
+        `preparing ${together ?? provider}`,
+        together === undefined ? doing : `${provider}: ${doing}`,
+      );
+    switch (event.step) {
+      case "preparing":
+        preparing(event.provider, event.doing);
+        break;
+      case "sending": // while the node prepares itself
+        preparing(event.provider, `sent ${formatBytes(event.sent)} of ${formatBytes(event.total)}`);
+        break;
+      case "failed":
+        progress.clear();
+        out.note(out.paintNote("yellow", `${event.provider}: ${event.words}`));
+        break;
+      case "ordering":
+        if (event.shortfall !== undefined && token !== undefined && !this.hasWarnedOfBalance) {
+          progress.clear();
+          out.warn(shortfallWords(event.shortfall, token));
+        }
+        [this.together, this.hasWarnedOfBalance] = [undefined, false];
+        progress.step(`hiring ${providersOf(event)}`);
+        break;
+      case "ordered":
+        if (!this.#isMoving) progress.done(`hired for run ${event.taskId.slice(0, 10)}`);
+        break;
+      case "started":
+        progress.step("starting the command");
+    }
+  }
+}

@@ -1,0 +1,43 @@
+import { listedPaths, type Proposal, type ResumeFacts } from "@dekuper/client";
+import { formatBytes, formatSeconds, plural } from "../output/format.ts";
+import { idOf } from "./find-run.ts";
+
+/** Number of changed inputs that the plan names. --json has all. */
+const LISTED = 20;
+
+/** The plan's lines about a resumed task. */
+export function resumeFields(facts: ResumeFacts | undefined): (readonly [string, string])[] {
+  if (facts === undefined) return [];
+  const { from, savedAt, checkpointFiles, files, bytes, changedInputs, notes } = facts;
+  const what = [
+    checkpointFiles > 0 && "the checkpoint",
+    (files > 0 || !checkpointFiles) && plural(files, "saved file"),
+  ]
+    .filter(Boolean)
+    .join(" and ");
+  const age =
+    savedAt === undefined
+      ? ""
+      : `, saved ${formatSeconds(Math.max(1, Math.round(Date.now() / 1000 - savedAt)))} ago`;
+  const start =
+    from === null
+      ? "from the beginning"
+      : `from ${what} of run ${from.slice(0, 10)} (${formatBytes(bytes)})${age}`;
+  const changed = `${listedPaths(changedInputs, LISTED)} (a changed input wins over a saved file)`;
+  return [
+    ["resume", [start, ...notes].join("\n")],
+    ...(changedInputs.length > 0 ? [["changed", changed] as const] : []),
+  ];
+}
+
+/** Tells a user who does not resume that there is saved work. */
+export const unusedWords = ({ unused }: Pick<Proposal, "unused">): string | undefined =>
+  unused &&
+  `This starts from the beginning. With --resume it goes on from what run ${idOf(unused)} has saved.`;
+
+/** Adds --resume to a `dekuper run` command line, before the arguments of a script. */
+export const withResume = (command: string, from: boolean | string = true): string =>
+  command.replace(
+    /^dekuper run ('[^']*'|\\.|[^\s'\\])+/,
+    (start) => `${start} --resume${from === true ? "" : ` ${from}`}`,
+  );

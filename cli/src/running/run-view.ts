@@ -1,0 +1,43 @@
+/** One run as `list`, `show` and the statement give it. */
+import { type RunOverview, ruleOf } from "@dekuper/client";
+import { MIN_SECONDS, type Token } from "@dekuper/protocol";
+import { formatCost, formatTime } from "../output/format.ts";
+import type { Terminal } from "../output/terminal.ts";
+
+/** The keys are documented in docs/guides/your-tools.md. */
+export function runJson({ record: _, tasks: __, isListed: ___, supervisor, end, ...run }: RunOverview) {
+  return {
+    ...run,
+    timeLimitAt: run.timeLimitAt ?? null,
+    end: end ? { ...end, error: end.error ?? null } : null,
+    supervisor: supervisor?.pid ?? null,
+  };
+}
+
+/** The phase in colour, and for an ended run how it has ended. `kind`: as its provider says now. */
+export function stateOf(
+  out: Terminal,
+  run: Pick<RunOverview, "phase" | "state" | "end">,
+  kind = run.end?.kind,
+): string {
+  if (run.phase !== "ended")
+    return out.paint(run.phase === "running" || run.phase === "warm" ? "cyan" : "yellow", run.phase);
+  if (kind === undefined || kind === "unknown") {
+    if (run.state === "completed") return "ended";
+    return run.state === "left"
+      ? out.paint("red", "no result")
+      : out.paint("yellow", run.state === "waiting" ? "not ordered" : "stopped");
+  }
+  const { label, isFailure } = ruleOf(kind);
+  return out.paint(isFailure ? "red" : kind === "succeeded" ? "green" : "yellow", label);
+}
+
+/** Says what a kept machine has cost, and will cost. */
+export function warmWords({ ratePerHour, orderedAt }: RunOverview, until: number, token: Token): string {
+  const costOf = (seconds: number) =>
+    formatCost((ratePerHour * BigInt(Math.max(0, Math.ceil(seconds)))) / 3600n, token);
+  const [soFar, atEnd] = [Date.now() / 1000, until].map((time) =>
+    costOf(Math.max(MIN_SECONDS, time - orderedAt)),
+  );
+  return `until ${formatTime(until)}, at ${costOf(3600)} an hour. It has cost ${soFar} so far, and ${atEnd} by then.`;
+}

@@ -1,0 +1,176 @@
+import { realpathSync } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+import type { DekuperError, Network, TaskFile } from "@dekuper/protocol";
+import { readKeyFile } from "../account/key-file.ts";
+import type { SpendingKey } from "../account/keys.ts";
+import type { Signer } from "../account/signer.ts";
+import type { ScanOptions } from "../chain/kept-logs.ts";
+import { createMarket } from "../chain/market.ts";
+import { parseNetwork, walletClientOf } from "../chain/network-client.ts";
+import { Dekuper } from "../supervisor/dekuper.ts";
+import type { Proposal } from "../supervisor/proposal.ts";
+import type { Origin } from "../supervisor/record.ts";
+import type { RunHandle } from "../supervisor/run-handle.ts";
+import { type RunOptions, type Submission, say } from "../supervisor/submission.ts";
+import { type ProviderChoice, withChoice } from "../task/provider-choice.ts";
+import { taskOfTrial, trialsOf } from "../task/trials.ts";
+import { systemClock } from "../time/clock.ts";
+import type { Env } from "./bucket/address.ts";
+import { filesIn } from "./host/files.ts";
+import { FormerRecords } from "./host/former-records.ts";
+import { FileLocks } from "./host/locks.ts";
+import { recordFolder } from "./host/record-folder.ts";
+import { createNodeLinks } from "./links.ts";
+import { logFolder } from "./log-folder.ts";
+import { runsFolder, stateFolder } from "./state-folder.ts";
+import { loadTask, readTaskFile } from "./task-file.ts";
+
+export interface ConnectOptions {
+  /** A network, or the path of its file. */
+  readonly network: Network | string;
+  /** The spending key, or the path of its file. */
+  readonly key: SpendingKey | string;
+  /** The keys that it has replaced. Their runs and volumes count as the account's. */
+  readonly formerKeys?: readonly (SpendingKey | string)[] | undefined;
+  /** Where the records of runs are. Default: the command's folder, so that both know each other's runs. */
+  readonly stateFolder?: string | undefined;
+  /** For the tasks' variables and the user's logins. Default: that of the process. */
+  readonly env?: Env | undefined;
+  /** Is told of each stored record that is left out, because it is damaged or newer. */
+  readonly onUnreadable?: ((error: DekuperError) => void) | undefined;
+  /** @internal */
+  readonly scan?: ScanOptions | undefined;
+  /** @internal Where this process prints, if it runs in the background. */
+  readonly logFile?: string | undefined;
+}
+
+export interface TaskOptions extends RunOptions {
+  /** The folder for the result. Default: `./NAME-ID`, and for a sweep `./NAME-sweep`, with a folder for each trial. */
+  readonly to?: string | undefined;
+  /** Stands in for the content of the task file: see `readTaskFile`. */
+  readonly file?: TaskFile | undefined;
+  /** Changes the file's choice of providers: see `withChoice`. */
+  readonly choice?: ProviderChoice | undefined;
+}
+
+/**
+ * Opens an account on a market, as the command does. It sends nothing yet.
+ *
+ * @example
+ * await using dekuper = await connect({ network: "network.json", key: "key" });
+ * const { end, delivery } = await (await dekuper.run("task.yaml")).result();
+ */
+export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
+  const { network: given, formerKeys = [], env = process.env, onUnreadable, scan, logFile } = options;
+  const network =
+    typeof given === "string" ? parseNetwork(JSON.parse(await readFile(given, "utf8")), given) : given;
+  // A local market keeps its runs beside its network file.
+  const usual = typeof given === "string" && network.local ? dirname(resolve(given)) : stateFolder(env);
+  const folder = runsFolder(resolve(options.stateFolder ?? usual), network);
+  const keys = await Promise.all(
+    [options.key, ...formerKeys].map(async (key) =>
+      typeof key === "string" ? readKeyFile(await readFile(key, "utf8")) : key,
+    ),
+  );
+  const logStore = logFolder(join(folder, "chain-logs"));
+  const signers = keys
+    .filter(({ account }, at) => keys.findIndex((key) => key.account.address === account.address) === at)
+    .map((key): Signer => {
+      const market = createMarket({ network, logStore, scan, wallet: walletClientOf(network, key.account) });
+      return { key, market, links: createNodeLinks({ network, key, directory: market.directory }) };
+    });
+  const former = new FormerRecords(folder, onUnreadable);
+  const locks = new FileLocks(folder, former, logFile);
+  const store = recordFolder(folder, former, locks, onUnreadable);
+  const host = { clock: systemClock, store, locks, files: filesIn(folder, store, env) };
+  return new NodeDekuper(host, signers as [Signer], folder, env);
+}
+
+/** An account's runs, ordered from task files and supervised by this process. */
+export class NodeDekuper extends Dekuper implements AsyncDisposable {
+  /** @internal Holds what this machine knows of the market. */
+  readonly folder: string;
+  readonly #env: Env;
+
+  /** @internal */
+  constructor(...[host, signers, folder, env]: [...ConstructorParameters<typeof Dekuper>, string, Env]) {
+    super(host, signers);
+    [this.folder, this.#env] = [folder, env];
+  }
+
+  /** Returns what a task file would get and cost, like `dekuper plan`. `trials`: for a sweep of so many. */
+  plan(
+    path: string,
+    options: TaskOptions & { readonly trials?: number | undefined } = {},
+  ): Promise<Proposal> {
+    return this.propose(this.#submissionOf(path, options), options, options.trials);
+  }
+
+  /**
+   * Runs a task file, like `dekuper run`: on a machine that its project keeps, or at the best provider. Returns when it has
+   * one, or with `wait` when it waits for one. An unchanged task that is running already is not paid twice.
+   */
+  run(path: string, options: TaskOptions & Parameters<Dekuper["start"]>[1] = {}): Promise<RunHandle> {
+    return this.start(this.#submissionOf(path, options), options);
+  }
+
+  /** Submits a task file once for each combination of values, such as `lr=1e-3,1e-4`. Each trial hires once it is supervised. */
+  async sweep(
+    path: string,
+    values: readonly string[],
+    options: Omit<TaskOptions, "resume" | "wait"> = {},
+  ): Promise<RunHandle[]> {
+    const combinations = trialsOf(values);
+    const { keep, ...file } = options.file ?? (await readTaskFile(path));
+    if (keep !== undefined)
+      await say(options, "`keep` is for a single run: no trial keeps its machine.", true);
+    const folder = options.to ?? `${file.name}-sweep`;
+    const submissions = combinations.map((values, at) => {
+      const own = taskOfTrial(file, at + 1, values);
+      const trial = { sweep: file.name, number: at + 1, values };
+      return { ...this.#submissionOf(path, { ...options, file: own, to: join(folder, own.name) }), trial };
+    });
+    return this.submit(submissions, options);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  #submissionOf(path: string, { to, file, choice, signal }: TaskOptions): Submission {
+    return {
+      origin: originOf(path),
+      to: to && resolve(to),
+      load: async (runs, salt) => {
+        const { market, key } = runs;
+        const from = {
+          path,
+          file,
+          key,
+          salt,
+          runs,
+          signal,
+          env: this.#env,
+          memoFolder: join(this.folder, "sent"),
+        };
+        const task = await loadTask({ ...from, network: market.network, token: await market.token() });
+        return { ...task, choice: withChoice(task.choice, choice) };
+      },
+    };
+  }
+}
+
+/** Returns the origin of a run that starts from this task file now. Its project is the file's folder. */
+export function originOf(file: string): Origin {
+  const path = resolve(file);
+  return { file: path, project: realFolder(dirname(path)), startedIn: realFolder(".") };
+}
+
+function realFolder(path: string): string {
+  try {
+    return realpathSync(path);
+  } catch {
+    return resolve(path); // it has been deleted since
+  }
+}

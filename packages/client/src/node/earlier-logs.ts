@@ -1,0 +1,61 @@
+import { existsSync } from "node:fs";
+import { cp } from "node:fs/promises";
+import { join } from "node:path";
+import { ranksOfSite } from "@dekuper/protocol";
+import type { Links } from "../peer/links.ts";
+import { type Run, workersOf } from "../runs/run.ts";
+import { within } from "../time/clock.ts";
+import { replaceFile } from "./record-file.ts";
+
+/** What a worker wrote at a provider from which its run has moved. */
+export interface EarlierLog {
+  readonly rank: number;
+  /** Counts the run's changes of provider, from 1. */
+  readonly change: number;
+  readonly path: string;
+}
+
+const FOLDER = "earlier-logs";
+/** Time limit for one log, in milliseconds. */
+const READ_MS = 30_000;
+
+/**
+ * Returns this machine's copies of a run's earlier logs, the oldest first. It fetches those that are missing, because a long
+ * run outlasts the time for which nodes keep them. `onMissing` gets the words for a provider that does not give its logs.
+ */
+export async function earlierLogs(
+  { folder, links }: { readonly folder: string; readonly links: Pick<Links, "logs"> },
+  run: Run,
+  signal?: AbortSignal,
+  onMissing?: (words: string) => void,
+): Promise<EarlierLog[]> {
+  const logs: EarlierLog[] = [];
+  const shape = { workers: workersOf(run), providers: run.leases.length };
+  for (const [at, { node, taskId, index, site, provider, isMoved }] of (run.former ?? []).entries()) {
+    if (!isMoved) continue;
+    try {
+      for (const [place, rank] of ranksOfSite(shape, site).entries()) {
+        const path = join(folder, FOLDER, `${taskId}-${index}`, `worker-${rank}`);
+        if (!existsSync(path)) {
+          const until = within(READ_MS, signal);
+          const pieces: Uint8Array[] = [];
+          const request = { taskId, index, rank: place, offset: 0, follow: false };
+          for await (const { bytes } of links.logs(node, request, until)) pieces.push(bytes);
+          replaceFile(path, Buffer.concat(pieces));
+        }
+        logs.push({ rank, change: at + 1, path });
+      }
+    } catch (error) {
+      if (signal?.aborted) break;
+      onMissing?.(`The log from before the move is missing. ${provider}: ${(error as Error).message}`);
+    }
+  }
+  return logs;
+}
+
+/** Copies logs into a result folder. Returns their folder there, if there are any. */
+export async function deliverLogs(logs: readonly EarlierLog[], result: string): Promise<string | undefined> {
+  for (const { rank, change, path } of logs)
+    await cp(path, join(result, FOLDER, `${change}`, `worker-${rank}`));
+  return logs.length > 0 ? join(result, FOLDER) : undefined;
+}

@@ -1,0 +1,125 @@
+import { rm } from "node:fs/promises";
+import { join, resolve } from "node:path";
+import { DekuperError } from "@dekuper/protocol";
+import { threadSealer } from "@dekuper/protocol/node";
+import type { Hex } from "viem";
+import type { Files, RecordStore } from "../../supervisor/host.ts";
+import { type RunRecord, runOf } from "../../supervisor/record.ts";
+import type { Env } from "../bucket/address.ts";
+import { checkpointBucket } from "../bucket/checkpoints.ts";
+import { checkpointFolder } from "../checkpoint-folder.ts";
+import { deliverLogs, earlierLogs } from "../earlier-logs.ts";
+import { folderSink } from "../folder-sink.ts";
+import { copyInputs, readInputsCopy } from "../inputs-copy.ts";
+import { readOutputCopy } from "../output-copy.ts";
+import { partMemo } from "../part-memo.ts";
+import { copyResult } from "../results.ts";
+import { fetchedInputsOf } from "../sources/fetched-inputs.ts";
+import { loadTask, readTaskFile } from "../task-file.ts";
+
+/** Returns the default name of a run's result folder: `NAME-1234abcd`. Later runs on a kept machine add their number. */
+export function resultName({
+  name,
+  taskId,
+  round,
+}: {
+  readonly name: string;
+  readonly taskId: Hex;
+  readonly round?: number | undefined;
+}): string {
+  const safe = /^[a-z0-9][a-z0-9-]*$/.test(name) ? name : "run";
+  return `${safe}-${taskId.slice(2, 10)}${round === undefined ? "" : `-${round}`}`;
+}
+
+const nameOf = (record: RunRecord): string =>
+  resultName({ ...record, taskId: runOf(record)?.taskId ?? record.id });
+
+/** The data of runs in a deployment's folder, and their results wherever the user wants them. `env` has the user's logins. */
+export function filesIn(state: string, store: RecordStore, env: Env): Files {
+  const inputsAt = (id: Hex): string => join(state, "inputs", id);
+  const memoFolder = join(state, "sent");
+  const defaultFolder = (record: RunRecord): string =>
+    resolve((record.terms && record.origin.startedIn) ?? ".", nameOf(record));
+  /** A resumed run has the salt of the earlier one, so a sink cannot tell their folders apart. */
+  const laterIn = async (folder: string, { id, run, createdAt }: RunRecord): Promise<RunRecord | undefined> =>
+    run &&
+    (await store.all(false)).find(
+      (other) =>
+        other.folder === folder &&
+        other.id !== id &&
+        other.run?.spec.salt === run.spec.salt &&
+        other.createdAt > createdAt,
+    );
+  const sinkFor = async (record: RunRecord, folder: string) => {
+    const later = await laterIn(folder, record);
+    if (later === undefined) return folderSink(folder, { salt: record.run?.spec.salt });
+    throw new DekuperError(
+      "PATH_INVALID",
+      `${folder} has the result of run ${later.run?.taskId.slice(0, 10)}.`,
+      {
+        details: { path: folder },
+        hint: "Give another folder with --to.",
+      },
+    );
+  };
+  return {
+    sealer: threadSealer,
+    memoOf: (key) => partMemo(memoFolder, key),
+    defaultFolder,
+    requireFree: async (folder, salt) => void (await folderSink(folder, { salt })),
+    output: (record, folder = record.folder ?? defaultFolder(record)) => sinkFor(record, resolve(folder)),
+    outputCopy: async (record) => {
+      const { folder } = record;
+      const later = folder === undefined ? undefined : await laterIn(folder, record);
+      return folder === undefined || later?.saved?.hasFiles || later?.isDelivered
+        ? undefined
+        : readOutputCopy(folder);
+    },
+    checkpoints: ({ id, run }) => {
+      // A resumed run shares its salt with the earlier one.
+      const name = run === undefined ? id : run.spec.after === undefined ? run.spec.salt : run.taskId;
+      return (site) => checkpointFolder(join(state, "checkpoints", name, `${site}`));
+    },
+    bucket: (address) => checkpointBucket(address, env),
+    saveInputs: (id, inputs) => copyInputs(inputs, inputsAt(id)),
+    loadInputs: async ({ task }) => task?.inputs && readInputsCopy(inputsAt(task.inputs)),
+    dropInputs: (id) => rm(inputsAt(id), { recursive: true, force: true }).catch(() => undefined),
+    pinInputs: (context) => fetchedInputsOf({ ...context, env }),
+    formerTask: async ({ run, origin: { file: path } }, runs, signal) => {
+      if (run === undefined || path === undefined) return undefined;
+      const { market, key } = runs;
+      const { salt, duration, env: own } = run.spec;
+      // The run keeps its own variables and time limit, which this process may not have been given.
+      const file = await readTaskFile(path, { duration: `${duration}s` });
+      const from = { path, file, key, salt, runs, memoFolder, signal, env: { ...own, ...env } };
+      const inputs = await readInputsCopy(inputsAt(run.taskId));
+      return loadTask({ ...from, inputs, network: market.network, token: await market.token() });
+    },
+    onMoved: async ({ run }, { links }, signal) => run && earlierLogs({ folder: state, links }, run, signal),
+    deliver: async (record, { signer: { links }, fetch, onProgress, signal, folder: to }) => {
+      const sink = await sinkFor(record, resolve(to ?? record.folder ?? defaultFolder(record)));
+      const { folder } = sink;
+      const fetched = await fetch(sink);
+      const { run, task } = record;
+      const earlierLogsPath =
+        run && (await deliverLogs(await earlierLogs({ folder: state, links }, run, signal), folder));
+      const paths = {
+        folder,
+        outputPath: join(folder, "output"),
+        logPath: join(folder, "log"),
+        earlierLogsPath,
+      };
+      const copiedTo = task?.copyTo && `${task.copyTo}/${nameOf(record)}`;
+      if (!copiedTo || record.isDelivered) return { ...fetched, ...paths, copiedTo };
+      const { isLogWithheld } = await copyResult({
+        folder,
+        to: copiedTo,
+        publicLog: task.publicLog,
+        env,
+        signal,
+        onProgress: (done, total) => onProgress(`copying the result to ${task.copyTo}`, done, total),
+      });
+      return { ...fetched, ...paths, copiedTo, isLogWithheld };
+    },
+  };
+}

@@ -1,0 +1,252 @@
+/**
+ * Releases up to 0.2.0 spread a run over three files: `TASK.json`, `kept/TASK.json` and `notes/TASK.json`. This reads them into
+ * records, and keeps them current, because a process of such a release may still follow a run.
+ */
+import { join } from "node:path";
+import type { DekuperError, EndReason, Outcome } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import { canBeMined } from "../../order/mining.ts";
+import { endKindOf } from "../../runs/ends.ts";
+import { encodeRecord, isUnreadable, type RecordFormat } from "../../runs/record-format.ts";
+import type { Run } from "../../runs/run.ts";
+import { RUN_RECORD, recordOf, runOf as runOfStored, type StoredRun } from "../../runs/run-record.ts";
+import {
+  newRecord,
+  type RunRecord,
+  runOf,
+  type StopWish,
+  stopOf,
+  withPhase,
+} from "../../supervisor/record.ts";
+import { isConcealed } from "../../supervisor/secrets.ts";
+import { endWords, stopWords } from "../../watch/end-words.ts";
+import type { ProcessIdentity } from "../processes.ts";
+import { readRecord, tryReadRecord, writeRecord } from "../record-file.ts";
+
+interface Following {
+  /** Empty if the result is not wanted. */
+  readonly folder: string;
+  /** True if the run is not to go on: its result has been downloaded, or the user has stopped it. */
+  readonly isSettled: boolean;
+  readonly outcome?: Outcome | undefined;
+  readonly keepsUntil?: number | undefined;
+  readonly follower?: ProcessIdentity | undefined;
+  readonly logFile?: string | undefined;
+}
+
+const FOLLOWING: RecordFormat<Following> = {
+  name: "record of a followed run",
+  version: 1,
+  fields: {
+    folder: "string",
+    isSettled: "boolean",
+    outcome: "string?",
+    keepsUntil: "number?",
+    follower: "object?",
+    logFile: "string?",
+  },
+};
+
+interface Notes extends Pick<RunRecord["origin"], "file" | "project" | "startedIn"> {
+  readonly ended?: EndReason | undefined;
+  readonly isStopped?: boolean | undefined;
+}
+
+const NOTES: RecordFormat<Notes> = {
+  name: "notes on a run",
+  version: 1,
+  fields: {
+    file: "string?",
+    project: "string?",
+    startedIn: "string?",
+    ended: "object?",
+    isStopped: "boolean?",
+  },
+};
+
+/** `copyOf` names the record from which this release has written it. Earlier ones keep that field when they change the run. */
+type Copy = StoredRun & {
+  readonly copyOf?: { readonly id: Hex; readonly round: number; readonly state: string };
+};
+
+/** No node has this feature, so an earlier release cannot order a spec whose secrets it lacks. */
+const NEEDS_SECRETS = "secrets-of-a-newer-client";
+
+const stateOf = ({ orders, round }: Pick<Run, "orders" | "round">): string =>
+  `${orders.length} ${round ?? 1}`;
+
+export type Follower = Pick<Following, "follower" | "logFile">;
+
+export class FormerRecords {
+  readonly #folder: string;
+  readonly #onUnreadable: ((error: DekuperError) => void) | undefined;
+
+  constructor(folder: string, onUnreadable?: (error: DekuperError) => void) {
+    [this.#folder, this.#onUnreadable] = [folder, onUnreadable];
+  }
+
+  /** Returns the record of a run that only an earlier release has stored. Throws as `readRecord` does. */
+  read(taskId: Hex, isStrict: boolean): RunRecord | undefined {
+    const stored: Copy | undefined = readRecord(RUN_RECORD, this.#path("", taskId));
+    if (stored === undefined) return undefined;
+    const run = this.#runOf(stored, taskId);
+    const [lease] = run.leases.toSorted((one, other) => other.orderBefore - one.orderBefore) as [
+      Run["leases"][0],
+    ];
+    const createdAt = lease.orderBefore * 1000;
+    const known = {
+      id: taskId,
+      consumer: run.consumer,
+      name: run.spec.name,
+      createdAt,
+      run,
+      round: run.round,
+    };
+    const record = newRecord({ ...known, ...this.notesOf(taskId, isStrict) });
+    const isOrdering =
+      record.folder === undefined && !record.isClosed && run.orders.length === 1 && !run.round;
+    return isOrdering && canBeMined(lease, Date.now() / 1000)
+      ? withPhase({ ...record, pending: { kind: "first", lease } })
+      : record;
+  }
+
+  /** Returns what the two smaller files say, or undefined if there are none. */
+  notesOf(taskId: Hex, isStrict = false): Partial<RunRecord> | undefined {
+    const following = tryReadRecord(FOLLOWING, this.#path("kept", taskId), (error) => {
+      if (isStrict && error.code === "VERSION_UNSUPPORTED") throw error;
+      this.#onUnreadable?.(error);
+    });
+    const notes = tryReadRecord(NOTES, this.#path("notes", taskId), this.#onUnreadable);
+    if (following === undefined && notes === undefined) return undefined;
+    const { folder, isSettled, outcome, keepsUntil } = following ?? {};
+    const { file, project, ended, isStopped } = notes ?? {};
+    // Release 0.1.0 wrote no notes, but it put the result into the user's folder by default.
+    const startedIn = notes?.startedIn ?? (folder ? join(folder, "..") : undefined);
+    const isEnded = outcome !== undefined || isSettled === true;
+    const stop: StopWish | undefined =
+      isStopped || ended?.by === "command"
+        ? {
+            id: "former",
+            kind: "stop",
+            now: false,
+            why: ended ?? { reason: "requested" },
+            ...((isStopped || isEnded) && { settledAt: 0 }),
+          }
+        : undefined;
+    const status = { result: outcome && { statement: { outcome, exitCode: 0 } }, ended };
+    const words =
+      outcome === "NonZeroExit"
+        ? "The command failed."
+        : outcome
+          ? endWords(status as never)
+          : ended
+            ? stopWords(ended)
+            : "";
+    const end = {
+      kind: (outcome ?? ended) ? endKindOf(status as never) : "unknown",
+      words,
+      at: 0,
+      outcome,
+      ended,
+    } as const;
+    return {
+      origin: { file, project, startedIn },
+      folder: folder || undefined,
+      wishes: stop ? [stop] : [],
+      ...(isEnded && { end, isClosed: true, isDelivered: outcome !== undefined, warmUntil: keepsUntil }),
+    };
+  }
+
+  /** Adds to a record what an earlier release has done to its run since it was saved. */
+  merge(record: RunRecord): RunRecord {
+    const { run } = record;
+    if (run === undefined || record.phase === "ended") return record;
+    const stored: Copy | undefined = tryReadRecord(RUN_RECORD, this.#path("", run.taskId));
+    if (stored?.copyOf?.id !== record.id) return record;
+    let merged = record;
+    if (stored.copyOf.state !== stateOf(stored)) {
+      const changed = this.#runOf(stored, run.taskId);
+      const isRerun = changed.spec.salt !== run.spec.salt;
+      const anew = {
+        task: undefined,
+        end: undefined,
+        isClosed: undefined,
+        isDelivered: undefined,
+        warmUntil: undefined,
+      };
+      merged = {
+        ...merged,
+        run: changed,
+        ...(isRerun && { ...anew, name: changed.spec.name, round: changed.round }),
+      };
+    } else if (run.budget !== undefined && BigInt(stored.budget ?? 0) > run.budget)
+      merged = { ...merged, run: { ...run, budget: BigInt(stored.budget ?? 0) } };
+    const { wishes = [], origin: _, folder, ...ended } = this.notesOf(run.taskId) ?? {};
+    if (!stopOf(merged) && (merged.end === undefined || merged.isClosed))
+      merged = { ...merged, wishes: [...merged.wishes, ...wishes] };
+    if (merged.end === undefined && ended.isDelivered) merged = { ...merged, ...ended, folder };
+    return withPhase(merged);
+  }
+
+  followerOf(taskId: Hex): Follower {
+    return tryReadRecord(FOLLOWING, this.#path("kept", taskId)) ?? {};
+  }
+
+  /** Writes the three files, as far as they change. `isShared`: a process of an earlier release follows the run. */
+  write(record: RunRecord, { follower, logFile }: Follower, isShared: boolean): void {
+    const { id, round = 1, run, pending, origin, end, folder = "" } = record;
+    const taskId = runOf(record)?.taskId;
+    if (taskId === undefined || (pending !== undefined && pending.before === undefined)) return;
+    const stored: Copy | undefined = tryReadRecord(RUN_RECORD, this.#path("", taskId));
+    if ((stored?.copyOf?.round ?? 0) > round) return;
+    if (run !== undefined) {
+      const own = recordOf(run);
+      const guarded = isConcealed(run.spec) ? { specNeeds: [...(own.specNeeds ?? []), NEEDS_SECRETS] } : {};
+      const spec = isShared && stored?.spec.salt === run.spec.salt ? { spec: stored.spec } : guarded;
+      const copy: Copy = { ...own, ...spec, copyOf: { id, round, state: stateOf(run) } };
+      this.#replace(RUN_RECORD, this.#path("", taskId), copy);
+    }
+    const stop = stopOf(record);
+    const isSettled = stop !== undefined || record.isClosed === true;
+    const [outcome, keepsUntil] = record.isDelivered
+      ? [end?.outcome, stop ? undefined : record.warmUntil]
+      : [];
+    this.#replace(FOLLOWING, this.#path("kept", taskId), {
+      folder,
+      isSettled,
+      outcome,
+      keepsUntil,
+      follower,
+      logFile,
+    });
+    const { file, project, startedIn } = origin;
+    const notes = {
+      file,
+      project,
+      startedIn,
+      ended: stop?.why ?? end?.ended,
+      isStopped: stop?.settledAt === undefined ? undefined : true,
+    };
+    this.#replace(NOTES, this.#path("notes", taskId), notes);
+  }
+
+  /** A file of a newer release stays as it is. */
+  #replace<Value>(format: RecordFormat<Value>, path: string, value: Value): void {
+    try {
+      const stored = tryReadRecord(format, path);
+      if (stored === undefined || encodeRecord(format, stored).text !== encodeRecord(format, value).text)
+        writeRecord(format, path, value);
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+    }
+  }
+
+  #runOf({ copyOf: _, specNeeds, ...stored }: Copy, taskId: Hex): Run {
+    const needs = specNeeds?.filter((need) => need !== NEEDS_SECRETS);
+    return runOfStored({ ...stored, ...(needs?.length && { specNeeds: needs }) }, this.#path("", taskId));
+  }
+
+  #path(folder: string, taskId: Hex): string {
+    return join(this.#folder, folder, `${taskId}.json`);
+  }
+}

@@ -1,0 +1,159 @@
+import { hash, randomUUID } from "node:crypto";
+import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Hex } from "viem";
+import { encodeRecord, type RecordFormat } from "../../runs/record-format.ts";
+import type { Holder, Locks, Release } from "../../supervisor/host.ts";
+import { type RunRecord, runOf } from "../../supervisor/record.ts";
+import { Alarm, systemClock } from "../../time/clock.ts";
+import { backoff } from "../../time/polling.ts";
+import { identify, isAlive, type ProcessIdentity } from "../processes.ts";
+import { tryReadRecord } from "../record-file.ts";
+import { type Follower, FormerRecords } from "./former-records.ts";
+
+interface Claim {
+  readonly process?: ProcessIdentity | undefined;
+  readonly logFile?: string | undefined;
+}
+
+const CLAIM: RecordFormat<Claim> = {
+  name: "claim of a lock",
+  version: 1,
+  fields: { process: "object?", logFile: "string?" },
+};
+
+/** Longest pause between two tries, in milliseconds. Each pause is random, so that two processes do not meet again. */
+const pauseMs = backoff(10, 400);
+
+/** The callers of this process that have a lock or wait for it, in their order, by the lock's path. */
+const queues = new Map<string, Alarm[]>();
+let self: ProcessIdentity | undefined;
+
+/**
+ * Locks between the processes of a machine. Each writes a file of its own and then looks for others, so the claim of a killed
+ * process needs no takeover. Earlier releases take the locks of names and of orders in the same way.
+ */
+export class FileLocks implements Locks {
+  readonly #folder: string;
+  readonly #former: FormerRecords;
+  readonly #logFile: string | undefined;
+
+  /** `logFile`: where this process prints, if it runs in the background. */
+  constructor(folder: string, former: FormerRecords, logFile?: string) {
+    [this.#folder, this.#former, this.#logFile] = [folder, former, logFile];
+  }
+
+  async take(name: string, { signal, onHeld }: Parameters<Locks["take"]>[1] = {}): Promise<Release> {
+    const lock = this.#lockOf("ordering", name);
+    const turn = new Alarm(systemClock);
+    const queue = queues.get(join(...lock)) ?? [];
+    queues.set(join(...lock), queue);
+    queue.push(turn);
+    const leave = (): void => {
+      if (queue.includes(turn)) queue.splice(queue.indexOf(turn), 1);
+      if (queue.length === 0 && queues.get(join(...lock)) === queue) queues.delete(join(...lock));
+      queue[0]?.ring();
+    };
+    try {
+      for (let tries = 1; ; tries++) {
+        const taken = queue[0] === turn ? this.#claim(lock) : { process: self };
+        if (typeof taken === "function") return () => [taken, leave].forEach((release) => void release());
+        onHeld?.({ pid: taken.process?.pid });
+        await turn.sleep(queue[0] === turn ? Math.random() * pauseMs(tries) : 1_000, signal);
+      }
+    } catch (error) {
+      leave();
+      throw error;
+    }
+  }
+
+  async holderOf(name: string): Promise<Holder | undefined> {
+    return holderOf(claimsOf(this.#lockOf("ordering", name))[0]);
+  }
+
+  async supervise(record: RunRecord): Promise<Release | undefined> {
+    if (this.followerOf(record).follower !== undefined) return undefined;
+    const taken = this.#claim(this.#lockOf("supervisors", record.id));
+    return typeof taken === "function" ? taken : undefined;
+  }
+
+  async supervisorOf(record: RunRecord): Promise<Holder | undefined> {
+    const { follower, logFile } = this.followerOf(record);
+    return holderOf({ process: follower, logFile });
+  }
+
+  /** Returns the process that supervises a run. `isShared`: it is of an earlier release, and has no claim. */
+  followerOf(record: RunRecord): Follower & { readonly isShared: boolean } {
+    const [claim] = claimsOf(this.#lockOf("supervisors", record.id));
+    if (claim !== undefined) return { follower: claim.process, logFile: claim.logFile, isShared: false };
+    const taskId = record.terms === undefined ? runOf(record)?.taskId : undefined;
+    const { follower, logFile } = taskId === undefined ? {} : this.#former.followerOf(taskId);
+    const isShared = follower !== undefined && follower.pid !== process.pid && isAlive(follower);
+    return isShared ? { follower, logFile, isShared } : { isShared };
+  }
+
+  #lockOf(kind: string, name: string): Lock {
+    return [join(this.#folder, kind), hash("sha256", name).slice(0, 32)];
+  }
+
+  /** Returns the function that releases the lock, or else the claim that is in the way. */
+  #claim(lock: Lock): Release | Claim {
+    const [folder, prefix] = lock;
+    const own = `${prefix}-${randomUUID()}.json`;
+    const path = join(folder, own);
+    self ??= identify(process.pid);
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    writeFileSync(`${path}.part`, encodeRecord(CLAIM, { process: self, logFile: this.#logFile }).text, {
+      mode: 0o600,
+    });
+    renameSync(`${path}.part`, path);
+    const release = (): void => rmSync(path, { force: true });
+    const [other] = claimsOf(lock, own);
+    if (other !== undefined) release();
+    return other ?? release;
+  }
+}
+
+type Lock = readonly [folder: string, prefix: string];
+
+const holderOf = ({ process: own, logFile }: Claim = {}): Holder | undefined =>
+  own && { pid: own.pid, logFile };
+
+function namesIn(folder: string): string[] {
+  try {
+    return readdirSync(folder).filter((name) => name.endsWith(".json"));
+  } catch {
+    return [];
+  }
+}
+
+/** Returns the claims of live processes, and deletes the others. */
+function claimsOf([folder, prefix]: Lock, except?: string): Claim[] {
+  return namesIn(folder)
+    .filter((name) => name.startsWith(prefix) && name !== except)
+    .flatMap((name) => {
+      const claim = tryReadRecord(CLAIM, join(folder, name));
+      if (
+        claim?.process !== undefined &&
+        ((claim.process.startedAt === self?.startedAt && claim.process.pid === self.pid) ||
+          isAlive(claim.process))
+      )
+        return claim;
+      rmSync(join(folder, name), { force: true });
+      return [];
+    });
+}
+
+/** Returns the background processes that supervise the runs of one deployment: see `runsFolder`. */
+export function backgroundSupervisorsIn(folder: string): ProcessIdentity[] {
+  const former = new FormerRecords(folder);
+  const followers = namesIn(join(folder, "kept")).map((name) => former.followerOf(name.slice(0, -5) as Hex));
+  const claims = claimsOf([join(folder, "supervisors"), ""]).map(({ process: follower, logFile }) => ({
+    follower,
+    logFile,
+  }));
+  const all = [...claims, ...followers].flatMap(({ follower, logFile }) =>
+    follower && logFile ? [[follower.pid, follower] as const] : [],
+  );
+  return [...new Map(all).values()];
+}

@@ -1,0 +1,55 @@
+import { join } from "node:path";
+import { type DekuperError, isDekuperError } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import { isUnreadable } from "../../runs/record-format.ts";
+import type { RecordStore } from "../../supervisor/host.ts";
+import { type RunRecord, runOf } from "../../supervisor/record.ts";
+import { fromStored, RECORD, toStored } from "../../supervisor/record-format.ts";
+import { readRecord, writeRecord } from "../record-file.ts";
+import { taskIdsIn } from "../run-folder.ts";
+import type { FormerRecords } from "./former-records.ts";
+import type { FileLocks } from "./locks.ts";
+
+/** Keeps each record in `records/ID.json`. `onUnreadable` is told of each one that is left out. */
+export function recordFolder(
+  folder: string,
+  former: FormerRecords,
+  locks: FileLocks,
+  onUnreadable?: (error: DekuperError) => void,
+): RecordStore {
+  const pathOf = (id: Hex) => join(folder, "records", `${id}.json`);
+  const readOwn = (id: Hex): RunRecord | undefined => {
+    const stored = readRecord(RECORD, pathOf(id));
+    return stored && former.merge(fromStored(stored, pathOf(id)));
+  };
+  const tried = (read: () => RunRecord | undefined, isStrict: boolean): RunRecord | undefined => {
+    try {
+      return read();
+    } catch (error) {
+      if (!isUnreadable(error) || (isStrict && !isDekuperError(error, "STATE_DAMAGED"))) throw error;
+      onUnreadable?.(error);
+      return undefined;
+    }
+  };
+  return {
+    load: async (id) => tried(() => readOwn(id), true) ?? tried(() => former.read(id, false), true),
+    save: async (record) => {
+      const { isShared, ...follower } = locks.followerOf(record);
+      former.write(record, follower, isShared);
+      writeRecord(RECORD, pathOf(record.id), toStored(record));
+    },
+    all: async (isStrict) => {
+      const [ids, taskIds] = await Promise.all(
+        [join(folder, "records"), folder].map((path) => taskIdsIn(path, onUnreadable)),
+      );
+      const own = (ids ?? []).flatMap((id) => tried(() => readOwn(id), isStrict) ?? []);
+      const known = new Set(own.flatMap((record) => [record.id, runOf(record)?.taskId]));
+      const others = (taskIds ?? []).filter((taskId) => !known.has(taskId));
+      return [
+        ...own,
+        ...others.flatMap((taskId) => tried(() => former.read(taskId, isStrict), isStrict) ?? []),
+      ];
+    },
+    notesOf: (taskId) => former.notesOf(taskId),
+  };
+}

@@ -1,0 +1,36 @@
+import { DekuperError } from "@dekuper/protocol";
+import type { PreparedTask } from "../task/task.ts";
+import type { DeclinedOffer } from "./offer.ts";
+
+/** Says why no provider takes a task. The error is retryable if one of them may take it later. */
+export function noProvider(
+  { choice, budget, rateCap }: Pick<PreparedTask, "choice" | "budget" | "rateCap">,
+  declined: readonly DeclinedOffer[],
+): DekuperError {
+  const busy = declined.find(({ isForNow }) => isForNow);
+  const outdated = declined.find(({ mustUpgrade }) => mustUpgrade);
+  const details = { declined: declined.length, ...(busy && { busy: `${busy.provider}: ${busy.words}` }) };
+  if (outdated !== undefined && busy === undefined)
+    return new DekuperError(
+      "VERSION_UNSUPPORTED",
+      `${outdated.provider}: ${outdated.words.replace(/\.$/, "")}.`,
+      { details },
+    );
+  const message =
+    choice !== undefined && declined.length > 0
+      ? "No provider that you allow can run this task."
+      : declined.length === 0
+        ? "There is no provider on the market now."
+        : declined.length === 1
+          ? "The only provider on the market cannot run this task."
+          : `None of the ${declined.length} providers can run this task.`;
+  const hint =
+    busy !== undefined
+      ? "`dekuper run --wait FILE` starts it as soon as a provider is free."
+      : choice !== undefined
+        ? "Change only, never or region, in the flags or the task file, or lower the task's requirements."
+        : budget === undefined && rateCap === undefined
+          ? "Lower the task's requirements, or wait for other providers."
+          : "Lower the task's requirements or its `duration`, or raise its `budget` or `rate`.";
+  return new DekuperError("NO_NODE_FITS", message, { details, hint, retryable: busy !== undefined });
+}

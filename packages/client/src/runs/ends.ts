@@ -1,0 +1,181 @@
+import type { EndReason, KnownOutcome, Refusal, ResultStatement } from "@dekuper/protocol";
+
+/** What follows from one kind of end. */
+export interface EndRule {
+  /** True if the work is unfinished, and the user did not ask for that. */
+  readonly isFailure: boolean;
+  /** One or two words, for lists. */
+  readonly label: string;
+  /** The whole message, with a place for `{exitCode}`. */
+  readonly words?: string;
+  /** Instead of `words`: why the run was stopped. Empty if there is nothing to add to who stopped it. */
+  readonly cause?: string;
+  /** `replace` and `move` hire another provider. If none is found, and after `resume`, the user can go on from the saved work. */
+  readonly next: "nothing" | "resume" | "replace" | "move";
+  /** What to change before that. */
+  readonly advice?: string;
+}
+
+const RULES = {
+  succeeded: { isFailure: false, label: "done", next: "nothing", words: "The command succeeded." },
+  failed: {
+    isFailure: true,
+    label: "failed",
+    next: "resume",
+    words: "The command failed with exit code {exitCode}.",
+  },
+  "out-of-memory": {
+    isFailure: true,
+    label: "out of memory",
+    next: "resume",
+    words: "The command was killed: it needed more memory than the task has.",
+    advice: "raise `memory`",
+  },
+  "disk-full": {
+    isFailure: true,
+    label: "disk full",
+    next: "resume",
+    words:
+      "The command was stopped because its disk was full. Raise `storage` below `resources` in the task file.",
+  },
+  "time-limit": {
+    isFailure: true,
+    label: "time limit",
+    next: "resume",
+    words: "The command was stopped at its time limit.",
+    advice: "raise `duration` if it needs more time",
+  },
+  "out-of-money": {
+    isFailure: true,
+    label: "out of money",
+    next: "resume",
+    words: "The command was stopped because the money ran out.",
+    advice: "add money with `dekuper account deposit`",
+  },
+  "cut-off": {
+    isFailure: true,
+    label: "cut off",
+    next: "replace",
+    words: "The command was stopped because another provider of the run was out of reach for 10 minutes.",
+  },
+  stopped: { isFailure: false, label: "stopped", next: "resume", cause: "" },
+  replaced: { isFailure: false, label: "replaced", next: "resume", cause: "a new run replaced it" },
+  idle: {
+    isFailure: true,
+    label: "idle",
+    next: "resume",
+    cause: "its log was silent for longer than `idle` allows",
+  },
+  "partner-ended": {
+    isFailure: true,
+    label: "stopped",
+    next: "resume",
+    cause: "the command had ended at another provider",
+  },
+  drained: {
+    isFailure: true,
+    label: "drained",
+    next: "move",
+    cause: "its machines are drained for maintenance",
+  },
+  moved: { isFailure: true, label: "moved", next: "move", cause: "it moved to another provider" },
+  lost: { isFailure: true, label: "lost", next: "replace", cause: "the provider did not answer" },
+  "never-started": {
+    isFailure: true,
+    label: "not started",
+    next: "replace",
+    cause: "the command did not start in time",
+  },
+  /** The node gave up for a reason that another node would have too. */
+  abandoned: { isFailure: true, label: "no result", next: "resume" },
+  /** The lease is over, and its node does not say why. */
+  silent: {
+    isFailure: true,
+    label: "no result",
+    next: "resume",
+    words: "The node does not answer, and is no longer paid.",
+  },
+  /** An outcome of a newer release. */
+  unknown: { isFailure: true, label: "ended", next: "resume" },
+  cancelled: {
+    isFailure: false,
+    label: "cancelled",
+    next: "nothing",
+    words: "The run was stopped before its order.",
+  },
+  "not-ordered": { isFailure: true, label: "not ordered", next: "nothing" },
+} as const satisfies Record<string, EndRule>;
+
+export type EndKind = keyof typeof RULES;
+
+/** Every way in which a run, or one provider's part of it, can end. */
+export const ENDS: Readonly<Record<EndKind, EndRule>> = RULES;
+
+/** Returns the rule for a stored kind, which a newer release may have written. */
+export const ruleOf = (kind: string): EndRule => entryOf(ENDS, kind) ?? ENDS.unknown;
+
+const BY_OUTCOME: Readonly<Record<KnownOutcome, EndKind>> = {
+  Success: "succeeded",
+  NonZeroExit: "failed",
+  OutOfMemory: "out-of-memory",
+  TimeLimit: "time-limit",
+  Stopped: "stopped",
+  OutOfMoney: "out-of-money",
+  CutOff: "cut-off",
+};
+
+/** By `EndReason.reason`. */
+const BY_REASON: Readonly<Record<string, EndKind>> = {
+  requested: "stopped",
+  replaced: "replaced",
+  idle: "idle",
+  drained: "drained",
+  moved: "moved",
+  lost: "lost",
+  "never-started": "never-started",
+  "other-provider-ended": "partner-ended",
+  "task-disk-full": "disk-full",
+};
+
+/** By `Refusal.reason`: what the task or its consumer has caused. With any other reason, the provider is lost. */
+const BY_REFUSAL: Readonly<Record<string, EndKind>> = {
+  "data-unusable": "abandoned",
+  "lease-over": "abandoned",
+  "no-key": "abandoned",
+  "order-vanished": "abandoned",
+  "spec-differs": "abandoned",
+  "spec-invalid": "abandoned",
+  "out-of-money": "out-of-money",
+  stopped: "stopped",
+  "task-disk-full": "disk-full",
+};
+
+/** What a node has said about the end of its lease. */
+export interface EndFacts {
+  readonly result?: { readonly statement: Pick<ResultStatement, "outcome" | "exitCode"> } | undefined;
+  readonly left?: Refusal | undefined;
+  readonly ended?: EndReason | undefined;
+}
+
+/** Looks a text from a peer up in a table. */
+export function entryOf<Entry>(table: Readonly<Record<string, Entry>>, key = ""): Entry | undefined {
+  return Object.hasOwn(table, key) ? table[key] : undefined;
+}
+
+/** Returns the kind of end that a reason for a stop means. Undefined for a reason of another program or release. */
+export const kindOfReason = (ended: EndReason | undefined): EndKind | undefined =>
+  entryOf(BY_REASON, ended?.reason);
+
+/** Classifies the end of a lease, or of a whole run by the status of the site that decides. */
+export function endKindOf({ result, left, ended }: EndFacts = {}): EndKind {
+  const reason = kindOfReason(ended);
+  if (result !== undefined) {
+    const kind = entryOf(BY_OUTCOME, result.statement.outcome) ?? "unknown";
+    if (kind === "stopped") return reason ?? kind;
+    return kind !== "succeeded" && reason === "disk-full" ? reason : kind;
+  }
+  if (left === undefined) return reason ?? (ended === undefined ? "silent" : "stopped");
+  const kind = entryOf(BY_REFUSAL, left.reason) ?? "lost";
+  // Without a result, there is no state to move.
+  return kind === "stopped" && reason !== undefined && ENDS[reason].next !== "move" ? reason : kind;
+}

@@ -1,0 +1,153 @@
+import { DekuperError } from "@dekuper/protocol";
+import type { Address, Hex } from "viem";
+import type { Demand } from "../account/balance.ts";
+import { runName } from "../account/keys.ts";
+import { addressOf, fundFormer, type Signer } from "../account/signer.ts";
+import { ordersOf } from "../chain/runs.ts";
+import type { Run } from "../runs/run.ts";
+import { secondsOf } from "../time/clock.ts";
+import type { Host } from "./host.ts";
+import { overviewOf, overviewsOf, type RunOverview } from "./overview.ts";
+import { foreignRecord, type RunRecord, runOf, withPhase } from "./record.ts";
+import { concealRecord, revealRecord } from "./secrets.ts";
+
+/** One key of an account, with all that the steps of a run need to know of the others. */
+export interface Access extends Signer {
+  readonly otherKeys: readonly Signer[];
+  readonly runs: { all(): Promise<Run[]> };
+  list(): Promise<RunOverview[]>;
+  /** Set for a former key: the current one pays for it. */
+  readonly fund?: ((demand: Demand) => Promise<void>) | undefined;
+}
+
+/** A user's account, which is all its keys, and this machine's records of its runs. */
+export class Account {
+  readonly host: Host;
+  /** The current key first. */
+  readonly signers: readonly [Signer, ...Signer[]];
+  #checked: Promise<void> | undefined;
+
+  constructor(host: Host, signers: Account["signers"]) {
+    this.host = host;
+    this.signers = signers;
+  }
+
+  /** Unix time, seconds. */
+  now(): number {
+    return secondsOf(this.host.clock);
+  }
+
+  /** Checks once that the RPC serves the network's market. */
+  check(): Promise<void> {
+    this.#checked ??= this.signers[0].market.check().catch((error: unknown) => {
+      this.#checked = undefined;
+      throw error;
+    });
+    return this.#checked;
+  }
+
+  /** Default, also for a stranger's run: the current key. */
+  access(consumer?: Address): Access {
+    const [current] = this.signers;
+    const signer = this.signers.find((one) => addressOf(one) === consumer) ?? current;
+    return {
+      ...signer,
+      otherKeys: this.signers.filter((one) => one !== signer),
+      runs: { all: async () => (await this.records()).flatMap(({ run }) => run ?? []) },
+      list: async () => (await this.list()).filter(({ isListed }) => isListed),
+      fund: signer === current ? undefined : (demand) => fundFormer(current, signer, demand),
+    };
+  }
+
+  /** Returns the records of all keys, the newest first. `isStrict`: see `RecordStore`. */
+  async records(isStrict = false): Promise<RunRecord[]> {
+    const own = new Set(this.signers.map(addressOf));
+    const records = (await this.host.store.all(isStrict)).filter(({ consumer }) => own.has(consumer));
+    return records.sort((one, other) => other.createdAt - one.createdAt);
+  }
+
+  async load(id: Hex): Promise<RunRecord> {
+    const record = await this.host.store.load(id);
+    if (record !== undefined) return record;
+    throw new DekuperError("NOT_FOUND", `This machine has no record of run ${id.slice(0, 10)}.`, {
+      details: { run: id },
+    });
+  }
+
+  reveal(record: RunRecord): Promise<RunRecord> {
+    return revealRecord(record, this.access(record.consumer).key);
+  }
+
+  /** Changes a record while no other process can. Nothing is written if `change` throws, or returns the record as it is. */
+  update(id: Hex, change: (record: RunRecord) => RunRecord): Promise<RunRecord> {
+    return this.#write(id, async () => {
+      const record = await this.load(id);
+      return [record, change(record)];
+    });
+  }
+
+  /** Stores a new record, and returns it. An existing one stays, and is returned, unless its run is over without an order. */
+  create(record: RunRecord): Promise<RunRecord> {
+    return this.#write(record.id, async () => {
+      const stored = await this.host.store.load(record.id);
+      const isLive =
+        stored && !stored.isClosed && (stored.terms?.waits || (await this.host.locks.supervisorOf(stored)));
+      if (isLive && record.foreign === undefined)
+        throw new DekuperError("RUN_EXISTS", `Another process has just submitted ${record.name}.`, {
+          hint: "Try again.",
+        });
+      const isTaken = stored !== undefined && runOf(stored) !== undefined;
+      return [stored, isTaken ? stored : record];
+    });
+  }
+
+  /** Returns the runs of all keys, whichever machine has ordered them, the newest first. */
+  async list(isStrict = false): Promise<RunOverview[]> {
+    const [records, ...ordered] = await Promise.all([
+      this.records(isStrict),
+      ...this.signers.map(async (signer) => ({
+        key: signer.key,
+        tasks: await signer.market.runs(addressOf(signer)),
+      })),
+    ]);
+    const known = new Set(records.flatMap((record) => record.run?.orders ?? record.id));
+    for (const { key, tasks } of ordered)
+      for (const task of tasks) {
+        const notes = known.has(task.taskId) ? undefined : this.host.store.notesOf?.(task.taskId);
+        if (notes !== undefined)
+          records.push(foreignRecord({ ...task, name: runName(key, task.order) }, notes));
+      }
+    const open = records.filter(({ isClosed }) => !isClosed);
+    const holders = await Promise.all(open.map((record) => this.host.locks.supervisorOf(record)));
+    return overviewsOf(ordered, records, new Map(open.map(({ id }, at) => [id, holders[at]])), this.now());
+  }
+
+  /** `list` for one record. It reads only that run's orders. */
+  async overview(record: RunRecord): Promise<RunOverview> {
+    const { key, market } = this.access(record.consumer);
+    const run = runOf(record);
+    const [tasks, supervisor, others] = await Promise.all([
+      ordersOf(market, run === undefined ? [] : (run.orders ?? [run.taskId])),
+      this.host.locks.supervisorOf(record),
+      run?.spec?.keep === undefined ? [] : this.records(),
+    ]);
+    return overviewOf({ key, tasks, record, supervisor, others }, this.now());
+  }
+
+  async #write(
+    id: Hex,
+    read: () => Promise<readonly [RunRecord | undefined, RunRecord]>,
+  ): Promise<RunRecord> {
+    const release = await this.host.locks.take(`record ${id}`);
+    try {
+      const [stored, changed] = await read();
+      if (changed === stored) return stored;
+      const next = withPhase({ ...changed, revision: (stored?.revision ?? 0) + 1 });
+      const concealed = await concealRecord(next, this.access(next.consumer).key);
+      await this.host.store.save(concealed);
+      return concealed;
+    } finally {
+      release();
+    }
+  }
+}

@@ -1,0 +1,377 @@
+/** From a submitted task to its record: finds the run that it means, or proposes a new one and writes that down. */
+import { DekuperError, taskIdOf } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import { addressOf } from "../account/signer.ts";
+import { providersOf } from "../runs/run.ts";
+import type { PreparedTask } from "../task/task.ts";
+import type { Account } from "./account.ts";
+import { revive, settleOrphans, tidy, unfinishedRun } from "./earlier-run.ts";
+import type { Release } from "./host.ts";
+import { type Choice, type Namesake, namesakesOf, RunExists, workOf } from "./namesakes.ts";
+import type { RunOverview } from "./overview.ts";
+import { type Proposal, proposeOrder } from "./proposal.ts";
+import { newRecord, type RunRecord } from "./record.ts";
+import { RunHandle, recordOf } from "./run-handle.ts";
+import { onSavedWork, onWarmMachine, type Start, untilClosed, unusedWork } from "./starting-point.ts";
+import { adoptTask, storedTaskOf } from "./stored-task.ts";
+import { busyWith, type RunOptions, type Submission, say, shortIdOf } from "./submission.ts";
+
+/** How long to wait for a name, whose holder may have a question open on a terminal that nobody looks at. In milliseconds. */
+const NAME_MS = 120_000;
+/** Time that a provider gets to become free after the replaced run has ended, in seconds. */
+const FREEING_SECONDS = 300;
+
+interface Entry {
+  readonly submission: Submission;
+  readonly task: PreparedTask;
+}
+
+/** The existing run that an entry means, or else what its new run must know. */
+type Decision =
+  | {
+      readonly follows: RunOverview;
+      readonly isSame: boolean;
+      readonly isLost?: boolean;
+      readonly isDone?: boolean;
+    }
+  | { readonly follows?: undefined; readonly replaces?: RunOverview | undefined; readonly isAdded?: boolean };
+
+/** Returns what one task would get. It stores and orders nothing. */
+export async function propose(
+  account: Account,
+  submission: Submission,
+  options: RunOptions,
+  trials = 1,
+): Promise<Proposal> {
+  const [task, runs] = await Promise.all([submission.load(account.access(), undefined), account.list()]);
+  const entry = { submission, task };
+  const warm = options.resume || trials > 1 ? undefined : await onWarmMachine(account, runs, entry, options);
+  const { proposal } = warm ?? (await proposeNew(account, runs, entry, options, { stopped: [], trials }));
+  return { ...proposal, namesakes: namesakesOf(runs, task.spec.name).map(({ run }) => run) };
+}
+
+/** Admits one task, or the trials of a sweep. When it returns, each has a record, and no other process has passed the same guard. */
+export async function admit(
+  account: Account,
+  submissions: readonly Submission[],
+  options: RunOptions,
+): Promise<RunHandle[]> {
+  const records = await account.records(true);
+  const entries: Entry[] = [];
+  await busyWith(options, "reading the task and its inputs");
+  for (const submission of submissions)
+    entries.push({
+      submission,
+      task: await submission.load(account.access(), unusedSalt(records, submission)),
+    });
+  const releases: Release[] = [];
+  try {
+    if (options.ifRunning !== "both")
+      for (const { task } of entries) releases.push(await lockName(account, task.spec.name, options));
+    const isCalled = ({ name }: RunOverview) => entries.some(({ task }) => task.spec.name === name);
+    let runs = await account.list(true);
+    if (await settleOrphans(account, runs.filter(isCalled), options.signal)) runs = await account.list(true);
+    await tidy(account, runs);
+    const [first] = entries as [Entry];
+    const mayReuse = !first.submission.trial && !options.resume && options.ifRunning !== "both";
+    const warm = mayReuse ? await onWarmMachine(account, runs, first, options) : undefined;
+    if (warm !== undefined) {
+      await requireFolder(account, first.submission, warm.task);
+      await options.confirm?.(warm.proposal);
+      return [await create(account, first.submission, warm, warm.proposal, {}, options)];
+    }
+    return await admitAll(account, runs, entries, await decide(account, runs, entries, options), options);
+  } finally {
+    for (const release of releases) release();
+  }
+}
+
+/** The same data with the same salt gives the same chunks, so an interrupted upload goes on. */
+function unusedSalt(records: readonly RunRecord[], { origin, trial }: Submission): Hex | undefined {
+  const last =
+    origin.file === undefined || trial
+      ? undefined
+      : records.find((record) => record.origin.file === origin.file);
+  const isUnused = last !== undefined && (last.run ?? last.resumes ?? last.trial) === undefined;
+  return isUnused && (last.isClosed || !last.terms?.waits) ? last.task?.spec.salt : undefined;
+}
+
+function lockName(account: Account, name: string, options: RunOptions): Promise<Release> {
+  const { locks, clock } = account.host;
+  const until = clock.now() + NAME_MS;
+  return locks.take(`${addressOf(account.signers[0])} ${name}`, {
+    signal: options.signal,
+    onHeld: ({ pid }) => {
+      const holder = pid === undefined ? "tab" : `process ${pid}`;
+      if (clock.now() < until)
+        return void busyWith(options, `waiting for ${holder}, which has the name ${name} open`);
+      throw new DekuperError("RUN_EXISTS", `Another ${holder} is about to order a run called ${name}.`, {
+        details: { run: name, pid },
+        hint: "It waits for your answer. Let it finish or end it; --new pays for both.",
+      });
+    },
+  });
+}
+
+/** Unchanged trials always go on. One choice holds for all other namesakes. */
+async function decide(
+  account: Account,
+  runs: readonly RunOverview[],
+  entries: readonly Entry[],
+  options: RunOptions,
+): Promise<Decision[]> {
+  const { ifRunning, resume, signal } = options;
+  const given = typeof ifRunning === "string" ? ifRunning : undefined;
+  const found: (Decision | [Namesake, ...Namesake[]])[] = [];
+  for (const { submission, task } of entries) {
+    const { trial } = submission;
+    const namesakes: Namesake[] = [];
+    for (const { run } of given === "both" && !trial ? [] : namesakesOf(runs, task.spec.name))
+      namesakes.push({ run, work: await workOf(account, run.record, task, signal) });
+    const [first, ...rest] = namesakes;
+    const same = namesakes.find(({ work }) => work === "same");
+    if (trial && same) found.push({ follows: same.run, isSame: true });
+    // Its result is here, and it only waits for a task that it can take.
+    else if (first?.run.phase === "warm" && first.run.record?.isDelivered && rest.length === 0)
+      found.push({ replaces: first.run });
+    else if (first !== undefined) found.push([first, ...rest]);
+    else {
+      const done = trial && (await doneTrial(account, runs, { submission, task }));
+      const last =
+        done || (!trial && (given || resume)) ? undefined : await unfinishedRun(account, runs, task, signal);
+      const follows = done ?? last?.run;
+      found.push(
+        follows
+          ? { follows, isSame: true, isLost: last?.is === "lost", isDone: done !== undefined }
+          : { isAdded: given === "both" },
+      );
+    }
+  }
+  const taken = found.filter((one) => Array.isArray(one));
+  const preset = taken.flat().some(({ work }) => work === "same") ? "follow" : undefined;
+  const asked = typeof ifRunning === "function" && taken.length > 0;
+  const choice: Choice | undefined = given ?? (asked ? await ifRunning(taken.flat(), preset) : preset);
+  return found.map((one) => {
+    if (!Array.isArray(one)) return one;
+    if (choice === "both") return { isAdded: true };
+    const same = one.find(({ work }) => work === "same");
+    if (choice === undefined || (one.length > 1 && !(choice === "follow" && same))) throw new RunExists(one);
+    const { run } = same ?? one[0];
+    return choice === "follow" ? { follows: run, isSame: same !== undefined } : { replaces: run };
+  });
+}
+
+/** Returns an earlier run of the same trial, if its result is still in the trial's folder. */
+async function doneTrial(
+  account: Account,
+  runs: readonly RunOverview[],
+  { submission: { to }, task }: Entry,
+): Promise<RunOverview | undefined> {
+  for (const run of runs) {
+    const { record } = run;
+    if (to === undefined || !record?.isDelivered || record.folder !== to) continue;
+    if ((await workOf(account, record, task)) === "same" && (await account.host.files.outputCopy(record)))
+      return run;
+  }
+  return undefined;
+}
+
+async function admitAll(
+  account: Account,
+  listed: readonly RunOverview[],
+  entries: readonly Entry[],
+  decisions: readonly Decision[],
+  options: RunOptions,
+): Promise<RunHandle[]> {
+  let runs = listed;
+  const fresh = entries.filter((_, at) => decisions[at]?.follows === undefined);
+  const stopped = decisions.flatMap((decision) => (decision.follows ? [] : (decision.replaces ?? [])));
+  const [first] = fresh;
+  const proposing = async () =>
+    first && proposeNew(account, runs, first, options, { stopped, trials: fresh.length });
+  let proposed = await proposing();
+  // Money may be locked for a provider that has vanished.
+  const isShort = proposed?.proposal.problem?.code === "INSUFFICIENT_FUNDS";
+  if (
+    isShort &&
+    (await account
+      .access()
+      .market.reclaim()
+      .catch(() => undefined))
+  )
+    proposed = await proposing();
+  // Nothing is stopped or paid before all results can be stored.
+  for (const [at, entry] of entries.entries()) {
+    const { follows } = decisions[at] as Decision;
+    const salt = follows
+      ? (follows.record?.run ?? follows.record?.task)
+      : entry === first
+        ? proposed?.task
+        : entry.task;
+    await requireFolder(account, entry.submission, salt);
+  }
+  if (proposed !== undefined) await options.confirm?.(proposed.proposal);
+  if (proposed?.proposal.problem) throw proposed.proposal.problem;
+  await stopReplaced(account, stopped, options);
+  // What a resumed task begins with is final only once the old run has ended.
+  const isStale = first !== undefined && stopped.length > 0 && Boolean(options.resume);
+  if (isStale) runs = await account.list();
+  const start = isStale ? await onSavedWork(account, runs, first, options) : proposed;
+  const shared = { sweepId: crypto.randomUUID(), inputs: undefined as Hex | undefined };
+  const handles: RunHandle[] = [];
+  for (const [at, entry] of entries.entries()) {
+    const decision = decisions[at] as Decision;
+    const own = entry === first && start ? start : { access: account.access(), task: entry.task };
+    if (decision.follows) handles.push(await follow(account, entry, decision, options));
+    else
+      handles.push(
+        await create(
+          account,
+          entry.submission,
+          own,
+          proposed?.proposal as Proposal,
+          { ...decision, shared },
+          options,
+        ),
+      );
+  }
+  return handles;
+}
+
+async function proposeNew(
+  account: Account,
+  runs: readonly RunOverview[],
+  entry: Entry,
+  options: RunOptions,
+  { stopped, trials }: Pick<Proposal, "stopped" | "trials">,
+): Promise<Start & { readonly proposal: Proposal }> {
+  const { submission, task } = entry;
+  const start: Start = options.resume
+    ? await onSavedWork(account, runs, entry, options)
+    : { access: account.access(), task };
+  const waits = options.wait === true || submission.trial !== undefined;
+  await busyWith(options, "asking providers");
+  const [proposal, unused] = await Promise.all([
+    proposeOrder(account, start.access, start.task, { stopped, trials, waits, signal: options.signal }),
+    options.resume || submission.trial ? undefined : unusedWork(account, runs, task.spec.name, submission),
+  ]);
+  return { ...start, proposal: { ...proposal, resume: start.resume, unused } };
+}
+
+async function requireFolder(
+  account: Account,
+  { to }: Submission,
+  task: Pick<PreparedTask, "spec"> | undefined,
+): Promise<void> {
+  if (to !== undefined) await account.host.files.requireFree?.(to, task?.spec.salt);
+}
+
+/** Stops the runs that new ones replace, and waits until their output is saved. */
+async function stopReplaced(
+  account: Account,
+  runs: readonly RunOverview[],
+  options: RunOptions,
+): Promise<void> {
+  if (runs.length === 0) return;
+  await busyWith(options, `ending ${runs.map(shortIdOf).join(", ")} and saving the output`);
+  const { by, signal } = options;
+  await Promise.all(
+    runs.map(async (run) => (await RunHandle.of(account, run, { by, signal })).stop({ reason: "replaced" })),
+  );
+  for (const run of runs) {
+    const id = shortIdOf(run);
+    const fetching = run.tasks.length > 0 ? ` \`dekuper fetch ${id}\` brings its output.` : "";
+    await say(
+      options,
+      run.phase === "warm" ? `Released the machine of run ${id}.` : `Stopped run ${id}.${fetching}`,
+      true,
+    );
+    if (options.resume) await untilClosed(account, run, signal);
+  }
+}
+
+async function follow(
+  account: Account,
+  { submission, task }: Entry,
+  decision: Decision & { follows: RunOverview },
+  options: RunOptions,
+): Promise<RunHandle> {
+  const { follows: run, isSame, isLost, isDone } = decision;
+  let record = await recordOf(account, run);
+  const { to } = submission;
+  if (isLost) {
+    await options.confirmRevival?.(run);
+    await revive(account, run, task);
+  } else if (isSame && record.task === undefined && !record.isClosed)
+    record = await adoptTask(account, record, task);
+  if (to !== undefined && to !== record.folder && run.supervisor === undefined)
+    await account.update(record.id, (now) => ({ ...now, folder: to }));
+  const where = record.run ? ` at ${providersOf(record.run)}` : "";
+  const words = run.supervisor
+    ? `Following run ${shortIdOf(run)} beside another process.`
+    : `Going on with run ${shortIdOf(run)}${where}.`;
+  if (!submission.trial) await say(options, `${words} --new starts another.`);
+  return new RunHandle(account, record.id, options, {
+    isNew: false,
+    isDone,
+    task: isSame ? task : undefined,
+    to,
+  });
+}
+
+async function create(
+  account: Account,
+  { origin, to, trial }: Submission,
+  { access, task, resumes }: Start,
+  proposal: Proposal,
+  how: {
+    readonly isAdded?: boolean;
+    readonly shared?: { readonly sweepId: string; inputs: Hex | undefined };
+  },
+  options: RunOptions,
+): Promise<RunHandle> {
+  const { clock, files } = account.host;
+  const { shared, isAdded } = how;
+  const { warm, stopped, price, isWaiting } = proposal;
+  const id = taskIdOf(access.market.network.deployment, addressOf(access), task.order);
+  const inputs = shared?.inputs ?? id;
+  const waits = !warm && (options.wait === true || trial !== undefined);
+  const record = await account.create(
+    newRecord({
+      id,
+      consumer: addressOf(access),
+      name: task.spec.name,
+      createdAt: clock.now(),
+      origin,
+      trial: trial && shared && { ...trial, sweepId: shared.sweepId },
+      task: storedTaskOf(task, inputs),
+      terms: {
+        waits,
+        isAdded,
+        ratePerHour: price?.ratePerHour.toString(),
+        ...(stopped.length > 0 && { waitsUntil: account.now() + FREEING_SECONDS }),
+      },
+      resumes: resumes && (resumes.record?.id ?? resumes.taskId),
+      reuses: warm?.run.record?.id,
+      round: warm && (warm.run.record?.round ?? 1) + 1,
+      folder: to,
+    }),
+  );
+  const source = task.inputs?.folder;
+  // A run can do without the copy until it needs another provider. One that waits needs it for its first.
+  const copying =
+    source && inputs === id ? files.dropInputs(id).then(() => files.saveInputs(id, source)) : undefined;
+  if (shared) shared.inputs = inputs;
+  const isAtOnce = !isWaiting && stopped.length === 0 && !trial;
+  const submitted = waits && !isAtOnce ? undefined : { task, offers: isAtOnce ? proposal.offers : undefined };
+  const handle = new RunHandle(account, record.id, options, {
+    isNew: true,
+    task,
+    proposal,
+    submitted,
+    copying: copying?.catch(() => undefined),
+  });
+  if (waits) await copying;
+  await handle.claim();
+  return handle;
+}

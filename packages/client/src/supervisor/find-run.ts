@@ -1,0 +1,47 @@
+import { DekuperError } from "@dekuper/protocol";
+import { hasName } from "./namesakes.ts";
+import type { RunOverview } from "./overview.ts";
+
+/**
+ * Finds a run by its name, or by the beginning of its id or of one of its orders. A name means an active run before an ended one,
+ * and of those the newest. `among` chooses between runs of one name. Throws `NOT_FOUND`, and `USAGE` if the digits fit several.
+ */
+export function findIn(
+  runs: readonly RunOverview[],
+  text: string,
+  among: (called: readonly RunOverview[]) => RunOverview | undefined = onlyActive,
+): RunOverview {
+  const known = runs.filter(({ isListed, isActive }) => isListed || isActive);
+  const called = known.filter((run) => run.name === text || hasName(run, text));
+  const active = called.filter(({ isActive }) => isActive);
+  const byName =
+    text === "" ? known.find(({ isListed }) => isListed) : among(active.length > 0 ? active : called);
+  if (byName !== undefined) return byName;
+  const [, digits = "-", round] = /^(0x[0-9a-f]+)…?(-\d+)?$/.exec(text.toLowerCase()) ?? [];
+  const matching = runs.filter(({ id, taskId, tasks, record, isSuperseded }) => {
+    if (round !== undefined) return taskId.startsWith(digits) && (id.slice(66) || "-1") === round;
+    // The id of an order means the newest run of its machine.
+    if (tasks.some((task) => task.taskId.startsWith(digits))) return !isSuperseded;
+    return record?.id.startsWith(digits);
+  });
+  const [only, other] = matching;
+  if (only !== undefined && other === undefined) return only;
+  const hint = "`dekuper list` shows your runs.";
+  if (only !== undefined)
+    throw new DekuperError("USAGE", `${matching.length} runs begin with ${text}.`, {
+      hint: `Give more digits. ${hint}`,
+    });
+  throw new DekuperError(
+    "NOT_FOUND",
+    text === "" ? "You have no runs yet." : `You have no run called ${text}.`,
+    {
+      details: { run: text },
+      hint: text === "" ? "`dekuper run --help` says how to start one." : hint,
+    },
+  );
+}
+
+function onlyActive([first, second]: readonly RunOverview[]): RunOverview | undefined {
+  if (!second?.isActive) return first;
+  throw new DekuperError("USAGE", `Several runs called ${second.name} are running.`, { hint: "Give an id." });
+}

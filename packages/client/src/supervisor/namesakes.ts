@@ -1,0 +1,67 @@
+import { DekuperError } from "@dekuper/protocol";
+import { isSameWork } from "../task/same-work.ts";
+import type { PreparedTask } from "../task/task.ts";
+import type { Account } from "./account.ts";
+import type { RunOverview } from "./overview.ts";
+import type { RunRecord } from "./record.ts";
+import { revealLike } from "./secrets.ts";
+import { restoreTask } from "./stored-task.ts";
+
+/** Bytes of a name that an order's label holds. */
+const LABEL_BYTES = 32;
+
+/** An active run with the name of a task that is about to be ordered. */
+export interface Namesake {
+  readonly run: RunOverview;
+  /** Whether it does the task's work. Only the machine that started a run can tell. */
+  readonly work: "same" | "changed" | "unknown";
+}
+
+/** What to do about a namesake. */
+export type Choice = "follow" | "replace" | "both";
+
+/** Tells whether a run has this name. The chain has only the beginning of a long name. */
+export function hasName({ name: own, record }: Pick<RunOverview, "name" | "record">, name: string): boolean {
+  if (record !== undefined && record.foreign === undefined) return own === name;
+  return own === name.slice(0, new TextEncoder().encodeInto(name, new Uint8Array(LABEL_BYTES)).read);
+}
+
+/** Returns the active runs of a name, whichever key and machine have started them. */
+export const namesakesOf = (runs: readonly RunOverview[], name: string): Namesake[] =>
+  runs.filter((run) => run.isActive && hasName(run, name)).map((run) => ({ run, work: "unknown" }));
+
+/** Compares the work of a run with a task. */
+export async function workOf(
+  account: Account,
+  record: RunRecord | undefined,
+  task: PreparedTask,
+  signal?: AbortSignal,
+): Promise<Namesake["work"]> {
+  if (record === undefined || record.foreign !== undefined) return "unknown";
+  const { key } = account.access(record.consumer);
+  const stored =
+    record.run ?? (await restoreTask(account, await account.reveal(record), signal).catch(() => undefined));
+  if (stored === undefined) return "changed";
+  // Only a run of release 0.1.0 may have got that release's defaults.
+  const isOld = record.terms === undefined && record.origin.file === undefined;
+  const own = isOld ? task : { spec: task.spec, inputs: task.inputs };
+  return (await isSameWork(revealLike(stored, task, key), own, signal)) ? "same" : "changed";
+}
+
+/** The refusal to hire while runs of the same name are active. `isLate`: they were started while the task waited or was sent. */
+export class RunExists extends DekuperError {
+  readonly namesakes: readonly Namesake[];
+
+  constructor(namesakes: readonly Namesake[], isLate = false) {
+    const ids = namesakes.map(({ run }) => run.taskId.slice(0, 10));
+    const name = namesakes[0]?.run.name;
+    const state = isLate ? "was started elsewhere in the meantime" : "is running already";
+    super("RUN_EXISTS", `${name} ${state}: ${ids.join(", ")}.`, {
+      details: { name, ...(ids.length === 1 && { run: ids[0] }) },
+      ...(!isLate && {
+        hint: "Say with `ifRunning` whether to follow it, to replace it, or to pay for both.",
+      }),
+    });
+    this.namesakes = isLate ? [] : namesakes;
+  }
+}

@@ -1,0 +1,168 @@
+import type { RunStatus } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import { ENDS, kindOfReason } from "../runs/ends.ts";
+import { type KnownRun, leaseKey } from "../runs/run.ts";
+import { RunWatch } from "../watch/run-watch.ts";
+import type { RunEvent, Watching } from "../watch/watch-options.ts";
+import type { Account } from "./account.ts";
+import type { SupervisorEvent } from "./events.ts";
+import { type Phase, type RunRecord, runOf, stopOf } from "./record.ts";
+import { copiesOf } from "./saved-work.ts";
+import { vacate } from "./steps/relocate.ts";
+
+/** A supervisor's eyes: keeps a watch in step with a run's record, and passes its events on. Each byte of a log passes once. */
+export class Observer {
+  watch: RunWatch | undefined;
+  readonly #account: Account;
+  readonly #id: Hex;
+  readonly #onEvent: (event: SupervisorEvent) => Promise<void>;
+  /** By rank: where the log of the present lease has got to. */
+  readonly #logEnds = new Map<number, number>();
+  #phase: Phase | undefined;
+  #saved: RunRecord["saved"];
+
+  constructor(account: Account, id: Hex, onEvent: (event: SupervisorEvent) => Promise<void>) {
+    [this.#account, this.#id, this.#onEvent] = [account, id, onEvent];
+  }
+
+  async tellPhase({ phase }: RunRecord): Promise<void> {
+    if (phase === this.#phase) return;
+    this.#phase = phase;
+    await this.#onEvent({ kind: "phase", phase });
+  }
+
+  /** Watches for the run's supervisor: it copies what is saved, and gives up providers. */
+  async supervise(
+    record: RunRecord,
+    signal: AbortSignal,
+    onWatched: (event: RunEvent) => Promise<void>,
+  ): Promise<void> {
+    const account = this.#account;
+    const onStop: Watching["onStop"] = async (lease, why) => {
+      const kind = kindOfReason(why) ?? "stopped";
+      const now = await account.load(this.#id);
+      const own = now.run?.leases.filter((one) => leaseKey(one) === leaseKey(lease)) ?? [];
+      if (
+        now.run === undefined ||
+        ENDS[kind].next !== "replace" ||
+        stopOf(now) ||
+        now.vacancies[leaseKey(lease)]
+      )
+        return;
+      const update = (change: (record: RunRecord) => RunRecord) => account.update(this.#id, change);
+      await vacate({ account, access: account.access(now.consumer), update }, now.run, own, {
+        kind,
+        isNews: true,
+      });
+    };
+    this.#saved = record.saved;
+    await this.#sync(record, signal, { mayStop: record.run !== undefined, onStop }, true, async (event) => {
+      if (event.kind === "status") await this.#noteSaved(event.sites);
+      await onWatched(event);
+    });
+  }
+
+  /** Watches beside the run's supervisor. Returns true when there is nothing more to see. */
+  async lookOn(record: RunRecord, signal: AbortSignal): Promise<boolean> {
+    await this.tellPhase(record);
+    await this.#sync(record, signal, { mayStop: false }, this.#account.host.files.arePrivate === true);
+    const { watch } = this;
+    if (record.end === undefined || watch === undefined) return record.end !== undefined;
+    const isTakenOver = watch.sites.some(
+      ({ status }) => status !== undefined && status.round !== watch.run.round,
+    );
+    if (!isTakenOver && !watch.sites.every(({ end }) => end !== undefined)) return false;
+    await this.#onEvent({ ...(await watch.conclude()), words: record.end.words });
+    await this.close();
+    return true;
+  }
+
+  /** Waits for news from the watch, or for this time. */
+  wait(ms: number, signal: AbortSignal): Promise<void> {
+    return this.watch?.changed(ms) ?? this.#account.host.clock.sleep(ms, signal);
+  }
+
+  async close(): Promise<void> {
+    const { watch } = this;
+    this.watch = undefined;
+    await watch?.close();
+  }
+
+  async #sync(
+    record: RunRecord,
+    signal: AbortSignal,
+    rights: Pick<Watching, "mayStop" | "onStop">,
+    isCopying: boolean,
+    onWatched?: (event: RunEvent) => Promise<void>,
+  ): Promise<void> {
+    // The new lease of a pending order may never exist.
+    const run: KnownRun | undefined = record.pending === undefined ? runOf(record) : record.pending.before;
+    if (run === undefined) return;
+    if (this.watch !== undefined) return record.pending === undefined ? this.watch.update(run) : undefined;
+    if (record.end !== undefined) return;
+    const account = this.#account;
+    const { files, clock } = account.host;
+    const placed = isCopying ? await placeResult(account, record) : record;
+    const { checkpoints, bucket } = isCopying ? copiesOf(account, placed) : {};
+    const canHire = record.run !== undefined;
+    this.watch = new RunWatch({
+      ...account.access(record.consumer),
+      ...rights,
+      run,
+      clock,
+      signal,
+      checkpoints,
+      bucket,
+      output: isCopying
+        ? await files.output(placed).catch((error: unknown) => this.#withoutOutput(error))
+        : undefined,
+      canReplace: canHire,
+      canMove: canHire,
+      onEvent: async (event) => {
+        await onWatched?.(event);
+        const news = this.#newsIn(event);
+        if (news !== undefined) await this.#onEvent(news);
+      },
+    });
+  }
+
+  /** A run whose folder cannot be used is supervised all the same. */
+  async #withoutOutput(error: unknown): Promise<undefined> {
+    const words = `The run's output cannot be copied to this machine: ${(error as Error).message}`;
+    await this.#onEvent({ kind: "notice", notice: "not-copied", words });
+  }
+
+  /** A new watch reads the logs from their beginning. */
+  #newsIn(event: RunEvent): RunEvent | undefined {
+    if (event.kind === "replaced") {
+      const each = event.run.leases[event.site]?.workers ?? 0;
+      for (let rank = event.site * each; rank < (event.site + 1) * each; rank++) this.#logEnds.delete(rank);
+    }
+    if (event.kind !== "log") return event;
+    const { rank, offset, bytes } = event;
+    const known = Math.max(0, (this.#logEnds.get(rank) ?? 0) - offset);
+    if (known >= bytes.length) return undefined;
+    this.#logEnds.set(rank, offset + bytes.length);
+    return { ...event, offset: offset + known, bytes: bytes.subarray(known) };
+  }
+
+  async #noteSaved(sites: readonly (RunStatus | undefined)[]): Promise<void> {
+    const before = this.#saved;
+    const hasCheckpoint = before?.hasCheckpoint || sites.some((status) => status?.checkpoint !== undefined);
+    const hasFiles = before?.hasFiles || sites.some((status) => status?.output !== undefined);
+    if (hasCheckpoint === (before?.hasCheckpoint ?? false) && hasFiles === (before?.hasFiles ?? false))
+      return;
+    this.#saved = { hasCheckpoint, hasFiles };
+    await this.#account
+      .update(this.#id, (record) => ({ ...record, saved: this.#saved }))
+      .catch(() => undefined);
+  }
+}
+
+/** Fixes the folder of a run's result, unless the user has. */
+export function placeResult(account: Account, record: RunRecord): Promise<RunRecord> | RunRecord {
+  const folder = record.folder ?? account.host.files.defaultFolder?.(record);
+  return folder === record.folder
+    ? record
+    : account.update(record.id, (now) => ({ ...now, folder: now.folder ?? folder }));
+}

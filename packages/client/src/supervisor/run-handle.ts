@@ -1,0 +1,366 @@
+import { costOf, DekuperError } from "@dekuper/protocol";
+import type { Address, Hex } from "viem";
+import { readCommitments, type Shortfall, shortfallOfRunning } from "../account/balance.ts";
+import { addressOf } from "../account/signer.ts";
+import type { Delivered } from "../data/download.ts";
+import { rateOfAll } from "../order/limits.ts";
+import { EventQueue } from "../peer/event-queue.ts";
+import { fetchLastOutput } from "../results/fetch-last-output.ts";
+import type { ExtendedRun, ExtensionCost } from "../runs/extend.ts";
+import { type KnownRun, type LeaseAt, leaseKey, type Run } from "../runs/run.ts";
+import type { PreparedTask } from "../task/task.ts";
+import type { Account } from "./account.ts";
+import type { SupervisorEvent } from "./events.ts";
+import type { Delivery } from "./host.ts";
+import { placeResult } from "./observer.ts";
+import type { RunOverview } from "./overview.ts";
+import type { Proposal } from "./proposal.ts";
+import { budgetOf, foreignRecord, isOpen, type RunRecord, runOf, type Wish } from "./record.ts";
+import { copiesOf, hasSavedWork } from "./saved-work.ts";
+import type { Questions, Submitted } from "./steps/doing.ts";
+import { answered } from "./steps/wishes.ts";
+import type { RunOptions } from "./submission.ts";
+import { Supervisor } from "./supervisor.ts";
+
+/** How a run has ended, and what has arrived. */
+export interface RunResult {
+  readonly run: RunOverview;
+  readonly end: NonNullable<RunOverview["end"]>;
+  /** Missing if no provider has signed a result. */
+  readonly delivery?: Delivery | undefined;
+  /** True if the work is unfinished, and has left something to go on from. */
+  readonly canResume: boolean;
+}
+
+interface Wishing {
+  /**
+   * For how long to repeat the wish while provider or chain do not answer, in milliseconds. After that, the call throws an error
+   * with `details.isRecorded`, and the run's supervisor repeats the wish. Default: no limit.
+   */
+  readonly patienceMs?: number | undefined;
+}
+
+/** What an extension costs, and whether the user has allowed for that. */
+export interface ExtensionProposal extends ExtensionCost {
+  /** Null if only another machine or an earlier release knew it. */
+  readonly budget: bigint | null | undefined;
+  readonly shortfall?: Shortfall | undefined;
+}
+
+/** @internal How a handle came about. */
+export interface Admission {
+  /** False if the task has led to a run that was there. */
+  readonly isNew: boolean;
+  /** True for a trial whose result is in its folder already. */
+  readonly isDone?: boolean | undefined;
+  /** Missing if the run does other work than the task that was submitted. */
+  readonly task?: PreparedTask | undefined;
+  readonly proposal?: Proposal | undefined;
+  readonly submitted?: Submitted | undefined;
+  readonly copying?: Promise<void> | undefined;
+  readonly to?: string | undefined;
+}
+
+/** Returns a run's record. It makes one for a run of another machine. */
+export async function recordOf(account: Account, run: RunOverview): Promise<RunRecord> {
+  const { record = foreignRecord(run) } = run;
+  return record.foreign !== undefined && record.revision === 0 ? account.create(record) : record;
+}
+
+/** One run. Reading its events or awaiting its result makes this program its supervisor, unless it has one. */
+export class RunHandle {
+  /** Finds the run again, in `attach` and in the command. */
+  readonly id: Hex;
+  /** @internal */
+  readonly admission: Admission;
+  readonly #account: Account;
+  readonly #options: RunOptions;
+  readonly #supervisor: Supervisor;
+  readonly #released = new AbortController();
+  readonly #signal: AbortSignal;
+  readonly #readers = new Set<EventQueue<SupervisorEvent>>();
+  #following: Promise<RunRecord> | undefined;
+
+  /** @internal */
+  constructor(account: Account, id: Hex, options: RunOptions, admission: Admission = { isNew: false }) {
+    [this.#account, this.id, this.#options, this.admission] = [account, id, options, admission];
+    this.#signal = AbortSignal.any([this.#released.signal, ...(options.signal ? [options.signal] : [])]);
+    this.#supervisor = this.#supervisorWith({ ...options, submitted: admission.submitted });
+  }
+
+  /** @internal */
+  static async of(account: Account, run: RunOverview, options: RunOptions): Promise<RunHandle> {
+    return new RunHandle(account, (await recordOf(account, run)).id, options);
+  }
+
+  /** @internal */
+  claim(): Promise<boolean> {
+    return this.#supervisor.claim();
+  }
+
+  /** @internal Returns once the run has a provider, or waits for one. Throws why it was not ordered. */
+  async start(): Promise<void> {
+    const account = this.#account;
+    try {
+      const record = await this.#supervisor.advance(this.#signal);
+      if (record.end !== undefined && runOf(record) === undefined) throw this.#notOrdered(record);
+      await placeResult(account, record);
+    } catch (error) {
+      await this.admission.copying;
+      // Somebody who interrupts an upload does not want the run.
+      const { run, terms, isClosed } = await this.record();
+      if (run === undefined && !terms?.waits && !isClosed) await this.#stop({}, new AbortController().signal);
+      await this.release();
+      throw error;
+    }
+  }
+
+  /** @internal */
+  record(): Promise<RunRecord> {
+    return this.#account.load(this.id);
+  }
+
+  /** @internal */
+  async hasSavedWork(): Promise<boolean> {
+    return hasSavedWork(this.#account, await this.record());
+  }
+
+  /** Returns its phase, its time limit and its cost so far. */
+  async overview(): Promise<RunOverview> {
+    return this.#account.overview(await this.record());
+  }
+
+  /** Yields what happens from now on, and the logs from their beginning, until the run has ended and its result is delivered. */
+  async *events(): AsyncGenerator<SupervisorEvent, void, undefined> {
+    const queue = new EventQueue<SupervisorEvent>();
+    this.#readers.add(queue);
+    this.#follow().then(
+      () => queue.end(),
+      (error: unknown) => queue.end({ error }),
+    );
+    try {
+      yield* queue.read();
+    } finally {
+      queue.end();
+      this.#readers.delete(queue);
+    }
+  }
+
+  /** Waits for the end. A run that fails has a result too. Throws if it was never ordered, or its result cannot be delivered. */
+  async result(): Promise<RunResult> {
+    const { end, retries, isDelivered } = await this.#follow();
+    const record = await this.record();
+    if (runOf(record) === undefined) throw this.#notOrdered(record);
+    const failure = isDelivered ? undefined : retries.deliver?.error;
+    if (failure !== undefined && this.#supervisor.hasFailedWith(failure))
+      throw this.#supervisor.errorOf(failure);
+    const isOwed = end?.outcome !== undefined && !this.admission.isDone;
+    const delivery = this.#supervisor.delivery ?? (isOwed ? await this.fetch(this.admission.to) : undefined);
+    const run = await this.overview();
+    const canResume = end?.kind !== "succeeded" && run.phase !== "warm" && (await this.hasSavedWork());
+    return { run, end: run.end as RunResult["end"], delivery, canResume };
+  }
+
+  /** Downloads the result and checks it, and copies it to the task's `output.to` unless that is done. Throws as `fetchRun` does. */
+  async fetch(to?: string): Promise<Delivery | undefined> {
+    const delivery = await this.#supervisor.fetch(to, this.#signal);
+    if ((await this.record()).isDelivered) await this.#close(this.#signal);
+    return delivery;
+  }
+
+  /** @internal Downloads the last copy of the output of a run that has no result. Returns it with its folder. */
+  async fetchLastOutput(
+    to?: string,
+  ): Promise<(Delivered & { readonly folder?: string | undefined }) | undefined> {
+    const account = this.#account;
+    const { files, locks } = account.host;
+    const record = await this.record();
+    const folder = to ?? record.folder ?? files.defaultFolder?.(record);
+    const from = {
+      ...account.access(record.consumer),
+      output: copiesOf(account, record).output,
+      signal: this.#signal,
+    };
+    const copy = await fetchLastOutput({
+      ...from,
+      run: runOf(record) as KnownRun,
+      sink: await files.output(record, folder),
+    });
+    if (copy !== undefined && !(await locks.supervisorOf(record)))
+      await account.update(this.id, (now) => ({ ...now, folder }));
+    return copy && { ...copy, folder };
+  }
+
+  /** Ends the run, and returns when it costs nothing more. With `now`, the pay stops at once, and the last output is lost. */
+  stop(how: Wishing & { readonly now?: boolean | undefined; readonly reason?: string } = {}): Promise<void> {
+    return this.#stop(how, this.#signal);
+  }
+
+  /**
+   * Adds time at the same price. It holds through a move, and waits for a provider that is being replaced. `confirm` throws to
+   * call it off; by default, it must fit the run's budget. Returns undefined if another process has sent the transaction.
+   */
+  async extend(
+    seconds: number,
+    how: Wishing & { confirm?(proposal: ExtensionProposal): Promise<void> } = {},
+  ): Promise<ExtendedRun | undefined> {
+    const run = await this.overview();
+    const record = run.record as RunRecord;
+    await this.#account.access().market.requireRevision(2, "extend a run");
+    if (!run.isActive || run.leases.length === 0)
+      throw new DekuperError(
+        "WRONG_STATE",
+        run.isActive ? "The run has no provider yet." : "The run has ended.",
+        {
+          hint: run.isActive
+            ? "Stop it, and submit it with a longer `duration`."
+            : "`dekuper run --resume` goes on from what it has saved.",
+        },
+      );
+    // Whoever asks again because there was no answer wants the time once.
+    const open = record.wishes.find(
+      (wish) => wish.kind === "extend" && isOpen(wish) && wish.seconds === seconds,
+    );
+    const wish = open ?? {
+      id: crypto.randomUUID(),
+      kind: "extend",
+      seconds,
+      budget: await this.#agreeToExtend(run, seconds, how),
+    };
+    const supervisor = this.#supervisorWith({});
+    await this.#fulfil(supervisor, wish, how, this.#signal);
+    return supervisor.extension;
+  }
+
+  /** Moves the run, or one `site` of it, to another provider: see `moveRun`. If the signal fires, the run stays where it is. */
+  async move(
+    how: Wishing &
+      Pick<Questions, "confirmProvider"> & { readonly site?: number; readonly to?: Address | undefined } = {},
+  ): Promise<Run> {
+    const account = this.#account;
+    const { site = 0, to, confirmProvider } = how;
+    const { run } = await this.#supervisor.adopt(this.#signal);
+    if (run === undefined)
+      throw new DekuperError("NOT_FOUND", "This machine has not ordered the run, so it lacks its task.", {
+        hint: "Move it on the machine that started it. Or stop it, and go on with `dekuper run TASK --resume`.",
+      });
+    const from = leaseKey(run.leases[site] as LeaseAt);
+    const wish: Wish = {
+      id: crypto.randomUUID(),
+      kind: "move",
+      site,
+      from,
+      to,
+      needsConsent: confirmProvider !== undefined,
+    };
+    try {
+      await this.#fulfil(this.#supervisorWith({ confirmProvider }), wish, how, this.#signal);
+    } catch (error) {
+      if (this.#signal.aborted) await account.update(this.id, (now) => answered(now, wish, account.now()));
+      throw error;
+    }
+    return (await this.record()).run as Run;
+  }
+
+  /** Ends this program's work on the run, which goes on. Another supervisor can take it over then. */
+  async release(): Promise<void> {
+    this.#released.abort(new DOMException("The run was released.", "AbortError"));
+    await Promise.allSettled([this.#following, this.admission.copying]);
+    await this.#supervisor.release();
+  }
+
+  #follow(): Promise<RunRecord> {
+    this.#following ??= this.#supervisor.follow(this.#signal, this.admission.copying);
+    return this.#following;
+  }
+
+  async #stop(
+    { now = false, reason = "requested", ...how }: NonNullable<Parameters<RunHandle["stop"]>[0]>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const account = this.#account;
+    const record = await this.record();
+    const others = record.run?.spec.keep === undefined ? [] : await account.records();
+    if (others.some(({ reuses, run }) => reuses === this.id && run !== undefined)) return; // its machine has gone on
+    const why = { reason, by: this.#options.by ?? "program" };
+    await this.#fulfil(
+      this.#supervisorWith({}),
+      { id: crypto.randomUUID(), kind: "stop", why, now },
+      how,
+      signal,
+    );
+    if ((await this.record()).end === undefined) await this.#close(signal);
+  }
+
+  /** Closes the record of a run that is over, unless a supervisor is there to do that. */
+  async #close(signal: AbortSignal): Promise<void> {
+    const supervisor = this.#following === undefined ? this.#supervisor : this.#supervisorWith({});
+    if (await supervisor.claim()) await supervisor.advance(signal).finally(() => supervisor.release());
+  }
+
+  async #agreeToExtend(
+    run: RunOverview,
+    seconds: number,
+    { confirm }: NonNullable<Parameters<RunHandle["extend"]>[1]>,
+  ): Promise<string | undefined> {
+    const record = run.record as RunRecord;
+    const access = this.#account.access(run.consumer);
+    const running =
+      run.phase === "replacing" ? run.leases : run.leases.filter(({ state }) => state === "running");
+    const more = costOf(rateOfAll(running), seconds);
+    const atMost = run.atMost + more;
+    const budget = budgetOf(record) ?? (record.terms || record.origin.file ? undefined : null);
+    const payers = new Set([access, this.#account.signers[0]].map(addressOf));
+    const all = await Promise.all([...payers].map((payer) => readCommitments(access.market, payer)));
+    const isOwn = (lease: LeaseAt | { taskId: Hex; index: number }) =>
+      running.some((one) => leaseKey(one) === leaseKey(lease));
+    const leases = all
+      .flatMap(({ leases }) => leases)
+      .map((lease) => (isOwn(lease) ? { ...lease, duration: lease.duration + seconds } : lease));
+    const shortfall = shortfallOfRunning(
+      { free: all.reduce((sum, { free }) => sum + free, 0n), leases },
+      running,
+    );
+    const isAbove = typeof budget === "bigint" && atMost > budget;
+    if (confirm === undefined && isAbove)
+      throw new DekuperError("NOT_ALLOWED", "The run was not extended: it could cost more than its budget.", {
+        details: { more, atMost, budget },
+      });
+    await confirm?.({ more, atMost, budget, shortfall });
+    return isAbove ? atMost.toString() : undefined;
+  }
+
+  async #fulfil(
+    supervisor: Supervisor,
+    wish: Wish,
+    { patienceMs = Number.POSITIVE_INFINITY }: Wishing,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { settledAt, refusal } = await supervisor.fulfil(wish, patienceMs, signal);
+    if (refusal !== undefined) throw supervisor.errorOf(refusal);
+    if (settledAt !== undefined) return;
+    const { retries } = await this.record();
+    const { code = "TIMED_OUT", message = "The run is waiting for another provider." } =
+      (retries[`wish ${wish.id}`] ?? retries.settle)?.error ?? {};
+    throw new DekuperError(code, message, {
+      details: { isRecorded: true },
+      hint: `The wish to ${wish.kind} the run is recorded. Its supervisor repeats it until it is confirmed.`,
+    });
+  }
+
+  #supervisorWith(options: Questions & Pick<Admission, "submitted">): Supervisor {
+    const onEvent = async (event: SupervisorEvent): Promise<void> => {
+      await Promise.all([
+        this.#options.onEvent?.(event),
+        ...[...this.#readers].map((queue) => queue.push(event)),
+      ]);
+    };
+    return new Supervisor(this.#account, this.id, { ...options, onEvent });
+  }
+
+  #notOrdered({ end }: RunRecord): unknown {
+    return end?.error
+      ? this.#supervisor.errorOf(end.error)
+      : new DekuperError("WRONG_STATE", end?.words ?? "", { hint: "Nothing was paid." });
+  }
+}

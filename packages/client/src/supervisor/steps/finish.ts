@@ -1,0 +1,138 @@
+import { DekuperError, formatBytes, isDekuperError } from "@dekuper/protocol";
+import { fetchRun } from "../../results/fetch.ts";
+import { ENDS, endKindOf, kindOfReason, ruleOf } from "../../runs/ends.ts";
+import { type KnownRun, leaseKey } from "../../runs/run.ts";
+import { callWebhook, type RunNews } from "../../task/webhook.ts";
+import { endWords, stopWords } from "../../watch/end-words.ts";
+import type { RunEvent } from "../../watch/watch-options.ts";
+import type { Delivery } from "../host.ts";
+import { type RunEnd, type RunRecord, runOf, stopOf, vacanciesOf } from "../record.ts";
+import { type Doing, say } from "./doing.ts";
+
+type Over = RunEvent & { readonly kind: "over" };
+
+/** Records how a run has ended. */
+export async function conclude(doing: Doing): Promise<void> {
+  const over = await doing.watch?.conclude();
+  const { end } = await doing.update((record) => {
+    if (record.end !== undefined) return record;
+    return { ...record, end: endOf(record, over, doing.account.now()), warmUntil: over?.status?.keepsUntil };
+  });
+  if (over !== undefined) doing.emit({ ...over, words: end?.words ?? over.words });
+}
+
+/** `over` is undefined if nobody has watched the run. */
+function endOf(record: RunRecord, over: Over | undefined, at: number): RunEnd {
+  const wish = stopOf(record);
+  const run = runOf(record);
+  if (run === undefined) {
+    const error = wish ? undefined : record.retries.hire?.error;
+    if (error === undefined) return { kind: "cancelled", words: ENDS.cancelled.words ?? "", at };
+    return { kind: "not-ordered", words: error.message, error, at };
+  }
+  const { status } = over ?? {};
+  const outcome = status?.result?.statement.outcome;
+  const isCut = outcome === undefined || outcome === "Stopped" || outcome === "CutOff";
+  if (wish !== undefined && isCut) {
+    const ended = wish.why;
+    return { kind: kindOfReason(ended) ?? "stopped", words: stopWords(ended), outcome, ended, at };
+  }
+  const [site = -1, vacancy] = [...vacanciesOf(record).entries()].find(([, one]) => one !== undefined) ?? [];
+  const lease = run.leases[site];
+  const { error } = (lease && record.retries[`replace ${leaseKey(lease)}`]) ?? {};
+  const kind = (isCut && vacancy?.kind) || endKindOf(status);
+  return {
+    kind,
+    words: (isCut && error?.message) || (over?.words ?? endWords(status)),
+    outcome,
+    ended: status?.ended,
+    at,
+  };
+}
+
+/** Downloads the result and checks it, and copies it to the task's `output.to` unless that is done. */
+export async function deliver(doing: Doing, folder?: string): Promise<Delivery | undefined> {
+  const { account, access, record, signal } = doing;
+  const onProgress = (what: string, done: number, total: number) =>
+    doing.emit({ kind: "activity", doing: what, detail: `${formatBytes(done)} of ${formatBytes(total)}` });
+  doing.emit({ kind: "activity", doing: FETCHING });
+  const run = runOf(record) as KnownRun;
+  const delivery = await account.host.files.deliver?.(record, {
+    signer: access,
+    folder,
+    fetch: (sink) =>
+      fetchRun({
+        ...access,
+        run,
+        sink,
+        signal,
+        onProgress: (done, total) => onProgress(FETCHING, done, total),
+      }).catch(unlessSuperseded),
+    onProgress,
+    signal,
+  });
+  if (delivery === undefined) return undefined;
+  const { statement, ended, keepsUntil } = delivery;
+  const status = { result: { statement }, ended };
+  await doing.update((now) => {
+    // A lease that has ended for a move or a drain has a result too, but its run may still go on.
+    const goesOn =
+      now.end === undefined &&
+      !stopOf(now) &&
+      (now.pending || vacanciesOf(now).some(Boolean) || ruleOf(endKindOf(status)).next === "move");
+    if (goesOn) return { ...now, folder: delivery.folder };
+    const end = now.end?.outcome
+      ? now.end
+      : endOf(now, { kind: "over", status, words: endWords(status) } as Over, account.now());
+    return { ...now, end, folder: delivery.folder, isDelivered: true, warmUntil: keepsUntil };
+  });
+  return delivery;
+}
+
+const FETCHING = "fetching the result";
+
+function unlessSuperseded(cause: unknown): never {
+  const { what, got, expected } = isDekuperError(cause, "RESULT_INVALID") ? cause.details : {};
+  if (what !== "round" || Number(got) < Number(expected)) throw cause;
+  throw new DekuperError(
+    "NOT_FOUND",
+    "The provider has only the result of a later run on the kept machine.",
+    {
+      hint: "`dekuper show` names the folder in which this one has arrived.",
+      cause,
+    },
+  );
+}
+
+/** Tells the task's webhook. One that fails gives a warning, and changes nothing else. */
+export async function notify(
+  doing: Pick<Doing, "account" | "record" | "emit">,
+  news: Pick<RunNews, "event" | "words">,
+): Promise<void> {
+  const { account, record } = doing;
+  const whole = { ...news, name: record.name, taskId: runOf(record)?.taskId ?? record.id };
+  doing.emit({ kind: "news", news: whole });
+  const url = record.task?.notify && (await account.reveal(record)).task?.notify;
+  const failure = url && (await callWebhook(url, whole));
+  if (failure) say(doing, `The webhook was not told: ${failure}.`, true);
+}
+
+/** Tells of the end, and deletes what only another provider would have needed. */
+export async function close(doing: Doing): Promise<void> {
+  const { account, record } = doing;
+  const { kind, words } = record.end as RunEnd;
+  const problem = record.isDelivered ? undefined : record.retries.deliver?.error.message;
+  // The user has just seen a run fail that had no order yet, unless it has waited.
+  if (runOf(record) !== undefined || (kind === "not-ordered" && record.terms?.waits))
+    await notify(doing, {
+      event: problem !== undefined || ruleOf(kind).isFailure ? "failed" : "ended",
+      words: problem === undefined ? words : `${words} Its result was not delivered: ${problem}`,
+    });
+  await doing.update((now) => ({ ...now, isClosed: true, isPreparing: undefined }));
+  const inputs = record.task === undefined ? record.run?.taskId : record.task.inputs;
+  if (inputs === undefined) return;
+  const isShared =
+    record.trial &&
+    (await account.records()).some((other) => !other.isClosed && other.task?.inputs === inputs);
+  if (!isShared) await account.host.files.dropInputs(inputs);
+}

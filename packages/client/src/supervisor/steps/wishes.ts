@@ -1,0 +1,99 @@
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { ordersOf } from "../../chain/runs.ts";
+import { wasOrdered } from "../../order/mining.ts";
+import { type ExtendedRun, extendRun } from "../../runs/extend.ts";
+import { type KnownRun, leaseKey } from "../../runs/run.ts";
+import { isClockStopped, stopRun } from "../../watch/stop.ts";
+import {
+  budgetOf,
+  type ExtendWish,
+  isOpen,
+  type RunRecord,
+  runOf,
+  type StopWish,
+  type Wish,
+  withWish,
+} from "../record.ts";
+import type { StoredError } from "../stored-error.ts";
+import type { Doing } from "./doing.ts";
+
+/** Ends every lease of a run, also one whose order is still on its way. It waits for no other step. */
+export async function stop(doing: Doing, { why, now }: StopWish): Promise<void> {
+  const { account, access, record, signal } = doing;
+  const { market } = access;
+  const { pending } = record;
+  const run = runOf(record);
+  const current = [
+    ...(run?.leases ?? []),
+    ...(pending?.before?.leases ?? []),
+    ...(pending ? [pending.lease] : []),
+  ];
+  const leases = [...new Map(current.map((lease) => [leaseKey(lease), lease])).values()];
+  const stopAll = async (some: typeof leases): Promise<void> => {
+    const isOver = await Promise.all(some.map((lease) => isClockStopped(market, lease)));
+    const running = some.filter((_, at) => !isOver[at]);
+    if (running.length > 0) await stopRun({ ...access, run: { leases: running }, now, why, signal });
+  };
+  const isNew = (lease: (typeof leases)[number]) => lease.taskId === pending?.lease.taskId;
+  await Promise.all([
+    stopAll(leases.filter((lease) => !isNew(lease))),
+    pending &&
+      wasOrdered(market, pending.lease, signal).then((isMined) =>
+        isMined ? stopAll(leases.filter(isNew)) : undefined,
+      ),
+  ]);
+  const settled = (wish: Wish) =>
+    wish.kind === "stop" && isOpen(wish) ? { ...wish, settledAt: account.now() } : wish;
+  await doing.update((latest) => ({ ...latest, wishes: latest.wishes.map(settled) }));
+}
+
+/** Adds time at all providers, once. Returns undefined if an earlier try has done so. */
+export async function extend(doing: Doing, wish: ExtendWish): Promise<ExtendedRun | undefined> {
+  const { access, record, signal } = doing;
+  let { ends } = wish;
+  const isMined = async (): Promise<boolean> => {
+    const [first] = ends ?? [];
+    const [order] = first ? await ordersOf(access.market, [first.taskId]) : [];
+    const { extendedSeconds = 0 } = order?.leases[first?.index ?? 0] ?? {};
+    return (
+      first !== undefined &&
+      order !== undefined &&
+      order.orderedAt + order.order.duration + extendedSeconds >= first.endsAt
+    );
+  };
+  const onSigned = async (signed: NonNullable<ExtendWish["ends"]>): Promise<void> => {
+    // The transaction of an earlier try may have been mined while the nodes signed.
+    if (await isMined()) throw new DekuperError("WRONG_STATE", "The run has been extended already.");
+    ends = signed;
+    await doing.update((now) => withWish(now, wish.id, { ends }));
+  };
+  const run = { ...(runOf(record) as KnownRun), budget: budgetOf(record) };
+  const extending = {
+    ...access,
+    run,
+    seconds: wish.seconds,
+    isKept: record.end !== undefined,
+    onSigned,
+    signal,
+  };
+  const extended = (await isMined())
+    ? undefined
+    : await extendRun(extending).catch(async (error: unknown) => {
+        const isTooLate = isDekuperError(error) && error.details.isTooLate === true;
+        if (signal.aborted || isTooLate || !(await isMined())) throw error;
+        return undefined;
+      });
+  await doing.update((now) => answered(now, wish, doing.account.now()));
+  return extended;
+}
+
+/** Settles a wish. Of those before it, the record keeps the last few. */
+export function answered(record: RunRecord, wish: Wish, settledAt: number, refusal?: StoredError): RunRecord {
+  const next = withWish(record, wish.id, { settledAt, refusal });
+  const isRecent = (one: Wish, at: number) =>
+    isOpen(one) || one.kind === "stop" || at >= next.wishes.length - 16;
+  // The budget of an extension that is still open counts through `budgetOf` alone, because it may be refused.
+  const budget = budgetOf({ ...next, wishes: next.wishes.filter((one) => !isOpen(one)) });
+  const { [`wish ${wish.id}`]: _, ...retries } = next.retries;
+  return { ...next, run: next.run && { ...next.run, budget }, wishes: next.wishes.filter(isRecent), retries };
+}
