@@ -9,6 +9,7 @@ import { promisify } from "node:util";
 import { spendingKeyOf, writeKeyFile } from "@dekuper/client";
 import { type LocalMarket, startLocalMarket } from "../../frontend/test/local-market.ts";
 import { type SimulatedNode, startSimulatedNode } from "../../frontend/test/simulated-node.ts";
+import manifest from "../../package.json" with { type: "json" };
 import { root } from "../lib/run-suite.ts";
 import { installNode } from "./user.ts";
 
@@ -31,7 +32,8 @@ describe("the npm packages", () => {
       cwd: into,
       env: inherited,
     });
-  const packed = (...names: string[]) => names.map((name) => join(folder, "packed", `${name}-0.1.0.tgz`));
+  const packed = (...names: string[]) =>
+    names.map((name) => join(folder, "packed", `${name}-${manifest.version}.tgz`));
   /** Runs `npx dekuper ARGS` in the folder where it is installed. */
   const dekuper = async (args: readonly string[], node = process.execPath) => {
     const path = [dirname(node), process.env.PATH].join(delimiter);
