@@ -379,6 +379,7 @@ export async function startSimulatedNode(
       await Promise.all(running);
       await Promise.all([peer.stop(), parts.stop()]);
       await blobStore.close();
+      logStore.close();
       await rm(dir, { recursive: true, force: true });
     },
   };

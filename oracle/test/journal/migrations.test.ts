@@ -7,6 +7,7 @@ import type { DekuperError } from "@dekuper/protocol";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { Database } from "../../src/journal/database.ts";
 import type { Migration, Tables } from "../../src/journal/tables.ts";
+import { closeAfter } from "../close-after.ts";
 import { filesOf } from "./files-of.ts";
 
 const first: Tables = {
@@ -75,17 +76,19 @@ describe("a database of an older version", () => {
     assert.deepEqual(rowsIn(dir, first), [TRAIN, { id: 2, name: "last" }]);
   });
 
-  it("keeps the rows that refer to a table which a step rebuilds, and enforces foreign keys afterwards", () => {
+  it("keeps the rows that refer to a table which a step rebuilds, and enforces foreign keys afterwards", (t) => {
     const dir = folderWith(first);
-    const db = new Database(
-      dir,
-      after(`CREATE TABLE rebuilt (id INTEGER PRIMARY KEY, name TEXT NOT NULL);
+    const db = closeAfter(
+      t,
+      new Database(
+        dir,
+        after(`CREATE TABLE rebuilt (id INTEGER PRIMARY KEY, name TEXT NOT NULL);
         INSERT INTO rebuilt SELECT * FROM runs; DROP TABLE runs; ALTER TABLE rebuilt RENAME TO runs`),
+      ),
     );
     assert.equal(db.all("SELECT * FROM parts").length, 1);
     db.run("DELETE FROM runs");
     assert.equal(db.all("SELECT * FROM parts").length, 0);
-    db.close();
   });
 
   const fillDisk: Migration = (db) => {

@@ -7,6 +7,7 @@ import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { ClusterDriver, LogWish } from "../../src/cluster/driver.ts";
 import { LogCapture } from "../../src/lease/log-capture.ts";
 import { createLogStore } from "../../src/store/log-store.ts";
+import { closeAfter, type Ends } from "../close-after.ts";
 import { bytes32 } from "../journal/builders.ts";
 import { until } from "../until.ts";
 
@@ -47,8 +48,8 @@ class Pod implements Pick<ClusterDriver, "readLog"> {
   }
 }
 
-function aCapture() {
-  const store = createLogStore({ dir: scratchFolder(), secret: new Uint8Array(32) });
+function aCapture(t: Ends) {
+  const store = closeAfter(t, createLogStore({ dir: scratchFolder(), secret: new Uint8Array(32) }));
   const pod = new Pod();
   const failures: unknown[] = [];
   const start = () =>
@@ -65,8 +66,8 @@ function aCapture() {
 const first = [{ rank: 0, podUid: "a", state: "running" }] as const;
 
 describe("capturing a worker's log", () => {
-  it("copies it as it grows, with one stream however often it is asked to follow", async () => {
-    const { pod, capture, captured } = aCapture();
+  it("copies it as it grows, with one stream however often it is asked to follow", async (t) => {
+    const { pod, capture, captured } = aCapture(t);
     for (let looks = 0; looks < 5; looks++) capture.follow(lease, first, signal);
     pod.printed = "one\n";
     await until(async () => (await captured()) === "one\n");
@@ -77,8 +78,8 @@ describe("capturing a worker's log", () => {
     await capture.stop();
   });
 
-  it("goes on where it was after a broken stream, and after a restart of the daemon", async () => {
-    const { pod, capture, start, captured, failures } = aCapture();
+  it("goes on where it was after a broken stream, and after a restart of the daemon", async (t) => {
+    const { pod, capture, start, captured, failures } = aCapture(t);
     pod.printed = "one\n";
     pod.broken = unreachable;
     capture.follow(lease, first, signal);
@@ -92,8 +93,8 @@ describe("capturing a worker's log", () => {
     await again.stop();
   });
 
-  it("appends the log of a new pod to that of the lost one", async () => {
-    const { pod, capture, captured } = aCapture();
+  it("appends the log of a new pod to that of the lost one", async (t) => {
+    const { pod, capture, captured } = aCapture(t);
     pod.printed = "one\n";
     capture.follow(lease, first, signal);
     await until(async () => (await captured()) === "one\n");
@@ -102,8 +103,8 @@ describe("capturing a worker's log", () => {
     assert.equal(await text(await capture.finish(lease, { rank: 0, podUid: "b" }, signal)), "one\ntwo\n");
   });
 
-  it("continues after a gap in the pod's log, and says how much is missing", async () => {
-    const { pod, capture } = aCapture();
+  it("continues after a gap in the pod's log, and says how much is missing", async (t) => {
+    const { pod, capture } = aCapture(t);
     pod.printed = "head 1234 tail\n";
     pod.gap = [5, 10];
     pod.isRunning = false;
@@ -113,9 +114,9 @@ describe("capturing a worker's log", () => {
     );
   });
 
-  it("survives a full disk", async () => {
+  it("survives a full disk", async (t) => {
     const full = new Error("EIO");
-    const { pod, capture, failures, store } = aCapture();
+    const { pod, capture, failures, store } = aCapture(t);
     store.append = () => Promise.reject(full);
     pod.printed = "one\n";
     capture.follow(lease, first, signal);
@@ -126,12 +127,12 @@ describe("capturing a worker's log", () => {
 });
 
 describe("the log of an ended run", () => {
-  it("is the captured part if the cluster has no more of it or does not answer", async () => {
+  it("is the captured part if the cluster has no more of it or does not answer", async (t) => {
     for (const change of [
       { broken: new DekuperError("CLUSTER_REFUSED", "No such pod.") },
       { isSilent: true },
     ]) {
-      const { pod, capture, captured, store } = aCapture();
+      const { pod, capture, captured, store } = aCapture(t);
       pod.printed = "one\n";
       capture.follow(lease, first, signal);
       await until(async () => (await captured()) === "one\n");
@@ -142,8 +143,8 @@ describe("the log of an ended run", () => {
     }
   });
 
-  it("is empty where nothing ever ran", async () => {
-    const { capture } = aCapture();
+  it("is empty where nothing ever ran", async (t) => {
+    const { capture } = aCapture(t);
     assert.equal(await text(await capture.finish(lease, { rank: 0 }, signal)), "");
   });
 });

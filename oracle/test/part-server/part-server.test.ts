@@ -14,6 +14,7 @@ import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { type PartServer, startPartServer } from "../../src/part-server/server.ts";
 import type { ReadPolicy } from "../../src/peer/peer.ts";
 import { createBlobStore } from "../../src/store/blob-store.ts";
+import { closeAfter, type Ends } from "../close-after.ts";
 import { aPart, type TestPart, taskIdOf } from "../peer/network.ts";
 
 const owner = getAddress(`0x${"11".repeat(20)}`);
@@ -36,8 +37,9 @@ const count = (event: string, by = 1) => {
 const servers: PartServer[] = [];
 after(() => Promise.all(servers.map((server) => server.stop())));
 
-async function aServer(change: Partial<ReadPolicy>, port = 0) {
-  const store = await createBlobStore({ dir: scratchFolder(), quotas: { minFreeBytes: 0, ownerParts: 4 } });
+async function aServer(t: Ends, change: Partial<ReadPolicy>, port = 0) {
+  const quotas = { minFreeBytes: 0, ownerParts: 4 };
+  const store = closeAfter(t, await createBlobStore({ dir: scratchFolder(), quotas }));
   const options = { host: "127.0.0.1", port, store, count, log, policy: { ...policy, ...change } };
   const server = await startPartServer(options);
   servers.push(server);
@@ -51,13 +53,16 @@ describe("the part server", async () => {
   const outputs = new Map<Hex, Hex>();
   /** Parts that their consumer has read. */
   const read = new Set<Hex>();
-  const { store, server } = await aServer({
-    isOutput: (tree, name) => outputs.get(name) === tree,
-    readerOf: (name) => readers.get(name),
-    onRead: (name) => read.add(name),
-    isCustomer: async (consumer) => consumer !== poor,
-    onPart: ({ taskId }, name, consumer) => given.push({ taskId, name, consumer }),
-  });
+  const { store, server } = await aServer(
+    { after },
+    {
+      isOutput: (tree, name) => outputs.get(name) === tree,
+      readerOf: (name) => readers.get(name),
+      onRead: (name) => read.add(name),
+      isCustomer: async (consumer) => consumer !== poor,
+      onPart: ({ taskId }, name, consumer) => given.push({ taskId, name, consumer }),
+    },
+  );
 
   const lineOf = async (consumer: Address, change: Partial<AnswerOf<"parts">> = {}) =>
     openPartLine("127.0.0.1", { ...(await server.access(consumer)), ...change });
@@ -90,7 +95,7 @@ describe("the part server", async () => {
     for (const one of [line, stranger]) one.close();
   });
 
-  it("gives another node the parts of one output, and nothing else", async () => {
+  it("gives another node the parts of one output, and nothing else", async (t) => {
     const [root, content, secret] = [aPart("root"), aPart(randomBytes(2 ** 20)), aPart("sealed spec")];
     for (const { name, bytes } of [root, content, secret]) {
       await store.put(name, bytes);
@@ -101,7 +106,7 @@ describe("the part server", async () => {
     const ticket = await server.access(owner, root.name);
 
     const taken: Hex[] = [];
-    const { store: taker, server: newNode } = await aServer({ onPart: (_, name) => taken.push(name) });
+    const { store: taker, server: newNode } = await aServer(t, { onPart: (_, name) => taken.push(name) });
     const way = async () => ({ ...ticket, host: "127.0.0.1" });
     await newNode.copy(owner, lease, [root.name, content.name], way);
     assert.deepEqual(taken, [root.name, content.name]);
@@ -154,7 +159,7 @@ describe("the part server", async () => {
     impostor.close();
   });
 
-  it("names the port that is in use", async () => {
-    await assert.rejects(aServer({}, server.port), { code: "PORT_TAKEN", message: /partsPort/ });
+  it("names the port that is in use", async (t) => {
+    await assert.rejects(aServer(t, {}, server.port), { code: "PORT_TAKEN", message: /partsPort/ });
   });
 });

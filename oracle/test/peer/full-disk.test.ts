@@ -8,28 +8,23 @@ import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { BlobStore } from "../../src/store/blob-store.ts";
 import { createBlobStore } from "../../src/store/blob-store.ts";
 import { createLogStore } from "../../src/store/log-store.ts";
+import { closeAfter, type Ends } from "../close-after.ts";
 import { aPart, type TestPart, taskIdOf } from "./network.ts";
 
 // A small disk is a mount: that takes root, as the embedded cluster does.
 describe("a full disk", { skip: process.getuid?.() !== 0 }, () => {
   const disk = scratchFolder();
-  const stores: BlobStore[] = [];
   before(() => execFileSync("mount", ["-t", "tmpfs", "-o", "size=2m,nr_inodes=1000", "tmpfs", disk]));
-  after(async () => {
-    for (const store of stores) await store.close();
-    execFileSync("umount", [disk]);
-  });
+  after(() => execFileSync("umount", [disk]));
 
-  async function aStore(folder: string, minFreeBytes = 0): Promise<BlobStore> {
-    const store = await createBlobStore({ dir: join(disk, folder), quotas: { minFreeBytes } });
-    stores.push(store);
-    return store;
+  async function aStore(t: Ends, folder: string, minFreeBytes = 0): Promise<BlobStore> {
+    return closeAfter(t, await createBlobStore({ dir: join(disk, folder), quotas: { minFreeBytes } }));
   }
   const put = (store: BlobStore, { name, bytes }: TestPart, owner?: string) => store.put(name, bytes, owner);
 
-  it("is DISK_FULL for parts and logs, and everything continues when there is room again", async () => {
-    const store = await aStore("parts");
-    const logs = createLogStore({ dir: join(disk, "logs"), secret: Buffer.alloc(32) });
+  it("is DISK_FULL for parts and logs, and everything continues when there is room again", async (t) => {
+    const store = await aStore(t, "parts");
+    const logs = closeAfter(t, createLogStore({ dir: join(disk, "logs"), secret: Buffer.alloc(32) }));
     const log = { taskId: taskIdOf(1), index: 1, rank: 0 };
     const small = aPart("small");
     await put(store, small, "alice");
@@ -51,16 +46,16 @@ describe("a full disk", { skip: process.getuid?.() !== 0 }, () => {
     await put(store, aPart(Buffer.alloc(500_000, "m")), "alice");
   });
 
-  it("is DISK_FULL before the last bytes are taken that the node needs for itself", async () => {
-    const store = await aStore("careful", 1_900_000);
+  it("is DISK_FULL before the last bytes are taken that the node needs for itself", async (t) => {
+    const store = await aStore(t, "careful", 1_900_000);
     await assert.rejects(put(store, aPart("a".repeat(200_000)), "alice"), {
       code: "DISK_FULL",
       message: /nearly full/,
     });
   });
 
-  it("is DISK_FULL when the index itself cannot grow", async () => {
-    const store = await aStore("index");
+  it("is DISK_FULL when the index itself cannot grow", async (t) => {
+    const store = await aStore(t, "index");
     await writeFile(join(disk, "ballast"), Buffer.alloc(4_000_000)).catch(() => undefined);
     let refused: unknown;
     for (let index = 0; index < 500 && refused === undefined; index++)

@@ -120,7 +120,13 @@ export async function startTestNode(options: TestNodeOptions = {}) {
     exchangeIntervalMs: 300,
     limits: { handshakeMs: PATIENT_MS, ...options.limits },
   });
-  started.push(peer);
+  started.push({
+    stop: async () => {
+      await peer.stop();
+      await blobs.close();
+      logs.close();
+    },
+  });
   await peer.start();
   registry.register(key, options.registeredAt ?? peer.multiaddrs);
   const node = nodeOf(key);

@@ -15,6 +15,7 @@ import type { LeaseRecord } from "../../src/journal/leases.ts";
 import { Ledger } from "../../src/sales/ledger.ts";
 import { readEarnings, readRequests } from "../../src/sales/reports.ts";
 import { salesTables } from "../../src/sales/tables.ts";
+import { closeAfter } from "../close-after.ts";
 import { aTaskSpec } from "../task-spec.ts";
 
 const MIDNIGHT = Date.parse("2026-02-01T00:00:00Z") / 1000;
@@ -23,8 +24,7 @@ const task = (gpus: number) => envelopeOf(aTaskSpec({ workers: 2 }, { gpus }));
 
 function open(t: TestContext) {
   const [dir, clock, errors] = [scratchFolder(), { now: MIDNIGHT * 1000 }, [] as unknown[]];
-  const db = new Database(dir, salesTables);
-  t.after(() => db.close());
+  const db = closeAfter(t, new Database(dir, salesTables));
   const record = { consumer: "0xabc", envelope: task(2), pools: ["H100/81559/"] } as unknown as LeaseRecord;
   const ledger = new Ledger({
     db,

@@ -16,6 +16,7 @@ import { databasesIn } from "../../src/service/databases.ts";
 import { openStateFolder } from "../../src/service/state-folder.ts";
 import { createBlobStore } from "../../src/store/blob-store.ts";
 import { createLogStore } from "../../src/store/log-store.ts";
+import { closeAfter } from "../close-after.ts";
 import { filesOf } from "../journal/files-of.ts";
 
 /** A folder for each release: dumps of the databases that its code wrote, and what its readers returned for them. */
@@ -98,8 +99,7 @@ for (const release of readdirSync(FIXTURES)) {
 
     it("gives the same leases, task keys and transactions", (t) => {
       const expected = expectedOf(release);
-      const db = new Database(stateFolderOf(release));
-      t.after(() => db.close());
+      const db = closeAfter(t, new Database(stateFolderOf(release)));
       const leases = new LeaseJournal(db, SECRET, now);
       for (const lease of expected.leases) {
         const found = leases.find(lease);
@@ -114,10 +114,9 @@ for (const release of readdirSync(FIXTURES)) {
     it("gives the same parts, downloads and logs", async (t) => {
       const { parts, leases, log } = expectedOf(release);
       const dir = stateFolderOf(release);
-      const blobs = await createBlobStore({ dir: join(dir, "blobs"), clock: { now } });
-      const cache = new FileCache({ dir, blobs, maxBytes: 1e6, now: () => now() / 1000 });
-      const logs = createLogStore({ dir: join(dir, "logs"), secret: SECRET });
-      t.after(() => Promise.all([cache.close(), logs.close(), blobs.close()]));
+      const blobs = closeAfter(t, await createBlobStore({ dir: join(dir, "blobs"), clock: { now } }));
+      const cache = closeAfter(t, new FileCache({ dir, blobs, maxBytes: 1e6, now: () => now() / 1000 }));
+      const logs = closeAfter(t, createLogStore({ dir: join(dir, "logs"), secret: SECRET }));
       for (const part of parts)
         assert.equal(`${Buffer.from(await blobs.read(digestOf(Buffer.from(part))))}`, part);
       assert.deepEqual(

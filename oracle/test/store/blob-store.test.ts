@@ -11,15 +11,17 @@ import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { BlobStore } from "../../src/store/blob-store.ts";
 import { type BlobQuotas, createBlobStore } from "../../src/store/blob-store.ts";
 import { createLogStore } from "../../src/store/log-store.ts";
+import { closeAfter, type Ends } from "../close-after.ts";
 import { aPart, type TestPart, taskIdOf } from "../peer/network.ts";
 
 let now = 1_000_000;
-async function aStore(quotas: Partial<BlobQuotas> = {}, dir = scratchFolder()): Promise<BlobStore> {
-  return createBlobStore({ dir, clock: { now: () => now * 1000 }, quotas: { minFreeBytes: 0, ...quotas } });
+async function aStore(t: Ends, quotas: Partial<BlobQuotas> = {}, dir = scratchFolder()): Promise<BlobStore> {
+  const clock = { now: () => now * 1000 };
+  return closeAfter(t, await createBlobStore({ dir, clock, quotas: { minFreeBytes: 0, ...quotas } }));
 }
-async function restarted(store: BlobStore, dir: string): Promise<BlobStore> {
+async function restarted(t: Ends, store: BlobStore, dir: string): Promise<BlobStore> {
   await store.close();
-  return aStore({}, dir);
+  return aStore(t, {}, dir);
 }
 const put = (store: BlobStore, { name, bytes }: TestPart, owner = "alice") => store.put(name, bytes, owner);
 /** Unlike `has`, it does not make a part stay longer. */
@@ -30,8 +32,8 @@ const isHere = (store: BlobStore, { name }: TestPart) =>
   );
 
 describe("a part", () => {
-  it("is there when it was put, and not before", async () => {
-    const store = await aStore();
+  it("is there when it was put, and not before", async (t) => {
+    const store = await aStore(t);
     const part = aPart("one");
     assert.equal(await store.has(part.name), false);
     await assert.rejects(store.read(part.name), { code: "BLOB_NOT_FOUND" });
@@ -40,17 +42,17 @@ describe("a part", () => {
     assert.deepEqual(Buffer.from(await store.read(part.name)), part.bytes);
   });
 
-  it("is refused if its name is wrong, or if it is too long", async () => {
+  it("is refused if its name is wrong, or if it is too long", async (t) => {
     const dir = scratchFolder();
-    const store = await aStore({}, dir);
+    const store = await aStore(t, {}, dir);
     const wrong = { name: aPart("one").name, bytes: aPart("two").bytes };
     await assert.rejects(put(store, wrong), { code: "BLOB_CORRUPT" });
     await assert.rejects(put(store, aPart(Buffer.alloc(MAX_SEALED_BYTES + 1))), { code: "BLOB_CORRUPT" });
     assert.deepEqual([await readdir(join(dir, "parts")), await readdir(join(dir, "new"))], [[], []]);
   });
 
-  it("may be put by two at once", async () => {
-    const store = await aStore();
+  it("may be put by two at once", async (t) => {
+    const store = await aStore(t);
     const part = aPart("a".repeat(500_000));
     await Promise.all(["alice", "bob", "alice"].map((owner) => put(store, part, owner)));
     assert.ok(await isHere(store, part));
@@ -58,8 +60,8 @@ describe("a part", () => {
 });
 
 describe("space for data that is not in use yet", () => {
-  it("goes to others, the oldest first, once a consumer uses more than they do", async () => {
-    const store = await aStore({ totalBytes: 1_000 });
+  it("goes to others, the oldest first, once a consumer uses more than they do", async (t) => {
+    const store = await aStore(t, { totalBytes: 1_000 });
     const [first, second] = [aPart("a".repeat(400)), aPart("b".repeat(400))];
     await put(store, first, "greedy");
     now += 1;
@@ -70,23 +72,23 @@ describe("space for data that is not in use yet", () => {
     assert.ok(await isHere(store, small));
   });
 
-  it("is refused to the one who uses most of it", async () => {
-    const store = await aStore({ totalBytes: 1_000 });
+  it("is refused to the one who uses most of it", async (t) => {
+    const store = await aStore(t, { totalBytes: 1_000 });
     await put(store, aPart("a".repeat(300)), "modest");
     await put(store, aPart("b".repeat(600)), "greedy");
     await assert.rejects(put(store, aPart("c".repeat(200)), "greedy"), { code: "BLOB_QUOTA" });
   });
 
-  it("holds for puts that come at once", async () => {
-    const store = await aStore({ totalBytes: 1_000 });
+  it("holds for puts that come at once", async (t) => {
+    const store = await aStore(t, { totalBytes: 1_000 });
     const puts = await Promise.allSettled(
       Array.from({ length: 10 }, (_, index) => put(store, aPart(String(index).repeat(400)))),
     );
     assert.equal(puts.filter(({ status }) => status === "fulfilled").length, 2);
   });
 
-  it("does not count what a lease retains, nor what the node makes itself", async () => {
-    const store = await aStore({ totalBytes: 1_000 });
+  it("does not count what a lease retains, nor what the node makes itself", async (t) => {
+    const store = await aStore(t, { totalBytes: 1_000 });
     const input = aPart("a".repeat(900));
     await put(store, input);
     await store.retain([input.name], now + 10);
@@ -96,8 +98,8 @@ describe("space for data that is not in use yet", () => {
     assert.ok(await isHere(store, input));
   });
 
-  it("counts a part again that no lease retains any longer", async () => {
-    const store = await aStore({ totalBytes: 1_000 });
+  it("counts a part again that no lease retains any longer", async (t) => {
+    const store = await aStore(t, { totalBytes: 1_000 });
     const input = aPart("a".repeat(900));
     await put(store, input);
     await store.retain([input.name], now + 10);
@@ -107,8 +109,8 @@ describe("space for data that is not in use yet", () => {
     assert.equal(await isHere(store, input), false);
   });
 
-  it("is bounded in parts too", async () => {
-    const store = await aStore({ ownerParts: 2 });
+  it("is bounded in parts too", async (t) => {
+    const store = await aStore(t, { ownerParts: 2 });
     await put(store, aPart("a"));
     await put(store, aPart("b"));
     await assert.rejects(put(store, aPart("c")), { code: "BLOB_QUOTA" });
@@ -117,8 +119,8 @@ describe("space for data that is not in use yet", () => {
 });
 
 describe("expiry", () => {
-  it("starts again when a part is requested or uploaded again", async () => {
-    const store = await aStore({ looseSeconds: 100 });
+  it("starts again when a part is requested or uploaded again", async (t) => {
+    const store = await aStore(t, { looseSeconds: 100 });
     const [asked, again] = [aPart("asked"), aPart("again")];
     await put(store, asked);
     await put(store, again);
@@ -134,8 +136,8 @@ describe("expiry", () => {
     assert.equal(await isHere(store, again), false);
   });
 
-  it("takes loose parts after a while, and retained ones after the later of their times", async () => {
-    const store = await aStore({ looseSeconds: 100 });
+  it("takes loose parts after a while, and retained ones after the later of their times", async (t) => {
+    const store = await aStore(t, { looseSeconds: 100 });
     const [loose, kept] = [aPart("loose"), aPart("kept")];
     await put(store, loose);
     await put(store, kept);
@@ -148,8 +150,8 @@ describe("expiry", () => {
     assert.equal(await store.sweep(now + 1_001), 1);
   });
 
-  it("spares thousands of parts that one call retains", async () => {
-    const store = await aStore({ looseSeconds: 100 });
+  it("spares thousands of parts that one call retains", async (t) => {
+    const store = await aStore(t, { looseSeconds: 100 });
     const parts = Array.from({ length: 2_000 }, (_, index) => aPart(`part ${index}`));
     await Promise.all(parts.map((part) => put(store, part)));
     await store.retain(
@@ -162,7 +164,7 @@ describe("expiry", () => {
 });
 
 describe("after a crash", () => {
-  it("every part that was put is there, and the log goes on after its last line", async () => {
+  it("every part that was put is there, and the log goes on after its last line", async (t) => {
     const dir = scratchFolder();
     const program = fileURLToPath(new URL("./write-until-killed.ts", import.meta.url));
     const child = spawn(process.execPath, [program, dir], { stdio: ["ignore", "pipe", "inherit"] });
@@ -174,10 +176,10 @@ describe("after a crash", () => {
     }
     await exited;
 
-    const store = await aStore({}, join(dir, "parts"));
+    const store = await aStore(t, {}, join(dir, "parts"));
     for (const name of told) assert.equal((await store.read(name)).length, 100_000);
     assert.deepEqual(await readdir(join(dir, "parts", "new")), []);
-    const logs = createLogStore({ dir: join(dir, "logs"), secret: Buffer.alloc(32, 1) });
+    const logs = closeAfter(t, createLogStore({ dir: join(dir, "logs"), secret: Buffer.alloc(32, 1) }));
     const log = { taskId: taskIdOf(1), index: 0, rank: 0 };
     await logs.append(log, Buffer.from("again\n"));
     const lines = (await text(logs.whole(log))).split("\n");
@@ -186,27 +188,27 @@ describe("after a crash", () => {
     assert.deepEqual(lines, [...expected, "again", ""]);
   });
 
-  it("a file without a row counts, and a row without its file does not", async () => {
+  it("a file without a row counts, and a row without its file does not", async (t) => {
     const dir = scratchFolder();
-    const store = await aStore({}, dir);
+    const store = await aStore(t, {}, dir);
     const [lost, found] = [aPart("lost"), aPart("found")];
     await put(store, lost);
     const at = ({ name }: TestPart) => join(dir, "parts", name.slice(2));
     await writeFile(at(found), found.bytes);
     await rm(at(lost));
     await writeFile(join(dir, "new", "half"), "x");
-    const again = await restarted(store, dir);
+    const again = await restarted(t, store, dir);
     assert.deepEqual([await again.has(found.name), await again.has(lost.name)], [true, false]);
     assert.deepEqual(await readdir(join(dir, "new")), []);
   });
 
-  it("what a lease retains is still retained", async () => {
+  it("what a lease retains is still retained", async (t) => {
     const dir = scratchFolder();
-    const store = await aStore({}, dir);
+    const store = await aStore(t, {}, dir);
     const input = aPart("kept");
     await put(store, input);
     await store.retain([input.name], now + 10_000);
-    const again = await restarted(store, dir);
+    const again = await restarted(t, store, dir);
     await again.sweep(now + 9_000);
     assert.ok(await isHere(again, input));
   });

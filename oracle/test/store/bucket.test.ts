@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
@@ -9,10 +8,12 @@ import { describe, it } from "node:test";
 import { BUCKET_SLOTS, type Digest, type Manifest, TaskKey } from "@dekuper/protocol";
 import { toHex, zeroAddress, zeroHash } from "viem";
 import { checkpointsIn } from "../../../packages/client/src/data/bucket-checkpoints.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { BucketLine } from "../../src/bucket/bucket-line.ts";
 import { bytesOf, planPacks } from "../../src/bucket/packs.ts";
 import { Uploader } from "../../src/bucket/uploader.ts";
 import { createBlobStore } from "../../src/store/blob-store.ts";
+import { closeAfter } from "../close-after.ts";
 
 describe("checkpoints in a bucket", () => {
   const PART = 8 * 2 ** 20;
@@ -40,9 +41,8 @@ describe("checkpoints in a bucket", () => {
   });
 
   it("stay whole when the daemon dies at any request, whether or not that has arrived", async (context) => {
-    const dir = await mkdtemp(join(tmpdir(), "dekuper-bucket-"));
-    const blobs = await createBlobStore({ dir, quotas: { minFreeBytes: 0 } });
-    context.after(() => blobs.close().then(() => rm(dir, { recursive: true })));
+    const dir = scratchFolder();
+    const blobs = closeAfter(context, await createBlobStore({ dir, quotas: { minFreeBytes: 0 } }));
     const [key, file, files] = [
       new TaskKey(randomBytes(32), zeroHash),
       join(dir, "state"),

@@ -4,12 +4,13 @@ import { pad } from "viem";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { Database } from "../../src/journal/database.ts";
 import { type Saving, VolumeStore, volumeTables } from "../../src/volumes/volume-store.ts";
+import { closeAfter, type Ends } from "../close-after.ts";
 
 const hex = (number: number) => pad(`0x${number.toString(16)}`);
 const [ann, bob] = [pad("0xa", { size: 20 }), pad("0xb", { size: 20 })];
 
-function aStore() {
-  const store = new VolumeStore(new Database(scratchFolder(), volumeTables));
+function aStore(t: Ends) {
+  const store = new VolumeStore(closeAfter(t, new Database(scratchFolder(), volumeTables)));
   const save = (id: number, parts: readonly number[], more: Partial<Saving> = {}) =>
     store.save({
       ...{
@@ -29,8 +30,8 @@ function aStore() {
 }
 
 describe("the volumes of a node", () => {
-  it("forget each part of the inputs at its own time", () => {
-    const { store, save } = aStore();
+  it("forget each part of the inputs at its own time", (t) => {
+    const { store, save } = aStore(t);
     save(1, [1, 2], { isAdded: true });
     save(1, [2, 3], { isAdded: true, keptUntil: 200 });
     store.sweep(150, 1_000);
@@ -39,8 +40,8 @@ describe("the volumes of a node", () => {
     assert.deepEqual(store.wanted(), []);
   });
 
-  it("drop the oldest caches of the greediest consumer for room, and never a named one before its time", () => {
-    const { store, save, ids } = aStore();
+  it("drop the oldest caches of the greediest consumer for room, and never a named one before its time", (t) => {
+    const { store, save, ids } = aStore(t);
     save(1, [1, 2], { isNamed: true, root: hex(1), keptUntil: 50 });
     save(2, [3, 4], { keptUntil: 90 });
     save(3, [5]);
@@ -51,8 +52,8 @@ describe("the volumes of a node", () => {
     assert.deepEqual([ids(), ids(bob)], [[1], []]);
   });
 
-  it("let nobody read a part by naming it as an input", () => {
-    const { store, save } = aStore();
+  it("let nobody read a part by naming it as an input", (t) => {
+    const { store, save } = aStore(t);
     save(1, [1, 2], { isNamed: true, root: hex(1) });
     save(1, [2, 3], { consumer: bob, isAdded: true });
     assert.deepEqual([store.readerOf(hex(2)), store.readerOf(hex(3))], [ann, undefined]);
