@@ -90,7 +90,6 @@ const preparations: readonly Suite[] = [
     onCluster,
   ),
   preparation("geth", ["node", "devnet/market/src/geth.ts"], ["chain"]),
-  preparation("earlier releases", ["node", "test/releases/install.ts"], ["releases"]),
 ];
 
 /** Suites that only compute. They wait for nothing, so they pass however little of a processor they get. */
@@ -152,8 +151,8 @@ const computing: readonly Suite[] = [
   nodeTests(
     "releases",
     "what releases offer",
-    ["test/releases/!(together).test.ts"],
-    [...network, ...frontend, "test/releases"],
+    ["test/releases/!(together|*.slow).test.ts"],
+    [...network, ...frontend, "test/releases", "package.json"],
   ),
   inOneProcess("protocol", ["packages/protocol/test/*.test.ts"], protocol),
 ];
@@ -190,7 +189,7 @@ const tests: readonly Suite[] = [
   {
     ...clusterTests(
       "releases in one market",
-      ["test/releases/together.test.ts"],
+      ["test/releases/@(together|*.slow).test.ts"],
       [...network, "test/releases"],
     ),
     group: "releases",
@@ -297,11 +296,16 @@ function testsThat(areSlow: boolean): Suite[] {
 }
 
 /** The suites of `npm test`. */
-export const quickSuites: readonly Suite[] = [...preparations, ...testsThat(false)];
+export const quickSuites: readonly Suite[] = [
+  ...preparations,
+  preparation("the newest release", ["node", "test/releases/install.ts"], ["releases"]),
+  ...testsThat(false),
+];
 
 /** The suites of `npm run test:slow`. */
 export const slowSuites: readonly Suite[] = [
   ...preparations,
+  preparation("all releases", ["node", "test/releases/install.ts", "--all"], ["releases"]),
   {
     ...preparation(
       "the newest Kubernetes",

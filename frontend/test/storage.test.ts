@@ -10,6 +10,8 @@ import { encodeRun } from "@dekuper/client";
 import { build, transform } from "esbuild";
 import type { Page } from "playwright-core";
 import { aNetwork, aRun } from "../../packages/client/test/builders.ts";
+import { whyMissing } from "../../test/releases/history.ts";
+import { firstRelease } from "../../test/releases/releases.ts";
 import { launchBrowser, looksRight, newProfile } from "./browser.ts";
 import type { StoragePage } from "./storage-page.tsx";
 
@@ -29,10 +31,13 @@ const { outputFiles } = await build({
   define: { "process.env": "{}" }, // for next/link
   loader: { ".woff2": "dataurl" },
 });
+const skip = await whyMissing(firstRelease);
 /** The store of release 0.1.0. */
-const source = execFileSync("git", ["show", "3badc76:frontend/features/storage/browser-store.ts"], {
-  cwd: here,
-});
+const source = skip
+  ? ""
+  : execFileSync("git", ["show", `${firstRelease.commit}:frontend/features/storage/browser-store.ts`], {
+      cwd: here,
+    });
 const { code: releasedStore } = await transform(source, {
   loader: "ts",
   format: "iife",
@@ -102,7 +107,7 @@ const refusals = (page: Page) =>
   );
 
 describe("the browser's database", () => {
-  it("gives all that release 0.1.0 has stored, which can still read it afterwards", async (t) => {
+  it("gives all that release 0.1.0 has stored, which can still read it afterwards", { skip }, async (t) => {
     const open = await profile(t);
     const old = await open("/released");
     const fixture = JSON.parse(

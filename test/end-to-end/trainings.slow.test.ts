@@ -5,16 +5,21 @@ import { after, before, describe, it } from "node:test";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { runJson } from "../lib/command-line.ts";
 import { NetworkFixture } from "../lib/network-fixture.ts";
+import { whyMissing } from "../releases/history.ts";
 import { installRelease } from "../releases/install.ts";
-import { releases } from "../releases/releases.ts";
+import { firstRelease } from "../releases/releases.ts";
 import { followGuide, slowGuides } from "./guides.ts";
 import { demoTrainsAcross } from "./train-across.ts";
+
+const skip = await whyMissing(firstRelease);
 
 it("npm run -s demo trains examples/train-across as it is, with two workers at each provider", () =>
   demoTrainsAcross("examples/train-across/task.yaml", { workers: 4, steps: 500 }));
 
-it("a copy of train-across from the first release, with its own outer optimizer, still trains one model", async () => {
-  const example = join(await installRelease(releases[0] ?? assert.fail()), "examples/train-across");
+it("a copy of train-across from the first release, with its own outer optimizer, still trains one model", {
+  skip,
+}, async () => {
+  const example = join(await installRelease(firstRelease), "examples/train-across");
   await using network = await NetworkFixture.open({ providers: 2, images: ["busybox", "torch"] });
   const { log, output } = await network.result(await network.startExample(example, { workers: 2 }));
   const losses = ["metrics.jsonl", "worker-1/metrics.jsonl"].map(

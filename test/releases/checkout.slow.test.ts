@@ -1,4 +1,4 @@
-/** `together.test.ts` checks the JSON keys of the new command and of the new daemon, each with its released counterpart. */
+/** `together.ts` checks the JSON keys of the new command and of the new daemon, each with its released counterpart. */
 import { it } from "node:test";
 import { MixedMarket } from "./mixed-market.ts";
 import { releases } from "./releases.ts";

@@ -1,11 +1,13 @@
 /** Installs a small release from a repository of its own, with the real git and npm. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { basename, join } from "node:path";
 import { describe, it } from "node:test";
 import { pathToFileURL } from "node:url";
 import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
+import { root } from "../lib/run-suite.ts";
+import { whyMissing } from "./history.ts";
 import { installRelease, WORKSPACES } from "./install.ts";
 
 const git = (cwd: string, ...args: string[]): string =>
@@ -68,5 +70,34 @@ describe("a release", () => {
       /Release 1\.0\.0 is commit .*git fetch --unshallow/,
     );
     assert.equal(existsSync(join(options.cacheDir, "releases", release.commit)), false);
+  });
+});
+
+describe("a source archive", () => {
+  it("has no history, even if it lies in a clone that has the commit", async () => {
+    writeFiles(origin, { "archive/package.json": "{}" });
+    assert.equal(await whyMissing(release, origin), undefined);
+    assert.match((await whyMissing(release, join(origin, "archive"))) ?? "", /has no git history/);
+  });
+
+  it("installs no release and skips the tests that need one, with a line that says why", () => {
+    const archive = scratchFolder();
+    const copied = ["test/lib", "test/releases", "package.json"];
+    for (const path of copied) cpSync(join(root, path), join(archive, path), { recursive: true });
+    for (const name of readdirSync(root))
+      if (![".git", "test", ...copied].includes(name)) symlinkSync(join(root, name), join(archive, name));
+    const outputOf = (...args: string[]): string => {
+      const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
+      const ended = spawnSync(process.execPath, args, { cwd: archive, env, encoding: "utf8" });
+      assert.equal(ended.status, 0, ended.stdout + ended.stderr);
+      return ended.stdout;
+    };
+    const why = /Release \S+ is commit \w+, but .* has no git history/;
+    assert.match(outputOf("test/releases/install.ts"), why);
+    const outcome = JSON.parse(
+      outputOf("--test-reporter=./test/lib/reporter.ts", "test/releases/together.test.ts"),
+    );
+    assert.equal(outcome.state, "skipped");
+    assert.match(outcome.name, why);
   });
 });

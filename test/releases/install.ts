@@ -1,12 +1,14 @@
-/** Installs releases from the git history into the cache. As a program, it installs all of them and builds their pod agents. */
+/** Installs releases from the git history into the cache. As a program, it installs the newest, or all with `--all`, and builds their pod agents. */
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { type ClusterImage, defaultCacheDir, printProgress } from "@dekuper/kubernetes";
 import { type CacheOptions, makeOnce } from "../../devnet/kubernetes/src/build/make-once.ts";
 import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
 import { root } from "../lib/run-suite.ts";
+import { whyMissing } from "./history.ts";
 import { pathIn } from "./layout.ts";
-import { type Release, releases } from "./releases.ts";
+import { newestRelease, type Release, releases } from "./releases.ts";
 
 /** The workspaces that run. The app and the development tools are left out. */
 export const WORKSPACES: readonly string[] = [
@@ -15,6 +17,7 @@ export const WORKSPACES: readonly string[] = [
   "oracle",
   "cli",
   "devnet/kubernetes",
+  "devnet/market",
 ];
 
 /**
@@ -37,7 +40,8 @@ export function installRelease(
     { ...cache, cacheDir, lockFile: `${folder}.lock` },
     async (draft, tell, scratch) => {
       tell(`installing release ${release.version}`);
-      await ensureCommit(release, repository);
+      const reason = await whyMissing(release, repository);
+      if (reason !== undefined) throw new Error(reason);
       const archive = join(scratch, "sources.tar");
       const options = { endsWithUs: true, signal: cache.signal };
       await runCommand("git", ["archive", "--output", archive, release.commit], {
@@ -48,9 +52,10 @@ export function installRelease(
         ...options,
         cwd: draft,
       });
-      const workspaces = [...WORKSPACES, ...(isApp ? ["frontend"] : [])].map(
-        (name) => `--workspace=${pathIn(draft, name)}`,
-      );
+      const workspaces = [...WORKSPACES, ...(isApp ? ["frontend"] : [])]
+        .map((name) => pathIn(draft, name))
+        .filter((path) => existsSync(join(draft, path)))
+        .map((path) => `--workspace=${path}`);
       const flags = [
         isApp ? "--include-workspace-root" : "--omit=dev",
         "--ignore-scripts",
@@ -60,26 +65,6 @@ export function installRelease(
       await runCommand("npm", ["ci", ...flags, ...workspaces], { ...options, cwd: draft });
     },
   );
-}
-
-/** Fetches the release's commit if the clone lacks it, as a shallow one does. */
-export async function ensureCommit({ version, commit }: Release, repository: string): Promise<void> {
-  const env = { ...process.env, GIT_TERMINAL_PROMPT: "0" };
-  const git = (...args: string[]): Promise<string> =>
-    runCommand("git", args, { cwd: repository, env, endsWithUs: true });
-  try {
-    await git("cat-file", "-e", `${commit}^{tree}`).catch(async () => {
-      // `--depth` would make a complete clone shallow.
-      const isShallow = (await git("rev-parse", "--is-shallow-repository")).trim() === "true";
-      await git("fetch", "--no-tags", ...(isShallow ? ["--depth=1"] : []), "origin", commit);
-    });
-  } catch (cause) {
-    throw new Error(
-      `Release ${version} is commit ${commit}, which ${repository} lacks and cannot fetch from origin. ` +
-        "Run `git fetch --unshallow`, or clone the repository with its history.",
-      { cause },
-    );
-  }
 }
 
 /** The Go programs of one version. */
@@ -101,7 +86,12 @@ export async function buildPodPrograms(folder: string): Promise<PodPrograms> {
 }
 
 if (import.meta.main) {
-  for (const release of releases) {
+  for (const release of process.argv.includes("--all") ? releases : [newestRelease]) {
+    const reason = await whyMissing(release);
+    if (reason !== undefined) {
+      console.log(`Skipped: ${reason}`);
+      continue;
+    }
     const folder = await installRelease(release, { onProgress: printProgress() });
     console.log(`${release.version}: ${folder}`);
     await buildPodPrograms(folder);

@@ -5,7 +5,14 @@ export interface Release {
   readonly commit: string;
 }
 
-/** The releases that the checkout must work with. After adding one, run `node test/releases/snapshot.ts VERSION`. */
+export const firstRelease: Release = { version: "0.1.0", commit: "3badc76f6cf3f5d17c5c833020c406c0c03ab6cb" };
+
+/** The releases that the checkout must work with, oldest first. After adding one, run `node test/releases/snapshot.ts VERSION`. */
 export const releases: readonly Release[] = [
-  { version: "0.1.0", commit: "3badc76f6cf3f5d17c5c833020c406c0c03ab6cb" },
+  firstRelease,
+  // Its package files and its `--version` say 0.1.0.
+  { version: "0.2.0", commit: "1e19721ed29e2cb4f53a64b16f985f44e8d776c2" },
 ];
+
+/** The only release that `npm test` installs and runs. */
+export const newestRelease: Release = releases.at(-1) ?? firstRelease;

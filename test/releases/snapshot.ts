@@ -1,6 +1,7 @@
 /** Writes the snapshots of a release from its own code: `node test/releases/snapshot.ts VERSION`. */
 import { MixedMarket } from "./mixed-market.ts";
-import { releases } from "./releases.ts";
+import { moveTour } from "./move-tour.ts";
+import { firstRelease, releases } from "./releases.ts";
 import { writeSnapshot } from "./snapshots.ts";
 import { surfaces } from "./surface.ts";
 import { accountTour, retireTour, runTour, twoProvidersTour } from "./tours.ts";
@@ -21,6 +22,7 @@ const tours = {
   "json-run": runTour(market, version, market.released),
   "json-two-providers": twoProvidersTour(market, version),
   "json-account": accountTour(market, version, market.released),
+  ...(release !== firstRelease && { "json-move": moveTour(market, version, version) }),
 };
 await Promise.allSettled(Object.values(tours)); // the market must outlive all of them
 for (const [name, keys] of Object.entries(tours)) writeSnapshot(release, name, await keys);

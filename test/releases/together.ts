@@ -1,4 +1,4 @@
-/** Each release and the checkout in one market, on a real chain with real pods. */
+/** A release and the checkout in one market, on a real chain with real pods. */
 import assert from "node:assert/strict";
 import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -8,8 +8,9 @@ import { loadTask } from "@dekuper/client/node";
 import type { Hex } from "viem";
 import { readJson } from "../../cli/src/node/own-node.ts";
 import { until } from "../lib/until.ts";
+import { whyMissing } from "./history.ts";
 import { MixedMarket, type Provider } from "./mixed-market.ts";
-import { releases } from "./releases.ts";
+import { firstRelease, type Release } from "./releases.ts";
 import { assertOffers } from "./snapshots.ts";
 import { accountTour, retireTour, runTour, type Shown, twoProvidersTour } from "./tours.ts";
 import { SECRET, type User } from "./user.ts";
@@ -33,9 +34,13 @@ const endCounting = (user: User, name: string): Promise<unknown> =>
 const countedTo = (steps: string): string =>
   Array.from({ length: Number(steps) }, (_, index) => `step ${index + 1}\n`).join("");
 
-for (const release of releases)
-  describe(`release ${release.version} and the checkout`, { timeout: 1_800_000 }, () => {
-    const skip = release.version !== "0.1.0" && "only 0.1.0 lacks this feature";
+export async function describeTogether(release: Release): Promise<void> {
+  const skip = await whyMissing(release);
+  describe(`release ${release.version} and the checkout`, { skip, timeout: 1_800_000 }, () => {
+    /** Declares a test of a feature that only release 0.1.0 lacks. */
+    const itAtFirstRelease = (title: string, test: () => Promise<void>): void => {
+      if (release === firstRelease) it(title, test);
+    };
     let released: Version;
     let market: MixedMarket;
     before(async () => {
@@ -126,43 +131,48 @@ for (const release of releases)
         assert.equal(user.read("begun/log"), countedTo(user.read("begun/output/steps")));
       });
 
-      it("the new command asks for an upgrade before any order, if a run needs its saved files back", {
-        skip,
-      }, async () => {
-        waiting = await market.user(checkout);
-        file = waiting.task("resuming", RESUMING, { gpu: market.released.gpu });
-        await waiting.answerOf("run", waiting.start("run", file, "--yes", "--json"), 3);
-        const refused = waiting.start(...resume());
-        const { error } = await waiting.answerOf<{ error: { code: string } }>("run", refused, 1);
-        assert.equal(error.code, "VERSION_UNSUPPORTED", refused.stdout());
-        assert.match(refused.stdout(), /upgrade/i);
-        assert.equal((await waiting.json<unknown[]>("list")).length, 1);
-      });
+      itAtFirstRelease(
+        "the new command asks for an upgrade before any order, if a run needs its saved files back",
+        async () => {
+          waiting = await market.user(checkout);
+          file = waiting.task("resuming", RESUMING, { gpu: market.released.gpu });
+          await waiting.answerOf("run", waiting.start("run", file, "--yes", "--json"), 3);
+          const refused = waiting.start(...resume());
+          const { error } = await waiting.answerOf<{ error: { code: string } }>("run", refused, 1);
+          assert.equal(error.code, "VERSION_UNSUPPORTED", refused.stdout());
+          assert.match(refused.stdout(), /upgrade/i);
+          assert.equal((await waiting.json<unknown[]>("list")).length, 1);
+        },
+      );
 
-      it("a move away from the released provider asks for an upgrade, and the run goes on", {
-        skip,
-      }, async () => {
-        const user = await market.user(checkout);
-        const file = user.task("stays", COUNTING, { gpu: market.released.gpu });
-        const follower = user.start("run", file, "--yes", "--to", "stays");
-        await follower.until(/^step 2$/m);
-        const move = user.start("move", "stays", "--yes");
-        assert.notEqual(await move.ended, 0);
-        assert.match(move.stderr(), /upgrade/i);
-        await endCounting(user, "stays");
-        assert.equal(await follower.ended, 0, follower.stderr());
-        assert.equal(user.read("stays/output/starts"), "started\n");
-      });
+      itAtFirstRelease(
+        "a move away from the released provider asks for an upgrade, and the run goes on",
+        async () => {
+          const user = await market.user(checkout);
+          const file = user.task("stays", COUNTING, { gpu: market.released.gpu });
+          const follower = user.start("run", file, "--yes", "--to", "stays");
+          await follower.until(/^step 2$/m);
+          const move = user.start("move", "stays", "--yes");
+          assert.notEqual(await move.ended, 0);
+          assert.match(move.stderr(), /upgrade/i);
+          await endCounting(user, "stays");
+          assert.equal(await follower.ended, 0, follower.stderr());
+          assert.equal(user.read("stays/output/starts"), "started\n");
+        },
+      );
 
-      it("the new command warns that the released agent leaves secrets in the log", { skip }, async () => {
-        const user = await market.user(checkout);
-        const warningsAt = async ({ gpu }: Provider): Promise<string> =>
-          JSON.stringify(
-            (await user.json("plan", user.task("secret", "true", { gpu, env: ["TOKEN"] }))).warnings,
-          );
-        assert.match(await warningsAt(market.released), /provider1.*mask/i);
-        assert.equal(await warningsAt(market.current), "[]");
-      });
+      itAtFirstRelease(
+        "the new command warns that the released agent leaves secrets in the log",
+        async () => {
+          const user = await market.user(checkout);
+          const warningsAt = async ({ gpu }: Provider): Promise<string> =>
+            JSON.stringify(
+              (await user.json("plan", user.task("secret", "true", { gpu, env: ["TOKEN"] }))).warnings,
+            );
+          assert.match(await warningsAt(market.released), /provider1.*mask/i);
+          assert.equal(await warningsAt(market.current), "[]");
+        },
+      );
 
       it("a task that needs a feature of a later release gets no offer from either node", async () => {
         const { market: chain, links, key, token } = market.network.session;
@@ -237,7 +247,7 @@ for (const release of releases)
           assert.equal(absent.read("again/output/when"), "before\n");
         });
 
-        it("lets the run go on that was refused", { skip }, async () => {
+        itAtFirstRelease("lets the run go on that was refused", async () => {
           const resumed = waiting.start(...resume());
           await waiting.answerOf("run", resumed);
           assert.match(resumed.stderr(), /All come back in \/output/);
@@ -250,3 +260,4 @@ for (const release of releases)
       });
     });
   });
+}

@@ -110,6 +110,8 @@ export async function twoProvidersTour(market: MixedMarket, version: Version): P
   assert.equal(user.read("across/output/heard"), "rank 1\n");
   assert.equal(user.read("across/output/worker-1/heard"), "rank 0\n");
   await user.json("show", "across");
+  // An ended run has this key only until its daemon sees the end on the chain. `runTour` collects it from a running one.
+  user.keys.delete("show: .status.fundedUntil = number");
   return user.keys;
 }
 

@@ -12,6 +12,8 @@ import { keysOf } from "./snapshots.ts";
 import type { Version } from "./version.ts";
 
 const TRIES = 3;
+/** An offer has this key only after some run at several providers has measured the link, so no tour can promise it. */
+const MEASURED_KEY = ".offer.links.uploadBytesPerSecond";
 /** The value of `TOKEN` in every user's shell. */
 export const SECRET = "hf_wJx41QmZpL0aTe7RkVb93s";
 
@@ -85,20 +87,30 @@ export class User {
   ): Promise<Value> {
     assert.equal(await line.ended, exitCode, `${name}: ${line.stdout()}\n${line.stderr()}`);
     const answer = JSON.parse(line.stdout());
-    for (const key of keysOf(answer)) this.keys.add(`${name}: ${key}`);
+    for (const key of keysOf(answer)) if (!key.includes(MEASURED_KEY)) this.keys.add(`${name}: ${key}`);
     const follower = name === "run --detach" ? identify(answer.pid) : undefined;
     if (follower !== undefined) this.background.push(follower);
     return answer;
   }
 
+  /** Tells whether a process of `run --detach` is alive. */
+  hasBackground(): boolean {
+    return this.background.some(isAlive);
+  }
+
   /** Waits until the processes of `run --detach` have ended. */
   async untilBackgroundEnded(): Promise<void> {
-    await until("the end of the background process", () => !this.background.some(isAlive));
+    await until("the end of the background process", () => !this.hasBackground());
   }
 
   /** Ends the processes that a failed test has left. */
   async endAll(): Promise<void> {
     for (const { child } of this.started) child.kill("SIGKILL");
+    await this.endBackground();
+  }
+
+  /** Ends the processes of `run --detach`. Their runs go on. */
+  async endBackground(): Promise<void> {
     await Promise.all(this.background.map((identity) => stopProcess({ name: "run", identity, logFile: "" })));
   }
 }

@@ -88,7 +88,7 @@ describe("the end of a test run", () => {
     ]);
     const summary = stripVTControlCharacters(summaryOf(results, []));
     assert.equal(summary.split("\n").at(-1), "2 passed, 2 failed, 3 skipped");
-    assert.match(summary, /Skipped\n.*: is left out\n.*: are left out\n {2}TestLeftOut\n/);
+    assert.match(summary, /Skipped\n.*: is left out\n.*: are left out \(no disk\)\n {2}TestLeftOut\n/);
     assert.match(summary, /FAIL node-test\n.*the cause.*FAIL go-test\n.*the reason/s);
   });
 

@@ -6,11 +6,11 @@ import { startDetached } from "../../../cli/src/processes.ts";
 import { freePort, stopProcess, untilReady } from "../../../devnet/market/src/processes.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { installRelease } from "../../../test/releases/install.ts";
-import { type Release, releases } from "../../../test/releases/releases.ts";
+import { firstRelease } from "../../../test/releases/releases.ts";
 
 /** Builds the app of release 0.1.0 once, and serves it as its README says. */
 export async function serveReleasedApp(network: unknown) {
-  return serveWithNext(await installRelease(releases[0] as Release, { isApp: true }), network, {
+  return serveWithNext(await installRelease(firstRelease, { isApp: true }), network, {
     isBuiltOnce: true,
   });
 }

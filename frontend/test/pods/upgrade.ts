@@ -6,9 +6,13 @@ import { describe, it } from "node:test";
 import { dappFolder } from "../../../devnet/market/src/dapp.ts";
 import { staticSite } from "../../../devnet/market/src/static-site.ts";
 import { root } from "../../../test/lib/run-suite.ts";
+import { whyMissing } from "../../../test/releases/history.ts";
+import { firstRelease } from "../../../test/releases/releases.ts";
 import { button, download, endOfRun, field, openPage, openTab, orderRun, runDraft } from "../task-path.ts";
 import type { AppMarket } from "./app-market.ts";
 import { serveReleasedApp, serveWithNext } from "./released-app.ts";
+
+const skip = await whyMissing(firstRelease);
 
 export function describeUpgrade({ network, visitor }: AppMarket): void {
   it("next start serves the app as it did in release 0.1.0", async () => {
@@ -19,7 +23,7 @@ export function describeUpgrade({ network, visitor }: AppMarket): void {
     assert.equal(await endOfRun(user.page), "Done");
   });
 
-  describe("a browser profile of release 0.1.0", () => {
+  describe("a browser profile of release 0.1.0", { skip }, () => {
     it("keeps key, theme, drafts, runs and results", async (t) => {
       await using user = await visitor();
       await using old = await serveReleasedApp({ ...network, burnerKey: user.secret });

@@ -3,8 +3,9 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { pathToFileURL } from "node:url";
+import { whyMissing } from "../../../../test/releases/history.ts";
 import { installRelease } from "../../../../test/releases/install.ts";
-import { releases } from "../../../../test/releases/releases.ts";
+import { firstRelease } from "../../../../test/releases/releases.ts";
 import { printProgress, type RunningCluster, startCluster, stopCluster } from "../../src/index.ts";
 import {
   apply,
@@ -40,6 +41,8 @@ async function runPod(cluster: RunningCluster, namespace: string): Promise<void>
   assert.match(await execute(cluster, namespace, "one", "cat /proc/self/uid_map"), /^ *0 +[1-9]\d+ +65536/);
 }
 
+const skip = await whyMissing(firstRelease);
+
 describe("the newest Kubernetes", () => {
   it("is built from source even where conda is, and runs a pod", async (t) => {
     t.after(() => stopCluster(stateDir, { remove: true }));
@@ -48,10 +51,9 @@ describe("the newest Kubernetes", () => {
     await runPod(cluster, "work");
   });
 
-  it("stays in a cluster that release 0.1.0 made, with its objects", async (t) => {
+  it("stays in a cluster that release 0.1.0 made, with its objects", { skip }, async (t) => {
     t.after(() => stopCluster(stateDir, { remove: true }));
-    const release = releases.find(({ version }) => version === "0.1.0") ?? assert.fail();
-    const entry = pathToFileURL(join(await installRelease(release), "kubernetes/src/index.ts"));
+    const entry = pathToFileURL(join(await installRelease(firstRelease), "kubernetes/src/index.ts"));
     const released: { startCluster: typeof startCluster } = await import(entry.href);
     await runPod(await released.startCluster(options), "before");
     await stopCluster(stateDir);

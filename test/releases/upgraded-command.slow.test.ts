@@ -1,0 +1,51 @@
+/** A user upgrades the command in the middle of a run. These tests know only the command line and its released JSON keys. */
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import type { Hex } from "viem";
+import { whyMissing } from "./history.ts";
+import { MixedMarket } from "./mixed-market.ts";
+import { moveTour, startCounting } from "./move-tour.ts";
+import { firstRelease, releases } from "./releases.ts";
+import { assertOffers } from "./snapshots.ts";
+import { checkout, type Version, versionOf } from "./version.ts";
+
+/** A run in the answer of `list`. */
+interface Listed {
+  readonly taskId: Hex;
+  readonly leases: readonly { readonly node: Hex }[];
+}
+
+// Release 0.1.0 cannot move a run.
+for (const release of releases.filter((each) => each !== firstRelease)) {
+  const options = { skip: await whyMissing(release), timeout: 1_800_000, concurrency: true };
+  describe(`an upgrade of the command from release ${release.version}`, options, () => {
+    let released: Version;
+    let market: MixedMarket;
+    before(async () => {
+      released = await versionOf(release);
+      market = await MixedMarket.open(released);
+    });
+    after(() => market?.[Symbol.asyncDispose]());
+
+    it(`a run that ${release.version}'s command started is moved, resumed and fetched by the checkout's command`, async () => {
+      assertOffers(release, "json-move", await moveTour(market, released, checkout));
+    });
+
+    for (const stop of ["stop", "stop --now"])
+      it(`${release.version}'s background follower hires no provider after the checkout's \`${stop}\``, async () => {
+        const user = await market.user(released);
+        const { node, taskId } = await startCounting(user);
+        user.version = checkout;
+        assert.ok(user.hasBackground());
+        await user.json(stop, "counting");
+        // A follower that hired a replacement would go on following it.
+        await user.untilBackgroundEnded();
+        const runs = await user.json<Listed[]>("list");
+        assert.deepEqual(
+          runs.map((run) => [run.taskId, run.leases.map((lease) => lease.node)]),
+          [[taskId, [node]]],
+        );
+        assert.equal((await user.json("account show")).ratePerHour, "0");
+      });
+  });
+}
