@@ -16,7 +16,6 @@ const server = await startPartServer({
     isOutput: () => false,
     isCustomer: async () => true,
     onPart: silent,
-    onRead: silent,
   },
   count: silent,
   log: { debug: silent, info: silent, warn: silent },

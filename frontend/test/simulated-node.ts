@@ -303,7 +303,6 @@ export async function startSimulatedNode(
   const readPolicy: ReadPolicy = {
     consumerOf: ({ taskId }) => leases.get(taskId)?.consumer,
     readerOf: (part) => readers.get(part),
-    onRead: () => undefined,
     isOutput: () => false,
     isCustomer: async () => true,
     onPart: () => undefined,

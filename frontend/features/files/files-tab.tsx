@@ -15,7 +15,7 @@ import type { Shown } from "../run/use-spec.ts";
 import { useWatches } from "../watch/watches-provider.tsx";
 import styles from "./files.module.css";
 import { Preview } from "./preview.tsx";
-import { allFiles, oneFile, outputOf, type Source } from "./transfer.ts";
+import { allFiles, downloadAll, oneFile, outputOf, type Source } from "./transfer.ts";
 import { rowsOf } from "./tree.ts";
 
 /** A run's files as a tree, also while it runs. */
@@ -38,8 +38,8 @@ export function FilesTab({ run, view }: Shown) {
   const output = outputOf(client, watch, onProgress);
   const checkpoint: Source = async (sink) =>
     fetchCheckpoint({ ...client, run: await watch.record(), sink, onProgress });
-  const zip = (source: Source, name: string, size: number) => () =>
-    saving.mutate(() => allFiles(source, (bytes) => saveStream(`${name}.zip`, bytes, size)));
+  const asZip = (name: string, size: number) => (stream: ReadableStream<Uint8Array>) =>
+    saveStream(`${name}.zip`, stream, size);
   const bytes = files.reduce((sum, { size }) => sum + size, 0);
   const checkpointBytes = sites.reduce((sum, site) => sum + (site?.checkpoint?.size ?? 0), 0);
   const shown = files.find(({ path }) => path === chosen);
@@ -60,13 +60,19 @@ export function FilesTab({ run, view }: Shown) {
           {checkpointBytes > 0 && (
             <Button
               disabled={saving.isPending}
-              onClick={zip(checkpoint, `${run.name}-checkpoint`, checkpointBytes)}
+              onClick={() =>
+                saving.mutate(() => allFiles(checkpoint, asZip(`${run.name}-checkpoint`, checkpointBytes)))
+              }
             >
               Download the checkpoint
             </Button>
           )}
           {(files.length > 0 || leftOut) && (
-            <Button variant="primary" disabled={saving.isPending} onClick={zip(output, run.name, bytes)}>
+            <Button
+              variant="primary"
+              disabled={saving.isPending}
+              onClick={() => saving.mutate(() => downloadAll(client, watch, output, asZip(run.name, bytes)))}
+            >
               Download all
             </Button>
           )}

@@ -22,7 +22,10 @@ type Consumer<Result> = (bytes: Bytes) => Promise<Result>;
 /** The type bits of a symbolic link. */
 const LINK_MODE = 0o120777;
 
-/** Reads from this browser's copy, from the signed result, or else from the last copy that the providers took. */
+/**
+ * Reads from this browser's copy, from the signed result, or else from the last copy that the providers took. It confirms no
+ * download, because a sink's commit does not mean that the browser has saved anything: see `downloadAll`.
+ */
 export function outputOf(
   client: Client,
   watch: RunWatch,
@@ -31,7 +34,7 @@ export function outputOf(
   return async (sink) => {
     const { result, status } = watch.view;
     if (result === undefined) {
-      const from = { ...client, run: await watch.record(), sink, onProgress };
+      const from = { ...client, run: await watch.record(), sink, onProgress, isPreview: true };
       return (await (status?.result ? fetchRun(from) : fetchLastOutput(from))) ?? Promise.reject(gone());
     }
     const files = [...result.files].map(([path, bytes]) => [OUTPUT + path, bytes] as const);
@@ -46,6 +49,24 @@ export function outputOf(
     }
     return undefined;
   };
+}
+
+/** Saves all files as a ZIP archive. Then tells the providers, which keep a signed result for only one more day. */
+export async function downloadAll(
+  { links }: { readonly links: Pick<Client["links"], "ask"> },
+  watch: Pick<RunWatch, "view" | "record">,
+  source: Source,
+  save: Consumer<void>,
+): Promise<void> {
+  const { status, sites = [status] } = watch.view;
+  await allFiles(source, save);
+  if (status?.result === undefined) return;
+  for (const [site, { node, taskId, index }] of (await watch.record()).leases.entries()) {
+    const delivery = sites[site]?.result?.statement.delivery;
+    if (delivery === undefined) continue;
+    // A node that does not hear it only keeps the result longer.
+    void links.ask(node, "kept", { taskId, index, checkpoint: delivery }).catch(() => undefined);
+  }
 }
 
 const gone = (): DekuperError =>

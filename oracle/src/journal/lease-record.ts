@@ -180,7 +180,7 @@ export interface LeaseRecord {
   readonly result?: SignedResult;
   /** Chain time until which the pods stay after the result, Unix seconds. Missing once they are released. */
   readonly keepsUntil?: number | undefined;
-  /** When a client had the whole delivery, Unix seconds. */
+  /** When the consumer confirmed that it has saved the whole result, Unix seconds. */
   readonly fetchedAt?: number;
   /** Why the node ends the lease without a result. */
   readonly left?: Refusal;

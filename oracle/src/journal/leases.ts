@@ -270,11 +270,9 @@ export class LeaseJournal {
     this.change(lease, ({ volumes }) => ({ volumes: { ...volumes, [id]: root } }));
   }
 
-  /** The consumer's client has read this part. */
-  recordRead(part: Digest): void {
-    const at = Math.floor(this.now() / 1000);
-    for (const lease of this.parts.markRead(part))
-      this.change(lease, ({ fetchedAt = at }) => ({ fetchedAt }));
+  /** The consumer has saved the whole result. Only the first time counts. */
+  recordResultSaved(lease: LeaseRef): void {
+    this.change(lease, ({ fetchedAt = Math.floor(this.now() / 1000) }) => ({ fetchedAt }));
   }
 
   /** Records why the node ends the lease without a result. Later reasons are ignored. */

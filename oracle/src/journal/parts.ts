@@ -1,5 +1,5 @@
 import { type Digest, KEPT_FETCHED_SECONDS, KEPT_SECONDS, type LeaseRef } from "@dekuper/protocol";
-import type { Address, Hex } from "viem";
+import type { Address } from "viem";
 import type { Database } from "./database.ts";
 
 /** The role of a sealed part in a lease. `input`: the consumer uploaded it. */
@@ -16,9 +16,8 @@ export class PartJournal {
   /** Adds parts that belong to a tree or bundle, the `holder`. Those that are known stay as they are. */
   add({ taskId, index }: LeaseRef, kind: PartKind, holder: Digest, parts: readonly Digest[]): void {
     this.db.run(
-      `INSERT OR IGNORE INTO lease_parts (digest, kind, holder, task_id, lease_index, was_read)
-       SELECT value, ?, ?, task_id, lease_index,
-         EXISTS (SELECT 1 FROM lease_parts WHERE digest = value AND was_read = 1)
+      `INSERT OR IGNORE INTO lease_parts (digest, kind, holder, task_id, lease_index)
+       SELECT value, ?, ?, task_id, lease_index
        FROM json_each(?) JOIN leases ON task_id = ? AND lease_index = ?`,
       kind,
       holder,
@@ -31,8 +30,8 @@ export class PartJournal {
   /** Makes these output trees part of the delivery. */
   deliver({ taskId, index }: LeaseRef, trees: readonly Digest[]): void {
     this.db.run(
-      `INSERT OR IGNORE INTO lease_parts (digest, kind, holder, task_id, lease_index, was_read)
-       SELECT digest, 'delivery', holder, task_id, lease_index, was_read FROM lease_parts
+      `INSERT OR IGNORE INTO lease_parts (digest, kind, holder, task_id, lease_index)
+       SELECT digest, 'delivery', holder, task_id, lease_index FROM lease_parts
        WHERE task_id = ? AND lease_index = ? AND kind = 'output' AND holder IN (SELECT value FROM json_each(?))`,
       taskId,
       index,
@@ -108,20 +107,6 @@ export class PartJournal {
     const sql =
       "SELECT 1 FROM lease_parts WHERE digest = ? AND holder = ? AND kind IN ('output', 'checkpoint', 'delivery')";
     return this.db.get(sql, part, tree) !== undefined;
-  }
-
-  /** Records that a client has a part. Returns the leases whose delivery is now complete at a client. */
-  markRead(part: Digest): readonly LeaseRef[] {
-    if (this.db.run("UPDATE lease_parts SET was_read = 1 WHERE digest = ? AND was_read = 0", part) === 0)
-      return [];
-    return this.db
-      .all(
-        `SELECT task_id, lease_index FROM lease_parts AS one WHERE digest = ? AND kind = 'delivery' AND NOT EXISTS (
-           SELECT 1 FROM lease_parts WHERE task_id = one.task_id AND lease_index = one.lease_index
-           AND kind = 'delivery' AND was_read = 0)`,
-        part,
-      )
-      .map((row) => ({ taskId: row.task_id as Hex, index: row.lease_index as number }));
   }
 
   /** Returns the parts of orders that are being prepared. */

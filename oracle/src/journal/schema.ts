@@ -18,7 +18,7 @@ const schema = `
   CREATE INDEX leases_by_consumer ON leases (consumer);
   CREATE INDEX leases_live ON leases (created_at) WHERE over_at IS NULL;
   -- The sealed parts of leases that rest here. kind: spec, input, output, checkpoint or delivery.
-  -- holder: the tree or bundle that the part belongs to. was_read: a client has it.
+  -- holder: the tree or bundle that the part belongs to. was_read: only older releases use it.
   CREATE TABLE lease_parts (
     digest TEXT NOT NULL,
     kind TEXT NOT NULL,

@@ -159,6 +159,7 @@ export class Runs
   ): Promise<Record<string, never>> {
     const record = this.find({ taskId, index }, caller);
     if (record.checkpoint?.digest === checkpoint) this.deps.journal.recordKept(record, checkpoint);
+    if (record.result?.statement.delivery === checkpoint) this.deps.journal.recordResultSaved(record);
     return {};
   }
 

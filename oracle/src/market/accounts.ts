@@ -52,14 +52,13 @@ export class Accounts {
 
 /** Decides what consumers may read, and who is a customer. */
 export function readPolicyOf(
-  journal: Pick<LeaseJournal, "find" | "ofConsumer" | "parts" | "recordRead">,
+  journal: Pick<LeaseJournal, "find" | "ofConsumer" | "parts">,
   accounts: Accounts,
   volumes?: Pick<VolumeStore, "readerOf" | "isOf">,
 ): ReadPolicy {
   return {
     consumerOf: (lease) => journal.find(lease)?.consumer,
     readerOf: (part) => journal.parts.readerOf(part) ?? volumes?.readerOf(part),
-    onRead: (part) => journal.recordRead(part),
     isOutput: (tree, part) => journal.parts.isOutput(tree, part) || volumes?.isOf(tree, part) === true,
     isCustomer: async (consumer) =>
       journal.ofConsumer(consumer).some(({ hiredAt }) => hiredAt !== undefined) ||

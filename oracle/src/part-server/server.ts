@@ -71,9 +71,7 @@ export async function startPartServer(options: PartServerOptions): Promise<PartS
       const { digest } = checkRequest("get", get);
       if (tree === undefined) desk.requireReader(consumer, digest);
       else desk.requireOutput(tree, digest);
-      const file = await store.fileOf(digest);
-      if (tree === undefined) policy.onRead(digest);
-      return file;
+      return store.fileOf(digest);
     },
     failure: async ({ code, message }) =>
       encodeFailure(code === undefined ? new Error(message) : new DekuperError(code, message)),

@@ -47,7 +47,6 @@ export function serveGet({ store, desk, count, memory }: Parts) {
     const reader = desk.requireReader(caller.consumer, digest);
     await inMemory(memory, reader, call, async (place) => {
       const part = await store.read(digest);
-      desk.policy.onRead(digest);
       await stream.writeFrame(encodeAnswer("get", { size: part.length }, stream));
       try {
         for (let from = 0; from < part.length; from += STEP_BYTES) {

@@ -48,8 +48,6 @@ export interface ReadPolicy {
   consumerOf(lease: LeaseRef): Address | undefined;
   /** Returns the consumer who may read a part, because it belongs to one of their runs. */
   readerOf(part: Digest): Address | undefined;
-  /** Called for each part that its consumer reads. What other nodes read does not count. */
-  onRead(part: Digest): void;
   /** Tells whether a part belongs to this output of a run, which its consumer may let another node read. */
   isOutput(tree: Digest, part: Digest): boolean;
   /** Tells whether a consumer has free money in the escrow or a lease here. Strangers cannot take such a customer's places. */

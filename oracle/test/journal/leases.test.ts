@@ -135,12 +135,11 @@ describe("a lease's parts", () => {
     assert.deepEqual([...journal.parts.wanted(clock.now + 99 * DAY)].sort(), kept.sort());
   });
 
-  it("are kept for 7 days after the end, and for one day after a client had all of the delivery", (t) => {
+  it("are kept for 7 days after the end, and for one day after the consumer first confirmed its download", (t) => {
     const { journal, clock } = open(t);
     const { bundle, parts, all } = aBundle(1);
     const [, root, part] = all;
     journal.recordBundle(LEASE, "output", bundle, parts);
-    journal.recordRead(part ?? KEY.spec); // while it ran
     journal.recordResult(LEASE, aResult(), { trees: root === undefined ? [] : [root], logs: [] });
     journal.close(LEASE);
     assert.deepEqual(
@@ -148,11 +147,12 @@ describe("a lease's parts", () => {
       [root, part, bytes32(7)].sort(),
     );
     assert.equal(journal.parts.wanted(clock.now + 7 * DAY).length, 0);
-    journal.recordRead(bytes32(7));
-    assert.equal(journal.parts.wanted(clock.now + DAY).length, 3, "the root was not read yet");
-    journal.recordRead(root ?? KEY.spec);
-    assert.equal(journal.parts.wanted(clock.now + DAY - 1).length, 3);
-    assert.equal(journal.parts.wanted(clock.now + DAY).length, 0);
+    const savedAt = clock.now;
+    journal.recordResultSaved(LEASE);
+    clock.now += DAY / 2;
+    journal.recordResultSaved(LEASE);
+    assert.equal(journal.parts.wanted(savedAt + DAY - 1).length, 3);
+    assert.equal(journal.parts.wanted(savedAt + DAY).length, 0);
   });
 });
 

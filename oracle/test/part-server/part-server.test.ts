@@ -26,7 +26,7 @@ const silent = () => undefined;
 const log = { debug: silent, info: silent, warn: silent };
 /** Every consumer has money, and nothing to read. */
 const policy: ReadPolicy = {
-  ...{ consumerOf: silent, readerOf: silent, onRead: silent, onPart: silent },
+  ...{ consumerOf: silent, readerOf: silent, onPart: silent },
   ...{ isOutput: () => false, isCustomer: async () => true },
 };
 
@@ -51,14 +51,11 @@ describe("the part server", async () => {
   const readers = new Map<Hex, Address>();
   /** Parts of outputs, with the root of their tree. */
   const outputs = new Map<Hex, Hex>();
-  /** Parts that their consumer has read. */
-  const read = new Set<Hex>();
   const { store, server } = await aServer(
     { after },
     {
       isOutput: (tree, name) => outputs.get(name) === tree,
       readerOf: (name) => readers.get(name),
-      onRead: (name) => read.add(name),
       isCustomer: async (consumer) => consumer !== poor,
       onPart: ({ taskId }, name, consumer) => given.push({ taskId, name, consumer }),
     },
@@ -91,7 +88,6 @@ describe("the part server", async () => {
     const aborted = AbortSignal.abort(new Error("given up"));
     await assert.rejects(line.get(part.name, aborted, memory()), /given up/);
     assert.equal(counts.blob_bytes_in, part.bytes.length);
-    assert.ok(read.has(part.name));
     for (const one of [line, stranger]) one.close();
   });
 
@@ -111,7 +107,6 @@ describe("the part server", async () => {
     await newNode.copy(owner, lease, [root.name, content.name], way);
     assert.deepEqual(taken, [root.name, content.name]);
     assert.deepEqual(Buffer.from(await taker.read(content.name)), content.bytes);
-    assert.ok(!read.has(content.name), "only the consumer's own client counts");
     await newNode.copy(owner, lease, [content.name], () => assert.fail("the part is here already"));
     await assert.rejects(newNode.copy(owner, lease, [secret.name], way), { code: "BLOB_NOT_FOUND" });
     const line = await openPartLine("127.0.0.1", ticket);

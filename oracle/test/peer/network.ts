@@ -108,7 +108,6 @@ export async function startTestNode(options: TestNodeOptions = {}) {
     readPolicy: {
       consumerOf: ({ taskId }) => leases.find((lease) => lease.taskId === taskId)?.consumer,
       readerOf: (part) => leases.find((lease) => lease.parts?.includes(part))?.consumer,
-      onRead: silent,
       isOutput: () => false,
       isCustomer: async (consumer) => customers.has(consumer),
       onPart: ({ taskId, index }, name, consumer) => given.push({ taskId, index, name, consumer }),

@@ -49,13 +49,15 @@ type Result = NonNullable<RunStatus["result"]>;
 /** How long the node's last transaction may take to be mined, milliseconds. */
 const MINE_MS = 120_000;
 const POLL_MS = 500;
+/** How long to wait for a node to take the confirmation of a download, milliseconds. */
+const CONFIRM_MS = 5_000;
 
 /**
  * Downloads the results of all providers of a run into one sink, and checks the statements, their signatures, the
  * digests on the chain and every part. Skips files that the sink has, so an interrupted download continues with the
  * same sink. Commits the sink only if everything is correct. Throws `RESULT_INVALID` if something is wrong, and
  * `WRONG_STATE` if there is no result, or none yet. Leaves out a provider that ended without a result if another
- * one has one.
+ * one has one. After the commit it confirms the download, and the providers then keep the result for only one more day.
  */
 export async function fetchRun(options: {
   readonly market: Pick<Market, "network" | "lease" | "run">;
@@ -64,6 +66,8 @@ export async function fetchRun(options: {
   /** With its spec, the result can be no larger than that allows. */
   readonly run: RunRef & Partial<Pick<Run, "spec" | "specDigest" | "inputs" | "round">>;
   readonly sink: ResultSink;
+  /** Confirms nothing, so the providers keep the result for the full time. Set it if the sink does not save all files for good. */
+  readonly isPreview?: boolean | undefined;
   /** Bytes of files done so far and in all. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -98,6 +102,7 @@ export async function fetchRun(options: {
     const missing = run.leases.filter((lease) => !found.some((one) => one.lease === lease));
     if (missing.length > 0) await sink.preserve?.();
     await sink.commit();
+    if (!options.isPreview) await Promise.all(found.map((each) => confirmSaved(links, each, until)));
     const results = found.map(({ lease, result }) => ({
       node: lease.node,
       statement: result.statement,
@@ -121,6 +126,17 @@ export async function fetchRun(options: {
     if (!isCut(error) && signal?.aborted !== true) await sink.abort();
     throw error;
   }
+}
+
+/** Tells a node that the consumer has its result. Never throws: a node that does not hear it only keeps the result longer. */
+async function confirmSaved(
+  links: Pick<Links, "ask">,
+  { lease: { node, taskId, index }, result }: { readonly lease: LeaseAt; readonly result: Result },
+  signal: AbortSignal,
+): Promise<void> {
+  const inTime = AbortSignal.any([signal, AbortSignal.timeout(CONFIRM_MS)]);
+  const request = { taskId, index, checkpoint: result.statement.delivery };
+  await links.ask(node, "kept", request, inTime).catch(() => undefined);
 }
 
 /**

@@ -17,7 +17,7 @@ export const PREPAID_SECONDS = 3_600;
 
 /** Time for which a node keeps a result that no client has fetched, in seconds. */
 export const KEPT_SECONDS = 7 * 86_400;
-/** Time for which a node keeps a result after a client has fetched all of it, in seconds. */
+/** Time for which a node keeps a result after a client has confirmed that it has saved all of it, in seconds. */
 export const KEPT_FETCHED_SECONDS = 86_400;
 
 /** What a consumer orders on chain: TaskRegistry's `Order`, field by field. */

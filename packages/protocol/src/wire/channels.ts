@@ -219,7 +219,10 @@ export const channels = {
   },
   /** Asks a node how many bytes it would relay for the caller now. */
   allowance: { caller: "consumer", request: z.object({}), answer: z.object({ bytes }) },
-  /** Confirms that the client has a copy of a checkpoint, so the node can name it on the chain. */
+  /**
+   * Confirms that the client has a copy of a bundle. If `checkpoint` names the newest checkpoint, the node names it on the chain. If it names
+   * the result's `delivery`, the node keeps the result only for `KEPT_FETCHED_SECONDS` more. A node ignores every other name.
+   */
   kept: {
     caller: "consumer",
     request: z.object({ ...lease.shape, checkpoint: hex32 }),
