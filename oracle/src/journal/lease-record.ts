@@ -106,7 +106,15 @@ export interface SignedResult {
 }
 
 /** Why the node stopped a running command. */
-export type StopCause = "consumer" | "money" | "time" | "cut-off" | "disk-full" | "drained" | "moved";
+export type StopCause =
+  | "consumer"
+  | "money"
+  | "time"
+  | "cut-off"
+  | "disk-full"
+  | "drained"
+  | "moved"
+  | "idle";
 
 /** See the channel `pause`. Times in Unix seconds of the chain's time. */
 export interface Pause {

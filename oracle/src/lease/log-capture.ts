@@ -23,6 +23,8 @@ type Worker = Pick<WorkerObservation, "rank" | "podUid">;
 export class LogCapture {
   private readonly deps: LogCaptureDeps;
   private readonly following = new Map<string, { stop: AbortController; done: Promise<void> }>();
+  /** The followed logs whose agents have answered. */
+  private readonly open = new Set<string>();
   /** When a lease's workers last wrote, Unix seconds. */
   private readonly writtenAt = new Map<string, number>();
 
@@ -37,6 +39,13 @@ export class LogCapture {
     signal: AbortSignal,
   ): void {
     for (const worker of workers) if (!isAbsent(worker)) this.followOne(lease, worker, signal);
+  }
+
+  /** Tells whether the logs of all running commands are arriving. */
+  isFollowing(lease: LeaseRef, workers: readonly Pick<WorkerObservation, "rank" | "state">[]): boolean {
+    return workers.every(
+      (worker) => worker.state !== "running" || this.open.has(nameOf(logOf(lease, worker))),
+    );
   }
 
   /** Returns the complete log of a worker whose command has ended. Fetches the missing rest from the cluster if possible. */
@@ -71,6 +80,11 @@ export class LogCapture {
     return newest;
   }
 
+  /** The same without the disk. After a start of the daemon, call `lastWrite` first. */
+  knownWrite(lease: LeaseRef): number | undefined {
+    return this.writtenAt.get(leaseName(lease));
+  }
+
   /** Deletes the logs of commands that have ended. */
   clear(lease: LeaseRef, workers: number): void {
     for (let rank = 0; rank < workers; rank++) this.deps.logs.remove(logOf(lease, { rank }));
@@ -97,7 +111,10 @@ export class LogCapture {
       .catch((error: unknown) => {
         if (!either.aborted) this.deps.onFailure?.(log, error); // the next round resumes the copy
       })
-      .finally(() => this.following.delete(name));
+      .finally(() => {
+        this.following.delete(name);
+        this.open.delete(name);
+      });
     this.following.set(name, { stop, done });
   }
 
@@ -124,6 +141,7 @@ export class LogCapture {
         limit.signal,
       );
       if (source?.pod !== pod) logs.setSource(log, { pod, base });
+      if (follow) this.open.add(nameOf(log));
       let at = base + offset;
       for await (const part of bytes) {
         if (part.length === 0) continue;

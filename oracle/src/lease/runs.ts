@@ -206,6 +206,7 @@ const isHeld = ({ pause, attempt, savedAttempt }: LeaseRecord): boolean =>
 /** Returns why the commands were ended, if the outcome does not say it. */
 function endReasonOf({ stopCause, stopReason }: LeaseRecord): EndReason | undefined {
   if (stopCause === "moved") return { reason: "moved" };
+  if (stopCause === "idle") return { reason: "idle", by: "node" };
   return stopCause === "disk-full" ? { reason: "task-disk-full" } : stopReason;
 }
 

@@ -21,6 +21,7 @@ import type { LeaseVolumes } from "../volumes/lease-volumes.ts";
 import type { LeaseActions } from "./actions.ts";
 import type { ChainView } from "./chain-view.ts";
 import type { ClusterView } from "./cluster-view.ts";
+import type { IdleWatch } from "./idle-watch.ts";
 import type { LogCapture } from "./log-capture.ts";
 import { placesOf } from "./places.ts";
 import { SilenceLimit } from "./silence.ts";
@@ -34,6 +35,7 @@ export interface LeaseStepsDeps {
   readonly journal: LeaseJournal;
   readonly actions: LeaseActions;
   readonly logs: Pick<LogCapture, "follow" | "forget">;
+  readonly idle: Pick<IdleWatch, "consider" | "of" | "settled">;
   readonly times: Pick<AttemptTimes, "consider" | "forget">;
   readonly snapshots: Pick<Snapshots, "consider" | "settled">;
   readonly volumes: Pick<LeaseVolumes, "consider" | "settled">;
@@ -71,8 +73,9 @@ export class LeaseSteps {
       const met = this.meet(lease, this.deps.chain.of(lease));
       if (!met.steps.has("hired")) continue;
       const record = this.drain(met);
-      const { links, cluster, chain } = this.deps;
+      const { links, cluster, chain, idle } = this.deps;
       links?.consider(record, cluster.find(record), chain.termsOf(record), signal);
+      idle.consider(record, cluster.find(record), signal);
       const facts = this.factsOf(record);
       if (isClaimDue(facts, this.deps.reader.now())) this.claim(record);
       if (!this.isWaiting(leaseName(record))) this.step(record, facts, signal);
@@ -92,12 +95,13 @@ export class LeaseSteps {
 
   /** Resolves when no step is in progress. */
   async settled(): Promise<void> {
-    const { snapshots, volumes, links } = this.deps;
+    const { snapshots, volumes, links, idle } = this.deps;
     await Promise.allSettled([
       ...this.busy.values(),
       snapshots.settled(),
       volumes.settled(),
       links?.settled(),
+      idle.settled(),
     ]);
   }
 
@@ -194,6 +198,7 @@ export class LeaseSteps {
         keepFinishedPods,
         isLinked: links?.isReady(record, cluster.find(record)) ?? true,
         cutOffAt: links?.cutOffAt(record),
+        silence: this.deps.idle.of(record),
         isClaiming: queue.isPending({ name: "claim", args }),
         isCompleting: queue.isPending({ name: "complete", args }),
       },

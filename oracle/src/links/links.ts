@@ -38,6 +38,8 @@ export interface LinksDeps {
   /** Where others reach this node's door. */
   readonly addresses: () => readonly string[];
   readonly ask: AskNode;
+  /** For how many seconds a lease's log has been silent, if that is known. */
+  readonly silenceOf?: (record: LeaseRecord) => number | undefined;
   /** The chain's time, Unix seconds. */
   readonly now: () => number;
   /** Called when a lease may be able to start. */
@@ -59,7 +61,7 @@ const PATIENCE_SECONDS = 15;
 interface Neighbour {
   readonly member: Member;
   /** Missing until its node has answered. */
-  way?: Omit<AnswerOf<"link">, "hasFinished">;
+  way?: Omit<AnswerOf<"link">, "hasFinished" | "silentSeconds">;
   /** The newest that the chain has shown. */
   isPaid?: boolean | undefined;
   hasFinished?: boolean;
@@ -155,12 +157,19 @@ export class Links {
         "NOT_ALLOWED",
         `${node} has no lease of the same run as ${leaseName(lease)}, or this node does not know it yet.`,
       );
+    const silentSeconds = this.deps.silenceOf?.(record);
     return {
       key: keys.publicKeyOf(lease),
       door: [...addresses()],
       token: keys.doorTokenOf(lease, member),
       hasFinished: record.result?.statement.outcome === "Success",
+      ...(silentSeconds === undefined ? {} : { silentSeconds }),
     };
+  }
+
+  /** Asks a member for how many seconds its log has been silent. Undefined if it does not know, or is of an older release. */
+  async silenceAt(lease: LeaseRef, member: Member, signal: AbortSignal): Promise<number | undefined> {
+    return (await this.ask(lease, member, signal)).silentSeconds;
   }
 
   /** Forgets a lease that is over. */
@@ -170,6 +179,15 @@ export class Links {
 
   async settled(): Promise<void> {
     await Promise.all([...this.entries.values()].map(({ busy }) => busy));
+  }
+
+  private ask(lease: LeaseRef, { node, taskId, index }: Member, signal: AbortSignal): ReturnType<AskNode> {
+    const from = { taskId: lease.taskId, index: lease.index };
+    return this.deps.ask(
+      node,
+      { taskId, index, from },
+      AbortSignal.any([signal, AbortSignal.timeout(ASK_MS)]),
+    );
   }
 
   private close(name: string): void {
@@ -231,19 +249,17 @@ export class Links {
 
   /** Reads whether a member is still paid. If its link is down, asks its node how to reach it, and whether it has finished. */
   private async meet(record: LeaseRecord, neighbour: Neighbour, signal: AbortSignal): Promise<void> {
-    const { ask, now } = this.deps;
-    const { site, node, taskId, index } = neighbour.member;
+    const { now } = this.deps;
+    const { site } = neighbour.member;
     neighbour.isPaid = (await this.isPaid(record, neighbour.member)) ?? neighbour.isPaid;
     if (neighbour.isPaid === undefined) return;
     const isNew = neighbour.isPaid && neighbour.way === undefined;
     if (!isNew) neighbour.dueAt = now() + ASK_AGAIN_SECONDS;
     if (!isNew && (neighbour.hasFinished || this.isUp(record, site))) return;
-    const from = { taskId: record.taskId, index: record.index };
-    const inTime = AbortSignal.any([signal, AbortSignal.timeout(ASK_MS)]);
-    const { hasFinished, ...way } = await ask(node, { taskId, index, from }, inTime);
+    const { hasFinished, key, door, token } = await this.ask(record, neighbour.member, signal);
     neighbour.hasFinished = hasFinished;
     neighbour.dueAt = now() + ASK_AGAIN_SECONDS;
-    if (neighbour.isPaid) neighbour.way = way;
+    if (neighbour.isPaid) neighbour.way = { key, door, token };
   }
 
   /** Tells the agents and the door about the neighbours that are known. */

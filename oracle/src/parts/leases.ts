@@ -7,6 +7,7 @@ import { publicRequest } from "../downloads/get.ts";
 import { LeaseActions } from "../lease/actions.ts";
 import { ChainView } from "../lease/chain-view.ts";
 import { Extensions } from "../lease/extensions.ts";
+import { IdleWatch } from "../lease/idle-watch.ts";
 import { LogCapture } from "../lease/log-capture.ts";
 import { LeaseLoop } from "../lease/loop.ts";
 import { Material } from "../lease/material.ts";
@@ -65,10 +66,18 @@ export function runLeases(
   const actions = new LeaseActions({ ...shared, logs, material, downloads, snapshots, volumes });
   const hires = new HireWatch(chain.reader, deployment, node);
   const leases = new ChainView({ ...shared, hires });
+  const idle = new IdleWatch({
+    ...shared,
+    material,
+    logs,
+    ask: async (lease, member, until) => nodeLinks?.links.silenceAt(lease, member, until),
+    onChange: () => loop.wake(),
+  });
   const steps = new LeaseSteps({
     ...shared,
     chain: leases,
     actions,
+    idle,
     times,
     logs,
     snapshots,
@@ -78,7 +87,10 @@ export function runLeases(
     onChange: () => loop.wake(),
   });
   const loop = new LeaseLoop({ ...shared, chain: leases, steps, waiting, pollMs: config.pollInterval });
-  if (nodeLinks !== undefined) nodeLinks.onChange = () => loop.wake();
+  if (nodeLinks !== undefined) {
+    nodeLinks.onChange = () => loop.wake();
+    nodeLinks.silenceOf = (record) => idle.answerFor(record);
+  }
   life.run(loop.run(signal));
   life.run(keepUp({ ...shared, logs: state.logs, volumes: volumeService }, signal));
   const asked = {

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { LinksOffer } from "@dekuper/protocol";
 import { readLeases } from "../chain/leases.ts";
+import type { LeaseRecord } from "../journal/leases.ts";
 import { doorAddresses } from "../links/addresses.ts";
 import { Door } from "../links/door.ts";
 import { LinkBook } from "../links/link-book.ts";
@@ -20,6 +21,8 @@ export interface NodeLinks {
   peer?: Pick<PeerNode, "ask" | "multiaddrs" | "reachability">;
   /** Called when a lease may be able to start. */
   onChange?: () => void;
+  /** For how many seconds a lease's log has been silent. */
+  silenceOf?: (record: LeaseRecord) => number | undefined;
 }
 
 /** The program that comes with this package. */
@@ -82,6 +85,7 @@ export async function openLinks(
       if (opened.peer === undefined) throw new Error("the peer node has not started");
       return opened.peer.ask(other, request, signal);
     },
+    silenceOf: (record) => opened.silenceOf?.(record),
     now: () => reader.now(),
     onChange: () => opened.onChange?.(),
     log,

@@ -1,6 +1,7 @@
 import type { ChainLease, HiredLease } from "../chain/leases.ts";
 import type { LeaseObservation } from "../cluster/driver.ts";
 import type { LeaseRecord } from "../journal/leases.ts";
+import type { Silence } from "./idle.ts";
 
 /** Unix seconds of the chain's time. */
 export type Seconds = number;
@@ -76,6 +77,8 @@ export interface NodeFacts {
   readonly isLinked: boolean;
   /** Since when they reach too few of them to go on. */
   readonly cutOffAt?: Seconds | undefined;
+  /** Missing while no command runs, and until the task's spec is read. */
+  readonly silence?: Silence | undefined;
   /** The lease's claim is in the transaction queue. */
   readonly isClaiming: boolean;
   /** The lease's last claim is in the transaction queue. */

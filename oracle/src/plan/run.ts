@@ -2,6 +2,7 @@ import { fewestOf, isAbsent, MAX_GRACE_SECONDS } from "@dekuper/protocol";
 import type { HiredLease } from "../chain/leases.ts";
 import type { StopCause } from "../journal/leases.ts";
 import type { LeaseFacts, RecordFacts, Seconds, SeenLease } from "./facts.ts";
+import { isIdle } from "./idle.ts";
 import { moneyOf } from "./money.ts";
 import { planPause } from "./pause.ts";
 import { act, leave, type Plan, stop, wait } from "./plan.ts";
@@ -61,6 +62,8 @@ export function planRun(facts: LeaseFacts, now: Seconds): Plan {
   if (stage !== "running" || lease.terminating) return planLost(record, lease);
   if (cause === undefined) {
     const plan = planRunning(record, lease, pendingFor);
+    const { silence } = facts.node;
+    if (plan.kind === "wait" && silence !== undefined && isIdle(silence)) return stop("idle");
     const isExtended = extensionOf(facts.terms, record) > (lease.extendedSeconds ?? 0);
     return plan.kind === "wait" && isExtended ? act("extend") : plan;
   }

@@ -6,7 +6,8 @@ import type { SealedDelivery } from "./delivery.ts";
 
 /** How a run ended, as its result says it. */
 export function outcomeOf(run: EndedRun, stopped: StopCause | undefined): Outcome {
-  if (stopped === "consumer" || stopped === "drained" || stopped === "moved") return "Stopped";
+  if (stopped === "consumer" || stopped === "drained" || stopped === "moved" || stopped === "idle")
+    return "Stopped";
   if (stopped === "money") return "OutOfMoney";
   if (stopped === "cut-off") return "CutOff";
   if (stopped === "disk-full") return "NonZeroExit";

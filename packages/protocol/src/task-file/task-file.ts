@@ -332,7 +332,9 @@ export const taskFileSchema = z
     rate: amount.meta({ examples: ["2 USDC"] }).describe("Maximum price per hour. Default: no limit."),
     idle: time(MAX_RUN_SECONDS, "30m")
       .optional()
-      .describe("Stops the task if its log is silent for this long. Default: never."),
+      .describe(
+        "Stops the task if its log is silent for this long, also while your machine is off. With several providers, all logs must be silent. Default: never.",
+      ),
   })
   .describe("A Dekuper task.");
 

@@ -98,7 +98,7 @@ const taskFields = keepingUnknown({
   site: count(MAX_LEASES - 1).optional(),
   /** Time from SIGTERM to SIGKILL, in seconds. */
   grace: count(MAX_GRACE_SECONDS).min(1),
-  /** The consumer's client stops the run if its log is silent for this long, in seconds. 0: never. */
+  /** The node and a client that follows the run stop it if its log is silent for this long, in seconds. 0: never. */
   idle: count(MAX_RUN_SECONDS),
   /** Maximum size of the output of each worker, in bytes. */
   output: keepingUnknown({ maxBytes: count(2 ** 50).min(1) }),

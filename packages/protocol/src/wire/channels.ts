@@ -318,6 +318,8 @@ export const channels = {
       token: hex32,
       /** The lease's commands have succeeded, so the caller need not wait for them. */
       hasFinished: z.boolean(),
+      /** For how long the lease's log has been silent. Missing if the node does not know, or the task has no `idle`. */
+      silentSeconds: count(2 ** 32).optional(),
     }),
   },
   /** Uploads a sealed part of a run's data. If the node lacks it, the bytes follow, and then a second answer. */

@@ -1,0 +1,134 @@
+import { type LeaseRef, MAX_RUN_SECONDS, type Member } from "@dekuper/protocol";
+import type { Clock } from "../chain/clock.ts";
+import { leaseName } from "../chain/leases.ts";
+import type { LeaseObservation } from "../cluster/driver.ts";
+import type { LeaseRecord } from "../journal/leases.ts";
+import { IDLE_MARGIN_SECONDS, type Silence, secondsUntilIdle, silenceOf } from "../plan/idle.ts";
+import { errorFields, type OracleLog } from "../service/log.ts";
+import type { LogCapture } from "./log-capture.ts";
+import type { Material } from "./material.ts";
+
+export interface IdleWatchDeps {
+  readonly material: Pick<Material, "spec">;
+  readonly logs: Pick<LogCapture, "isFollowing" | "lastWrite" | "knownWrite">;
+  /** Asks another provider of the run for how many seconds its log has been silent. */
+  readonly ask: (lease: LeaseRef, member: Member, signal: AbortSignal) => Promise<number | undefined>;
+  readonly clock: Pick<Clock, "now">;
+  readonly log: Pick<OracleLog, "warn">;
+  /** Called when a lease may have to stop. */
+  readonly onChange: () => void;
+}
+
+/** How long another node's answer holds, in seconds. Its log may grow at any time. */
+const FRESH_SECONDS = 10;
+/** Pause after a failure, and after an answer without a time, in seconds. */
+const RETRY_SECONDS = 30;
+
+/** The watch of one attempt. Times in Unix seconds. */
+interface Entry {
+  readonly attempt: number;
+  /** The task's `idle`. Missing until its spec is read. */
+  limit?: number;
+  followedSince?: number | undefined;
+  /** The other providers' newest answers by site, and when the last of them came. */
+  heard?: { readonly at: number; readonly seconds: ReadonlyMap<number, number | undefined> };
+  /** Nothing is read or asked before this time. */
+  dueAt: number;
+  busy?: Promise<void> | undefined;
+}
+
+/** Measures how long the logs of runs with an `idle` have been silent, here and at their other providers. */
+export class IdleWatch {
+  private readonly deps: IdleWatchDeps;
+  private readonly entries = new Map<string, Entry>();
+
+  constructor(deps: IdleWatchDeps) {
+    this.deps = deps;
+  }
+
+  /** Notes whether a lease's logs are being read, and gets in the background what is missing. Call it regularly. */
+  consider(record: LeaseRecord, seen: LeaseObservation | undefined, signal: AbortSignal): void {
+    const { logs, log } = this.deps;
+    const name = leaseName(record);
+    const { attempt } = record;
+    if (!isRunning(record) || seen?.stage !== "running" || seen.attempt !== attempt) {
+      this.entries.delete(name);
+      return;
+    }
+    const known = this.entries.get(name);
+    const entry: Entry = known?.attempt === attempt ? known : { attempt, dueAt: 0 };
+    this.entries.set(name, entry);
+    if (logs.isFollowing(record, seen.workers)) entry.followedSince ??= this.now();
+    else entry.followedSince = undefined;
+    if (entry.limit === 0 || this.now() < entry.dueAt) return;
+    entry.busy ??= (entry.limit === undefined ? this.read(entry, record) : this.ask(entry, record, signal))
+      .catch((error: unknown) => {
+        entry.dueAt = this.now() + RETRY_SECONDS;
+        if (!signal.aborted) log.warn({ lease: name, error: errorFields(error) }, "idle-unknown");
+      })
+      .finally(() => {
+        entry.busy = undefined;
+      });
+  }
+
+  /** Returns the facts for the plan. Undefined while no command runs. */
+  of(record: LeaseRecord): Silence | undefined {
+    const entry = this.entries.get(leaseName(record));
+    if (entry?.limit === undefined || entry.attempt !== record.attempt || !isRunning(record))
+      return undefined;
+    const { limit, followedSince, heard } = entry;
+    const attemptAt = record.attempts?.findLast(({ attempt }) => attempt === record.attempt)?.from;
+    const writtenAt = this.deps.logs.knownWrite(record);
+    const fresh = heard !== undefined && this.now() <= heard.at + FRESH_SECONDS ? heard.seconds : undefined;
+    const sites = Array.from({ length: record.envelope.providers ?? 1 }, (_, site) => site);
+    return {
+      limit,
+      own: silenceOf({ followedSince, attemptAt, writtenAt }, this.now()),
+      others: sites.filter((site) => site !== (record.site ?? 0)).map((site) => fresh?.get(site)),
+    };
+  }
+
+  /** Returns the seconds of silence to tell the run's other providers. */
+  answerFor(record: LeaseRecord): number | undefined {
+    // What the commands print while they are stopped must not keep the other providers running.
+    if (record.stopCause === "idle") return MAX_RUN_SECONDS + IDLE_MARGIN_SECONDS;
+    const { outcome, endedAt = 0 } = record.result?.statement ?? {};
+    return outcome === "Success" ? Math.max(0, this.now() - endedAt) : this.of(record)?.own;
+  }
+
+  async settled(): Promise<void> {
+    await Promise.all([...this.entries.values()].map(({ busy }) => busy));
+  }
+
+  /** Reads the limit from the spec, and the time of the last line from the disk. */
+  private async read(entry: Entry, record: LeaseRecord): Promise<void> {
+    if (record.key === undefined) return;
+    const { idle } = await this.deps.material.spec(record, record.key);
+    await this.deps.logs.lastWrite(record, record.envelope.workers);
+    entry.limit = idle;
+  }
+
+  /** Asks the other providers if this one's log allows a stop, and again when all of theirs could. */
+  private async ask(entry: Entry, record: LeaseRecord, signal: AbortSignal): Promise<void> {
+    const { limit = 0, own } = this.of(record) ?? {};
+    const { members = [] } = record;
+    if (members.length === 0 || secondsUntilIdle(limit, own) > 0) return;
+    const answers = await Promise.all(
+      members.map(async (member) => [member.site, await this.deps.ask(record, member, signal)] as const),
+    );
+    entry.heard = { at: this.now(), seconds: new Map(answers) };
+    const waits = answers.map(([, seconds]) =>
+      seconds === undefined ? RETRY_SECONDS : secondsUntilIdle(limit, seconds),
+    );
+    entry.dueAt = this.now() + Math.max(1, ...waits);
+    this.deps.onChange();
+  }
+
+  private now(): number {
+    return Math.floor(this.deps.clock.now() / 1000);
+  }
+}
+
+/** Tells whether the commands have begun, and nobody has told them to end. */
+const isRunning = ({ steps, pause, stopCause, run, left }: LeaseRecord): boolean =>
+  steps.has("started") && (pause?.sentAt ?? stopCause ?? run ?? left) === undefined;
