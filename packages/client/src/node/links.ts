@@ -3,6 +3,7 @@ import { tcp } from "@libp2p/tcp";
 import { webSockets } from "@libp2p/websockets";
 import { createLinks, type Links, type LinksOptions } from "../peer/links.ts";
 import type { LoadWebRtc } from "../peer/webrtc.ts";
+import { owningSockets } from "./owned-sockets.ts";
 import { openPartLine } from "./part-line.ts";
 
 const webRtc: LoadWebRtc = async () => {
@@ -25,7 +26,7 @@ export function createNodeLinks(
 ): Links {
   return createLinks({
     ...options,
-    transports: [tcp(), webSockets()],
+    transports: [tcp(), webSockets()].map(owningSockets),
     webRtc,
     openPartLine,
     openPart: openInThread,

@@ -10,11 +10,16 @@ import { PartServerAgent } from "./part-server-agent.ts";
 const CONNECT_MS = 3_000;
 
 /** Connects to a node's part server. Throws if the server does not answer in time, or has another key. */
-export async function openPartLine(host: string, access: AnswerOf<"parts">): Promise<PartLine> {
+export async function openPartLine(
+  host: string,
+  access: AnswerOf<"parts">,
+  signal?: AbortSignal,
+): Promise<PartLine> {
   const way = { ...access, host };
   const agent = new PartServerAgent(way);
   try {
-    await agent.ask({ method: "HEAD", path: "/", signal: AbortSignal.timeout(CONNECT_MS) });
+    const late = AbortSignal.timeout(CONNECT_MS);
+    await agent.ask({ method: "HEAD", path: "/", signal: signal ? AbortSignal.any([signal, late]) : late });
   } catch (error) {
     agent.close();
     throw error;

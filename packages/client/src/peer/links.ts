@@ -173,7 +173,7 @@ class ClientLinks {
         // An answer can also end before a gap. The log is complete when the next answer is empty.
         if (at === asked) return;
       } catch (error) {
-        await retries.pause(error, signal);
+        await retries.pause(error, this.until(signal));
       } finally {
         stream?.abort(new Error("done"));
       }
@@ -241,10 +241,14 @@ class ClientLinks {
     return this.present?.() ?? new Map();
   }
 
+  /** Ends all requests, dials and connections. It waits for no node. */
   async stop(): Promise<void> {
-    this.stopped.abort(new DekuperError("PEER_UNREACHABLE", "The client's links are closed."));
+    const closed = new DekuperError("PEER_UNREACHABLE", "The client's links are closed.", {
+      retryable: false,
+    });
+    this.stopped.abort(closed);
+    this.lines?.close();
     await this.heartbeats;
-    await this.lines?.close();
     const dialer = await this.starting?.catch(() => undefined);
     if (dialer !== undefined) await stopLibp2p(dialer.libp2p);
   }
@@ -267,14 +271,14 @@ class ClientLinks {
         return await work.overLine(line, this.until(signal));
       } catch (error) {
         if (line !== undefined && isCut(error)) this.lines?.drop(node, line);
-        await retries.pause(error, signal);
+        await retries.pause(error, this.until(signal));
       }
     }
   }
 
   /** Returns host, port and key of the node's part server, which cannot be reached through a relay. */
   private async wayToParts(node: Address) {
-    const until = AbortSignal.timeout(DIAL_MS);
+    const until = this.until(AbortSignal.timeout(DIAL_MS));
     const host = directHost((await this.connect(node, until)).remoteAddr.getComponents());
     return host === undefined ? undefined : { host, access: await this.ask(node, "parts", {}, until) };
   }

@@ -18,7 +18,11 @@ export interface PartLine {
 }
 
 /** Opens a connection, or throws after a few seconds. Not available in browsers. */
-export type OpenPartLine = (host: string, access: AnswerOf<"parts">) => Promise<PartLine>;
+export type OpenPartLine = (
+  host: string,
+  access: AnswerOf<"parts">,
+  signal?: AbortSignal,
+) => Promise<PartLine>;
 
 /** Time before an unreachable part server is tried again, in milliseconds. */
 const CLOSED_MS = 10 * 60_000;
@@ -29,6 +33,7 @@ export class PartLines {
   private readonly ask: (node: Address) => Promise<{ host: string; access: AnswerOf<"parts"> } | undefined>;
   private readonly lines = new Map<Address, Promise<PartLine | undefined>>();
   private readonly closedAt = new Map<Address, number>();
+  private readonly closed = new AbortController();
 
   /** `ask` returns address and key of a node's part server, or undefined if it cannot be reached, for example behind a relay. */
   constructor(open: OpenPartLine, ask: PartLines["ask"]) {
@@ -55,17 +60,18 @@ export class PartLines {
     this.lines.delete(node);
   }
 
-  async close(): Promise<void> {
-    const lines = await Promise.all(this.lines.values());
+  /** Closes all connections, and gives up those that are being opened. */
+  close(): void {
+    this.closed.abort();
+    for (const line of this.lines.values()) void line.then((opened) => opened?.close());
     this.lines.clear();
-    for (const line of lines) line?.close();
   }
 
   private async connect(node: Address): Promise<PartLine | undefined> {
     const way = await this.ask(node).catch(() => undefined);
     if (way === undefined) return undefined;
     try {
-      return await this.open(way.host, way.access);
+      return await this.open(way.host, way.access, this.closed.signal);
     } catch {
       this.closedAt.set(node, Date.now());
       return undefined;

@@ -1,0 +1,59 @@
+import { AsyncLocalStorage } from "node:async_hooks";
+import { subscribe } from "node:diagnostics_channel";
+import type { Socket } from "node:net";
+import type { Transport } from "@libp2p/interface";
+import type { TransportFactory } from "../peer/libp2p.ts";
+
+/** How long connections may take to close in order when libp2p stops, in milliseconds. */
+const CLOSE_MS = 1_000;
+
+/** Holds the function that takes the socket of the current dial. */
+let dials: AsyncLocalStorage<(socket: Socket) => void> | undefined;
+
+/**
+ * Makes a transport destroy its sockets when a dial fails and when libp2p stops. Node's `WebSocket` does not show its socket, and
+ * keeps it until the peer answers, which a frozen node never does. So this takes each dial's first socket from Node's diagnostics.
+ */
+export function owningSockets(factory: TransportFactory): TransportFactory {
+  return (components) => {
+    const transport = factory(components);
+    const open = transport.dial.bind(transport);
+    const sockets = new Set<Socket>();
+    const destroyAll = () => {
+      for (const socket of sockets) destroy(socket);
+    };
+    const dial: Transport["dial"] = async (address, options) => {
+      const first = Promise.withResolvers<Socket>();
+      void first.promise.then((socket) => sockets.add(socket.once("close", () => sockets.delete(socket))));
+      try {
+        return await currentDials().run(first.resolve, open, address, options);
+      } catch (error) {
+        void first.promise.then(destroy);
+        throw error;
+      }
+    };
+    return Object.assign(transport, {
+      dial,
+      start: () => undefined,
+      stop: () => undefined,
+      // libp2p's stop may never come to `afterStop`: see `stopLibp2p`.
+      beforeStop: () => void setTimeout(destroyAll, CLOSE_MS).unref(),
+      afterStop: destroyAll,
+    });
+  };
+}
+
+function currentDials(): NonNullable<typeof dials> {
+  if (dials === undefined) {
+    dials = new AsyncLocalStorage();
+    // Node 22 names a TLS socket only on the second channel, after its handshake.
+    for (const channel of ["net.client.socket", "undici:client:connected"])
+      subscribe(channel, (message) => dials?.getStore()?.((message as { socket: Socket }).socket));
+  }
+  return dials;
+}
+
+/** Destroys it with an error, because a `WebSocket` that is still connecting notices nothing else. */
+function destroy(socket: Socket): void {
+  socket.on("error", () => undefined).destroy(new Error("The client has closed the connection."));
+}
