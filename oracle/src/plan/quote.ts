@@ -55,6 +55,8 @@ export function planOffer(envelope: Envelope, node: SellingFacts, only?: readonl
   const { isolation, maxDuration = duration } = node;
   const machines = priced(node.machines, node.rates);
   if (node.problem !== undefined) return { refused: { reason: node.problem } };
+  // They are cordoned or not ready, or their kubelet has just started and does not know its GPUs yet.
+  if (node.machines.length === 0) return { refused: { reason: "no-machines" } };
   if (envelope.providers !== undefined && node.links === undefined)
     return { refused: { reason: "no-links" } };
   const misfit =

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type Envelope, envelopeOf } from "@dekuper/protocol";
+import { type Envelope, envelopeOf, isPassing } from "@dekuper/protocol";
 import fc from "fast-check";
 import { type LiveQuote, planOffer, planSlot, planTerms, type SellingFacts } from "../../src/plan/quote.ts";
 import { holdsAll, type Need } from "../../src/plan/room.ts";
@@ -35,6 +35,12 @@ describe("an offer", () => {
     assert.deepEqual(offer, { workers: 1, ratePerHour: 4_030_000n, pools: ["H100//"] });
     const four = planOffer(envelope({ resources: tiny(2, 3), workers: 4 }), node());
     assert.deepEqual(four, { workers: 4, ratePerHour: 4n * 4_030_000n, pools: ["H100//"] });
+  });
+
+  it("is refused only for now while no machine is ready, as after a kubelet's restart", () => {
+    const reason = reasonOf({}, { machines: [], free: [] }) ?? "";
+    assert.equal(reason, "no-machines");
+    assert.ok(isPassing({ reason }));
   });
 
   it("is for as many workers as are free, if the task can do with fewer", () => {

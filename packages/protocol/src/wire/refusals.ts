@@ -53,6 +53,7 @@ const words: Readonly<Record<string, string>> = {
   "cluster-unauthorized": "the node's cluster does not accept its token",
   "disk-full": "the node's disk is full",
   draining: "the node is drained for maintenance",
+  "no-machines": "none of the node's machines is ready",
   "not-registered": "the node is not registered yet",
   "test-failed": "the node's cluster has failed its test",
   untested: "the node is testing its cluster",
@@ -79,7 +80,7 @@ const words: Readonly<Record<string, string>> = {
 
 const passing: ReadonlySet<string> = new Set([
   ...["busy", "disk-full", "image-unchecked", "another-daemon", "chain-unreadable", "cluster-unreachable"],
-  ...["busy-measuring", "no-links", "no-gas", "gas-too-dear"],
+  ...["busy-measuring", "no-links", "no-gas", "gas-too-dear", "no-machines"],
   ...["cluster-unauthorized", "draining", "not-registered", "untested"],
 ]);
 
