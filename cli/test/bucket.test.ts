@@ -26,4 +26,20 @@ describe("dekuper run with output.to", () => {
     const copy = await s3.request(`${copiedTo.slice("s3:/".length)}/output/answer`);
     assert.equal(await copy.text(), "42\n");
   });
+
+  it("leaves the copy to `fetch` if nobody has followed the run to its end", async (t) => {
+    const s3 = await startS3();
+    t.after(() => s3.close());
+    await s3.request("/my-results", { method: "PUT" });
+    const script = `echo beg''un; until [ -e ${market.stateDir}/go ]; do sleep 0.1; done; echo 43 > /output/answer`;
+    const file = await market.task("y", script, { output: { to: "s3://my-results/runs" } });
+    {
+      await using follower = market.start(["run", file], s3.env);
+      await follower.until(/^begun$/m);
+    }
+    await market.write("go", "");
+    await market.untilPhase("y", "ended");
+    const { copiedTo } = (await market.run(["fetch", "y", "--json"], s3.env)).json<{ copiedTo: string }>();
+    assert.equal(await (await s3.request(`${copiedTo.slice("s3:/".length)}/output/answer`)).text(), "43\n");
+  });
 });

@@ -192,7 +192,7 @@ describe("dekuper", () => {
       assert.equal(code, 3);
       assert.match(stdout, /^outcome +The command failed with exit code 3\.$/m);
       assert.match(stdout, /^next: dekuper run .*bad\.yaml$/m);
-      assert.match((await market.run(["list"])).stdout, /^bad +0x\w{8}… +failed /m);
+      assert.match((await market.run(["list"])).stdout, /^bad +0x\w{8} +failed /m);
     });
 
     it("asks once on a terminal of 80 columns, goes on without it after Ctrl-C, and finds the run again", async () => {
@@ -214,12 +214,12 @@ describe("dekuper", () => {
       ] as const;
       const left = await runOnTerminal(["run", file], { ...options, answers });
       assert.equal(left.code, 130, left.seen);
-      assert.match(left.seen, /long keeps running\./);
+      assert.match(left.seen, /long keeps running in the background/);
       for (const line of left.seen.split("\n"))
         assert.ok((line.split("\r").at(-1) ?? "").length <= 80, JSON.stringify(line));
 
       await using again = market.start(["run", file, "--to", join(folder, "long")]);
-      await again.until(/^Going on with run 0x/m);
+      await again.until(/^Following run 0x\w+ beside another process/m);
       await market.write("long.go", "");
       assert.equal(await again.code, 0);
       assert.equal(await orders(), before + 1);

@@ -113,7 +113,9 @@ describe("a spending key", () => {
     assert.deepEqual([account.free, account.atFormerKeys], [amount, kept]);
     assert.ok(BigInt(amount) > 19_900_000n && BigInt(kept) > 0n);
     const [{ taskId }] = await dekuper<[{ taskId: Hex }]>("list");
-    await dekuper("stop", "before");
+    const edited = await market.task("before", "true");
+    assert.match((await market.run(["run", edited, ...own])).stderr, /before is still running/);
+    await dekuper("stop");
     await dekuper("fetch", taskId, "--to", "fetched");
     assert.equal(readFileSync(join(market.stateDir, "fetched/output/words"), "utf8"), "42 begun\n");
     await dekuper("account", "key", "--collect");

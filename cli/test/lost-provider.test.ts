@@ -4,6 +4,7 @@ import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, before, describe, it } from "node:test";
 import { until } from "../../oracle/test/until.ts";
+import { startWebhook } from "../../packages/client/test/webhook-server.ts";
 import { MarketFixture } from "./market-fixture.ts";
 import { askHere } from "./run-command.ts";
 
@@ -45,23 +46,29 @@ describe("dekuper run, when a provider is lost", () => {
     const { log } = (await market.run(args)).json<{ log: string }>();
     await until(async () => (await readFile(log, "utf8")).includes("looking for another provider"));
     assert.match((await market.run(["stop"])).stdout, /^y is stopped/);
-    await until(async () => (await readFile(log, "utf8")).includes("The run was stopped."));
+    await until(async () => (await readFile(log, "utf8")).includes("The run was stopped by you"));
   });
 
-  it("goes on later if it cannot hire one now, and keeps the files that it has", async () => {
+  it("waits for money if it cannot pay another one, and goes on with the files that it has", async (t) => {
+    const { got, url } = await startWebhook(t);
     const [go, to] = [join(market.stateDir, "go"), join(market.stateDir, "saves")];
     const script = `[ -e ${go} ] && exec touch /output/b; touch /output/a $CHECKPOINT_DIR/a; until [ -e ${go} ]; do sleep 0.1; done`;
-    const args = ["run", await market.task("saves", script, { budget: 1 }), "--to", to];
+    const args = ["run", await market.task("saves", script, { budget: 1, notify: url }), "--to", to];
     await using first = market.start(args);
     await until(
       () => globSync(["saves/output/a", "**/checkpoints/*/0/*.json"], { cwd: market.stateDir }).length > 1,
     );
     assert.equal((await market.run(["account", "withdraw", "all", "--yes"])).code, 0);
     await market.write("go", "");
-    assert.equal(await first.code, 1);
+    await first.until(/continues from the last checkpoint[\s\S]*Add money, and the run goes on\./);
+    assert.match((await market.run(["list"])).stdout, /^saves +0x\w+ +replacing /m);
     await market.run(["account", "deposit", "1", "--yes"]);
-    assert.match((await market.run(args)).stderr, /continues from the last checkpoint/);
+    assert.equal(await first.code, 0);
     assert.deepEqual(await readdir(join(to, "output")), ["a", "b"]);
+    assert.deepEqual(
+      got.map(({ event }) => event),
+      ["money-short", "ended"],
+    );
   });
 
   it("prices a sweep at the dearest provider that its trials may need", async () => {

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before } from "node:test";
@@ -7,8 +8,12 @@ import {
   type SimulatedOptions,
   startSimulatedNode,
 } from "../../frontend/test/simulated-node.ts";
+import { until } from "../../oracle/test/until.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import type { runJson } from "../src/running/run-view.ts";
 import { runHere, startHere } from "./run-command.ts";
+
+type Listed = ReturnType<typeof runJson>;
 
 const RESOURCES = { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "1m" };
 
@@ -83,10 +88,23 @@ export class MarketFixture {
   }
 
   /** Starts a command that ends with the market at the latest. */
-  start(args: readonly string[]) {
-    const command = startHere(args, { stateDir: this.stateDir });
+  start(args: readonly string[], env?: Readonly<Record<string, string>>) {
+    const command = startHere(args, { env, stateDir: this.stateDir });
     this.commands.push(command);
     return command;
+  }
+
+  async list(): Promise<Listed[]> {
+    return (await this.run(["list", "--json"])).json<Listed[]>();
+  }
+
+  /** Returns the newest run of a name. */
+  async listed(name: string): Promise<Listed> {
+    return (await this.list()).find((run) => run.name === name) ?? assert.fail(`no run is called ${name}`);
+  }
+
+  untilPhase(name: string, phase: string): Promise<void> {
+    return until(async () => (await this.listed(name)).phase === phase, `${name} is ${phase}`, 200);
   }
 
   /** Writes a file into the state folder and returns its path. */

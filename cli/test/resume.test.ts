@@ -65,6 +65,50 @@ describe("dekuper run --resume", () => {
   });
 });
 
+describe("saved work of several runs", () => {
+  market.attach();
+  const script = 'echo "after $(cat $CHECKPOINT_DIR/n)"; [ $N ] && echo $N > $CHECKPOINT_DIR/n; exit 3';
+  let results = 0;
+  const run = async (...flags: string[]) => {
+    const to = place(`result-${results++}`);
+    const { stdout, stderr } = await market.run([
+      "run",
+      await market.task("t", script),
+      "--to",
+      to,
+      ...flags,
+    ]);
+    return stderr + stdout;
+  };
+
+  it("is taken from the newest run that has any, which is named with its age", async () => {
+    for (const flags of [["--env", "N=1"], ["--env", "N=2"], []]) await run(...flags);
+    const [empty, newest] = (await market.list()).map(({ id }) => id.slice(0, 10));
+    const seen = (await run("--resume")).replace(/\s+/g, " ");
+    assert.match(seen, new RegExp(`of run ${newest} .*, saved .*ago.* Run ${empty} is newer, .* after 2 `));
+  });
+
+  it("is taken from the run that --resume names", async () => {
+    const [, empty, , oldest] = (await market.list()).map(({ id }) => id.slice(0, 10));
+    assert.match(await run("--resume", `${oldest}`), /^after 1$/m);
+    assert.match(await run("--resume", `${empty}`), /^error: Run 0x\w+ saved nothing/m);
+  });
+
+  it("is no input by run:// while a newer run of the name has no result", async () => {
+    const make = async (command: string, ...flags: string[]) =>
+      market.run(["run", await market.task("data", command), ...flags]);
+    await make("echo old > /output/x");
+    const user = await market.task("user", "true", { inputs: [{ from: "run://data", to: "data" }] });
+    assert.equal((await market.run(["plan", user])).code, 0);
+    await make("sleep 600", "--detach");
+    const { code, stderr } = await market.run(["plan", user]);
+    await market.run(["stop", "data"]);
+    await market.untilPhase("data", "ended");
+    assert.equal(code, 1);
+    assert.match(stderr, /there is no result yet\.\nhint: +To take an older run's output, write its id/);
+  });
+});
+
 describe("a result with files that did not fit", () => {
   market.attach();
 

@@ -116,7 +116,7 @@ describe("dekuper run without a terminal, while a run of its name is running", (
     const first = await leave([file]);
     await market.task("old", LONG);
     assert.equal((await errorOf("run", file)).code, "RUN_EXISTS");
-    for (const notes of globSync(`**/notes/${first}.json`)) await rm(notes); // that release wrote none
+    for (const notes of globSync(`**/{notes,records}/${first}.json`)) await rm(notes); // that release wrote neither
     await using again = market.start(["run", file]);
     await again.until(/^Going on with run/m);
     assert.deepEqual(await running(), [first]);

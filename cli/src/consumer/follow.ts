@@ -49,14 +49,14 @@ export async function followToEnd(
   reporter: Reporter,
   { again: typedAgain, told }: { readonly again?: string; readonly told?: object | undefined } = {},
 ): Promise<Answer> {
-  const first = await handle.record();
-  const known = first.run ?? first.foreign;
-  context.out.event("started", { name: first.name, taskId: known?.taskId ?? first.id });
-  reporter.workers = first.foreign
-    ? await workersElsewhere(context, handle)
-    : first.run
-      ? workersOf(first.run)
-      : (first.task?.spec.workers ?? 1);
+  reporter.onHired = async () => {
+    const { name, run, foreign, pending } = await handle.record();
+    const { taskId } = run ?? foreign ?? {};
+    if (taskId === undefined || pending?.kind === "first") return;
+    reporter.workers = run ? workersOf(run) : await workersElsewhere(context, handle);
+    reporter.start({ name, taskId });
+  };
+  await reporter.onHired();
   const { run, end, delivery, canResume } = await handle.result();
   const session = await context.session();
   const { market, token } = session;

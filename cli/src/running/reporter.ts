@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import {
   moveWords,
+  type Phase,
   providersOf,
   type StartProgress,
   type SupervisorEvent,
@@ -33,13 +34,16 @@ export class Reporter {
   hasWarnedOfBalance = false;
   /** Number of the run's workers. Set it before the first log arrives. */
   workers = 1;
+  /** Called when a run that has waited gets its provider, before its first log. */
+  onHired: (() => Promise<void>) | undefined;
   readonly #context: CommandContext;
   readonly #shown: ReturnType<typeof logFilter>;
   readonly #asEvent: ReturnType<typeof logEvents>;
   #merged: ReturnType<typeof printMerged> | undefined;
   #states: readonly WorkerState[] = [];
   #state = "";
-  #isMoving = false;
+  #phase: Phase | undefined;
+  #isStarted = false;
 
   constructor(context: CommandContext) {
     this.#context = context;
@@ -47,12 +51,21 @@ export class Reporter {
     this.#asEvent = logEvents(context.out);
   }
 
+  /** Prints the event `started`. Programs expect it first, unless the run has to wait. */
+  start(run: { readonly name: string; readonly taskId: string }): void {
+    const { out } = this.#context;
+    this.#isStarted = true;
+    out.event("started", run);
+    if (this.#phase !== undefined) out.event("phase", { phase: this.#phase });
+  }
+
   readonly show = async (event: SupervisorEvent): Promise<void> => {
     const { out, progress } = this.#context;
     switch (event.kind) {
       case "phase":
-        this.#isMoving = event.phase === "moving";
-        return out.event("phase", { phase: event.phase });
+        this.#phase = event.phase;
+        if (this.#isStarted || event.phase === "waiting") return out.event("phase", { phase: event.phase });
+        return this.onHired?.();
       case "progress":
         return this.#showProgress(event.progress);
       case "activity":
@@ -81,7 +94,7 @@ export class Reporter {
     const { out, progress } = this.#context;
     progress.clear();
     this.#merged?.clear();
-    out.event("notice", { words, isWarning });
+    if (this.#isStarted) out.event("notice", { words, isWarning });
     if (isWarning || !out.json) out.warn(words);
   }
 
@@ -138,7 +151,7 @@ export class Reporter {
         progress.step(`hiring ${providersOf(event)}`);
         break;
       case "ordered":
-        if (!this.#isMoving) progress.done(`hired for run ${event.taskId.slice(0, 10)}`);
+        if (this.#phase !== "moving") progress.done(`hired for run ${event.taskId.slice(0, 10)}`);
         break;
       case "started":
         progress.step("starting the command");

@@ -1,10 +1,7 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
-import { json } from "node:stream/consumers";
-import { describe, it, type TestContext } from "node:test";
+import { describe, it } from "node:test";
 import { callWebhook, webhookOf } from "../../src/task/webhook.ts";
+import { startWebhook } from "../webhook-server.ts";
 
 const news = {
   event: "failed",
@@ -13,27 +10,16 @@ const news = {
   words: "It said <!channel> @everyone.",
 } as const;
 
-async function serve(t: TestContext, ...statuses: number[]) {
-  const got: unknown[] = [];
-  const server = createServer(async (request, response) => {
-    got.push(await json(request));
-    response.writeHead(statuses.shift() ?? 200).end();
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  t.after(() => server.close().closeAllConnections());
-  return { got, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/secret` };
-}
-
 describe("a webhook", () => {
   it("is tried again after a passing failure, and gets a text that calls nobody", async (t) => {
-    const { got, url } = await serve(t, 503);
+    const { got, url } = await startWebhook(t, 503);
     assert.equal(await callWebhook(url, news), undefined);
     const text = "tune: It said <\u200b!channel> @\u200beveryone.";
     assert.deepEqual(got, Array(2).fill({ ...news, text, content: text }));
   });
 
   it("that refuses is named without its secret path", async (t) => {
-    const { got, url } = await serve(t, 404);
+    const { got, url } = await startWebhook(t, 404);
     assert.match((await callWebhook(url, news)) ?? "", /^127\.0\.0\.1:\d+ answered 404$/);
     assert.equal(got.length, 1);
   });

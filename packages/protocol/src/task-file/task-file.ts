@@ -323,7 +323,7 @@ export const taskFileSchema = z
       .optional()
       .meta({ examples: ["https://example.org/hook", "$SLACK_WEBHOOK"] })
       .describe(
-        "A webhook that the command calls when the run ends, fails or is short of money, as long as it follows the run. No provider sees it.",
+        "A webhook that your machine calls when the run ends, fails or is short of money. No provider sees it.",
       ),
     budget: amount.meta({ examples: ["40 USDC"] }).describe("Maximum price of the whole run."),
     prepaid: time(MAX_RUN_SECONDS, "1h")

@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { type LocalMarket, startLocalMarket } from "../../../../frontend/test/local-market.ts";
+import { type SimulatedNode, startSimulatedNode } from "../../../../frontend/test/simulated-node.ts";
+import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import { connect } from "../../src/node/index.ts";
+
+describe("programs that share an account", () => {
+  let chain: LocalMarket;
+  let node: SimulatedNode;
+  before(async () => {
+    chain = await startLocalMarket();
+    node = await startSimulatedNode(chain);
+  });
+  after(async () => {
+    await node.stop();
+    await chain.stop();
+  });
+
+  it("order a task once, and do not wait for ever for one that has a question open", async (t) => {
+    const { key } = await chain.account({ balance: 5 });
+    const resources = { memory: "64Mi", storage: "64Mi", duration: "1m" };
+    const task = { name: "tuning", template: "batch", command: "sleep 600", resources };
+    const stateFolder = scratchFolder({ "task.yaml": JSON.stringify(task) });
+    const [path, to] = [join(stateFolder, "task.yaml"), join(stateFolder, "got")];
+    await using one = await connect({ network: chain.network, key, stateFolder });
+    await using other = await connect({ network: chain.network, key, stateFolder });
+    const [asked, answered] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const first = one.run(path, {
+      to,
+      confirm: () => (asked.resolve() ?? answered.promise) as Promise<void>,
+    });
+    await asked.promise;
+
+    const { clock } = other.account.host;
+    const later = clock.now() + 121_000;
+    const onEvent = (event: { kind: string; doing?: string | undefined }) =>
+      event.doing?.includes("has the name tuning open") && t.mock.method(clock, "now", () => later);
+    await assert.rejects(other.run(path, { to, onEvent }), {
+      code: "RUN_EXISTS",
+      message: /about to order a run called tuning/,
+    });
+    t.mock.restoreAll();
+
+    const second = other.run(path, { to });
+    answered.resolve();
+    assert.equal((await second).id, (await first).id);
+    await (await second).stop();
+    assert.equal((await (await first).result()).end.kind, "stopped");
+    assert.equal((await one.list()).length, 1);
+  });
+});
