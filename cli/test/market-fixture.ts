@@ -10,10 +10,8 @@ import {
 } from "../../frontend/test/simulated-node.ts";
 import { until } from "../../oracle/test/until.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import type { runJson } from "../src/running/run-view.ts";
+import type { RunJson as Listed } from "../src/running/run-view.ts";
 import { runHere, startHere } from "./run-command.ts";
-
-type Listed = ReturnType<typeof runJson>;
 
 const RESOURCES = { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "1m" };
 

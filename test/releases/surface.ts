@@ -104,7 +104,8 @@ async function declaredKeysOf(version: Version): Promise<string[]> {
     if (type.isUnion()) return type.types.flatMap((each) => keysIn(each, path));
     if (checker.isArrayLikeType(type))
       return keysIn(type.getNumberIndexType() ?? checker.getNeverType(), `${path}[]`);
-    if (!(type.flags & (ts.TypeFlags.Object | ts.TypeFlags.Intersection))) return [];
+    if (type.isIntersection()) return type.types.flatMap((each) => keysIn(each, path));
+    if (!(type.flags & ts.TypeFlags.Object)) return [];
     return type.getProperties().flatMap((member) => {
       const key = `${path}.${member.name}`;
       return [key, ...keysIn(checker.getTypeOfSymbol(member), key)];

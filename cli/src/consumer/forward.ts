@@ -18,7 +18,7 @@ const LOOK_MS = 15_000;
 export const forward: Handler<Options> = async (context, [text = "", ports = ""], { worker = "0" }) => {
   const { localPort, port } = readPorts(ports);
   const { out, progress } = context;
-  const { run, session } = await openRun(context, text);
+  const { run, session } = await openRun(context, text, { waits: true });
   const { taskId, name } = run;
   const workers = await countWorkers(session, run, context.signal);
   const rank = readRank(worker, workers);

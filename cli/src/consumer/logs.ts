@@ -2,13 +2,12 @@ import { readFile } from "node:fs/promises";
 import { type LeaseAt, type LogPiece, poll } from "@dekuper/client";
 import { earlierLogs } from "@dekuper/client/node";
 import { ranksOfSite } from "@dekuper/protocol";
-import type { CommandContext } from "../context.ts";
 import { formatBytes } from "../output/format.ts";
 import { logEvents } from "../output/log-events.ts";
 import { logFilter } from "../output/log-filter.ts";
 import { printMerged } from "../output/merged-log.ts";
 import type { Handler } from "../run.ts";
-import { findRun, nameOf, openRun } from "../running/find-run.ts";
+import { nameOf, openRun } from "../running/find-run.ts";
 import { readLogs } from "./read-logs.ts";
 import { countWorkers, readRank } from "./worker.ts";
 
@@ -20,7 +19,7 @@ interface Options {
 /** `dekuper logs [RUN]` */
 export const logs: Handler<Options> = async (context, [text = ""], { follow = false, worker }) => {
   const { out, progress, signal } = context;
-  const { run, session } = await openRun(context, follow ? await untilOrdered(context, text) : text);
+  const { run, session } = await openRun(context, text, { waits: follow });
   const { account, folder } = session.dekuper;
   progress.step("reading the log");
   const { taskId, name } = run;
@@ -85,19 +84,6 @@ export const logs: Handler<Options> = async (context, [text = ""], { follow = fa
 };
 
 const LOOK_MS = 250;
-
-/** Waits while a run has no provider yet. Returns what names it from then on. */
-async function untilOrdered(context: CommandContext, text: string): Promise<string> {
-  const { progress, signal } = context;
-  const session = await context.session();
-  const { record, leases, isActive, id } = await findRun(session, text);
-  if (record === undefined || leases.length > 0 || !isActive) return id;
-  progress.step("waiting for a free provider");
-  const isOrdered = async () =>
-    !["waiting", "hiring"].includes((await session.dekuper.account.load(record.id)).phase);
-  await poll(isOrdered, { everyMs: LOOK_MS, signal });
-  return record.id;
-}
 
 const gapWords = (rank: number, bytes: number) =>
   `The log of worker-${rank} is very long: ${formatBytes(bytes)} from its middle are missing.`;

@@ -13,7 +13,7 @@ interface Options {
 /** `dekuper shell RUN [-- COMMAND...]` */
 export const shell: Handler<Options> = async (context, [text = "", ...command], { worker = "0" }) => {
   const { out, progress, signal } = context;
-  const { run, session } = await openRun(context, text);
+  const { run, session } = await openRun(context, text, { waits: true });
   progress.step("connecting to the provider");
   const workers = await countWorkers(session, run, signal);
   const rank = readRank(worker, workers);

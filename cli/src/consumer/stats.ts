@@ -27,7 +27,7 @@ const REQUESTS_PER_SECOND = 32;
 /** `dekuper stats [RUN]`: live on a terminal, once elsewhere. */
 export const stats: Handler<Options> = async (context, [text = ""], { worker }) => {
   const { out, progress, signal } = context;
-  const { run, session } = await openRun(context, text);
+  const { run, session } = await openRun(context, text, { waits: true });
   progress.step("asking the workers");
   const workers = await countWorkers(session, run, signal);
   const ranks = worker === undefined ? [...Array(workers).keys()] : [readRank(worker, workers)];

@@ -1,5 +1,5 @@
 import { isAbsolute, relative, resolve, sep } from "node:path";
-import type { Namesake, RunOverview, RunRecord } from "@dekuper/client";
+import { type Namesake, poll, type RunOverview, type RunRecord } from "@dekuper/client";
 import { originOf } from "@dekuper/client/node";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
@@ -53,13 +53,27 @@ export async function findRuns(
   return [...new Set((await Promise.all(found)).flat())];
 }
 
-/** `findRun` for a command that talks to the run's providers. Returns the session of the run's key too. */
+const LOOK_MS = 250;
+
+/** `findRun` for a command that talks to the run's providers. `waits`: until it has some. Returns the session of the run's key too. */
 export async function openRun(
   context: CommandContext,
   text: string,
+  { waits = false } = {},
 ): Promise<{ run: RunOverview; session: Session }> {
   const session = await context.session();
-  const run = await findRun(session, text);
+  const { account } = session.dekuper;
+  let run = await findRun(session, text);
+  const { record } = run;
+  const isOrdered = (): boolean => run.leases.length > 0 || !run.isActive;
+  if (waits && record !== undefined && !isOrdered()) {
+    context.progress.step("waiting for a free provider");
+    const look = async (): Promise<boolean> => {
+      run = await account.overview(await account.load(record.id));
+      return isOrdered();
+    };
+    await poll(look, { everyMs: LOOK_MS, signal: context.signal });
+  }
   const name = nameOf(run);
   if (run.leases.length === 0)
     throw new DekuperError(

@@ -4,8 +4,24 @@ import { MIN_SECONDS, type Token } from "@dekuper/protocol";
 import { formatCost, formatTime } from "../output/format.ts";
 import type { Terminal } from "../output/terminal.ts";
 
+type End = NonNullable<RunOverview["end"]>;
+
 /** The keys are documented in docs/guides/your-tools.md. */
-export function runJson({ record: _, tasks: __, isListed: ___, supervisor, end, ...run }: RunOverview) {
+export interface RunJson
+  extends Omit<RunOverview, "record" | "tasks" | "isListed" | "supervisor" | "end" | "timeLimitAt"> {
+  readonly timeLimitAt: number | null;
+  readonly end: (Omit<End, "error"> & { readonly error: NonNullable<End["error"]> | null }) | null;
+  readonly supervisor: number | null;
+}
+
+export function runJson({
+  record: _,
+  tasks: __,
+  isListed: ___,
+  supervisor,
+  end,
+  ...run
+}: RunOverview): RunJson {
   return {
     ...run,
     timeLimitAt: run.timeLimitAt ?? null,

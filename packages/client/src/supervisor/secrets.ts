@@ -20,7 +20,7 @@ type Secretive = Pick<StoredTask, "spec" | "secrets" | "notify">;
 function conceal<Task extends Secretive>(task: Task, key: SpendingKey, found: Record<string, string>): Task {
   const hide = <Text extends string>(value: Text): Text => {
     if (value === "" || value.startsWith(MARK)) return value;
-    const digest = bytesToHex(hmac(sha256, key.reveal(), stringToBytes(`dekuper secret ${value}`)));
+    const digest = bytesToHex(hmac(sha256, key.reveal(), stringToBytes(`secret of a run: ${value}`)));
     const fingerprint = MARK + digest.slice(MARK.length);
     found[fingerprint] = value;
     return fingerprint as Text;
