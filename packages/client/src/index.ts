@@ -144,6 +144,8 @@ export type { EnvFiles } from "./env/task-variables.ts";
 /** @internal */
 export { isKeyPath } from "./inputs/key-files.ts";
 /** @internal */
+export { layOutPicked } from "./inputs/picked.ts";
+/** @internal */
 export { wasOrdered } from "./order/mining.ts";
 /** @internal */
 export { listedPaths } from "./resume/resume-task.ts";
@@ -156,9 +158,11 @@ export { placeOf } from "./runs/run.ts";
 /** @internal */
 export { Dekuper } from "./supervisor/dekuper.ts";
 /** @internal */
+export { findIn } from "./supervisor/find-run.ts";
+/** @internal */
 export type { Host } from "./supervisor/host.ts";
 /** @internal */
-export type { RunRecord } from "./supervisor/record.ts";
+export { newRecord, type RunRecord, stopOf } from "./supervisor/record.ts";
 /** @internal */
 export { recordText } from "./supervisor/record-format.ts";
 /** @internal */
@@ -169,6 +173,8 @@ export type { ReleasedWork } from "./task/released-work.ts";
 export { imageNameOf } from "./task/task.ts";
 /** @internal */
 export { rankTrials, type TrialValues, taskOfTrial, trialsOf, trialWords } from "./task/trials.ts";
+/** @internal */
+export { systemClock } from "./time/clock.ts";
 /** @internal */
 export { poll } from "./time/polling.ts";
 /** @internal */
