@@ -42,6 +42,8 @@ export async function unfinishedRun(
   task: PreparedTask,
   signal?: AbortSignal,
 ): Promise<{ readonly run: RunOverview; readonly is: "undelivered" | "lost" } | undefined> {
+  // Such a host owes no result, and has no lasting copies.
+  if (account.host.files.deliver === undefined) return undefined;
   const run = runs.find(
     ({ record, tasks }) => tasks.length > 0 && record?.run !== undefined && record.name === task.spec.name,
   );
