@@ -39,8 +39,17 @@ export async function adoptTask(
   if (task.inputs !== undefined)
     await account.host.files.saveInputs(id, task.inputs.folder).catch(() => undefined);
   const stored = storedTaskOf({ ...task, spec: { ...task.spec, salt: run.spec.salt } }, id);
-  return account.update(id, (now) => ({ ...now, task: stored }));
+  const values = Object.fromEntries(blankSecretsOf(run).map((name) => [name, task.spec.env[name] ?? ""]));
+  return account.update(id, (now) => ({
+    ...now,
+    task: stored,
+    run: now.run && { ...now.run, spec: { ...now.run.spec, env: { ...now.run.spec.env, ...values } } },
+  }));
 }
+
+/** The app of release 0.2.0 stored its runs with empty values for their secrets. */
+const blankSecretsOf = ({ spec, secrets = [] }: Pick<StoredTask, "spec" | "secrets">): string[] =>
+  secrets.filter((name) => spec.env[name] === "");
 
 /** Completes the record of a run that an earlier release has ordered, if the host can still make its task. */
 export async function withFormerTask(
@@ -84,6 +93,7 @@ export async function restoreTask(
   const access = account.access(record.consumer);
   const stored = record.task ?? (record.run && taskOfRecord(record.run));
   if (stored === undefined || isConcealed(stored.spec)) throw lacks("its task");
+  if (record.task === undefined && blankSecretsOf(stored).length > 0) throw lacks("its secrets");
   const { spec, sources = [], project: shared, rateCap, budget, inputs: copy, ...settings } = stored;
   const folder = copy && (await files.loadInputs({ ...record, task: stored }));
   if (copy !== undefined && folder === undefined) throw lacks("the files of its inputs");
