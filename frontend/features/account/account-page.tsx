@@ -3,6 +3,7 @@ import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Card, Empty, PageHeader } from "../../ui/page.tsx";
+import { shortHex } from "../../ui/short-hex.ts";
 import { useKey } from "../key/key-provider.tsx";
 import { SignInDialog } from "../key/sign-in-dialog.tsx";
 import { useAccountInfo, useToken } from "../market/market-queries.ts";
@@ -46,7 +47,9 @@ export function AccountPage() {
 function Account({ spendingKey }: { spendingKey: SpendingKey }) {
   const token = useToken();
   const { data: account, error, refetch } = useAccountInfo();
-  const { newest = spendingKey } = useKey();
+  const { newest = spendingKey, former } = useKey();
+  const { address } = spendingKey.account;
+  const others = [newest, ...former].map((key) => key.account.address).filter((one) => one !== address);
   return (
     <>
       {error !== null && <ErrorNotice error={error} onRetry={() => void refetch()} />}
@@ -67,7 +70,15 @@ function Account({ spendingKey }: { spendingKey: SpendingKey }) {
       )}
       <KeyCard newest={newest} />
       {token !== undefined && <Spending token={token} />}
-      <StatementSection account={spendingKey.account.address} token={token} />
+      <StatementSection title="Statement" account={address} token={token} />
+      {others.map((other) => (
+        <StatementSection
+          key={other}
+          title={`Statement of key ${shortHex(other)}`}
+          account={other}
+          token={token}
+        />
+      ))}
     </>
   );
 }

@@ -1,19 +1,17 @@
+import type { RunOverview } from "@dekuper/client";
 import { formatCost, type Token } from "@dekuper/protocol";
 import { counted } from "../../ui/count.ts";
 import { Facts } from "../../ui/facts.tsx";
 import { Card, Section } from "../../ui/page.tsx";
-import { useNow } from "../../ui/use-now.ts";
 import { useRuns } from "../market/market-queries.ts";
-import { costSoFar, type PaidRun } from "../market/paid-runs.ts";
 
 const SHOWN = 10;
 
 /** What the runs of each name have cost, the dearest first. */
 export function Spending({ token }: { token: Token }) {
-  const { data: runs = [] } = useRuns();
-  const now = useNow();
+  const runs = useRuns().data?.filter(({ tasks }) => tasks.length > 0) ?? [];
   if (runs.length === 0) return null;
-  const sumOf = (some: readonly PaidRun[]) => some.reduce((sum, run) => sum + costSoFar(run, now), 0n);
+  const sumOf = (some: readonly RunOverview[]) => some.reduce((sum, run) => sum + run.cost, 0n);
   const groups = [...Map.groupBy(runs, ({ name }) => name)].sort(([, one], [, other]) =>
     Number(sumOf(other) - sumOf(one)),
   );

@@ -9,7 +9,15 @@ import styles from "./account.module.css";
 import { Downloads, StatementLines } from "./statement.tsx";
 
 /** The newest payments, and earlier ones from a day that the user chooses. */
-export function StatementSection({ account, token }: { account: Address; token: Token | undefined }) {
+export function StatementSection({
+  title,
+  account,
+  token,
+}: {
+  title: string;
+  account: Address;
+  token: Token | undefined;
+}) {
   const [day, setDay] = useState("");
   const [from, setFrom] = useState<number>();
   const [percent, setPercent] = useState(0);
@@ -24,7 +32,7 @@ export function StatementSection({ account, token }: { account: Address; token: 
   };
   return (
     <Section
-      title="Statement"
+      title={title}
       aside={data && token && data.lines.length > 0 && <Downloads statement={data} token={token} />}
     >
       {(data === null || since !== undefined || from !== undefined) && (

@@ -4,7 +4,6 @@ import { formatUnits } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { Choices } from "../../ui/choices.tsx";
 import { Empty } from "../../ui/page.tsx";
-import { costSoFar } from "../market/paid-runs.ts";
 import type { Shown } from "../run/use-spec.ts";
 import { mainFigure } from "../watch/figures.ts";
 import type { Usage } from "../watch/usage.ts";
@@ -29,7 +28,7 @@ function paceOf({ run, view: { figures, moments } }: Shown) {
   const [first = 0, second = first, last = 0] = [0, 1, -1].map((at) => points.at(at)?.step);
   // A resumed run does not begin at step 0.
   const start = Math.max(0, 2 * first - second);
-  const cost = costSoFar(run, Math.floor(Date.now() / 1000));
+  const { cost } = run;
   return {
     name,
     points,
@@ -52,7 +51,7 @@ export function MainChart({ token, ...shown }: Props) {
     shown.run.state === "running" &&
     points.length > 1 &&
     goal < 1e15 &&
-    Date.now() / 1000 - shown.run.orderedAt > 120;
+    Date.now() / 1000 - shown.run.startedAt > 120;
   return (
     <LineChart name={name} series={series} marks={marks}>
       {canTell && (

@@ -10,9 +10,9 @@ import { Notice } from "../../ui/notice.tsx";
 import { Empty } from "../../ui/page.tsx";
 import { saveStream } from "../../ui/save-stream.ts";
 import { toggled } from "../../ui/toggled.ts";
-import { useClient } from "../market/use-client.ts";
 import type { Shown } from "../run/use-spec.ts";
-import { useWatches } from "../watch/watches-provider.tsx";
+import { useAccess } from "../supervisor/supervision-provider.tsx";
+import { useWatch } from "../watch/use-watch.ts";
 import styles from "./files.module.css";
 import { Preview } from "./preview.tsx";
 import { allFiles, downloadAll, oneFile, outputOf, type Source } from "./transfer.ts";
@@ -20,8 +20,8 @@ import { rowsOf } from "./tree.ts";
 
 /** A run's files as a tree, also while it runs. */
 export function FilesTab({ run, view }: Shown) {
-  const client = useClient();
-  const watch = useWatches()?.(run.taskId);
+  const access = useAccess(run);
+  const watch = useWatch(run);
   const { files, status, sites = [status], result, leftOut, isSettled } = view;
   const [open, setOpen] = useState<ReadonlySet<string>>(new Set());
   const [chosen, choose] = useState("metrics.json");
@@ -31,13 +31,13 @@ export function FilesTab({ run, view }: Shown) {
     mutationFn: (save: () => Promise<void>) => save(),
     onMutate: () => setPercent(0),
   });
-  if (client === undefined || watch === undefined) return null;
+  if (access === undefined || watch === undefined) return null;
 
   const onProgress = (done: number, total: number) =>
     setPercent(Math.floor((100 * done) / Math.max(1, total)));
-  const output = outputOf(client, watch, onProgress);
+  const output = outputOf(access, watch, onProgress);
   const checkpoint: Source = async (sink) =>
-    fetchCheckpoint({ ...client, run: await watch.record(), sink, onProgress });
+    fetchCheckpoint({ ...access, run: await watch.record(), sink, onProgress });
   const asZip = (name: string, size: number) => (stream: ReadableStream<Uint8Array>) =>
     saveStream(`${name}.zip`, stream, size);
   const bytes = files.reduce((sum, { size }) => sum + size, 0);
@@ -71,7 +71,7 @@ export function FilesTab({ run, view }: Shown) {
             <Button
               variant="primary"
               disabled={saving.isPending}
-              onClick={() => saving.mutate(() => downloadAll(client, watch, output, asZip(run.name, bytes)))}
+              onClick={() => saving.mutate(() => downloadAll(access, watch, output, asZip(run.name, bytes)))}
             >
               Download all
             </Button>
@@ -127,7 +127,7 @@ export function FilesTab({ run, view }: Shown) {
             // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region has to be reachable by keyboard
             <section className={`stack ${styles.preview}`} aria-label="Preview" tabIndex={0}>
               <h3>{shown.path}</h3>
-              <Preview {...shown} source={outputOf(client, watch)} />
+              <Preview {...shown} source={outputOf(access, watch)} />
             </section>
           )}
         </div>

@@ -10,7 +10,7 @@ import {
 import { DekuperError } from "@dekuper/protocol";
 import { makeZip } from "client-zip";
 import { zeroHash } from "viem";
-import type { Client } from "../market/client.ts";
+import type { Access } from "../supervisor/access.ts";
 import type { RunWatch } from "../watch/run-watch.ts";
 
 /** Writes a run's files into a sink. */
@@ -27,14 +27,14 @@ const LINK_MODE = 0o120777;
  * download, because a sink's commit does not mean that the browser has saved anything: see `downloadAll`.
  */
 export function outputOf(
-  client: Client,
+  access: Access,
   watch: RunWatch,
   onProgress?: (done: number, total: number) => void,
 ): Source {
   return async (sink) => {
     const { result, status } = watch.view;
     if (result === undefined) {
-      const from = { ...client, run: await watch.record(), sink, onProgress, isPreview: true };
+      const from = { ...access, run: await watch.record(), sink, onProgress, isPreview: true };
       return (await (status?.result ? fetchRun(from) : fetchLastOutput(from))) ?? Promise.reject(gone());
     }
     const files = [...result.files].map(([path, bytes]) => [OUTPUT + path, bytes] as const);
@@ -53,8 +53,8 @@ export function outputOf(
 
 /** Saves all files as a ZIP archive. Then tells the providers, which keep a signed result for only one more day. */
 export async function downloadAll(
-  { links }: { readonly links: Pick<Client["links"], "ask"> },
-  watch: Pick<RunWatch, "view" | "record">,
+  { links }: { readonly links: Pick<Access["links"], "ask"> },
+  watch: Pick<RunWatch, "view" | "record" | "noteDelivered">,
   source: Source,
   save: Consumer<void>,
 ): Promise<void> {
@@ -67,6 +67,7 @@ export async function downloadAll(
     // A node that does not hear it only keeps the result longer.
     void links.ask(node, "kept", { taskId, index, checkpoint: delivery }).catch(() => undefined);
   }
+  await watch.noteDelivered();
 }
 
 const gone = (): DekuperError =>

@@ -1,11 +1,11 @@
-import { readCommitments, type ScanOptions } from "@dekuper/client";
+import { findIn, type RunOverview, readCommitments, type ScanOptions } from "@dekuper/client";
 import type { Token } from "@dekuper/protocol";
 import { type SkipToken, skipToken, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
-import type { Address, Hex } from "viem";
+import { type Address, isHash } from "viem";
 import { useKey } from "../key/key-provider.tsx";
+import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { useMarket } from "./market-provider.tsx";
-import { readRun, readRuns } from "./paid-runs.ts";
 
 /**
  * Reads from the chain every `localMs` on a local network, and every `elsewhereMs` on others. An error stays until a
@@ -62,23 +62,37 @@ export function useCommitments() {
   return usePolled(["commitments", address], read, 2_000, 12_000);
 }
 
-/** What the spending key has ordered, newest first. */
+/** The runs of all the account's keys, newest first. Also those that were never ordered. */
 export function useRuns() {
-  const market = useMarket();
+  const dekuper = useSupervision()?.dekuper;
   const { key } = useKey();
   return usePolled(
     ["runs", key?.account.address],
-    key ? () => readRuns(market, key) : skipToken,
-    2_000,
-    12_000,
+    key && dekuper ? () => dekuper.list() : skipToken,
+    1_500,
+    8_000,
   );
 }
 
-/** A run as the chain shows it. */
-export function useRun(taskId: Hex) {
-  const market = useMarket();
+/** Finds a run by its id, or by the beginning of that. A whole id finds a stranger's run too. Null: there is none. */
+export function useRun(id: string) {
+  const dekuper = useSupervision()?.dekuper;
   const { key } = useKey();
-  return usePolled(["run", taskId, key?.account.address], () => readRun(market, key, taskId), 1_500, 8_000);
+  const list = useRuns();
+  const own = list.data && found(list.data, id);
+  const isStrange = key === undefined || own === null;
+  const read = dekuper && isStrange && isHash(id) ? () => dekuper.find(id, { runs: [] }) : skipToken;
+  const other = usePolled(["run", id], read, 1_500, 8_000);
+  if (!isStrange) return { ...list, data: own };
+  return { ...other, data: isHash(id) ? other.data && { ...other.data, name: "Run" } : null };
+}
+
+function found(runs: readonly RunOverview[], id: string): RunOverview | null {
+  try {
+    return /^0x[0-9a-f]{8}/i.test(id) ? findIn(runs, id) : null;
+  } catch {
+    return null; // none fits, or several do
+  }
 }
 
 /** What has changed an account's money since a Unix time. Without one, the newest changes, or null if even those take long to read. */

@@ -6,7 +6,7 @@ const CHANGING = ["account", "commitments", "runs", "run"];
 /** Runs an action that changes data, once at a time. It reports its progress, and reads money and runs again afterwards. */
 export function useAction<input = void, output = unknown>(
   run: (input: input) => Promise<output>,
-  onDone?: (output: output) => void,
+  onDone?: (output: output) => unknown,
 ) {
   const queries = useQueryClient();
   // `isPending` disables a button too late for a fast double click.
@@ -19,7 +19,7 @@ export function useAction<input = void, output = unknown>(
     onSuccess: async (output) => {
       await Promise.all(CHANGING.map((name) => queries.invalidateQueries({ queryKey: [name] })));
       void queries.invalidateQueries({ queryKey: ["statement"] });
-      onDone?.(output);
+      await onDone?.(output);
     },
   });
   const mutate = (input: input): void => {

@@ -1,52 +1,63 @@
+import type { RunOverview } from "@dekuper/client";
 import { DekuperError, formatCost } from "@dekuper/protocol";
+import { useQuery } from "@tanstack/react-query";
 import Link from "next/link";
 import Router from "next/router";
 import { useEffect } from "react";
+import { isHash } from "viem";
 import { Button, LinkButton } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Card, Empty, PageHeader, Skeleton } from "../../ui/page.tsx";
 import { Title } from "../../ui/title.tsx";
-import { useNow } from "../../ui/use-now.ts";
-import { useToken } from "../market/market-queries.ts";
+import { useKey } from "../key/key-provider.tsx";
+import { useRuns, useToken } from "../market/market-queries.ts";
+import { recordIdOfOrder } from "../storage/released-records.ts";
+import { idOf, isLeft } from "../supervisor/run-states.ts";
+import { useSupervision } from "../supervisor/supervision-provider.tsx";
+import { useRunView, useWatch } from "../watch/use-watch.ts";
 import styles from "./order.module.css";
-import { cancelOrder, changeOrder, isLeft, type Order } from "./orders.ts";
-import { useOrders } from "./use-orders.ts";
+import { orderWords } from "./order-words.ts";
+import { ORDER_PREFIX } from "./place-order.ts";
 
-const STEPS = ["Preparing", "Ordering", "Running"] as const;
+const STEPS = { waiting: "Waiting", hiring: "Hiring", running: "Running" } as const;
 
-/** A run's page until the chain has the run. */
+/** A run's page until the chain has the run. `id` has that of a record, or is that of an order of release 0.2.0. */
 export function OrderPage({ id }: { id: string }) {
-  const orders = useOrders();
+  const { key } = useKey();
+  const { data: runs, error, refetch } = useRuns();
   const token = useToken();
-  const order = orders?.find((one) => one.id === id);
-  const ordered = order?.state === "ordered" ? order.taskId : undefined;
+  const own = id.slice(ORDER_PREFIX.length);
+  const { data: recordId } = useQuery({
+    queryKey: ["order", id],
+    queryFn: async () => (isHash(own) ? own : ((await recordIdOfOrder(id)) ?? null)),
+  });
+  const run = runs?.find((one) => idOf(one) === recordId);
+  const ordered = run?.tasks.length ? run.id : undefined;
   useEffect(() => void (ordered && Router.replace(`/runs/${ordered}`)), [ordered]);
-  if (orders === undefined) return <Skeleton height="12rem" />;
-  if (order === undefined)
+  if (key && (runs === undefined || recordId === undefined))
+    return error ? <ErrorNotice error={error} onRetry={() => void refetch()} /> : <Skeleton height="12rem" />;
+  if (run === undefined)
     return (
       <Empty title="This browser has no such order" action={<Link href="/runs">My runs</Link>}>
         If it has become a run, it is in your list.
       </Empty>
     );
+  const rate = run.record?.terms?.ratePerHour;
   return (
     <>
-      <Title text={order.name} />
+      <Title text={run.name} />
       <PageHeader
-        title={order.name}
-        lead={token && `At most ${formatCost(order.ratePerHour, token)} an hour`}
+        title={run.name}
+        lead={token && rate && `At most ${formatCost(BigInt(rate), token)} an hour`}
       />
       <Card className="stack">
-        {order.state === "failed" || order.state === "cancelled" ? (
-          <NotOrdered {...order} />
-        ) : (
-          <Progress {...order} />
-        )}
+        {run.end && !ordered ? <NotOrdered {...run.end} /> : <Progress run={run} />}
       </Card>
     </>
   );
 }
 
-function NotOrdered({ error }: Order) {
+function NotOrdered({ error }: NonNullable<RunOverview["end"]>) {
   return (
     <>
       <h2>Nothing was ordered</h2>
@@ -58,34 +69,31 @@ function NotOrdered({ error }: Order) {
   );
 }
 
-function Progress(order: Order) {
-  useNow();
-  const { id, taskId, doing = "Looking for a machine." } = order;
-  const step = taskId === undefined ? "Preparing" : "Ordering";
-  const isPaused = taskId === undefined && isLeft(order);
+function Progress({ run }: { run: RunOverview }) {
+  const supervision = useSupervision();
+  const watch = useWatch(run);
+  const { doing, error, phase = run.phase } = useRunView(run, false);
+  const step = phase === "waiting" && doing === undefined ? phase : "hiring";
   return (
     <>
       <ol className={styles.steps}>
-        {STEPS.map((name) => (
+        {Object.entries(STEPS).map(([name, label]) => (
           <li key={name} aria-current={name === step ? "step" : undefined}>
-            {name}
+            {label}
           </li>
         ))}
       </ol>
-      <p role="status">
-        {isPaused
-          ? "This order was left unfinished. Nothing is paid."
-          : `${doing} ${taskId ? "Waiting for the chain. After a reload, that can take two minutes." : "This is free."}`}
-      </p>
+      <p role="status">{orderWords(run, doing)}</p>
+      {error !== undefined && <ErrorNotice error={error} />}
       <div className="row spread">
         <p className="muted">Keep a page of this site open until it runs. A reload does no harm.</p>
         <div className="row">
-          {isPaused && (
-            <Button variant="primary" onClick={() => void changeOrder(id, {})}>
+          {isLeft(run) && (
+            <Button variant="primary" onClick={() => watch?.follow()}>
               Go on
             </Button>
           )}
-          <Button disabled={taskId !== undefined} onClick={() => void cancelOrder(id)}>
+          <Button busy={phase === "stopping"} onClick={() => supervision?.cancel(run)}>
             Cancel
           </Button>
         </div>

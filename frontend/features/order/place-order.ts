@@ -1,78 +1,51 @@
-import { stopRun, trialsOf } from "@dekuper/client";
-import { bytesToHex, type Hex } from "viem";
+import { type Choice, type Dekuper, type RunOptions, trialsOf } from "@dekuper/client";
+import type { Hex } from "viem";
 import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
-import type { Client } from "../market/client.ts";
-import { readRuns } from "../market/paid-runs.ts";
-import { keepEndReason } from "../watch/end-reasons.ts";
-import { cancelOrder, isLeft, keepOrder, ORDER_PREFIX, readOrders } from "./orders.ts";
-import { sealDraft } from "./sealed-drafts.ts";
+import { loadDraft } from "../draft/load.ts";
+import { sealDraft, unsealDraft } from "./sealed-drafts.ts";
 
-export interface Wish {
-  readonly draft: Draft;
-  /** The most that each run may cost, in token base units per hour. */
-  readonly ratePerHour: bigint;
-  /** What to do if another run has the same name. Default: order nothing. */
-  readonly namesake?: "replace" | "both";
+type Submission = Parameters<Dekuper["propose"]>[0];
+
+export interface Questions extends Required<Pick<RunOptions, "confirm" | "signal">> {
+  /** Asked if other work has the same name. */
+  choose(): Promise<Choice>;
 }
 
-export const newSalt = (): Hex => bytesToHex(crypto.getRandomValues(new Uint8Array(32)));
+export const ORDER_PREFIX = "order-";
 
-/**
- * Stores the orders of a draft, and returns the page that shows them. If the same draft runs or is being ordered, it returns that page.
- * `isTaken`: something else has the name, and `path` leads there.
- */
-export function placeOrder(
-  client: Client,
-  { draft, ratePerHour, namesake }: Wish,
-): Promise<{ path: string; isTaken?: true }> {
-  const { market, key, store } = client;
-  const consumer = key.account.address;
-  const registry = market.network.deployment.taskRegistry;
-  return navigator.locks.request("dekuper.place", async () => {
-    await store.all(); // throws if a newer app has data here
-    const sweep = `${ORDER_PREFIX}${Date.now().toString(36)}`;
-    const isSweep = sweepsOf(draft).length > 0;
-    const trials = trialsOf(sweepsOf(draft)).map((values, at) => ({
-      id: isSweep ? `${sweep}-${String(at + 1).padStart(3, "0")}` : sweep,
-      name: taskFileOf(draft, isSweep ? at + 1 : undefined).name,
-      trial: isSweep ? { sweep, number: at + 1, values } : undefined,
-    }));
-    const pathOf = (id: string): string => (isSweep ? "/runs" : `/runs/${id}`);
-    const isNamesake = ({ name }: { name: string }): boolean => trials.some((trial) => trial.name === name);
-    const sealed = await sealDraft(key, draft);
-    const orders = (await readOrders(consumer, registry)).filter(isNamesake);
-    const runs = (await readRuns(market, key)).filter(isNamesake);
-    const running = runs.filter(({ state }) => state === "running");
-    const current = orders.filter((order) => {
-      const run = runs.find(({ taskId }) => taskId === order.taskId);
-      // An RPC that lags does not show a new run yet.
-      return run
-        ? run.state === "running"
-        : order.state === "open" || (order.state === "ordered" && !isLeft(order));
-    });
-    const same = current.find((order) => order.draft === sealed);
-    if (same !== undefined) return { path: pathOf(same.id) };
-    const other = running[0]?.taskId ?? current[0]?.id;
-    if (other !== undefined && namesake === undefined) return { path: pathOf(other), isTaken: true };
-    if (namesake === "replace") {
-      for (const { id, taskId } of current)
-        if (!running.some((run) => run.taskId === taskId) && !(await cancelOrder(id)))
-          return { path: pathOf(id), isTaken: true };
-      const why = { reason: "requested", by: "app" };
-      for (const { taskId } of running) keepEndReason(taskId, why);
-      await Promise.all(running.map((run) => stopRun({ ...client, run, why })));
-    }
-    for (const trial of trials)
-      await keepOrder({
-        ...trial,
-        consumer,
-        registry,
-        draft: sealed,
-        ratePerHour,
-        salt: newSalt(),
-        state: "open",
-        touchedAt: Date.now(),
-      });
-    return { path: pathOf(sweep) };
+/** Makes one submission of a draft, or one for each trial of its sweep. `sealed` names its stored copy. */
+export function submissionsOf(
+  draft: Draft,
+  sealed?: Hex,
+  signal?: AbortSignal,
+): [Submission, ...Submission[]] {
+  const { name } = taskFileOf(draft);
+  return trialsOf(sweepsOf(draft)).map((values, at): Submission => {
+    const trial = sweepsOf(draft).length > 0 ? { sweep: name, number: at + 1, values } : undefined;
+    return {
+      origin: { project: name, draft: sealed },
+      trial,
+      load: (access, salt) => loadDraft(access, draft, { trial: trial?.number, salt, signal }),
+    };
+  }) as [Submission];
+}
+
+/** Records the runs of a draft, which any open page then orders. Returns the page that shows them, or the same work if that runs. */
+export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: Questions): Promise<string> {
+  const { confirm, choose, signal } = questions;
+  const { key } = dekuper.account.access();
+  const sealed = await sealDraft(key, draft);
+  // Each provider gets the stored copy, also if the user's files change meanwhile.
+  const submissions = submissionsOf((await unsealDraft([key], sealed)) ?? draft, sealed, signal);
+  const handles = await dekuper.submit(submissions, {
+    resume: draft.resume,
+    wait: true,
+    by: "app",
+    ifRunning: async (namesakes, preset) =>
+      preset && namesakes.every(({ run }) => run.phase !== "warm") ? preset : choose(),
+    confirm,
+    signal,
   });
+  await Promise.all(handles.map((handle) => handle.release()));
+  return submissions[0].trial ? "/runs" : `/runs/${ORDER_PREFIX}${handles[0]?.id}`;
 }

@@ -1,10 +1,10 @@
-import { type SpendingKey, taskKeyOf } from "@dekuper/client";
+import { type RunRecord, type SpendingKey, taskKeyOf } from "@dekuper/client";
 import { bytesToString, concatBytes, type Hex, sha256, stringToBytes } from "viem";
 import type { Draft } from "../draft/draft.ts";
+import { releasedDraftOf } from "../draft/released-drafts.ts";
 import { withoutSecrets } from "../draft/secrets.ts";
-import type { Client } from "../market/client.ts";
 import { browserStore } from "../storage/browser-store.ts";
-import { type Order, readOrders } from "./orders.ts";
+import type { Access } from "../supervisor/access.ts";
 
 const sealed = browserStore<{ readonly text: Uint8Array; readonly files: Hex }>("drafts");
 const fileSets = browserStore<Draft["files"]>("drafts");
@@ -44,23 +44,23 @@ export async function sealDraft(key: SpendingKey, draft: Draft): Promise<Hex> {
   return name;
 }
 
-export async function unsealDraft(key: SpendingKey, name: Hex): Promise<Draft | undefined> {
+/** Returns undefined if the draft is missing, or none of the keys has sealed it. */
+export async function unsealDraft(keys: readonly SpendingKey[], name: Hex): Promise<Draft | undefined> {
   const record = await sealed.get(`sealed ${name}`);
-  if (record === undefined) return undefined;
-  const text: Omit<Draft, "files"> & { files: [string, number[]][] } = JSON.parse(
-    bytesToString(await taskKeyOf(key, name).open(record.text)),
-  );
+  const opened =
+    record &&
+    (await Promise.any(keys.map((key) => taskKeyOf(key, name).open(record.text))).catch(() => undefined));
+  if (record === undefined || opened === undefined) return undefined;
+  const text: Omit<Draft, "files"> & { files: [string, number[]][] } = JSON.parse(bytesToString(opened));
   const secretFiles = text.files.map(([path, bytes]) => ({ path, blob: new Blob([Uint8Array.from(bytes)]) }));
   return { ...text, files: [...((await fileSets.get(`files ${record.files}`)) ?? []), ...secretFiles] };
 }
 
-/** Returns the order and the draft of a run, if this browser ordered it. */
-export async function originOf(
-  { key, market }: Client,
-  taskId: Hex,
-): Promise<{ order: Order; draft: Draft } | undefined> {
-  const orders = await readOrders(key.account.address, market.network.deployment.taskRegistry);
-  const order = orders.find((one) => one.taskId === taskId);
-  const draft = order && (await unsealDraft(key, order.draft));
-  return order && draft && { order, draft };
+/** Returns the draft of a run, if this browser has ordered it. The current key seals it, also if a former one orders. */
+export function draftOf(
+  access: Access,
+  { id, origin }: Pick<RunRecord, "id" | "origin">,
+): Promise<Draft | undefined> {
+  const keys = [access, ...access.otherKeys].map(({ key }) => key);
+  return origin.draft === undefined ? releasedDraftOf(id) : unsealDraft(keys, origin.draft);
 }

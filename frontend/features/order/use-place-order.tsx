@@ -1,46 +1,63 @@
-import { useMutation } from "@tanstack/react-query";
+import type { Choice, Proposal } from "@dekuper/client";
 import Router from "next/router";
-import { Button, LinkButton } from "../../ui/button.tsx";
+import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
-import type { Client } from "../market/client.ts";
-import { useClient } from "../market/use-client.ts";
-import { placeOrder, type Wish } from "./place-order.ts";
+import { useQuestion } from "../../ui/use-question.ts";
+import type { Draft } from "../draft/draft.ts";
+import { useAction } from "../market/use-action.ts";
+import type { Supervision } from "../supervisor/supervision.ts";
+import { useSupervision } from "../supervisor/supervision-provider.tsx";
+import { placeOrder } from "./place-order.ts";
+import { PriceQuestion, priceOfOrder } from "./price-question.tsx";
 
-/** Places an order and opens its page. `dialogs` ask about a run of the same name, and tell of an error. */
+/** Places an order and opens its page. `dialogs` ask about a run of the same name and about the price, and tell of an error. */
 export function usePlaceOrder() {
-  const client = useClient();
-  const { mutate, data, variables, error, isPending, reset } = useMutation({
-    mutationFn: async (wish: Wish) => {
-      const placed = await placeOrder(client as Client, wish);
-      if (!placed.isTaken) await Router.push(placed.path);
-      return placed;
+  const supervision = useSupervision();
+  const namesake = useQuestion<undefined, Choice>();
+  const price = useQuestion<Proposal>();
+  const { mutate, error, isPending, reset } = useAction(
+    (draft: Draft) => {
+      const { dekuper, signal } = supervision as Supervision;
+      const confirm = async (proposal: Proposal) => (proposal.problem ? undefined : price.ask(proposal));
+      return placeOrder(dekuper, draft, { choose: () => namesake.ask(undefined), confirm, signal });
     },
-  });
-  const answer = (namesake: "replace" | "both") => ({
-    busy: isPending && variables.namesake === namesake,
-    disabled: isPending,
-    onClick: () => variables && mutate({ ...variables, namesake }),
-  });
-  const isAsking = data?.isTaken === true || (isPending && variables.namesake !== undefined);
+    (path) => Router.push(path),
+  );
+  const choose = (choice: Choice) => () => namesake.asked?.answer(choice);
+  const proposal = price.asked?.question;
   const dialogs = (
-    <Dialog
-      open={isAsking || error !== null}
-      title={error ? "Nothing was ordered" : "A run of this name is going on"}
-      onClose={reset}
-    >
-      {error ? (
-        <ErrorNotice error={error} />
-      ) : (
+    <>
+      <Dialog
+        open={namesake.asked !== undefined}
+        title="A run of this name is going on"
+        onClose={namesake.dismiss}
+      >
         <div className="stack">
-          <LinkButton href={data?.path ?? "/runs"} variant="primary">
+          <Button variant="primary" onClick={choose("follow")}>
             Open it
-          </LinkButton>
-          <Button {...answer("replace")}>Stop it, and run this</Button>
-          <Button {...answer("both")}>Run both, and pay for both</Button>
+          </Button>
+          <Button onClick={choose("replace")}>Stop it, and run this</Button>
+          <Button onClick={choose("both")}>Run both, and pay for both</Button>
         </div>
-      )}
-    </Dialog>
+      </Dialog>
+      <Dialog open={proposal !== undefined} title="Order at this price?" onClose={price.dismiss}>
+        {proposal?.price && (
+          <PriceQuestion
+            price={priceOfOrder(proposal, proposal.price)}
+            token={proposal.token}
+            onAgree={() => price.asked?.answer()}
+          />
+        )}
+      </Dialog>
+      <Dialog
+        open={error !== null && error.name !== "AbortError"}
+        title="Nothing was ordered"
+        onClose={reset}
+      >
+        <ErrorNotice error={error} />
+      </Dialog>
+    </>
   );
   return { place: mutate, isPlacing: isPending, dialogs };
 }

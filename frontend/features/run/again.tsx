@@ -1,9 +1,10 @@
 import { useEffect } from "react";
+import type { Hex } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { useMachines } from "../submit/use-draft.ts";
 import { failedRank } from "../watch/run-view.ts";
-import { useWatches } from "../watch/watches-provider.tsx";
+import { useWatch } from "../watch/use-watch.ts";
 import { remedyFor } from "./remedies.ts";
 import styles from "./run.module.css";
 import type { RunWords } from "./run-words.ts";
@@ -18,9 +19,9 @@ const SEARCHED_LINES = 100;
 export function Again({ run, view, spec, words }: Shown & { words: RunWords }) {
   const { again, isBusy, error, dialogs } = useAgain(run, spec);
   const machines = useMachines() ?? [];
-  const watch = useWatches()?.(run.taskId);
+  const watch = useWatch(run);
   const { log, status, sites, files } = view;
-  const { hasFailed, title } = words;
+  const { hasFailed, title, text = title } = words;
   const failed = failedRank(status);
   useEffect(() => void (hasFailed && watch?.readLog(failed)), [watch, hasFailed, failed]);
   const lines = hasFailed ? log.tail(failed, LAST_LINES) : "";
@@ -28,7 +29,7 @@ export function Again({ run, view, spec, words }: Shown & { words: RunWords }) {
     hasFailed && status && spec
       ? remedyFor(log.tail(failed, SEARCHED_LINES), status, spec, machines)
       : undefined;
-  const cause = (status?.result?.statement.outcome === "NonZeroExit" && log.newest(failed)) || title;
+  const cause = (status?.result?.statement.outcome === "NonZeroExit" && log.newest(failed)) || text;
   const hasSaved = files.length > 0 || [status, ...(sites ?? [])].some((site) => site?.checkpoint);
   const button = (label: string, change: Parameters<typeof again>[0], isFirst = false) => (
     <Button variant={isFirst ? "primary" : "secondary"} disabled={isBusy} onClick={() => again(change)}>
@@ -48,7 +49,7 @@ export function Again({ run, view, spec, words }: Shown & { words: RunWords }) {
         {hasFailed && button("Fix and run again", (draft) => withCause(draft, cause), !remedy)}
         {button("Run again", undefined, !hasFailed)}
         {!hasFailed && button("Change and run", (draft) => draft)}
-        {hasSaved && button("Resume", (draft) => ({ ...draft, resume: run.taskId }))}
+        {hasSaved && button("Resume", (draft) => ({ ...draft, resume: run.id as Hex }))}
       </div>
       {error !== null && <ErrorNotice error={error} />}
       {dialogs}

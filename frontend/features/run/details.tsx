@@ -7,7 +7,6 @@ import { Facts } from "../../ui/facts.tsx";
 import { Card, Cards } from "../../ui/page.tsx";
 import { isolationNames } from "../gpus/isolation-names.ts";
 import { gigabytes } from "../gpus/models.ts";
-import { extendedSecondsOf } from "../market/paid-runs.ts";
 import type { RunView } from "../watch/run-view.ts";
 import styles from "./run.module.css";
 import { machineWords, type Shown } from "./use-spec.ts";
@@ -68,7 +67,7 @@ export function Details({ run, view, spec }: Shown) {
               run.leases.map(({ node }) => node),
             ),
             ["Ordered", new Date(run.orderedAt * 1000).toLocaleString()],
-            ["Longest paid time", formatSeconds(run.order.duration + extendedSecondsOf(run))],
+            ["Longest paid time", formatSeconds(run.order.duration + run.extendedSeconds)],
             ["Paid ahead", formatSeconds(run.order.prepaid)],
             ...hexes("Image's digest", [result?.statement.image]),
             ...hexes("Files and logs", [result?.statement.delivery]),

@@ -1,71 +1,65 @@
-import { extendRun } from "@dekuper/client";
-import { costOf, formatCost, parseSeconds, type Token } from "@dekuper/protocol";
+import type { ExtensionProposal, RunOverview } from "@dekuper/client";
+import { parseSeconds, type Token } from "@dekuper/protocol";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { TextField } from "../../ui/field.tsx";
-import { Notice } from "../../ui/notice.tsx";
+import { useQuestion } from "../../ui/use-question.ts";
 import { unlessWrong } from "../draft/edit.ts";
-import type { Client } from "../market/client.ts";
-import type { PaidRun } from "../market/paid-runs.ts";
 import { useAction } from "../market/use-action.ts";
+import { PriceQuestion, priceOfExtension } from "../order/price-question.tsx";
+import type { Supervision } from "../supervisor/supervision.ts";
+import { useSupervision } from "../supervisor/supervision-provider.tsx";
 
-/** Gives a run more time at the same price. It asks again before that passes the run's budget. */
-export function ExtendButton({ client, run, token }: { client: Client; run: PaidRun; token: Token }) {
+/** After this time, the dialog says that the supervisor goes on with the wish. In milliseconds. */
+const PATIENCE_MS = 60_000;
+
+/** Gives a run more time at the same price. */
+export function ExtendButton({ run, token }: { run: RunOverview; token: Token }) {
+  const supervision = useSupervision();
   const [isOpen, setOpen] = useState(false);
   const [text, setText] = useState("1h");
-  /** The most that the run would cost, once the user has been told that this is above its budget. */
-  const [above, setAbove] = useState<bigint>();
+  const { asked, ask, dismiss } = useQuestion<ExtensionProposal>();
   const seconds = unlessWrong(() => parseSeconds(text));
-  const extending = useAction(
-    async (seconds: number) => {
-      const record = await client.store.load(run.taskId);
-      const limit = above ?? record?.budget;
-      const confirm = async ({ atMost }: { atMost: bigint }) => {
-        const isWithin = limit === undefined || atMost <= limit;
-        setAbove(isWithin ? undefined : atMost);
-        return isWithin;
-      };
-      await extendRun({ ...client, run: record ?? run, seconds, confirm });
-      if (record && above) await client.store.save({ ...record, budget: above });
-    },
-    () => setOpen(false),
-  );
-  const type = (text: string) => {
-    setText(text);
-    setAbove(undefined);
-    extending.reset();
+  const close = (): void => {
+    setOpen(false);
+    dismiss();
   };
+  const { mutate, isPending, error } = useAction(async (seconds: number) => {
+    const { dekuper, signal } = supervision as Supervision;
+    await (await dekuper.attach(run, { signal })).extend(seconds, { confirm: ask, patienceMs: PATIENCE_MS });
+  }, close);
   return (
     <>
       <Button onClick={() => setOpen(true)}>Extend</Button>
-      <Dialog open={isOpen} title="More time" onClose={() => setOpen(false)}>
-        <div className="stack">
-          <TextField
-            label="Time to add"
-            value={text}
-            error={seconds ? undefined : "Enter a time such as 30m or 4h."}
-            onChange={({ target }) => type(target.value)}
+      <Dialog open={isOpen} title={asked ? "Extend at this price?" : "More time"} onClose={close}>
+        {asked ? (
+          <PriceQuestion
+            price={priceOfExtension(asked.question, seconds ?? 0, token)}
+            token={token}
+            onAgree={() => asked.answer()}
           />
-          {above === undefined ? (
-            extending.error && <ErrorNotice error={extending.error} />
-          ) : (
-            <Notice tone="warning" alert>
-              The run could then cost {formatCost(above, token)}, which is above its budget.
-            </Notice>
-          )}
-          <Button
-            variant="primary"
-            busy={extending.isPending}
-            disabled={!seconds}
-            onClick={() => seconds && extending.mutate(seconds)}
-          >
-            {above
-              ? "Extend all the same"
-              : `Extend for at most ${formatCost(costOf(run.ratePerHour, seconds ?? 0), token)}`}
-          </Button>
-        </div>
+        ) : (
+          <div className="stack">
+            <TextField
+              label="Time to add"
+              value={text}
+              disabled={isPending}
+              error={seconds ? undefined : "Enter a time such as 30m or 4h."}
+              onChange={({ target }) => setText(target.value)}
+            />
+            {error !== null && error.name !== "AbortError" && <ErrorNotice error={error} />}
+            <Button
+              variant="primary"
+              busy={isPending}
+              disabled={!seconds}
+              onClick={() => seconds && mutate(seconds)}
+            >
+              Show the price
+            </Button>
+          </div>
+        )}
       </Dialog>
     </>
   );

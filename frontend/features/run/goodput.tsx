@@ -6,7 +6,12 @@ import type { Shown } from "./use-spec.ts";
 /** The share of the paid time that made new steps, and where the rest went. */
 export function Goodput({ run, view }: Pick<Shown, "run" | "view">) {
   const now = useNow();
-  const goodput = goodputOf({ run, tasks: run.tasks, statuses: view.sites ?? [view.status], now });
+  const goodput = goodputOf({
+    run: run.record?.run ?? run,
+    tasks: run.tasks,
+    statuses: view.sites ?? [view.status],
+    now,
+  });
   if (goodput === undefined) return null;
   const { share, rest } = goodputWords(goodput);
   return (

@@ -11,11 +11,8 @@ import { useNow } from "../../ui/use-now.ts";
 import { ShortBalance } from "../account/short-balance.tsx";
 import { gigabytes } from "../gpus/models.ts";
 import { useCommitments } from "../market/market-queries.ts";
-import { costSoFar, extendedSecondsOf, stopsAt } from "../market/paid-runs.ts";
-import { useClient } from "../market/use-client.ts";
-import { keptEndReason } from "../watch/end-reasons.ts";
 import { idleSeconds } from "../watch/usage.ts";
-import { useWatches } from "../watch/watches-provider.tsx";
+import { useWatch } from "../watch/use-watch.ts";
 import { Again } from "./again.tsx";
 import { ExtendButton } from "./extend-button.tsx";
 import styles from "./run.module.css";
@@ -27,14 +24,13 @@ import { machineWords, type Shown } from "./use-spec.ts";
 /** A run's state, machine and money, and what the user can do. */
 export function RunHead({ token, ...shown }: Shown & { token: Token }) {
   const { run, view, spec } = shown;
-  const client = useClient();
-  const watch = useWatches()?.(run.taskId);
+  const watch = useWatch(run);
   const providers = useProviderNames(run);
   const now = useNow();
-  const isMine = client?.key.account.address === run.consumer;
-  const words = runWords(run, view, now, keptEndReason(run.taskId));
+  const isMine = watch !== undefined;
+  const words = runWords(run, view, now);
   const isPaid = run.state === "running";
-  const keptUntil = isPaid ? view.status?.keepsUntil : undefined;
+  const keptUntil = run.isActive ? (run.warmUntil ?? view.status?.keepsUntil) : undefined;
   const { gpu } = view.usage.at(-1) ?? {};
   return (
     <>
@@ -43,8 +39,8 @@ export function RunHead({ token, ...shown }: Shown & { token: Token }) {
         <h1>{run.name}</h1>
         {isMine && (
           <div className="row">
-            {words.isLive && words.tone === "good" && (
-              <ExtendButton client={client} run={run} token={token} />
+            {(words.isLive || keptUntil) && run.phase !== "stopping" && (
+              <ExtendButton run={run} token={token} />
             )}
             {(words.isLive || keptUntil) && <StopButton run={run} view={view} />}
           </div>
@@ -60,7 +56,7 @@ export function RunHead({ token, ...shown }: Shown & { token: Token }) {
               <InlineCode
                 text={
                   words.text ??
-                  `Ordered ${new Date(run.orderedAt * 1000).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" })}`
+                  `Ordered ${new Date(run.startedAt * 1000).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" })}`
                 }
               />
             </p>
@@ -72,7 +68,7 @@ export function RunHead({ token, ...shown }: Shown & { token: Token }) {
               `. GPU ${Math.round(gpu.load)} %, ${gigabytes(gpu.bytes / 2 ** 20)} of ${gigabytes(gpu.limit / 2 ** 20)}`}
           </p>
           <p className="muted">
-            <strong>{formatCost(costSoFar(run, now), token)}</strong> {isPaid ? "so far" : "in all"}, at{" "}
+            <strong>{formatCost(run.cost, token)}</strong> {isPaid ? "so far" : "in all"}, at{" "}
             {formatCost(run.ratePerHour, token)} an hour
           </p>
         </div>
@@ -91,18 +87,21 @@ export function RunHead({ token, ...shown }: Shown & { token: Token }) {
 }
 
 /** When and why a run will end, and whether it wastes money. */
-function Outlook({ run, view, spec, token, now }: Shown & { token: Token; now: number }) {
+function Outlook({ run, view, token, now }: Shown & { token: Token; now: number }) {
   const { data: commitments } = useCommitments();
   const [permission, setPermission] = useState(globalThis.Notification?.permission);
-  const left = stopsAt(run, view.status?.startedAt, spec?.keep) - now;
   const shortfall = commitments && shortfallOfRunning(commitments, run.leases);
   const idle = idleSeconds(view.usage);
   const savedAt = view.sites?.[0]?.checkpoint?.takenAt;
   const sentences = [
-    commitments && !shortfall && `Ends in ${formatSeconds(left)} at the latest.`,
-    extendedSecondsOf(run) > 0 && `Extended by ${formatSeconds(extendedSecondsOf(run))}.`,
+    commitments &&
+      !shortfall &&
+      run.timeLimitAt &&
+      `Ends in ${formatSeconds(run.timeLimitAt - now)} at the latest.`,
+    run.extendedSeconds > 0 && `Extended by ${formatSeconds(run.extendedSeconds)}.`,
     savedAt && `Checkpoint ${formatSeconds(now - savedAt)} ago.`,
-    view.status?.phase === "running" &&
+    (view.phase ?? run.phase) === "running" &&
+      view.status?.phase === "running" &&
       view.silentSince === undefined &&
       `You may close this page. ${view.canReplace ? "Only an open one replaces a lost provider." : "It cannot replace this run's provider."}`,
   ];

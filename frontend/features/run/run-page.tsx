@@ -1,20 +1,20 @@
+import type { RunOverview } from "@dekuper/client";
 import type { Token } from "@dekuper/protocol";
 import dynamic from "next/dynamic";
 import Link from "next/link";
 import { useRouter } from "next/router";
 import { useState } from "react";
-import { type Hex, isHash } from "viem";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Empty, PageHeader, Skeleton } from "../../ui/page.tsx";
 import { MainChart, RunCharts } from "../charts/charts.tsx";
 import { FilesTab } from "../files/files-tab.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { SignInFirst } from "../key/sign-in-dialog.tsx";
-import { useRun, useRuns, useToken } from "../market/market-queries.ts";
-import type { PaidRun } from "../market/paid-runs.ts";
+import { useRun, useToken } from "../market/market-queries.ts";
 import { OrderPage } from "../order/order-page.tsx";
-import { ORDER_PREFIX } from "../order/orders.ts";
-import { useRunView, useWatches } from "../watch/watches-provider.tsx";
+import { ORDER_PREFIX } from "../order/place-order.ts";
+import { idOf } from "../supervisor/run-states.ts";
+import { useRunView, useWatch } from "../watch/use-watch.ts";
 import { Log, LogTab } from "../workers/log.tsx";
 import { countWords } from "../workers/worker-words.ts";
 import { Workers } from "../workers/workers.tsx";
@@ -26,7 +26,6 @@ import { RunMap } from "./run-map.tsx";
 import { useSpec } from "./use-spec.ts";
 
 const ShellTab = dynamic(async () => (await import("../workers/shell-tab.tsx")).ShellTab);
-const SHORT_ID = "0x12345678".length;
 const TABS = ["Overview", "Log", "Charts", "Shell", "Files", "Details"] as const;
 
 /** One run, by its task id; or the order that will become one. */
@@ -34,32 +33,23 @@ export function RunPage() {
   const { id } = useRouter().query;
   if (typeof id !== "string") return null;
   if (id.startsWith(ORDER_PREFIX)) return <OrderPage key={id} id={id} />;
-  return isHash(id) ? <KnownRun key={id} id={id} /> : <ByShortId id={id} />;
+  return <FoundRun key={id} id={id} />;
 }
 
 /** The command shows only the beginning of an id. */
-function ByShortId({ id }: { id: string }) {
-  const [run, other] =
-    useRuns().data?.filter(({ taskId }) => id.length >= SHORT_ID && taskId.startsWith(id)) ?? [];
-  if (run !== undefined && other === undefined) return <KnownRun id={run.taskId} />;
-  return (
-    <>
-      <PageHeader title="Run" />
-      <Empty title="There is no such run" action={<Link href="/runs">My runs</Link>}>
-        The address of this page is not complete.
-      </Empty>
-    </>
-  );
-}
-
-function KnownRun({ id }: { id: Hex }) {
+function FoundRun({ id }: { id: string }) {
   const { data: run, error, refetch } = useRun(id);
   const token = useToken();
-  if (run !== undefined && token !== undefined) return <ShownRun run={run} token={token} />;
+  if (run?.tasks.length === 0) return <OrderPage id={ORDER_PREFIX + idOf(run)} />;
+  if (run && token) return <ShownRun key={idOf(run)} run={run} token={token} />;
   return (
     <>
       <PageHeader title="Run" />
-      {error === null ? (
+      {run === null ? (
+        <Empty title="There is no such run" action={<Link href="/runs">My runs</Link>}>
+          The address of this page is not complete.
+        </Empty>
+      ) : error === null ? (
         <Skeleton height="12rem" />
       ) : (
         <ErrorNotice error={error} onRetry={() => void refetch()} />
@@ -68,12 +58,11 @@ function KnownRun({ id }: { id: Hex }) {
   );
 }
 
-function ShownRun({ run, token }: { run: PaidRun; token: Token }) {
+function ShownRun({ run, token }: { run: RunOverview; token: Token }) {
   const { key } = useKey();
   const { query } = useRouter();
-  const isMine = key?.account.address === run.consumer;
-  const view = useRunView(run.taskId, isMine);
-  const watch = useWatches()?.(run.taskId);
+  const view = useRunView(run);
+  const watch = useWatch(run);
   const shown = { run, view, spec: useSpec(run) };
   const tab = TABS.find((name) => name.toLowerCase() === query.tab) ?? "Overview";
   const [rank, setRank] = useState<number>();
@@ -85,7 +74,7 @@ function ShownRun({ run, token }: { run: PaidRun; token: Token }) {
     watch?.readLog(rank ?? 0);
   };
   const workers = view.status?.workers ?? [];
-  if (!isMine)
+  if (watch === undefined)
     return (
       <div className="stack">
         <RunHead {...shown} token={token} />
@@ -104,7 +93,7 @@ function ShownRun({ run, token }: { run: PaidRun; token: Token }) {
         {TABS.map((name) => (
           <Link
             key={name}
-            href={`/runs/${run.taskId}${name === "Overview" ? "" : `?tab=${name.toLowerCase()}`}`}
+            href={`/runs/${run.id}${name === "Overview" ? "" : `?tab=${name.toLowerCase()}`}`}
             shallow
             aria-current={name === tab ? "page" : undefined}
           >

@@ -1,47 +1,48 @@
-import { rateOfAll, readCommitments, shortfallOf } from "@dekuper/client";
+import { type RunOverview, rateOfAll, readCommitments, shortfallOf } from "@dekuper/client";
 import { DekuperError, type TaskSpec } from "@dekuper/protocol";
 import { useMutation } from "@tanstack/react-query";
 import Router from "next/router";
+import type { Hex } from "viem";
 import { type Draft, taskFileOf } from "../draft/draft.ts";
 import { withFields } from "../draft/edit.ts";
 import { draftOfSpec } from "../draft/from-spec.ts";
 import { keepOpened } from "../draft/kept-drafts.ts";
-import { releasedDraftOf } from "../draft/released-drafts.ts";
-import type { Client } from "../market/client.ts";
-import type { PaidRun } from "../market/paid-runs.ts";
-import { useClient } from "../market/use-client.ts";
-import { originOf } from "../order/sealed-drafts.ts";
+import { draftOf } from "../order/sealed-drafts.ts";
 import { usePlaceOrder } from "../order/use-place-order.tsx";
+import type { Access } from "../supervisor/access.ts";
+import { useSupervision } from "../supervisor/supervision-provider.tsx";
 
 /** Returns the draft from which this browser has ordered a run. Of a sweep, only that trial. What was resumed goes on again. */
-async function ownDraft(client: Client, { taskId }: PaidRun): Promise<Draft | undefined> {
-  const { draft, order } = (await originOf(client, taskId)) ?? {};
-  if (draft === undefined) return releasedDraftOf(taskId);
-  const { name, env } = taskFileOf(draft, order?.trial?.number);
+async function ownDraft(access: Access, { id, taskId, record }: RunOverview): Promise<Draft | undefined> {
+  const draft = await draftOf(access, record ?? { id: taskId, origin: {} });
+  if (draft === undefined) return undefined;
+  const { name, env } = taskFileOf(draft, record?.trial?.number);
   return {
-    ...(order?.trial ? withFields(draft, { name, env }) : draft),
+    ...(record?.trial ? withFields(draft, { name, env }) : draft),
     sweep: undefined,
-    resume: draft.resume && taskId,
+    resume: draft.resume && (id as Hex),
   };
 }
 
 /**
- * Orders a run again, at no more than its price. It opens the form instead if it gets a change, if the balance is short, or if the run
+ * Proposes a run again. It opens the form instead if it gets a change, if the balance is short, or if the run
  * was resumed or ordered elsewhere.
  */
-export function useAgain(run: PaidRun, spec: TaskSpec | undefined) {
-  const client = useClient();
+export function useAgain(run: RunOverview, spec: TaskSpec | undefined) {
+  const access = useSupervision()?.dekuper.account.access();
   const { place, isPlacing, dialogs } = usePlaceOrder();
   const { mutate, isPending, error } = useMutation({
     mutationFn: async (change: ((draft: Draft) => Draft) | undefined) => {
-      if (client === undefined) return;
-      const own = await ownDraft(client, run);
+      if (access === undefined) return;
+      const own = await ownDraft(access, run);
       const ratePerHour = rateOfAll(run.tasks.slice(0, 1));
       const isShort = async () =>
-        shortfallOf(await readCommitments(client.market, run.consumer), { ...run.order, ratePerHour });
-      if (own && !own.resume && change === undefined && !(await isShort()))
-        return place({ draft: own, ratePerHour });
-      const draft = own ?? (spec && draftOfSpec(spec, client.market.network));
+        shortfallOf(await readCommitments(access.market, access.key.account.address), {
+          ...run.order,
+          ratePerHour,
+        });
+      if (own && !own.resume && change === undefined && !(await isShort())) return place(own);
+      const draft = own ?? (spec && draftOfSpec(spec, access.market.network));
       if (draft === undefined)
         throw new DekuperError(
           "INPUT_MISSING",
@@ -52,7 +53,7 @@ export function useAgain(run: PaidRun, spec: TaskSpec | undefined) {
       await Router.push("/submit");
     },
   });
-  return { again: mutate, isBusy: isPending || isPlacing || client === undefined, error, dialogs };
+  return { again: mutate, isBusy: isPending || isPlacing || access === undefined, error, dialogs };
 }
 
 /** Puts the cause of a failure above a draft. */

@@ -1,15 +1,14 @@
-import { fetchSpec } from "@dekuper/client";
+import { fetchSpec, type RunOverview } from "@dekuper/client";
 import type { TaskSpec } from "@dekuper/protocol";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import { counted } from "../../ui/count.ts";
-import type { Client } from "../market/client.ts";
-import type { PaidRun } from "../market/paid-runs.ts";
-import { useClient } from "../market/use-client.ts";
+import type { Access } from "../supervisor/access.ts";
+import { useAccess } from "../supervisor/supervision-provider.tsx";
 import type { RunView } from "../watch/run-view.ts";
 
 /** What the parts of a run's page share. */
 export interface Shown {
-  readonly run: PaidRun;
+  readonly run: RunOverview;
   readonly view: RunView;
   readonly spec: TaskSpec | undefined;
 }
@@ -17,31 +16,25 @@ export interface Shown {
 const ANSWER_MS = 20_000;
 const AGAIN_MS = 5_000;
 
-async function readSpec(
-  client: Client,
-  { taskId, order, leases: [lease] }: PaidRun,
-): Promise<TaskSpec | null> {
-  const own = await client.store.load(taskId);
+async function readSpec(access: Access, { order, leases: [lease] }: RunOverview): Promise<TaskSpec | null> {
   return (
-    own?.spec ??
-    (lease && (await fetchSpec({ ...client, lease, order, signal: AbortSignal.timeout(ANSWER_MS) }))) ??
-    null
+    (lease && (await fetchSpec({ ...access, lease, order, signal: AbortSignal.timeout(ANSWER_MS) }))) ?? null
   );
 }
 
 /** Returns what a run was ordered with: from this browser's record, or else from its provider. */
-export function useSpec(run: PaidRun, isWanted = true): TaskSpec | undefined {
-  const client = useClient();
+export function useSpec(run: RunOverview, isWanted = true): TaskSpec | undefined {
+  const access = useAccess(run);
+  const own = run.record?.run?.spec;
   const { data } = useQuery({
-    queryKey: ["spec", run.taskId, client?.key.account.address],
-    queryFn:
-      isWanted && client?.key.account.address === run.consumer ? () => readSpec(client, run) : skipToken,
+    queryKey: ["spec", run.taskId, access !== undefined],
+    queryFn: isWanted && access && own === undefined ? () => readSpec(access, run) : skipToken,
     staleTime: Number.POSITIVE_INFINITY,
     // The node gets it after the order.
     refetchInterval: ({ state }) =>
       run.state === "running" && !state.data && state.dataUpdateCount < 20 && AGAIN_MS,
   });
-  return data ?? undefined;
+  return own ?? data ?? undefined;
 }
 
 /** Such as `16 × H100`, for all workers together. */

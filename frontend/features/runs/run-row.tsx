@@ -1,4 +1,4 @@
-import { rankTrials, type TrialValues, trialWords } from "@dekuper/client";
+import { type RunOverview, rankTrials, trialWords } from "@dekuper/client";
 import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { useEffect, useState } from "react";
@@ -8,22 +8,16 @@ import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { formatFigure } from "../charts/curve.ts";
-import { costSoFar, type PaidRun } from "../market/paid-runs.ts";
 import { endingWords, runWords } from "../run/run-words.ts";
 import { StopButton } from "../run/stop-button.tsx";
 import { useAgain, withCause } from "../run/use-again.ts";
 import { useProviderNames } from "../run/use-provider-names.ts";
 import { machineWords, useSpec } from "../run/use-spec.ts";
-import { keptEndReason } from "../watch/end-reasons.ts";
+import { idOf } from "../supervisor/run-states.ts";
 import { mainFigure } from "../watch/figures.ts";
-import { useRunView } from "../watch/watches-provider.tsx";
+import { useRunView } from "../watch/use-watch.ts";
 import styles from "./runs.module.css";
 import { useEnding, useSummaries } from "./use-kept.ts";
-
-/** A run, with its values if it is a trial of a sweep. */
-export interface ListedRun extends PaidRun {
-  readonly values?: TrialValues | undefined;
-}
 
 export interface RowProps {
   readonly token: Token;
@@ -42,8 +36,8 @@ const WHEN = new Intl.DateTimeFormat(undefined, {
   minute: "2-digit",
 });
 
-function Tick({ name, runs, ticked, onTick }: RowProps & { name: string; runs: readonly PaidRun[] }) {
-  const ids = runs.map(({ taskId }) => taskId);
+function Tick({ name, runs, ticked, onTick }: RowProps & { name: string; runs: readonly RunOverview[] }) {
+  const ids = runs.map(idOf);
   return (
     <input
       type="checkbox"
@@ -54,39 +48,45 @@ function Tick({ name, runs, ticked, onTick }: RowProps & { name: string; runs: r
   );
 }
 
-export function RunRow({ run, ...row }: RowProps & { run: ListedRun }) {
+export function RunRow({ run, ...row }: RowProps & { run: RunOverview }) {
   const { token, now } = row;
   const [isSeen, setSeen] = useState(false);
   useEffect(() => {
     const timer = setTimeout(() => setSeen(true), LINGER_MS);
     return () => clearTimeout(timer);
   }, []);
-  const view = useRunView(run.taskId, false);
+  const view = useRunView(run, false);
   const spec = useSpec(run, isSeen);
   const ending = useEnding(run, isSeen);
   const providers = useProviderNames(run);
   const [{ figures = view.figures, lastLine = "" } = {}] = useSummaries([run], false);
   const { again, isBusy, error, dialogs } = useAgain(run, spec);
-  const reason = keptEndReason(run.taskId);
-  const { title, tone, isLive, hasFailed } = ending
-    ? endingWords(ending, reason)
-    : runWords(run, view, now, reason);
+  const {
+    title,
+    text = title,
+    tone,
+    isLive,
+    hasFailed,
+  } = ending ? endingWords(ending) : runWords(run, view, now);
+  const values = run.record?.trial?.values;
   const figure = mainFigure(figures);
   const value = figures.get(figure ?? "")?.at(-1)?.value;
   return (
     <article className={styles.run} aria-label={run.name}>
       <Tick name={run.name} runs={[run]} {...row} />
       <div className={styles.name}>
-        <Link href={`/runs/${run.taskId}`} prefetch={false}>
+        <Link href={`/runs/${run.id}`} prefetch={false}>
           {run.name}
         </Link>
-        <small>{run.values ? trialWords(run.values) : WHEN.format(run.orderedAt * 1000)}</small>
+        <small>{values ? trialWords(values) : WHEN.format(run.startedAt * 1000)}</small>
       </div>
       <div className={styles.state}>
         <Badge tone={tone} pulse={isLive}>
           {title}
         </Badge>
         {hasFailed && <small title={lastLine}>{lastLine.replace(/^ModuleNotFoundError: /, "")}</small>}
+        {isLive && run.timeLimitAt && <small>{formatSeconds(run.timeLimitAt - now)} left</small>}
+        {run.warmUntil && <small>Machine kept for {formatSeconds(run.warmUntil - now)}</small>}
       </div>
       <div className={styles.machine}>
         <span>{spec && machineWords(spec)}</span>
@@ -97,18 +97,18 @@ export function RunRow({ run, ...row }: RowProps & { run: ListedRun }) {
         <small>{figure}</small>
       </div>
       <div className={styles.cost}>
-        <span>{formatCost(costSoFar(run, now), token)}</span>
-        <small>{formatSeconds((run.endedAt ?? now) - run.orderedAt)}</small>
+        <span>{formatCost(run.cost, token)}</span>
+        <small>{formatSeconds((run.endedAt ?? now) - run.startedAt)}</small>
       </div>
       <div className={styles.action}>
-        {isLive || run.state === "running" ? (
+        {isLive || run.isActive ? (
           <StopButton run={run} view={view} size="small" />
         ) : (
           // The row does not show the price, so the form does.
           <Button
             size="small"
             disabled={isBusy}
-            onClick={() => again((draft) => (hasFailed ? withCause(draft, lastLine || title) : draft))}
+            onClick={() => again((draft) => (hasFailed ? withCause(draft, lastLine || text) : draft))}
           >
             {hasFailed ? "Fix" : "Run again"}
           </Button>
@@ -130,21 +130,25 @@ export function SweepRow({
   isOpen,
   onToggle,
   ...row
-}: RowProps & { runs: readonly ListedRun[]; isOpen: boolean; onToggle: () => void }) {
+}: RowProps & { runs: readonly RunOverview[]; isOpen: boolean; onToggle: () => void }) {
   const known = useSummaries(runs, true);
   const { metric, ranked } = rankTrials(
-    runs.map((run, at) => ({ run, values: run.values ?? {}, figures: known[at]?.figures ?? new Map() })),
+    runs.map((run, at) => ({
+      run,
+      values: run.record?.trial?.values ?? {},
+      figures: known[at]?.figures ?? new Map(),
+    })),
   );
   const { run: best, values, value } = ranked[0] as (typeof ranked)[number];
-  const name = best.name.replace(/-\d+$/, "");
+  const name = best.sweep ?? best.name;
   const spec = useSpec(best);
-  const running = runs.filter(({ state }) => state === "running").length;
+  const running = runs.filter(({ isActive }) => isActive).length;
   return (
     <div>
       <article className={styles.run} aria-label={name}>
         <Tick name={name} runs={runs} {...row} />
         <div className={styles.name}>
-          <Link href={`/runs/${best.taskId}`} prefetch={false}>
+          <Link href={`/runs/${best.id}`} prefetch={false}>
             {name}
           </Link>
           <small>Sweep of {counted(runs.length, "run")}</small>
@@ -164,7 +168,10 @@ export function SweepRow({
         </div>
         <div className={styles.cost}>
           <span>
-            {formatCost(costSoFar({ tasks: runs.flatMap(({ tasks }) => tasks) }, row.now), row.token)}
+            {formatCost(
+              runs.reduce((sum, { cost }) => sum + cost, 0n),
+              row.token,
+            )}
           </span>
         </div>
         <div className={styles.action}>
@@ -174,7 +181,7 @@ export function SweepRow({
         </div>
       </article>
       <div className={styles.trials}>
-        {isOpen && ranked.map(({ run }) => <RunRow key={run.taskId} run={run} {...row} />)}
+        {isOpen && ranked.map(({ run }) => <RunRow key={run.id} run={run} {...row} />)}
       </div>
     </div>
   );

@@ -1,6 +1,6 @@
-import { trialWords } from "@dekuper/client";
+import { type RunOverview, trialWords } from "@dekuper/client";
 import Link from "next/link";
-import { useMemo, useState } from "react";
+import { useState } from "react";
 import type { Hex } from "viem";
 import { WindowVirtualizer } from "virtua";
 import { Button, LinkButton } from "../../ui/button.tsx";
@@ -16,9 +16,11 @@ import { KeyReminder } from "../key/key-file.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { SignInFirst } from "../key/sign-in-dialog.tsx";
 import { useRuns, useToken } from "../market/market-queries.ts";
-import { cancelOrder, isLeft, type Order } from "../order/orders.ts";
-import { useOrders } from "../order/use-orders.ts";
-import { type ListedRun, type RowProps, RunRow, SweepRow } from "./run-row.tsx";
+import { orderWords } from "../order/order-words.ts";
+import { ORDER_PREFIX } from "../order/place-order.ts";
+import { idOf } from "../supervisor/run-states.ts";
+import { useSupervision } from "../supervisor/supervision-provider.tsx";
+import { type RowProps, RunRow, SweepRow } from "./run-row.tsx";
 import styles from "./runs.module.css";
 import { useSummaries } from "./use-kept.ts";
 
@@ -26,7 +28,7 @@ const STATES = { all: "All", running: "Running", ended: "Ended" } as const;
 /** How long the list shows an order that has failed, in milliseconds. */
 const FAILED_MS = 86_400_000;
 
-/** All runs of this browser's key, newest first. */
+/** All runs of the account's keys, newest first. */
 export function RunsPage() {
   return (
     <>
@@ -45,7 +47,6 @@ export function RunsPage() {
 
 function Runs() {
   const { data, error, refetch } = useRuns();
-  const orders = useOrders();
   const token = useToken();
   const now = useNow();
   const [search, setSearch] = useState("");
@@ -53,27 +54,24 @@ function Runs() {
   const [ticked, setTicked] = useState<ReadonlySet<Hex>>(new Set());
   /** A row that scrolls out of view would forget it. */
   const [opened, setOpened] = useState<ReadonlySet<string>>(new Set());
-  const runs = useMemo(() => {
-    const trials = new Map(orders?.map(({ taskId, trial }) => [taskId, trial]));
-    return data?.map((run) => ({ ...run, ...trials.get(run.taskId) }));
-  }, [data, orders]);
-  if (runs === undefined || orders === undefined || token === undefined)
+  if (data === undefined || token === undefined)
     return error ? <ErrorNotice error={error} onRetry={() => void refetch()} /> : <Skeleton height="8rem" />;
+  const runs = data.filter(({ tasks }) => tasks.length > 0);
   const wanted = search.trim().toLowerCase();
   const shown = runs
     .filter(
       ({ name, taskId }) => name.includes(wanted) || (wanted.startsWith("0x") && taskId.startsWith(wanted)),
     )
-    .filter((run) => state === "all" || (run.state === "running") === (state === "running"));
-  const groups = [...Map.groupBy(shown, ({ sweep, taskId }) => sweep ?? taskId)];
+    .filter((run) => state === "all" || run.isActive === (state === "running"));
+  const groups = [...Map.groupBy(shown, ({ record, id }) => record?.trial?.sweepId ?? id)];
   const onTick: RowProps["onTick"] = (ids, isTicked) =>
     setTicked(new Set(isTicked ? [...ticked, ...ids] : [...ticked].filter((id) => !ids.includes(id))));
   const row = { token, now, ticked, onTick };
   return (
     <div className="stack">
       <KeyReminder />
-      <Unordered orders={orders} />
-      {ticked.size > 0 && <Comparison runs={runs.filter(({ taskId }) => ticked.has(taskId))} />}
+      <Unordered runs={data} />
+      {ticked.size > 0 && <Comparison runs={runs.filter((run) => ticked.has(idOf(run)))} />}
       <div className="row spread">
         <Choices label="Which runs" options={STATES} value={state} onChange={setState} />
         <SearchField
@@ -101,7 +99,7 @@ function Runs() {
                   {...row}
                 />
               ) : (
-                <RunRow key={id} run={some[0] as ListedRun} {...row} />
+                <RunRow key={id} run={some[0] as RunOverview} {...row} />
               )
             }
           </WindowVirtualizer>
@@ -113,49 +111,44 @@ function Runs() {
 }
 
 /** Orders that have not become runs. Those of a sweep share a line. */
-function Unordered({ orders }: { orders: readonly Order[] }) {
-  const newest = new Map(orders.map((order) => [order.name, order]));
-  const shown = orders.filter(
-    (order) =>
-      order.state === "open" ||
-      (order.state === "failed" &&
-        newest.get(order.name) === order &&
-        Date.now() - order.touchedAt < FAILED_MS),
-  );
-  return [...Map.groupBy(shown, ({ id, trial, state }) => `${trial?.sweep ?? id} ${state}`)].map(
-    ([group, some]) => {
-      const first = some[0] as Order;
-      const words = first.error
-        ? `Not ordered. ${first.error.message}`
-        : isLeft(first)
-          ? "Left unfinished."
-          : `${first.doing ?? "Preparing."} Keep this site open.`;
-      return (
-        <Notice key={group} tone={first.error ? "warning" : "info"}>
-          <div className="row spread">
-            <p>
-              <Link href={`/runs/${first.id}`}>{first.name}</Link>
-              {some.length > 1 && ` and ${some.length - 1} more`}: {words}
-            </p>
-            {first.state === "open" && (
-              <Button size="small" onClick={() => void Promise.all(some.map(({ id }) => cancelOrder(id)))}>
-                Cancel
-              </Button>
-            )}
-          </div>
-        </Notice>
-      );
-    },
-  );
+function Unordered({ runs }: { runs: readonly RunOverview[] }) {
+  const supervision = useSupervision();
+  const newest = new Map(runs.toReversed().map((run) => [run.name, run]));
+  const hasFailed = (run: RunOverview): boolean =>
+    run.end?.error !== undefined &&
+    newest.get(run.name) === run &&
+    Date.now() - run.end.at * 1000 < FAILED_MS;
+  const shown = runs.filter((run) => run.tasks.length === 0 && (run.isActive || hasFailed(run)));
+  return [
+    ...Map.groupBy(shown, ({ id, record, isActive }) => `${record?.trial?.sweepId ?? id} ${isActive}`),
+  ].map(([group, some]) => {
+    const first = some[0] as RunOverview;
+    return (
+      <Notice key={group} tone={first.end ? "warning" : "info"}>
+        <div className="row spread">
+          <p>
+            <Link href={`/runs/${ORDER_PREFIX}${idOf(first)}`}>{first.name}</Link>
+            {some.length > 1 && ` and ${some.length - 1} more`}:{" "}
+            {first.end ? `Not ordered. ${first.end.words}` : `${orderWords(first)} Keep this site open.`}
+          </p>
+          {first.isActive && (
+            <Button size="small" onClick={() => some.map((run) => supervision?.cancel(run))}>
+              Cancel
+            </Button>
+          )}
+        </div>
+      </Notice>
+    );
+  });
 }
 
-function Comparison({ runs }: { runs: readonly ListedRun[] }) {
+function Comparison({ runs }: { runs: readonly RunOverview[] }) {
   const curves = useSummaries(runs, true).flatMap((summary, at) => {
-    const { name, values } = runs[at] as ListedRun;
+    const { name, record } = runs[at] as RunOverview;
     return [...(summary?.figures ?? [])].map(([figure, points]) => ({
       figure,
       points,
-      label: values ? trialWords(values) : name,
+      label: record?.trial ? trialWords(record.trial.values) : name,
     }));
   });
   const charts = [...Map.groupBy(curves, ({ figure }) => figure)].map(([name, series]) => ({ name, series }));

@@ -1,38 +1,36 @@
-import { wholeStatus } from "@dekuper/client";
-import { KEPT_SECONDS, type ResultStatement } from "@dekuper/protocol";
+import { type RunOverview, wholeStatus } from "@dekuper/client";
+import { KEPT_SECONDS } from "@dekuper/protocol";
 import { skipToken, useQueries, useQuery } from "@tanstack/react-query";
 import { useEffect } from "react";
-import type { Hex } from "viem";
-import type { Client } from "../market/client.ts";
-import type { PaidRun } from "../market/paid-runs.ts";
-import { useClient } from "../market/use-client.ts";
-import { keepEndReason } from "../watch/end-reasons.ts";
-import { endings, failedRank, type Summary, summaries } from "../watch/run-view.ts";
-import { useWatches } from "../watch/watches-provider.tsx";
+import { releasedReasonOf } from "../storage/released-records.ts";
+import type { Access } from "../supervisor/access.ts";
+import { idOf } from "../supervisor/run-states.ts";
+import { useAccess, useSupervision } from "../supervisor/supervision-provider.tsx";
+import { type End, endings, endOf, failedRank, type Summary, summaries } from "../watch/run-view.ts";
 
 const ANSWER_MS = 10_000;
 
-async function readEnding(
-  { links }: Client,
-  { taskId, leases, endedAt = 0 }: PaidRun,
-): Promise<ResultStatement | null> {
-  const kept = await endings.get(taskId);
-  if (kept !== undefined || Date.now() / 1000 - endedAt > KEPT_SECONDS) return kept ?? null;
+async function readEnding({ links }: Access, run: RunOverview): Promise<End | null> {
+  const { taskId, leases, endedAt = 0 } = run;
+  const kept = await endings.get(idOf(run));
+  if (kept) return endOf({ result: { statement: kept }, ended: kept.ended ?? releasedReasonOf(taskId) });
+  if (Date.now() / 1000 - endedAt > KEPT_SECONDS) return null;
   const asked = leases.map(({ node, taskId, index }) =>
     links.ask(node, "status", { taskId, index }, AbortSignal.timeout(ANSWER_MS)),
   );
   const { result, ended } = wholeStatus(await Promise.all(asked)) ?? {};
-  keepEndReason(taskId, ended);
-  if (result !== undefined) await endings.put(taskId, result.statement);
-  return result?.statement ?? null;
+  if (result === undefined) return null;
+  await endings.put(idOf(run), { ...result.statement, ended });
+  return endOf({ result, ended });
 }
 
-/** Returns how a run ended, from this browser's storage or else from its provider. */
-export function useEnding(run: PaidRun, isWanted: boolean): ResultStatement | undefined {
-  const client = useClient();
+/** Returns how a run ended whose record does not say so, from this browser's storage or else from its provider. */
+export function useEnding(run: RunOverview, isWanted: boolean): End | undefined {
+  const access = useAccess(run);
+  const isUnknown = run.state === "completed" && run.phase === "ended" && !run.end?.words;
   const { data } = useQuery({
-    queryKey: ["ending", run.taskId],
-    queryFn: client && isWanted && run.state === "completed" ? () => readEnding(client, run) : skipToken,
+    queryKey: ["ending", idOf(run)],
+    queryFn: access && isWanted && isUnknown ? () => readEnding(access, run) : skipToken,
     staleTime: Number.POSITIVE_INFINITY,
     refetchInterval: ({ state }) => state.data === null && state.dataUpdateCount < 5 && 5_000, // the chain may know the end first
   });
@@ -40,22 +38,23 @@ export function useEnding(run: PaidRun, isWanted: boolean): ResultStatement | un
 }
 
 /** Returns the newest curves of some runs. With `asks`, it follows those of which this browser knows nothing. */
-export function useSummaries(runs: readonly PaidRun[], asks: boolean): (Summary | undefined)[] {
-  const watches = useWatches();
+export function useSummaries(runs: readonly RunOverview[], asks: boolean): (Summary | undefined)[] {
+  const supervision = useSupervision();
   const kept = useQueries({
-    queries: runs.map(({ taskId }) => ({
-      queryKey: ["summary", taskId],
-      queryFn: async () => (await summaries.get(taskId)) ?? null,
+    queries: runs.map(idOf).map((id) => ({
+      queryKey: ["summary", id],
+      queryFn: async () => (await summaries.get(id)) ?? null,
     })),
   });
   // One after the other, because each brings its log.
-  const next: Hex | undefined = runs.find(({ taskId, state }, at) => {
-    const { isSettled, error } = watches?.(taskId).view ?? {};
-    return asks && state !== "running" && kept[at]?.data === null && !isSettled && error === undefined;
-  })?.taskId;
-  useEffect(() => void (next && watches?.(next).follow()), [watches, next]);
-  return runs.map(({ taskId }, at) => {
-    const view = watches?.(taskId).view;
+  const watches = runs.map((run) => supervision?.watchOf(run));
+  const next = watches.find((watch, at) => {
+    const { isSettled, error } = watch?.view ?? {};
+    return asks && !runs[at]?.isActive && kept[at]?.data === null && !isSettled && error === undefined;
+  });
+  useEffect(() => next?.follow(), [next]);
+  return watches.map((watch, at) => {
+    const view = watch?.view;
     return view?.status
       ? { figures: view.figures, lastLine: view.log.newest(failedRank(view.status)) }
       : (kept[at]?.data ?? undefined);

@@ -1,24 +1,25 @@
 import { useEffect, useState } from "react";
 import { Title } from "../../ui/title.tsx";
+import { useMarket } from "../market/market-provider.tsx";
 import { useRuns } from "../market/market-queries.ts";
-import { useClient } from "../market/use-client.ts";
-import { continueOrders } from "../order/continue-orders.ts";
-import { onNews } from "../watch/news.ts";
-import { useWatches } from "../watch/watches-provider.tsx";
+import { isLeft, isOpen } from "../supervisor/run-states.ts";
+import { useSupervision } from "../supervisor/supervision-provider.tsx";
 
-/** What the app does on every page for a user who has signed in: it continues orders, follows runs, and puts news into the tab's title. */
+/** What the app does on every page for a user who has signed in: it supervises open runs, and puts news into the tab's title. */
 export function Background() {
-  const client = useClient();
-  const watches = useWatches();
+  const market = useMarket();
+  const supervision = useSupervision();
   const { data: runs } = useRuns();
   const [news, setNews] = useState<string>();
-  useEffect(() => client && continueOrders(client), [client]);
   // The pages say what is wrong with the chain.
-  useEffect(() => void client?.market.reclaim().catch(() => undefined), [client]);
+  useEffect(() => void market.reclaim().catch(() => undefined), [market]);
   useEffect(() => {
-    for (const { taskId, state } of runs ?? []) if (state === "running") watches?.(taskId).follow();
-  }, [runs, watches]);
-  useEffect(() => onNews(setNews), []);
+    for (const run of runs ?? []) if (isOpen(run) && !isLeft(run)) supervision?.watchOf(run).follow();
+  }, [runs, supervision]);
+  useEffect(() => {
+    supervision?.newsListeners.add(setNews);
+    return () => void supervision?.newsListeners.delete(setNews);
+  }, [supervision]);
   useEffect(() => {
     const seen = new AbortController();
     for (const type of ["click", "keydown"])

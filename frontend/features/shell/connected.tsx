@@ -10,7 +10,7 @@ import { NetworkCheck } from "../network/network-check.tsx";
 import { NetworkProvider } from "../network/network-provider.tsx";
 import { LinksProvider } from "../peers/links-provider.tsx";
 import { StorageNotice } from "../storage/storage-notice.tsx";
-import { WatchesProvider } from "../watch/watches-provider.tsx";
+import { SupervisionProvider } from "../supervisor/supervision-provider.tsx";
 import { TOOLS_ID } from "./app-shell.tsx";
 import { HeaderTools } from "./header-tools.tsx";
 
@@ -28,9 +28,9 @@ export function Connected({ children }: { children: ReactNode }) {
       <KeyProvider>
         <MarketProvider>
           <LinksProvider>
-            <WatchesProvider>
+            <SupervisionProvider>
               <Content>{children}</Content>
-            </WatchesProvider>
+            </SupervisionProvider>
           </LinksProvider>
         </MarketProvider>
       </KeyProvider>

@@ -17,7 +17,7 @@ export function HeaderTools() {
   const token = useToken();
   const free = useCommitments().data?.free;
   const lasts = useLasts();
-  const running = useRuns().data?.filter(({ state }) => state === "running").length ?? 0;
+  const running = useRuns().data?.filter(({ isActive, tasks }) => isActive && tasks.length > 0).length ?? 0;
   const [isPanelOpen, setPanelOpen] = useState(false);
   const [isAdding, setAdding] = useState(false);
   return (

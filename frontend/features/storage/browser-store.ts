@@ -2,13 +2,14 @@ import type { DekuperError } from "@dekuper/protocol";
 import { type Layout, openDatabase } from "./open-database.ts";
 import { reportProblem } from "./storage-problems.ts";
 
-const stores = ["drafts", "runs", "endings", "histories", "results"] as const;
+const stores = ["drafts", "records", "runs", "endings", "histories", "results"] as const;
 const toBackupOnly = () => undefined;
 
 /** An added field needs no new version. Raise it for a new store, or if an older app would misread the values. */
 const LAYOUT: Layout = {
   name: "dekuper",
-  version: 2,
+  // Version 3 adds `records`: see released-records.ts. It also ends the work of older tabs, which would hire beside a supervisor.
+  version: 3,
   stores,
   migrations: {
     // Version 1 is older than release 0.1.0. No node can serve its runs.

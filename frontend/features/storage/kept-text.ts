@@ -22,3 +22,11 @@ export function keepText(slot: string, text: string | undefined): void {
     // Storage is blocked: the page remembers it until it is closed.
   }
 }
+
+export function slotsStartingWith(prefix: string): string[] {
+  try {
+    return Object.keys(localStorage).filter((slot) => slot.startsWith(prefix));
+  } catch {
+    return []; // storage is blocked
+  }
+}

@@ -1,19 +1,30 @@
-import { type FoundOffers, findOffers, loginsOf, newSpendingKey, rateOfAll, trialsOf } from "@dekuper/client";
+import {
+  type Dekuper,
+  type FoundOffers,
+  findOffers,
+  loginsOf,
+  type PreparedTask,
+  type ResumeFacts,
+  rateOfAll,
+  trialsOf,
+} from "@dekuper/client";
 import { envelopeOf, type TaskFile, toJson } from "@dekuper/protocol";
 import { keepPreviousData, skipToken, useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
 import { useSettled } from "../../ui/use-settled.ts";
 import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
-import { type LoadedTask, loadDraft } from "../draft/load.ts";
 import { useMarket } from "../market/market-provider.tsx";
+import { submissionsOf } from "../order/place-order.ts";
 import { useLinksOfPage } from "../peers/links-provider.tsx";
-import { browserRuns } from "../storage/browser-runs.ts";
+import { useSupervision } from "../supervisor/supervision-provider.tsx";
 
 /** Time without typing before providers are asked, in milliseconds, because they limit the requests of one host. */
 const SETTLE_MS = 400;
 /** Interval between price requests while the page is visible, and while no provider has made an offer, in milliseconds. */
 const AGAIN_MS = 20_000;
 const SOON_MS = 5_000;
+
+type LoadedTask = PreparedTask & { readonly resumed?: ResumeFacts | undefined };
 
 /** What a draft would do and cost. While the user types, it is that of the draft before. */
 export interface Plan {
@@ -36,6 +47,7 @@ export interface Plan {
 export function usePlan(typed: Draft): Plan {
   const market = useMarket();
   const { links, key } = useLinksOfPage();
+  const dekuper = useSupervision()?.dekuper;
   const account = key?.account.address;
   const draft = useSettled(typed, SETTLE_MS);
   const {
@@ -55,15 +67,10 @@ export function usePlan(typed: Draft): Plan {
   const loaded = useQuery({
     ...lasting,
     queryKey: ["task", id, account],
-    queryFn: async ({ signal }) => {
-      // Nothing is sent yet, so before the sign-in any key will do.
-      const client = { market, links, key: key ?? newSpendingKey(), store: browserRuns(account) };
-      return {
-        draft,
-        task: await loadDraft(client, draft, { trial: draft.sweep?.trim() ? 1 : undefined, signal }),
-      };
-    },
-    enabled: canLoad,
+    queryFn: dekuper
+      ? async ({ signal }) => ({ draft, task: await load(dekuper, draft, signal) })
+      : skipToken,
+    enabled: canLoad && dekuper !== undefined,
     staleTime: Number.POSITIVE_INFINITY,
   });
   const task = canLoad ? loaded.data?.task : undefined;
@@ -94,6 +101,13 @@ export function usePlan(typed: Draft): Plan {
     error: mistake ?? loaded.error ?? (found ? null : asked.error),
     retry: () => void (task ? asked : loaded).refetch(),
   };
+}
+
+async function load(dekuper: Dekuper, draft: Draft, signal: AbortSignal): Promise<LoadedTask> {
+  const [first] = submissionsOf(draft, undefined, signal);
+  if (draft.resume === undefined) return first.load(dekuper.account.access(), undefined);
+  const { task, resume } = await dekuper.propose(first, { resume: draft.resume, signal });
+  return { ...task, resumed: resume };
 }
 
 function read(draft: Draft): { file?: TaskFile; runs?: number; mistake?: Error } {

@@ -5,16 +5,35 @@ import {
   memorySink,
   OUTPUT,
 } from "@dekuper/client";
-import { DekuperError, type Digest } from "@dekuper/protocol";
+import { DekuperError, type Digest, type RunStatus } from "@dekuper/protocol";
 import { hasFigures } from "./figures.ts";
 
 /** What a page holds of one run's files, in bytes. */
-export const COPIED_BYTES = 256 * 2 ** 20;
+const COPIED_BYTES = 256 * 2 ** 20;
 
 /** A file of a run, by its path below `output/`. */
 export interface ListedFile {
   readonly path: string;
   readonly size: number;
+}
+
+/** What this tab holds of one run, for another provider. */
+export class RunCopies {
+  /** False for a run that this tab cannot give to another provider. Then it takes only files with curves. */
+  fits = true;
+  readonly output = listingSink(() => this.fits);
+  readonly #stores: CheckpointStore[] = [];
+
+  readonly checkpoints = (site: number): CheckpointStore => {
+    this.#stores[site] ??= memoryCheckpoints(() => this.fits);
+    return this.#stores[site];
+  };
+
+  /** Takes what the providers say that they have saved. */
+  measure(sites: readonly (RunStatus | undefined)[], isWanted: boolean): void {
+    const sizes = sites.map((site) => (site?.output?.size ?? 0) + (site?.checkpoint?.size ?? 0));
+    this.fits = isWanted && sizes.reduce((sum, size) => sum + size, 0) <= COPIED_BYTES;
+  }
 }
 
 /** Lists all files of a run. It takes those with curves, and the others while `wantsAll`. */
@@ -47,7 +66,7 @@ export function listingSink(wantsAll: () => boolean): MemorySink & { listing(): 
 }
 
 /** Holds one site's newest checkpoint in memory. It takes no more once `fits` is false. */
-export function memoryCheckpoints(fits: () => boolean): CheckpointStore {
+function memoryCheckpoints(fits: () => boolean): CheckpointStore {
   const parts = new Map<Digest, Uint8Array>();
   let newest: HeldCheckpoint | undefined;
   return {

@@ -1,5 +1,5 @@
-import type { Skipped } from "@dekuper/client";
-import type { ResultStatement, RunStatus } from "@dekuper/protocol";
+import { type EndKind, endKindOf, endWords, type Phase, type Skipped } from "@dekuper/client";
+import type { EndReason, ResultStatement, RunStatus } from "@dekuper/protocol";
 import { browserStore } from "../storage/browser-store.ts";
 import type { ListedFile } from "./copies.ts";
 import type { Figures } from "./figures.ts";
@@ -22,9 +22,20 @@ export interface KeptResult {
   readonly sites?: RunView["sites"];
 }
 
+/** How a run has ended. */
+export interface End {
+  readonly kind: EndKind;
+  readonly words: string;
+}
+
+export const endOf = (status: Parameters<typeof endWords>[0]): End => ({
+  kind: endKindOf(status),
+  words: endWords(status),
+});
+
 export const results = browserStore<KeptResult>("results");
 /** How runs ended, as their nodes signed it. */
-export const endings = browserStore<ResultStatement>("endings");
+export const endings = browserStore<ResultStatement & { readonly ended?: EndReason | undefined }>("endings");
 export const histories = browserStore<History>("histories");
 
 /** What the list shows of a run that has ended. */
@@ -52,16 +63,16 @@ export interface RunView {
   readonly sites?: readonly (RunStatus | undefined)[] | undefined;
   /** The latest message for the user. */
   readonly notice?: string | undefined;
-  /** Why the run ended, once it is over. */
-  readonly ending?: string | undefined;
-  /** The provider failed, not the command. */
-  readonly isLost?: boolean | undefined;
+  /** While this tab follows the run's supervisor, which knows it sooner than the list. */
+  readonly phase?: Phase | undefined;
+  /** What the supervisor does to get a provider. */
+  readonly doing?: string | undefined;
+  readonly end?: End | undefined;
   readonly result?: KeptResult | undefined;
   /** Unix time since which a provider has not answered. */
   readonly silentSince?: number | undefined;
-  /** This page has what another provider would need, and is looking for one. */
+  /** This page has what another provider would need. */
   readonly canReplace?: boolean;
-  readonly isReplacing?: boolean;
   /** Nothing more will arrive. */
   readonly isSettled?: boolean;
   readonly error?: unknown;

@@ -1,31 +1,34 @@
 import {
+  type Dekuper,
   FOLLOWED_LOGS,
   fetchLastOutput,
   fetchRun,
   moveWords,
   placeOf,
   type Run,
-  type RunEvent,
-  type RunNews,
+  type RunOverview,
+  type RunRecord,
   type RunRef,
+  type SupervisorEvent,
   watchRun,
 } from "@dekuper/client";
-import { DekuperError, type RunStatus } from "@dekuper/protocol";
+import type { RunStatus } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { pause } from "../../ui/pause.ts";
 import { thinned } from "../charts/curve.ts";
-import type { Client } from "../market/client.ts";
-import { type PaidRun, readRun } from "../market/paid-runs.ts";
-import { runWords } from "../run/run-words.ts";
-import { COPIED_BYTES, listingSink, memoryCheckpoints } from "./copies.ts";
-import { keepEndReason } from "./end-reasons.ts";
+import { progressWords } from "../order/order-words.ts";
+import { endingWords } from "../run/run-words.ts";
+import { releasedReasonOf } from "../storage/released-records.ts";
+import type { Access } from "../supervisor/access.ts";
+import { idOf, isOpen } from "../supervisor/run-states.ts";
+import { listingSink, type RunCopies } from "./copies.ts";
 import { figuresIn, mainFigure } from "./figures.ts";
 import { withStatus } from "./history.ts";
 import { LogBook } from "./log-book.ts";
-import { tellNews } from "./news.ts";
-import { moveDrained, onReplaced, replaceLost } from "./replace.ts";
+import { showNotification } from "./notification.ts";
 import {
   endings,
+  endOf,
   failedRank,
   histories,
   type KeptResult,
@@ -49,12 +52,25 @@ const AWAY_SECONDS = 15;
 
 const now = (): number => Math.floor(Date.now() / 1000);
 
-/** Follows one run, and holds what the pages show of it. */
+/** What the watches of a tab share. */
+export interface Tab {
+  readonly dekuper: Dekuper;
+  readonly signal: AbortSignal;
+  readonly newsListeners: ReadonlySet<(title: string) => void>;
+  readonly copies: Map<Hex, RunCopies>;
+  copiesOf(id: Hex): RunCopies;
+  onChange(): void;
+}
+
+/** Holds what the pages show of one run. While the run is open, that comes from its supervisor. */
 export class RunWatch {
+  /** As it was last listed. */
+  run: RunOverview;
   view: RunView = UNKNOWN;
   readonly listeners = new Set<() => void>();
-  readonly #client: Client;
-  readonly #taskId: Hex;
+  readonly #tab: Tab;
+  readonly #access: Access;
+  readonly #id: Hex;
   readonly #signal: AbortSignal;
   readonly #scheduled = new Set<string>();
   /** Workers whose logs are read because a page shows them. */
@@ -62,13 +78,10 @@ export class RunWatch {
   #files: ReadonlyMap<string, Uint8Array> = new Map();
   #isFollowing = false;
   #silent = 0;
-  /** Number of the run's orders that this tab has followed. */
-  #orders = 1;
 
-  constructor(client: Client, taskId: Hex, signal: AbortSignal) {
-    this.#client = client;
-    this.#taskId = taskId;
-    this.#signal = signal;
+  constructor(tab: Tab, run: RunOverview) {
+    [this.#tab, this.run, this.#id, this.#signal] = [tab, run, idOf(run), tab.signal];
+    this.#access = tab.dekuper.account.access(run.consumer);
   }
 
   /** Safe to repeat. After a failure it begins again, by itself unless the run is over. */
@@ -78,7 +91,7 @@ export class RunWatch {
     this.#follow().catch((error: unknown) => {
       this.#isFollowing = false;
       this.#update({ error });
-      if (this.view.ending === undefined) setTimeout(() => this.follow(), AGAIN_MS);
+      if (this.view.end === undefined) setTimeout(() => this.follow(), AGAIN_MS);
     });
   }
 
@@ -89,7 +102,7 @@ export class RunWatch {
     this.#read.add(rank);
     const read = async (): Promise<void> => {
       const { node, ...worker } = placeOf(await this.record(), rank, status?.workers.length ?? 1);
-      for await (const { bytes } of this.#client.links.logs(
+      for await (const { bytes } of this.#access.links.logs(
         node,
         { ...worker, offset: 0, follow: true },
         this.#signal,
@@ -101,84 +114,83 @@ export class RunWatch {
     read().catch(() => this.#read.delete(rank));
   }
 
+  warn(notice: string): void {
+    this.#update({ notice });
+  }
+
   /** Returns this browser's record of the run, or else the chain's. */
   async record(): Promise<RunRef & Partial<Omit<Run, keyof RunRef>>> {
-    return (await this.#client.store.load(this.#taskId)) ?? this.#client.market.run(this.#taskId);
+    return (await this.#stored())?.run ?? { taskId: this.run.taskId, leases: this.run.leases };
+  }
+
+  /** Notes that the user has the result. Only then may the next run take its machine, whose provider then deletes it. */
+  async noteDelivered(): Promise<void> {
+    if ((await this.#stored())?.warmUntil === undefined) return;
+    await this.#tab.dekuper.account.update(this.#id, (record) => ({ ...record, isDelivered: true }));
+  }
+
+  #stored(): Promise<RunRecord | undefined> {
+    return this.#tab.dekuper.account.host.store.load(this.#id);
   }
 
   async #follow(): Promise<void> {
-    const [result, history] = await Promise.all([results.get(this.#taskId), histories.get(this.#taskId)]);
-    const paid = result ? undefined : await readRun(this.#client.market, this.#client.key, this.#taskId);
+    const [result, history] = await Promise.all([results.get(this.#id), histories.get(this.#id)]);
     this.#read.clear();
     this.#silent = 0;
     this.view = { ...UNKNOWN, log: new LogBook(), moments: history?.moments ?? [], usage: this.view.usage };
-    if (result) this.#show(result, () => true);
-    if (paid) await this.#watch(paid);
-    if (paid) await this.#fetch();
+    if (isOpen(this.run)) await this.#supervise();
+    const run = await this.record();
+    if (result) {
+      await this.#end({ ...result.status, ended: result.status.ended ?? releasedReasonOf(this.#id) });
+      this.#show(result, (rank) => this.view.log.newest(rank) === "");
+    } else if (run.leases.length > 0 && !this.run.isSuperseded && this.run.end?.error === undefined) {
+      // A supervisor tells nothing of a run that had ended before.
+      if (this.view.end === undefined) {
+        const { output } = this.#tab.copiesOf(this.#id);
+        this.#update({ log: new LogBook() });
+        await this.#watch(watchRun({ ...this.#access, run, output, signal: this.#signal }));
+      }
+      await this.#fetch();
+    }
     const { log, status } = this.view;
+    // Only what a silent provider has saved is nowhere else.
+    if (status?.result !== undefined) this.#tab.copies.delete(this.#id);
     const found = await figuresIn(this.#files, log);
-    const figures = found.size > 0 ? found : ((await summaries.get(this.#taskId))?.figures ?? found);
+    const figures = found.size > 0 ? found : ((await summaries.get(this.#id))?.figures ?? found);
     this.#update({ figures, isSettled: true });
-    // A tab that has not stopped a lost provider itself sees only that the lease has ended.
-    if (status?.result === undefined)
-      onReplaced(this.#client, this.#taskId, this.#orders, this.#signal, () => {
-        this.#isFollowing = false;
-        this.follow();
-      });
     if (status === undefined) return;
     const thin = new Map([...figures].map(([name, points]) => [name, thinned(points)]));
-    await summaries.put(this.#taskId, { figures: thin, lastLine: log.newest(failedRank(status)) });
+    await summaries.put(this.#id, { figures: thin, lastLine: log.newest(failedRank(status)) });
   }
 
-  async #watch(paid: PaidRun): Promise<void> {
-    const run = await this.record();
-    this.#orders = run.orders?.length ?? 1;
-    const isLive = paid.state === "running";
-    // The page of a run that was lost long ago must not hire.
-    const mayReplace = isLive && run.spec !== undefined;
-    const fits = (): boolean => {
-      const sizes = this.view.sites?.map((site) => (site?.output?.size ?? 0) + (site?.checkpoint?.size ?? 0));
-      return mayReplace && (sizes ?? []).reduce((sum, size) => sum + size, 0) <= COPIED_BYTES;
-    };
+  /** Makes this tab the run's supervisor, or lets it look on while another one is. */
+  async #supervise(): Promise<void> {
+    const { dekuper, signal, newsListeners } = this.#tab;
+    const { name, isActive } = this.run;
+    const handle = await dekuper.attach(this.run, { by: "app", signal });
+    try {
+      await this.#watch(handle.events());
+    } finally {
+      await handle.release();
+      this.#update({ phase: undefined });
+    }
+    const { end } = this.view;
+    if (isActive && end) for (const listener of newsListeners) listener(`${name}: ${endingWords(end).title}`);
+  }
+
+  async #watch(events: AsyncIterable<SupervisorEvent>): Promise<void> {
     const over = new AbortController();
     const signal = AbortSignal.any([this.#signal, over.signal]);
-    const output = listingSink(fits);
-    const stores = run.leases.map(() => memoryCheckpoints(fits));
-    const checkpoints = (site: number) => stores[site] as (typeof stores)[number];
-    const replace = async (run: Run, site: number): Promise<Run> => {
-      if (!fits())
-        throw new DekuperError(
-          "WRONG_STATE",
-          "Its files were too large for a page to carry them to another one.",
-        );
-      this.#update({ isReplacing: true });
-      return replaceLost(this.#client, { run, site, output, checkpoints, signal }).finally(() =>
-        this.#update({ isReplacing: false }),
-      );
-    };
-    const tell = async (event: RunNews["event"], words: string): Promise<void> => {
-      const problem =
-        isLive && (await tellNews(this.#client, { event, words, name: paid.name, taskId: paid.taskId }));
-      if (problem)
-        this.#update({ notice: `The webhook failed: ${problem}. It must allow requests from pages (CORS).` });
-    };
-    this.#files = output.files;
+    const copies = this.#tab.copiesOf(this.#id);
+    const isWanted = this.run.isActive && this.run.record !== undefined && !this.run.record.foreign;
+    copies.measure([], isWanted);
+    this.#files = copies.output.files;
     this.#sample(signal).catch(() => undefined); // it ends with the signal
     try {
-      for await (const event of watchRun({
-        ...this.#client,
-        run,
-        output,
-        signal,
-        ...(mayReplace && {
-          checkpoints,
-          replace,
-          move: (run, site) => moveDrained(this.#client, { run, site, signal }),
-        }),
-      })) {
+      for await (const event of events) {
+        if (event.kind === "status") copies.measure(event.sites, isWanted);
         await this.#take(event);
-        if (event.kind === "notice" && event.notice === "money-short") void tell("money-short", event.words);
-        this.#update({ files: output.listing(), canReplace: fits() });
+        this.#update({ files: copies.output.listing(), canReplace: copies.fits });
         if (event.kind === "log" || event.kind === "output")
           this.#soon(
             "figures",
@@ -190,31 +202,39 @@ export class RunWatch {
     } finally {
       over.abort();
     }
-    const { title, hasFailed } = runWords({ state: "stopped" }, this.view, now());
-    const mayGoOnElsewhere = this.view.silentSince !== undefined && !this.view.isLost;
-    if (!mayGoOnElsewhere) void tell(hasFailed ? "failed" : "ended", title);
   }
 
-  async #take(event: RunEvent): Promise<void> {
+  async #take(event: SupervisorEvent): Promise<void> {
     switch (event.kind) {
       case "log":
         return this.view.log.write(event.rank, event.bytes);
       case "gap":
         return this.view.log.gap(event.rank, event.bytes);
       case "status":
-        keepEndReason(this.#taskId, event.status.ended);
         this.#update({ status: event.status, sites: event.sites });
         return this.#remember(event.status);
+      case "phase":
+        this.#update({ phase: event.phase, doing: undefined });
+        return this.#tab.onChange();
+      case "progress":
+        if (event.progress.step === "ordered") this.#tab.onChange();
+        return this.#update({ doing: progressWords(event.progress) });
+      case "activity":
+        return this.#update({ doing: this.view.phase === "waiting" ? undefined : event.detail });
+      case "message":
+        return event.isWarning ? this.warn(event.words) : undefined;
+      case "news":
+        return showNotification(event.news);
       case "notice":
         if (event.notice === "unreachable" || event.notice === "reachable")
           return this.#countSilent(event.notice === "reachable" ? -1 : 1);
         // The history and the balance have places of their own.
-        if (event.notice !== "restarted" && event.notice !== "money-short")
-          this.#update({ notice: event.words });
+        if (event.notice === "money-short")
+          for (const listener of this.#tab.newsListeners) listener(`${this.run.name}: The balance is short`);
+        else if (event.notice !== "restarted") this.warn(event.words);
         return;
       case "replaced": {
         const { provider, output, checkpoint } = event.run.leases[event.site] ?? {};
-        this.#orders = event.run.orders.length;
         if (!event.isMoved) this.#countSilent(-1);
         this.#update({ notice: undefined, status: undefined });
         const from = (output ?? checkpoint) ? "the saved files" : "the beginning";
@@ -226,14 +246,16 @@ export class RunWatch {
         );
       }
       case "over":
-        keepEndReason(this.#taskId, event.status?.ended);
-        return this.#update({
-          ending: event.words,
-          isLost: event.isLost,
-          notice: undefined,
-          status: event.status ?? this.view.status,
-        });
+        this.#update({ notice: undefined, status: event.status ?? this.view.status });
+        return this.#end(event.status, event.words);
     }
+  }
+
+  /** The record knows most, but not what another machine has done with the run since. */
+  async #end(status: RunStatus | undefined, words?: string): Promise<void> {
+    const { end, foreign } = (await this.#stored()) ?? {};
+    const isKnown = end?.words && (foreign === undefined || status?.result === undefined);
+    this.#update({ end: isKnown ? end : { ...endOf(status), ...(words && { words }) } });
   }
 
   #countSilent(change: number): void {
@@ -247,13 +269,13 @@ export class RunWatch {
   async #remember(status: Pick<RunStatus, "attempt" | "workers">, words?: string): Promise<void> {
     const { figures } = this.view;
     const at = { time: now(), step: figures.get(mainFigure(figures) ?? "")?.at(-1)?.step };
-    const before = await histories.get(this.#taskId);
+    const before = await histories.get(this.#id);
     const next = withStatus(before, status, at);
     const history =
       words === undefined || next.moments.at(-1)?.words === words
         ? next
         : { ...next, moments: [...next.moments, { ...at, words }] };
-    if (JSON.stringify(history) !== JSON.stringify(before)) await histories.put(this.#taskId, history);
+    if (JSON.stringify(history) !== JSON.stringify(before)) await histories.put(this.#id, history);
     this.#update({ moments: history.moments });
   }
 
@@ -262,7 +284,7 @@ export class RunWatch {
       const { phase, workers = [] } = this.view.status ?? {};
       const ask = async (): Promise<void> => {
         const { node, ...worker } = placeOf(await this.record(), 0, workers.length);
-        const stats = await this.#client.links.ask(node, "stats", worker, AbortSignal.timeout(USAGE_MS));
+        const stats = await this.#access.links.ask(node, "stats", worker, AbortSignal.timeout(USAGE_MS));
         this.#update({ usage: [...this.view.usage.slice(-MAX_USAGE), usageOf(stats, now())] });
       };
       if (phase === "running") await ask().catch(() => undefined); // the status tells of a silent node
@@ -274,18 +296,19 @@ export class RunWatch {
   async #fetch(): Promise<void> {
     const { status, silentSince } = this.view;
     if (status === undefined || (status.result === undefined && silentSince !== undefined)) return;
-    // A kept machine may deliver another result.
+    const run = await this.record();
+    // A machine that another client keeps may deliver another result.
     const isKept =
-      status.keepsUntil === undefined &&
+      (status.keepsUntil === undefined || run.spec !== undefined) &&
       (status.result?.deliveryBytes ?? Number.POSITIVE_INFINITY) <= SMALL_RESULT;
     const sink = listingSink(() => isKept);
-    const from = { ...this.#client, run: await this.record(), sink, signal: this.#signal };
+    const from = { ...this.#access, run, sink, signal: this.#signal, isPreview: true };
     const delivered = await (status.result ? fetchRun(from) : fetchLastOutput(from));
     if (delivered === undefined) return;
     const { skipped, unnamed } = delivered;
     this.#files = sink.files;
     this.#update({ files: sink.listing(), leftOut: { skipped, unnamed } });
-    if (status.result) await endings.put(this.#taskId, status.result.statement);
+    if (status.result) await endings.put(this.#id, { ...status.result.statement, ended: status.ended });
     if (!isKept || sink.files.size < sink.listing().length) return;
     const result = {
       files: new Map(sink.files),
@@ -295,7 +318,8 @@ export class RunWatch {
       status,
       sites: this.view.sites,
     };
-    await results.put(this.#taskId, result);
+    await results.put(this.#id, result);
+    await this.noteDelivered();
     this.#show(result, (rank) => this.view.log.newest(rank) === "");
   }
 

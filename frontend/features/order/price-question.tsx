@@ -1,0 +1,81 @@
+import { type ExtensionProposal, type Proposal, providersOf, shortfallOf } from "@dekuper/client";
+import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
+import { Button } from "../../ui/button.tsx";
+import { type Fact, Facts } from "../../ui/facts.tsx";
+import { Notice } from "../../ui/notice.tsx";
+
+/** What the user agrees to. Amounts in token base units. */
+export interface Price {
+  readonly facts: readonly Fact[];
+  readonly warnings: readonly (string | false | undefined)[];
+  /** The most that the answer can cost. */
+  readonly atMost: bigint;
+}
+
+const endsEarly = (shortfall: ExtensionProposal["shortfall"]): string | undefined =>
+  shortfall && `Your balance lasts for only ${formatSeconds(shortfall.lastsSeconds)} of it.`;
+
+export function priceOfOrder(
+  proposal: Proposal,
+  { ratePerHour, atMost }: NonNullable<Proposal["price"]>,
+): Price {
+  const { task, token, offers, hires, trials, isWaiting, warm, stopped, account } = proposal;
+  const [runs, each] = [BigInt(trials), trials > 1 ? ` for each of ${trials} runs` : ""];
+  const provider = isWaiting ? "The first that is free" : providersOf({ leases: offers.slice(0, hires) });
+  return {
+    facts: [
+      ["Provider", warm ? `${provider}, on the kept machine` : provider],
+      ["An hour", `${formatCost(ratePerHour, token)}${each}`],
+      ["Time limit", formatSeconds(task.spec.duration)],
+    ],
+    warnings: [
+      warm &&
+        `The price counts all runs of the machine. Its provider deletes the result of ${warm.run.name}.`,
+      stopped.length > 0 && `This stops ${stopped.map(({ name }) => name).join(", ")} first.`,
+      endsEarly(shortfallOf(account, { ...task.order, ratePerHour: ratePerHour * runs })),
+    ],
+    atMost: atMost * runs,
+  };
+}
+
+export function priceOfExtension(proposal: ExtensionProposal, seconds: number, token: Token): Price {
+  const { more, atMost, budget, shortfall } = proposal;
+  return {
+    facts: [
+      ["Added time", formatSeconds(seconds)],
+      ["The whole run, at most", formatCost(atMost, token)],
+    ],
+    warnings: [
+      typeof budget === "bigint" &&
+        atMost > budget &&
+        `That is above its budget of ${formatCost(budget, token)}.`,
+      endsEarly(shortfall),
+    ],
+    atMost: more,
+  };
+}
+
+/** The one question before each order and each extension. */
+export function PriceQuestion({
+  price,
+  token,
+  onAgree,
+}: {
+  price: Price;
+  token: Token;
+  onAgree: () => void;
+}) {
+  return (
+    <div className="stack">
+      <Facts facts={price.facts} />
+      {price.warnings.filter(Boolean).map((words) => (
+        <Notice key={`${words}`} tone="warning">
+          {words}
+        </Notice>
+      ))}
+      <Button variant="primary" onClick={onAgree}>
+        Pay at most {formatCost(price.atMost, token)}
+      </Button>
+    </div>
+  );
+}

@@ -1,0 +1,59 @@
+import { type Host, isUnreadable, type RunRecord, recordText } from "@dekuper/client";
+import type { Address, Hex } from "viem";
+import { browserStore, databaseProblem } from "./browser-store.ts";
+import { releasedNotesOf, releasedRecords } from "./released-records.ts";
+import { reportProblem, withPageHint } from "./storage-problems.ts";
+
+const texts = browserStore<string>("records");
+
+/**
+ * The records of one market's runs. A strict `all` throws if a newer app has stored data here, so that no order is sent. A record
+ * that this app cannot read stays as it is. The page then has one of its own in memory, which is enough to stop the run.
+ */
+export function browserRecords(registry: Address): Host["store"] {
+  const prefix = `${registry} `;
+  const inMemory = new Map<Hex, RunRecord>();
+  /** Lists are read every few seconds, and few records change. */
+  let decoded = new Map<string, RunRecord | Error>();
+  let released: Promise<(RunRecord | Error)[]> | undefined;
+  const readReleased = (): Promise<(RunRecord | Error)[]> => {
+    released ??= releasedRecords(registry);
+    return released;
+  };
+  const decode = (text: string): RunRecord | Error => {
+    try {
+      return decoded.get(text) ?? recordText.decode(text);
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+      return error;
+    }
+  };
+  const readable = (all: readonly (RunRecord | Error)[], isStrict = false): RunRecord[] =>
+    all.filter((one): one is RunRecord => {
+      if (!isUnreadable(one)) return true;
+      reportProblem(`run ${one.code}`, withPageHint(one));
+      if (isStrict && one.code === "VERSION_UNSUPPORTED") throw withPageHint(one);
+      return false;
+    });
+  return {
+    load: async (id) => {
+      const text = await texts.get(prefix + id);
+      const stored = readable(text === undefined ? await readReleased() : [decode(text)]);
+      return inMemory.get(id) ?? stored.find((record) => record.id === id);
+    },
+    save: async (record) => {
+      const stored = await texts.get(prefix + record.id);
+      if (stored !== undefined && isUnreadable(decode(stored))) inMemory.set(record.id, record);
+      else await texts.put(prefix + record.id, recordText.encode(record));
+    },
+    all: async (isStrict) => {
+      const problem = await databaseProblem();
+      if (isStrict && problem !== undefined) throw problem;
+      decoded = new Map((await texts.startingWith(prefix)).map((text) => [text, decode(text)]));
+      const own = [...decoded.values()];
+      const all = readable([...(await readReleased()), ...own, ...inMemory.values()], isStrict);
+      return [...new Map(all.map((record) => [record.id, record])).values()];
+    },
+    notesOf: releasedNotesOf,
+  };
+}

@@ -1,0 +1,120 @@
+/** Releases up to 0.2.0 spread a run over several stores. This reads them into records, and leaves them as their own backup. */
+import {
+  decodeRun,
+  endKindOf,
+  endWords,
+  isUnreadable,
+  newRecord,
+  type Run,
+  type RunRecord,
+  type TrialValues,
+} from "@dekuper/client";
+import { DekuperError, type EndReason, type ResultStatement, tryParseJson } from "@dekuper/protocol";
+import { type Address, type Hex, sha256, stringToBytes } from "viem";
+import { browserStore } from "./browser-store.ts";
+import { readText } from "./kept-text.ts";
+
+/** A click on Run in release 0.2.0. */
+interface ReleasedOrder {
+  /** Such as `order-mjq3k1x2`. */
+  readonly id: string;
+  readonly consumer: Address;
+  readonly registry: Address;
+  readonly name: string;
+  /** Names the sealed draft. */
+  readonly draft: Hex;
+  readonly trial?: { readonly sweep: string; readonly number: number; readonly values: TrialValues };
+  readonly ratePerHour: bigint;
+  readonly state: "open" | "ordered" | "failed" | "cancelled";
+  /** Set before its transaction was sent. */
+  readonly taskId?: Hex;
+  readonly error?: Pick<DekuperError, "code" | "message" | "hint">;
+  /** Unix time, milliseconds. */
+  readonly touchedAt: number;
+}
+
+const runs = browserStore<string>("runs");
+const orders = browserStore<ReleasedOrder>("drafts");
+const endings = browserStore<ResultStatement>("endings");
+const histories = browserStore<unknown>("histories");
+
+const recordIdOf = ({ id, taskId }: ReleasedOrder): Hex => taskId ?? sha256(stringToBytes(id));
+
+/** Returns the id of the record that an order of release 0.2.0 has become. */
+export async function recordIdOfOrder(id: string): Promise<Hex | undefined> {
+  const order = await orders.get(id);
+  return order && recordIdOf(order);
+}
+
+/** Returns an error in the place of each run that cannot be read. */
+export async function releasedRecords(registry: Address): Promise<(RunRecord | Error)[]> {
+  const all = await orders.startingWith("order-");
+  const byTask = new Map(all.map((order) => [order.taskId, order]));
+  const ordered = (await runs.all()).map(async (text) => {
+    try {
+      const run = decodeRun(text);
+      if (run !== undefined) return await recordOfRun(run, byTask.get(run.taskId));
+      return new DekuperError("STATE_DAMAGED", "A run record in this browser is damaged.");
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+      return error;
+    }
+  });
+  const unordered = all.filter((order) => order.registry === registry && order.taskId === undefined);
+  return [...(await Promise.all(ordered)), ...unordered.map(recordOfOrder)];
+}
+
+/** Returns why a run was stopped, if an earlier release has stopped it in this browser or has heard of it. */
+export function releasedReasonOf(taskId: Hex): EndReason | undefined {
+  const { reason, by } = tryParseJson<Partial<EndReason>>(readText(`dekuper.ended.${taskId}`) ?? "") ?? {};
+  return typeof reason === "string" ? { reason, ...(typeof by === "string" && { by }) } : undefined;
+}
+
+/** Those releases noted a stop before they sent it, and never repeated it. */
+export function releasedNotesOf(taskId: Hex): Pick<RunRecord, "wishes"> | undefined {
+  const why = releasedReasonOf(taskId);
+  if (why?.reason !== "requested") return undefined;
+  return { wishes: [{ id: `released ${taskId}`, kind: "stop", now: false, why }] };
+}
+
+function fieldsOf(order: ReleasedOrder): Partial<RunRecord> {
+  const { name, draft, trial, state, ratePerHour, touchedAt } = order;
+  const project = trial ? name.replace(/-\d+$/, "") : name;
+  return {
+    createdAt: touchedAt,
+    origin: { draft, project },
+    trial: trial && { ...trial, sweepId: trial.sweep, sweep: project },
+    terms: state === "ordered" ? undefined : { waits: true, ratePerHour: ratePerHour.toString() },
+  };
+}
+
+function recordOfOrder(order: ReleasedOrder): RunRecord {
+  const { consumer, name, state, error, touchedAt } = order;
+  const at = Math.floor(touchedAt / 1000);
+  const end: RunRecord["end"] = error
+    ? { kind: "not-ordered", words: error.message, error: { ...error, details: {}, retryable: false }, at }
+    : { kind: "cancelled", words: "", at };
+  const isClosed = state !== "open" || error !== undefined;
+  const known = { id: recordIdOf(order), consumer, name, createdAt: touchedAt };
+  return newRecord({ ...known, ...fieldsOf(order), ...(isClosed && { end, isClosed }) });
+}
+
+async function recordOfRun(run: Run, order: ReleasedOrder | undefined): Promise<RunRecord> {
+  const { taskId, consumer, spec, leases } = run;
+  const lease = leases[0] as Run["leases"][0];
+  const [statement, ...told] = await Promise.all([
+    endings.get(taskId),
+    ...["ended", "failed"].map((event) => histories.get(`told ${event} ${taskId}`)),
+  ]);
+  const ended = releasedReasonOf(taskId);
+  const status = { result: statement && { statement }, ended };
+  const end: RunRecord["end"] = statement
+    ? { kind: endKindOf(status), words: endWords(status), outcome: statement.outcome, ended, at: 0 }
+    : { kind: "unknown", words: "", at: 0 };
+  return newRecord({
+    ...{ id: taskId, consumer, name: spec.name, createdAt: lease.orderBefore * 1000, run },
+    ...(order && fieldsOf(order)),
+    ...(order?.state === "open" && { pending: { kind: "first", lease } }),
+    ...(statement !== undefined || told.some(Boolean) ? { end, isClosed: true } : releasedNotesOf(taskId)),
+  });
+}

@@ -1,0 +1,52 @@
+import { type Dekuper, type Host, layOutPicked, runInputsOf } from "@dekuper/client";
+import { DekuperError } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import { allFilesOf, taskFileOf } from "../draft/draft.ts";
+import { loadDraft } from "../draft/load.ts";
+import { withSecretsApart } from "../draft/secrets.ts";
+import { draftOf } from "../order/sealed-drafts.ts";
+import type { RunCopies } from "../watch/copies.ts";
+
+type Files = Host["files"];
+
+const nothing = async (): Promise<void> => undefined;
+
+/** A run's inputs come from its sealed draft, which stays for "Run again". What it saves is copied into this tab's memory. */
+export function browserFiles(copiesOf: (id: Hex) => RunCopies, account: () => Dekuper["account"]): Files {
+  return {
+    arePrivate: true,
+    output: async ({ id }) => copiesOf(id).output,
+    outputCopy: async ({ id }) => copiesOf(id).output.copy?.(),
+    checkpoints: ({ id }) => copiesOf(id).checkpoints,
+    requireCopies: ({ id }) => {
+      if (copiesOf(id).fits) return;
+      throw new DekuperError(
+        "WRONG_STATE",
+        "The run's files were too large for a page to carry them to another provider.",
+      );
+    },
+    saveInputs: nothing,
+    dropInputs: nothing,
+    loadInputs: async (record) => {
+      const written = await draftOf(account().access(), record);
+      if (written === undefined || record.task === undefined) return undefined;
+      const draft = withSecretsApart(written);
+      const { env, remoteInputs = [], runInputs = [] } = record.task.spec;
+      const elsewhere = [...remoteInputs, ...runInputs].map(({ to }) => to);
+      return layOutPicked({ ...taskFileOf(draft, record.trial?.number), env }, allFilesOf(draft), elsewhere);
+    },
+    pinInputs: async ({ file, runs, signal }) => ({
+      remoteInputs: [],
+      runInputs: await runInputsOf(file, runs, signal),
+      signInputs: undefined,
+    }),
+    formerTask: async (record, _, signal) => {
+      const { run, trial, consumer } = record;
+      const access = account().access(consumer);
+      const draft = await draftOf(access, record);
+      // An unfinished order of release 0.2.0 does not know the salt of the work that it resumes.
+      if (draft === undefined || (draft.resume !== undefined && run === undefined)) return undefined;
+      return loadDraft(access, draft, { trial: trial?.number, salt: run?.spec.salt, signal });
+    },
+  };
+}

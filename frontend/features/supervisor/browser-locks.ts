@@ -1,0 +1,38 @@
+import type { Host } from "@dekuper/client";
+
+type Release = () => void;
+
+/** How often a tab that waits for a lock says so, in milliseconds. */
+const HELD_MS = 1_000;
+
+function request(name: string, options: LockOptions): Promise<Release | undefined> {
+  return new Promise((resolve, reject) => {
+    const hold = (lock: Lock | null): Promise<void> | void =>
+      lock === null ? resolve(undefined) : new Promise<void>((release) => resolve(release));
+    navigator.locks.request(`dekuper.${name}`, options, hold).catch(reject);
+  });
+}
+
+async function holderOf(name: string): Promise<object | undefined> {
+  const { held = [] } = await navigator.locks.query();
+  return held.some((lock) => lock.name === `dekuper.${name}`) ? {} : undefined;
+}
+
+/** Web Locks, which hold between the tabs of a site, and end with their tab. */
+export const browserLocks: Host["locks"] = {
+  take: async (name, { signal, onHeld } = {}) => {
+    const givenUp = new AbortController();
+    const telling = setInterval(() => {
+      try {
+        onHeld?.({});
+      } catch (error) {
+        givenUp.abort(error);
+      }
+    }, HELD_MS);
+    const either = AbortSignal.any([givenUp.signal, ...(signal ? [signal] : [])]);
+    return (await request(name, { signal: either }).finally(() => clearInterval(telling))) as Release;
+  },
+  holderOf,
+  supervise: ({ id }) => request(`supervisor ${id}`, { ifAvailable: true }),
+  supervisorOf: ({ id }) => holderOf(`supervisor ${id}`),
+};

@@ -1,0 +1,51 @@
+import type { RunOverview } from "@dekuper/client";
+import { useQueryClient } from "@tanstack/react-query";
+import { createContext, type ReactNode, use, useEffect, useEffectEvent, useState } from "react";
+import { useKey } from "../key/key-provider.tsx";
+import { useMarket } from "../market/market-provider.tsx";
+import { useLinksOfPage } from "../peers/links-provider.tsx";
+import type { Access } from "./access.ts";
+import type { Supervision } from "./supervision.ts";
+
+const SupervisionContext = createContext<Supervision | undefined>(undefined);
+
+/** Undefined until the supervisor's code is loaded. Before sign-in it has no runs. */
+export function useSupervision(): Supervision | undefined {
+  return use(SupervisionContext);
+}
+
+/** Returns the key that has ordered a run, if it is one of the account's. */
+export function useAccess({ consumer }: Pick<RunOverview, "consumer">): Access | undefined {
+  return useSupervision()?.accessOf(consumer);
+}
+
+/** Supervises the account's runs while the app is open, whichever page it shows. */
+export function SupervisionProvider({ children }: { children: ReactNode }) {
+  const market = useMarket();
+  const queries = useQueryClient();
+  const { links, key: linked } = useLinksOfPage();
+  const { key, newest, former } = useKey();
+  const [made, setMade] = useState<{ links: unknown; supervision: Supervision }>();
+  // The other keys change only together with `key`.
+  const keysOf = useEffectEvent(() => {
+    const all = [key, newest, ...former].filter((one) => one !== undefined);
+    return all.filter(
+      (one, at) => all.findIndex(({ account }) => account.address === one.account.address) === at,
+    );
+  });
+  useEffect(() => {
+    if (key !== linked) return;
+    const closed = new AbortController();
+    const onChange = (): void => void queries.invalidateQueries({ queryKey: ["runs"] });
+    const opening = { market, links, keys: keysOf(), onChange, signal: closed.signal };
+    void import("./supervision.ts").then(({ Supervision }) => {
+      if (closed.signal.aborted) return;
+      const supervision = new Supervision(opening);
+      supervision.repeatStops();
+      setMade({ links, supervision });
+    });
+    return () => closed.abort();
+  }, [market, links, key, linked, queries]);
+  const isCurrent = key === linked && made?.links === links;
+  return <SupervisionContext value={isCurrent ? made.supervision : undefined}>{children}</SupervisionContext>;
+}

@@ -1,0 +1,118 @@
+import {
+  createLinks,
+  createMarket,
+  Dekuper,
+  type Links,
+  type Market,
+  newSpendingKey,
+  poll,
+  type RunOverview,
+  type SpendingKey,
+  type SupervisorEvent,
+  systemClock,
+  walletClientOf,
+} from "@dekuper/client";
+import type { Address, Hex } from "viem";
+import { browserRecords } from "../storage/browser-records.ts";
+import { RunCopies } from "../watch/copies.ts";
+import { RunWatch } from "../watch/run-watch.ts";
+import type { Access } from "./access.ts";
+import { browserFiles } from "./browser-files.ts";
+import { browserLocks } from "./browser-locks.ts";
+import { idOf } from "./run-states.ts";
+import { openStops, requestStop, type Stop } from "./stops.ts";
+
+export interface Opening {
+  readonly market: Market;
+  readonly links: Links;
+  /** The key that orders comes first. Empty before sign-in. */
+  readonly keys: readonly SpendingKey[];
+  /** Called when a run's phase has changed. */
+  readonly onChange: () => void;
+  /** Ends this tab's work on all runs. */
+  readonly signal: AbortSignal;
+}
+
+/** Time between two tries to take up a stop, in milliseconds. */
+const AGAIN_MS = 5_000;
+
+/** The account's runs in this tab: the SDK's supervisor in a browser, and a watch for each run that a page shows. */
+export class Supervision {
+  readonly dekuper: Dekuper;
+  /** They are told of an end, and of a short balance. */
+  readonly newsListeners = new Set<(title: string) => void>();
+  readonly onChange: () => void;
+  readonly signal: AbortSignal;
+  /** The copies of each run, by `idOf`. */
+  readonly copies = new Map<Hex, RunCopies>();
+  readonly #keys: Opening["keys"];
+  readonly #watches = new Map<Hex, RunWatch>();
+
+  constructor({ market, links, keys, onChange, signal }: Opening) {
+    [this.#keys, this.onChange, this.signal] = [keys, onChange, signal];
+    const { network, publicClient, directory } = market;
+    // Nothing is sent before the sign-in, so any key will do.
+    const [key = newSpendingKey(), ...former] = keys;
+    const others = former.map((key) => ({
+      key,
+      market: createMarket({ network, publicClient, wallet: walletClientOf(network, key.account) }),
+      links: createLinks({ network, key, directory, webRtc: () => import("@libp2p/webrtc") }),
+    }));
+    for (const { links } of others) signal.addEventListener("abort", () => void links.stop());
+    const store = browserRecords(network.deployment.taskRegistry);
+    const files = browserFiles(
+      (id) => this.copiesOf(id),
+      () => this.dekuper.account,
+    );
+    const host = { clock: systemClock, locks: browserLocks, store, files };
+    this.dekuper = new Dekuper(host, [{ key, market, links }, ...others]);
+  }
+
+  /** Undefined for a stranger's key. */
+  accessOf(consumer: Address | undefined): Access | undefined {
+    const isOwn = this.#keys.some(({ account }) => account.address === consumer);
+    return isOwn ? this.dekuper.account.access(consumer) : undefined;
+  }
+
+  copiesOf(id: Hex): RunCopies {
+    const copies = this.copies.get(id) ?? new RunCopies();
+    this.copies.set(id, copies);
+    return copies;
+  }
+
+  watchOf(run: RunOverview): RunWatch {
+    const watch = this.#watches.get(idOf(run)) ?? new RunWatch(this, run);
+    this.#watches.set(idOf(run), watch);
+    watch.run = run;
+    return watch;
+  }
+
+  /** Stops a run. The wish outlasts this page, and the run's page tells of a try that fails. */
+  stop(stop: Stop): void {
+    const { dekuper, signal } = this;
+    const onEvent = (event: SupervisorEvent): void => {
+      if (event.kind === "phase") this.onChange();
+      if (event.kind === "activity") warn(event.detail);
+    };
+    const warn = (why = ""): void => this.#watches.get(stop.id)?.warn(`The stop is repeated. ${why}`);
+    const isStopped = (): Promise<boolean> =>
+      requestStop(dekuper, stop, { signal, onEvent }).then(
+        () => true,
+        (error: Error) => {
+          warn(error.message);
+          return false;
+        },
+      );
+    poll(isStopped, { everyMs: AGAIN_MS, signal }).then(this.onChange, () => undefined); // the next page goes on
+  }
+
+  /** Stops a run that has no provider yet. */
+  cancel(run: RunOverview): void {
+    this.stop({ consumer: run.consumer, id: idOf(run), now: true });
+  }
+
+  /** Repeats the stops that a closed page has left. */
+  repeatStops(): void {
+    for (const stop of openStops(this.dekuper)) this.stop(stop);
+  }
+}
