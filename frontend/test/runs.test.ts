@@ -108,7 +108,7 @@ describe("runs in a browser, against a node's real peer", () => {
   it("shows the last lines of a failed run, and brings its script back to be fixed", async () => {
     const script = "echo reading\ncat /input/absent.csv\n";
     await orderRun(page, dapp.url, { name: "missing-file", script });
-    assert.equal(await endOfRun(page), "Failed with exit code 1");
+    assert.equal(await endOfRun(page), "Failed");
     const lines = page.getByRole("alert", { name: "Last lines of the log" });
     assert.match(await lines.filter({ hasText: "such" }).innerText(), /reading\n.*absent\.csv: No such file/);
     await looksRight(page, "failed");
@@ -129,7 +129,8 @@ describe("runs in a browser, against a node's real peer", () => {
     await page.getByText("Attempt 2 began: all workers go on from the last checkpoint.").waitFor();
     await looksRight(page, "workers");
     await letGo("together");
-    assert.equal(await endOfRun(page), "Failed with exit code 3");
+    assert.equal(await endOfRun(page), "Failed");
+    await page.getByText("The command failed with exit code 3.").waitFor();
     const lines = page.getByRole("alert", { name: "Last lines of the log" });
     assert.match(await lines.filter({ hasText: "step 30" }).innerText(), /^worker-1:\n.*rank 1 at step 30$/s);
     await loss.press("Home");
@@ -143,7 +144,7 @@ describe("runs in a browser, against a node's real peer", () => {
     });
     await page.getByRole("log").getByText("written").waitFor();
     await page.getByRole("heading", { name: /^Running for/ }).waitFor();
-    assert.equal(await stopRun(page), "Stopped by you");
+    assert.equal(await stopRun(page), "Stopped");
     await page.getByText("The run was stopped by you in the app.").waitFor();
     await openTab(page, "Files");
     await page.getByRole("button", { name: "Download half.txt" }).waitFor();
@@ -177,11 +178,11 @@ describe("runs in a browser, against a node's real peer", () => {
     await page.getByRole("link", { name: "My runs" }).click();
     for (const [name, ending] of [
       ["four-windows", "Done"],
-      ["missing-file", "Failed with exit code 1"],
-      ["together", "Failed with exit code 3"],
-      ["too-slow", "Stopped by you"],
+      ["missing-file", "Failed"],
+      ["together", "Failed"],
+      ["too-slow", "Stopped"],
     ] as const)
-      await page.getByRole("article", { name }).getByText(ending).waitFor();
+      await page.getByRole("article", { name }).getByText(ending, { exact: true }).waitFor();
     assert.equal(await page.getByRole("article").count(), 5);
     await looksRight(page, "runs");
   });
@@ -252,7 +253,7 @@ describe("runs in a browser, against a node's real peer", () => {
     await openPage(page, dapp.url, "My runs");
     await page.getByText("You are using a former key").waitFor();
     await page.getByRole("link", { name: "by-keyboard" }).press("Enter");
-    assert.equal(await stopRun(page), "Stopped by you");
+    assert.equal(await stopRun(page), "Stopped");
     await openPage(page, dapp.url, "Balance");
     await button(page, "Back to your key").click();
     await move.click();
@@ -322,7 +323,7 @@ describe("runs in a browser, against a node's real peer", () => {
     assert.deepEqual(errors, []);
   });
 
-  it("orders nothing if the price rises while the user signs in", async (t) => {
+  it("asks again if the price rises while the user signs in", async (t) => {
     const rates = { gpuHour: 0n, vCpuHour: 10_000n };
     const cheap = await startSimulatedNode(market, { name: "cheap", rates });
     t.after(() => cheap.stop());
@@ -339,6 +340,6 @@ describe("runs in a browser, against a node's real peer", () => {
     await page.getByRole("dialog").getByRole("button", { name: "Browser wallet" }).click();
     await page.getByText(/^Run for 0\.03/).waitFor();
     await page.getByRole("button", { name: /^Add 20/ }).click();
-    await page.getByText("The price has risen meanwhile. Nothing was ordered.").waitFor();
+    await page.getByRole("dialog", { name: "Order at this price?" }).getByText("0.03 dUSD").waitFor();
   });
 });

@@ -1,8 +1,9 @@
+import { newRecord } from "@dekuper/client";
 import { createRoot } from "react-dom/client";
 import { aNetwork, aRun } from "../../packages/client/test/builders.ts";
 import "../ui/globals.css";
 import { keepKey, readKey } from "../features/key/kept-key.ts";
-import { browserRuns } from "../features/storage/browser-runs.ts";
+import { browserRecords } from "../features/storage/browser-records.ts";
 import { browserStore } from "../features/storage/browser-store.ts";
 import { openDatabase } from "../features/storage/open-database.ts";
 import { StorageNotice } from "../features/storage/storage-notice.tsx";
@@ -22,6 +23,7 @@ async function dump(name = "dekuper") {
   return { version: database.version, stores };
 }
 
+const run = aRun();
 /** What a test can call in the page. */
 const app = {
   browserStore,
@@ -30,8 +32,8 @@ const app = {
   readKey,
   dump,
   deployment: aNetwork().deployment,
-  run: aRun(),
-  runs: browserRuns(aRun().consumer),
+  record: newRecord({ id: run.taskId, consumer: run.consumer, name: "train", createdAt: 1, run }),
+  records: browserRecords(aNetwork().deployment.taskRegistry),
 };
 export type StoragePage = typeof app;
 Object.assign(globalThis, { app });

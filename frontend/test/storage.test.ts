@@ -100,14 +100,11 @@ const secret = `0x${"06".repeat(32)}` as const;
 const setKeyText = (page: Page, text: string) =>
   page.evaluate(({ slot, text }) => localStorage.setItem(slot, text), { slot: KEY_SLOT, text });
 const localTexts = (page: Page) => page.evaluate(() => ({ ...localStorage }));
-/** The codes with which `all` and `save` fail. */
-const refusals = (page: Page) =>
-  page.evaluate(() =>
-    Promise.all([app.runs.all(), app.runs.save(app.run)].map((call) => call.catch(({ code }) => code))),
-  );
+/** The code with which the reading of the records fails that comes before each order. */
+const refusal = (page: Page) => page.evaluate(() => app.records.all(true).catch(({ code }) => code));
 
 describe("the browser's database", () => {
-  it("gives all that release 0.1.0 has stored, which can still read it afterwards", { skip }, async (t) => {
+  it("gives all that release 0.1.0 has stored, and leaves its records as they are", { skip }, async (t) => {
     const open = await profile(t);
     const old = await open("/released");
     const fixture = JSON.parse(
@@ -122,10 +119,11 @@ describe("the browser's database", () => {
       await released.browserStore("histories").put("0x12", { attempt: 2 });
     }, record);
     await setKeyText(old, JSON.stringify({ secret, isSafe: true }));
+    await old.close();
     const page = await open("/app");
     const found = await page.evaluate(async () => ({
       key: app.readKey(app.deployment),
-      runs: await app.runs.all(),
+      runs: (await app.records.all(true)).flatMap(({ run }) => run ?? []),
       draft: await (await app.browserStore<{ files: File[] }>("drafts").get("next"))?.files[0]?.text(),
       result: (await app.browserStore<{ files: Map<string, Uint8Array> }>("results").get("0x12"))?.files.get(
         "model",
@@ -143,9 +141,36 @@ describe("the browser's database", () => {
       },
     );
     assert.equal(await page.getByRole("alert").count(), 0);
-    await page.evaluate(() => app.runs.save(app.run));
-    await old.reload();
-    assert.deepEqual(await old.evaluate(() => released.browserStore("runs").all()), [encodeRun(aRun())]);
+    await page.evaluate(() => app.records.save(app.record));
+    assert.deepEqual(await page.evaluate(() => app.browserStore("runs").all()), [record]);
+    assert.partialDeepStrictEqual(await page.evaluate(() => app.records.all(true)), [{ name: "train" }]);
+  });
+
+  it("makes records of the orders, runs and unconfirmed stops of release 0.2.0", { skip }, async (t) => {
+    const open = await profile(t);
+    const { taskId, consumer } = aRun();
+    const order = { consumer, registry: taskRegistry, draft: "0xd1", ratePerHour: 7n, touchedAt: 5_000 };
+    const trial = { sweep: "sweep-1", number: 2, values: { LR: "0.1" } };
+    const orders = [
+      { ...order, id: "order-a", name: "train-2", trial, state: "ordered", taskId },
+      { ...order, id: "order-b", name: "waits", state: "open" },
+      { ...order, id: "order-c", name: "dropped", state: "cancelled" },
+    ];
+    const old = await open("/released");
+    await old.evaluate(
+      async ({ orders, taskId, run }) => {
+        for (const order of orders) await released.browserStore("drafts").put(order.id, order);
+        await released.browserStore("runs").put(taskId, run);
+        localStorage.setItem(`dekuper.ended.${taskId}`, '{"reason":"requested","by":"app"}');
+      },
+      { orders, taskId, run: encodeRun(aRun()) },
+    );
+    await old.close();
+    assert.partialDeepStrictEqual(await (await open("/app")).evaluate(() => app.records.all(true)), [
+      { id: taskId, phase: "stopping", origin: { draft: "0xd1" }, trial: { sweep: "train", number: 2 } },
+      { name: "waits", phase: "waiting", terms: { ratePerHour: "7" } },
+      { name: "dropped", phase: "ended", end: { kind: "cancelled" } },
+    ]);
   });
 
   it("says that another tab blocks its upgrade, goes on when that one closes, and keeps the old data", async (t) => {
@@ -157,7 +182,7 @@ describe("the browser's database", () => {
     await old.close();
     await page.getByRole("alert").waitFor({ state: "detached" });
     assert.partialDeepStrictEqual(await page.evaluate(() => app.dump()), {
-      version: 2,
+      version: 3,
       stores: { backups: [[[1, "runs", "0x12"], "a run"]] },
     });
   });
@@ -209,11 +234,11 @@ describe("the browser's database", () => {
     const page = await open("/app");
     await page.getByText("A newer Dekuper app has stored its data").waitFor();
     await looksRight(page, "newer-storage");
-    assert.deepEqual(await refusals(page), ["VERSION_UNSUPPORTED", "VERSION_UNSUPPORTED"]);
+    assert.equal(await refusal(page), "VERSION_UNSUPPORTED");
     assert.deepEqual(
       await page.evaluate(async () => [
-        await app.runs.readable(),
-        await app.runs.load("0x12"),
+        await app.records.all(false),
+        await app.records.load("0x12"),
         app.readKey(app.deployment)?.secret,
       ]),
       [[], undefined, secret],
@@ -226,26 +251,28 @@ describe("the browser's database", () => {
 
   it("lets a newer app in another tab upgrade it, and then asks for a reload", async (t) => {
     const page = await (await profile(t))("/app");
-    await page.evaluate(() => app.runs.save(app.run));
+    await page.evaluate(() => app.records.save(app.record));
     await page.evaluate(
       () =>
         new Promise((resolve) => indexedDB.open("dekuper", 99).addEventListener("success", () => resolve(0))),
     );
     await page.getByText("Reload the page").waitFor();
-    assert.deepEqual(await refusals(page), ["VERSION_UNSUPPORTED", "VERSION_UNSUPPORTED"]);
+    assert.equal(await refusal(page), "VERSION_UNSUPPORTED");
   });
 
   it("tells of a newer run record and of a damaged one, and overwrites neither", async (t) => {
     const page = await (await profile(t))("/app");
     await page.evaluate(async () => {
-      await app.browserStore("runs").put(app.run.taskId, '{"version":99}');
-      await app.browserStore("runs").put("0x01", "{");
-      await app.runs.readable();
+      const keyOf = (id: string) => `${app.deployment.taskRegistry} ${id}`;
+      await app.browserStore("records").put(keyOf(app.record.id), '{"version":99}');
+      await app.browserStore("records").put(keyOf("0x01"), "{");
+      await app.records.all(false);
+      await app.records.save(app.record);
     });
     for (const text of ["A newer Dekuper wrote the run record", "is damaged"])
       await page.getByText(text).waitFor();
-    assert.deepEqual(await refusals(page), ["VERSION_UNSUPPORTED", "VERSION_UNSUPPORTED"]);
-    assert.deepEqual(await page.evaluate(() => app.browserStore("runs").all()), ["{", '{"version":99}']);
+    assert.equal(await refusal(page), "VERSION_UNSUPPORTED");
+    assert.deepEqual(await page.evaluate(() => app.browserStore("records").all()), ["{", '{"version":99}']);
   });
 });
 

@@ -6,7 +6,8 @@ export const button = (within: Page | Locator, name: string | RegExp): Locator =
 export const field = (page: Page, label: string): Locator =>
   page.getByLabel(label, { exact: true }).and(page.locator(":not([type=radio])"));
 export const RUN = /^Run (all \d+ )?for/;
-export const RUN_PAGE = /\/runs\/0x[0-9a-f]{64}$/;
+export const PAY = /^Pay at most/;
+export const RUN_PAGE = /\/runs\/0x[0-9a-f]{64}(-\d+)?$/;
 
 /** Opens a page or a run's tab by its link. Loads the app first if the tab does not show it. */
 export async function openPage(page: Page, url: string, name: string): Promise<void> {
@@ -83,10 +84,7 @@ export const untilRunning = (page: Page): Promise<void> =>
 
 /** Waits on a run's page until the run is over, and returns how it ended. */
 export async function endOfRun(page: Page): Promise<string> {
-  const title = page.getByRole("heading", {
-    level: 2,
-    name: /^(Done|Failed|Stopped (at|by)|Ended without|The provider was lost)/,
-  });
+  const title = page.locator("h2[data-live=false]", { hasNotText: /^Ended$/ });
   await title.waitFor();
   return title.innerText();
 }

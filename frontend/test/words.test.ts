@@ -3,14 +3,20 @@ import { describe, it } from "node:test";
 import type { RunStatus } from "@dekuper/protocol";
 import { formatCost, formatMoney } from "@dekuper/protocol";
 import { gpuGigabytes } from "../features/gpus/models.ts";
-import { costSoFar } from "../features/market/paid-runs.ts";
 import { runWords } from "../features/run/run-words.ts";
 import { linksOf } from "../features/run/site-links.ts";
+import { endOf } from "../features/watch/run-view.ts";
 import { countWords } from "../features/workers/worker-words.ts";
 
 const token = { symbol: "USDC", decimals: 6 };
+const running = { state: "running", phase: "running" } as const;
 /** How a run stands whose node says so, 100 seconds after the order. */
-const wordsOf = (status: object) => runWords({ state: "running" }, { status: status as RunStatus }, 100);
+const wordsOf = (status: object) =>
+  runWords(
+    running,
+    { status: status as RunStatus, end: "result" in status ? endOf(status as RunStatus) : undefined },
+    100,
+  );
 
 describe("words that people read", () => {
   it("rounds a balance down and a cost up", () => {
@@ -23,7 +29,10 @@ describe("words that people read", () => {
 
   it("says that a run failed as soon as its provider has signed it", () => {
     const words = wordsOf({ result: { statement: { outcome: "NonZeroExit", exitCode: 3 } } });
-    assert.deepEqual([words.title, words.hasFailed, words.isLive], ["Failed with exit code 3", true, false]);
+    assert.deepEqual(
+      [words.title, words.text, words.hasFailed, words.isLive],
+      ["Failed", "The command failed with exit code 3.", true, false],
+    );
   });
 
   it("says who stopped a run only if that is known", () => {
@@ -32,17 +41,26 @@ describe("words that people read", () => {
       const { title, text } = wordsOf({ result, ended });
       return [title, text];
     };
-    assert.deepEqual(stopped(), ["Stopped", undefined]);
-    assert.equal(stopped({ reason: "requested", by: "command" })[0], "Stopped by you");
-    assert.match(stopped({ reason: "idle", by: "follower" }).join(), /^Stopped,.*log was silent/);
-    const kept = { reason: "requested", by: "app" };
-    assert.equal(runWords({ state: "stopped" }, {}, 100, kept).title, "Stopped by you");
+    assert.deepEqual(stopped(), ["Stopped", "The run was stopped."]);
+    assert.equal(
+      stopped({ reason: "requested", by: "command" })[1],
+      "The run was stopped by you with the command.",
+    );
+    assert.match(stopped({ reason: "idle", by: "follower" }).join(), /^Idle,.*log was silent/);
+    const record = { wishes: [{ kind: "stop", why: { reason: "requested", by: "app" } }] } as never;
+    assert.match(
+      runWords({ state: "stopped", phase: "stopping", record }, {}, 100).text ?? "",
+      /^The run was stopped by you in the app/,
+    );
   });
 
   it("names a full disk, and shows the states of a newer release", () => {
     const result = { statement: { outcome: "NonZeroExit", exitCode: 137 } };
-    assert.equal(wordsOf({ result, ended: { reason: "task-disk-full" } }).title, "Failed: the disk was full");
-    assert.equal(wordsOf({ result: { statement: { outcome: "Preempted" } } }).title, "Ended: Preempted");
+    assert.equal(wordsOf({ result, ended: { reason: "task-disk-full" } }).title, "Disk full");
+    assert.equal(
+      wordsOf({ result: { statement: { outcome: "Preempted", exitCode: 0 } } }).text,
+      "The run ended with the outcome Preempted, exit code 0.",
+    );
     assert.equal(wordsOf({ phase: "unknown", attempt: 1 }).isLive, true);
     assert.equal(countWords(["unknown"]), "1 unknown");
   });
@@ -56,21 +74,9 @@ describe("words that people read", () => {
 
   it("is not green before a provider has answered, or when it is silent", () => {
     const status = { phase: "running", attempt: 1, startedAt: 0 } as RunStatus;
-    assert.equal(runWords({ state: "running" }, {}, 1_000).tone, "info");
-    const { title, text, tone } = runWords({ state: "running" }, { status, silentSince: 880 }, 1_000);
+    assert.equal(runWords(running, {}, 1_000).tone, "info");
+    const { title, text, tone } = runWords(running, { status, silentSince: 880 }, 1_000);
     assert.deepEqual([title, text, tone], ["No answer for 2m", "You still pay.", "warning"]);
-  });
-
-  it("counts the first minute, and what a lost provider may still claim", () => {
-    const running = {
-      orderedAt: 100,
-      leases: [{ state: "running", ratePerHour: 3600n, paid: 0n, fundedUntil: 400 }],
-    };
-    const lost = { orderedAt: 0, leases: [{ state: "stopped", paid: 1000n, locked: 2000n }] };
-    assert.deepEqual(
-      [102, 200, 900].map((now) => costSoFar({ tasks: [lost, running] } as never, now)),
-      [3060n, 3100n, 3300n],
-    );
   });
 
   it("gives GPUs the memory of their names", () => {

@@ -11,15 +11,25 @@ import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { placeOrder } from "./place-order.ts";
 import { PriceQuestion, priceOfOrder } from "./price-question.tsx";
 
+export interface Clicked {
+  readonly draft: Draft;
+  /** The hourly price of all its runs, if the page has shown that with the most that they cost. Then the click has agreed to it. */
+  readonly shownRate?: bigint | undefined;
+}
+
 /** Places an order and opens its page. `dialogs` ask about a run of the same name and about the price, and tell of an error. */
 export function usePlaceOrder() {
   const supervision = useSupervision();
   const namesake = useQuestion<undefined, Choice>();
   const price = useQuestion<Proposal>();
   const { mutate, error, isPending, reset } = useAction(
-    (draft: Draft) => {
+    ({ draft, shownRate }: Clicked) => {
       const { dekuper, signal } = supervision as Supervision;
-      const confirm = async (proposal: Proposal) => (proposal.problem ? undefined : price.ask(proposal));
+      const confirm = async (proposal: Proposal): Promise<void> => {
+        const rate = (proposal.price?.ratePerHour ?? 0n) * BigInt(proposal.trials);
+        const isAnswered = shownRate !== undefined && rate <= shownRate && proposal.warm === undefined;
+        if (!proposal.problem && !isAnswered) await price.ask(proposal);
+      };
       return placeOrder(dekuper, draft, { choose: () => namesake.ask(undefined), confirm, signal });
     },
     (path) => Router.push(path),

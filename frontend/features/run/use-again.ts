@@ -41,7 +41,7 @@ export function useAgain(run: RunOverview, spec: TaskSpec | undefined) {
           ...run.order,
           ratePerHour,
         });
-      if (own && !own.resume && change === undefined && !(await isShort())) return place(own);
+      if (own && !own.resume && change === undefined && !(await isShort())) return place({ draft: own });
       const draft = own ?? (spec && draftOfSpec(spec, access.market.network));
       if (draft === undefined)
         throw new DekuperError(

@@ -8,11 +8,11 @@ import type { Draft } from "../draft/draft.ts";
 import { useKey } from "../key/key-provider.tsx";
 import { SignInDialog } from "../key/sign-in-dialog.tsx";
 import { useCommitments, useToken } from "../market/market-queries.ts";
-import { usePlaceOrder } from "../order/use-place-order.tsx";
+import { type Clicked, usePlaceOrder } from "../order/use-place-order.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import type { Plan } from "./use-plan.ts";
 
-/** Leads to the question about the price, through sign-in and a deposit where they are missing. */
+/** Orders at the price that it shows, after sign-in and a deposit where they are missing. */
 export function RunButton({ draft, plan }: { draft: Draft; plan: Plan }) {
   const { task, found, ratePerHour, runs, isCurrent } = plan;
   const token = useToken();
@@ -20,8 +20,8 @@ export function RunButton({ draft, plan }: { draft: Draft; plan: Plan }) {
   const supervision = useSupervision();
   const { data: commitments } = useCommitments();
   const { place, isPlacing, dialogs } = usePlaceOrder();
-  /** The draft at the click. It waits for a key and enough money; a change takes the click back. */
-  const [clicked, setClicked] = useState<Draft>();
+  /** It waits for a key and enough money. A change of the draft takes it back. */
+  const [clicked, setClicked] = useState<Clicked>();
   const demand =
     task && ratePerHour !== undefined
       ? { ...task.order, ratePerHour: ratePerHour * BigInt(runs) }
@@ -30,7 +30,7 @@ export function RunButton({ draft, plan }: { draft: Draft; plan: Plan }) {
   const ahead = demand && costOf(demand.ratePerHour, demand.prepaid);
   const isShort = commitments !== undefined && ahead !== undefined && commitments.free < ahead;
   const isPaid = key !== undefined && commitments !== undefined && !isShort;
-  const isVoid = clicked !== draft || ratePerHour === undefined;
+  const isVoid = clicked?.draft !== draft || ratePerHour === undefined;
   useEffect(() => {
     if (clicked === undefined || !(isVoid || (isPaid && supervision))) return;
     setClicked(undefined);
@@ -54,7 +54,7 @@ export function RunButton({ draft, plan }: { draft: Draft; plan: Plan }) {
         size="large"
         busy={isPlacing || clicked !== undefined}
         disabled={demand === undefined || !isCurrent}
-        onClick={() => setClicked(draft)}
+        onClick={() => setClicked({ draft, shownRate: demand?.ratePerHour })}
       >
         {demand && token ? `${verb} for ${formatCost(demand.ratePerHour, token)} an hour` : "Run"}
       </Button>

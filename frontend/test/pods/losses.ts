@@ -72,7 +72,7 @@ export function describeLosses({ fixture, providers, url, visitor }: AppMarket):
       const sent = () => stopper.market.publicClient.getTransactionCount({ address: stopper.address });
       const before = await sent();
       await button(stopper.page, "Stop paying now").click();
-      assert.equal(await endOfRun(stopper.page), "Stopped by you");
+      assert.equal(await endOfRun(stopper.page), "Stopped");
       assert.deepEqual(
         [await sent(), (await stopper.runs()).map(({ state }) => state)],
         [before + 1, ["stopped"]],

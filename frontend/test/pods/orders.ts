@@ -6,6 +6,7 @@ import { parseEther } from "viem";
 import { mint } from "../../../packages/client/test/chain.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { start } from "../../../test/lib/command-line.ts";
+import { until } from "../../../test/lib/until.ts";
 import {
   button,
   download,
@@ -15,6 +16,7 @@ import {
   openPage,
   openTab,
   orderRun,
+  PAY,
   RUN,
   RUN_PAGE,
   runDraft,
@@ -28,7 +30,7 @@ const LASTING = { script: "trap 'exit 0' TERM; echo begun; sleep 1800 & wait" };
 
 export function describeOrders({ chain, network, url, visitor }: AppMarket): void {
   describe("ordering", () => {
-    it("leads from Use to one GPU of that model and a chart with four wallet windows, and to the next run with one click", async () => {
+    it("leads from Use to one GPU of that model and a chart with four wallet windows, and to the next run by its price", async () => {
       await using user = await visitor();
       const { page } = user;
       const windows = await injectWallet(user.context, { network, key: user.secret, batches: true });
@@ -41,6 +43,7 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
       await page.getByText(/ in all, at/).waitFor();
       const first = page.url();
       await button(page, "Run again").click();
+      await button(page, PAY).click();
       await page.waitForURL(({ href }) => href !== first && RUN_PAGE.test(href));
       assert.equal(await endOfRun(page), "Done");
       assert.deepEqual(windows, ["connect", "sign", "sign", "batch"]);
@@ -92,6 +95,23 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
       );
     });
 
+    it("loses no stop if the page closes at once", async () => {
+      await using user = await visitor(20);
+      const { page, context } = user;
+      await orderRun(page, url, LASTING);
+      await untilRunning(page);
+      await button(page, "Stop").click();
+      await button(page, "Stop and save").evaluate((element) => {
+        element.click();
+        (globalThis as { location?: string }).location = "about:blank";
+      });
+      await page.close();
+      const next = await context.newPage();
+      await next.goto(`${url}/runs`);
+      await next.getByRole("article").getByText("Stopped", { exact: true }).waitFor();
+      await until("the end of the pay", async () => (await user.runs())[0]?.state !== "running");
+    });
+
     it("says in the form and on the run that money for an hour does not last a day", async () => {
       await using user = await visitor(3);
       const { page } = user;
@@ -119,8 +139,9 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
       await shell.getByRole("textbox").pressSequentially("echo rank=$NODE_RANK\n");
       await shell.getByText("rank=1").waitFor();
       await button(page, "Extend").click();
-      await button(page, /^Extend for at most/).click();
-      await button(page, "Extend all the same").click();
+      await button(page, "Show the price").click();
+      await page.getByText("That is above its budget of 0.60 dUSD.").waitFor();
+      await button(page, PAY).click();
       await page.getByText(/^Ends in 1h \d+m/).waitFor();
       assert.deepEqual(
         (await user.runs())[0]?.leases.map(({ extendedSeconds }) => extendedSeconds),

@@ -95,7 +95,7 @@ describe("at 390 and 1280 px, light and dark", () => {
     await page.getByText("import timm").waitFor();
     await field(page, "Name").fill("Vision transformer on all of ImageNet, second attempt");
     await byKeyboard(button(page, RUN));
-    assert.equal(await endOfRun(page), "Failed with exit code 1");
+    assert.equal(await endOfRun(page), "Failed");
     await button(page, "Install timm").waitFor();
     await look("failed");
     await byKeyboard(button(page, "Install timm"));
@@ -161,7 +161,7 @@ describe("at 390 and 1280 px, light and dark", () => {
     }
     await byKeyboard(button(page, "Stop"));
     await byKeyboard(button(page, "Stop and save"));
-    assert.equal(await endOfRun(page), "Stopped by you");
+    assert.equal(await endOfRun(page), "Stopped");
   });
 
   it("Provide, where an owner withdraws", async () => {

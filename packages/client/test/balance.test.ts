@@ -8,6 +8,7 @@ import {
   shortfallOfRunning,
 } from "@dekuper/client";
 import type { Hex } from "viem";
+import { costSoFarOf } from "../src/chain/runs.ts";
 import { Money } from "../src/watch/money.ts";
 import { address } from "./builders.ts";
 
@@ -91,4 +92,15 @@ describe("the follower of a run", () => {
   it("warns earlier if other runs use up the balance", async () => {
     match((await warningWith(hours(1), 2)) ?? "", /^Your balance lasts for 50m\./);
   });
+});
+
+it("the cost so far counts the first minute, and what a lost provider may still claim", () => {
+  const leases = [
+    { state: "running", ratePerHour: 3600n, paid: 0n, fundedUntil: 400 },
+    { state: "stopped", paid: 1000n, locked: 2000n },
+  ];
+  deepEqual(
+    [102, 200, 900].map((now) => costSoFarOf({ orderedAt: 100, leases } as never, now)),
+    [3060n, 3100n, 3300n],
+  );
 });
