@@ -17,7 +17,7 @@ const frontend: Inputs = [...client, "frontend"];
 const everything: Inputs = ["."];
 
 /** Groups that start clusters. */
-const onCluster = ["integration", "end-to-end", "cases", "releases", "chain", "provider", "app"];
+const onCluster = ["integration", "end-to-end", "cases", "releases", "chain", "provider", "app", "histories"];
 
 const check = (group: string, name: string, command: Suite["command"], inputs?: Inputs): Suite => ({
   group,
@@ -213,6 +213,14 @@ const tests: readonly Suite[] = [
   {
     ...clusterTests("the app with real pods", ["frontend/test/pods/*.test.ts"], [...network, ...frontend]),
     group: "app",
+  },
+  {
+    ...clusterTests(
+      "one history in each client",
+      ["test/histories/*.test.ts"],
+      [...network, ...frontend, "test/histories"],
+    ),
+    group: "histories",
   },
   clusterTests("embedded Kubernetes", ["devnet/kubernetes/test/integration/*.test.ts"], kubernetes),
   // The first two suites run dozens of commands at a time, and leave a third suite a tenth of a processor.

@@ -134,11 +134,6 @@ export class CommandContext {
     await confirm(this.out, question, this.options.yes === true, this.signal);
   }
 
-  /** The same session with other flags. */
-  with(flags: object): CommandContext {
-    return Object.assign(Object.create(this) as CommandContext, { options: { ...this.options, ...flags } });
-  }
-
   async close(): Promise<void> {
     this.progress.clear();
     await (await this.connected?.catch(() => undefined))?.close();

@@ -249,13 +249,10 @@ describe("runs in a browser, against a node's real peer", () => {
     await page.getByText(/^It keeps .* for its running tasks/).waitFor();
     await looksRight(page, "former-key");
 
-    await button(page, "Use it for its runs").click();
     await openPage(page, dapp.url, "My runs");
-    await page.getByText("You are using a former key").waitFor();
     await page.getByRole("link", { name: "by-keyboard" }).press("Enter");
     assert.equal(await stopRun(page), "Stopped");
     await openPage(page, dapp.url, "Balance");
-    await button(page, "Back to your key").click();
     await move.click();
     await page.getByText(/^Balance: [1-9]/).waitFor();
 

@@ -47,9 +47,9 @@ export function AccountPage() {
 function Account({ spendingKey }: { spendingKey: SpendingKey }) {
   const token = useToken();
   const { data: account, error, refetch } = useAccountInfo();
-  const { newest = spendingKey, former } = useKey();
+  const { former } = useKey();
   const { address } = spendingKey.account;
-  const others = [newest, ...former].map((key) => key.account.address).filter((one) => one !== address);
+  const others = former.map((key) => key.account.address);
   return (
     <>
       {error !== null && <ErrorNotice error={error} onRetry={() => void refetch()} />}
@@ -68,7 +68,7 @@ function Account({ spendingKey }: { spendingKey: SpendingKey }) {
           </Card>
         </div>
       )}
-      <KeyCard newest={newest} />
+      <KeyCard newest={spendingKey} />
       {token !== undefined && <Spending token={token} />}
       <StatementSection title="Statement" account={address} token={token} />
       {others.map((other) => (

@@ -33,7 +33,7 @@ export function AddMoney(props: {
   const { token, missing = 0n, onAdded } = props;
   const config = useConfig();
   const market = useMarket();
-  const { key, newest, isSafe } = useKey();
+  const { key, isSafe } = useKey();
   const { address } = useConnection();
   const { data: wallet } = useAccountInfo(address);
   const [text, setText] = useState(() =>
@@ -60,7 +60,7 @@ export function AddMoney(props: {
     event.preventDefault();
     if (amount !== undefined && problem === undefined) adding.mutate(amount);
   };
-  if (!isSafe || key !== newest) return <KeyReminder />;
+  if (!isSafe) return <KeyReminder />;
   if (address === undefined) {
     return (
       <div className="stack">

@@ -54,23 +54,20 @@ export function ReplaceKey({ current, onDone }: { current: SpendingKey; onDone: 
   );
 }
 
-/** A key that was replaced: a way to its runs, and to the money that it still has. */
+/** A key that was replaced, with the money that it still has. */
 export function FormerKey({ former }: { former: SpendingKey }) {
   const market = useMarket();
   const token = useToken();
-  const { key, newest, isSafe, visit } = useKey();
+  const { key, isSafe } = useKey();
   const { address } = former.account;
   const { free = 0n, tokens = 0n } = useAccountInfo(address).data ?? {};
-  const moving = useAction(async () => newest && move(market, former, newest));
+  const moving = useAction(async () => key && move(market, former, key));
   const kept = moving.data?.kept ?? 0n;
   return (
     <div className={styles.buttons}>
       <span>
         Former key <HexText value={address} label="former account address" />
       </span>
-      <Button size="small" disabled={key?.account.address === address} onClick={() => visit(former)}>
-        Use it for its runs
-      </Button>
       {free + tokens > 0n && token !== undefined && (
         <Button size="small" busy={moving.isPending} disabled={!isSafe} onClick={() => moving.mutate()}>
           Move {formatMoney(free + tokens, token)} to your key

@@ -54,7 +54,7 @@ export function StartWithoutWallet() {
 
 /** Saves the key as a file, which the command line takes too. */
 export function SaveKeyButton() {
-  const { newest: key, former, setKey } = useKey();
+  const { key, former, setKey } = useKey();
   if (key === undefined) return null;
   return (
     <Button
@@ -68,19 +68,9 @@ export function SaveKeyButton() {
   );
 }
 
-/** Says why the key takes no money: it is a former one, or nobody knows that it can be restored. */
+/** Says why the key takes no money: nobody knows that it can be restored. */
 export function KeyReminder() {
-  const { key, newest, isSafe, visit } = useKey();
-  if (key !== newest) {
-    return (
-      <Notice tone="warning">
-        <p>You are using a former key, to stop and fetch its runs.</p>
-        <div>
-          <Button onClick={() => visit(undefined)}>Back to your key</Button>
-        </div>
-      </Notice>
-    );
-  }
+  const { key, isSafe } = useKey();
   if (key === undefined || isSafe) return null;
   return (
     <Notice tone="warning">

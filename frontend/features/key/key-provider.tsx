@@ -7,16 +7,12 @@ import { type KeptKey, keepKey, readKey } from "./kept-key.ts";
 interface KeyOfPage {
   /** Orders, reads logs and files, and stops runs without asking a wallet. Undefined before sign-in. */
   readonly key: SpendingKey | undefined;
-  /** The key that takes new money. It differs from `key` while the user visits a former one. */
-  readonly newest: SpendingKey | undefined;
   /** The keys that it has replaced, oldest first. */
   readonly former: readonly SpendingKey[];
-  /** True if the newest key can be restored: its wallet has given it twice, or its file was saved. */
+  /** True if the key can be restored: its wallet has given it twice, or its file was saved. */
   readonly isSafe: boolean;
   /** Spends with another key from now on; undefined signs out. */
   setKey(key: SpendingKey | undefined, isSafe?: boolean, former?: readonly SpendingKey[]): void;
-  /** Uses a former key until the page is loaded again; undefined returns to the newest. */
-  visit(key: SpendingKey | undefined): void;
 }
 
 const KeyContext = createContext<KeyOfPage | undefined>(undefined);
@@ -33,25 +29,21 @@ const secretOf = (key: SpendingKey) => bytesToHex(key.reveal());
 export function KeyProvider({ children }: { children: ReactNode }) {
   const { deployment } = useNetwork();
   const [kept, setKept] = useState(() => readKey(deployment));
-  const [visited, visit] = useState<SpendingKey>();
   const secret = kept?.secret;
-  const newest = useMemo(() => (secret === undefined ? undefined : spendingKeyOf(secret)), [secret]);
+  const key = useMemo(() => (secret === undefined ? undefined : spendingKeyOf(secret)), [secret]);
   const value = useMemo(
     (): KeyOfPage => ({
-      key: visited ?? newest,
-      newest,
+      key,
       former: (kept?.former ?? []).map(spendingKeyOf),
       isSafe: kept?.isSafe === true,
-      visit,
       setKey: (next, isSafe = false, former = []) => {
         const more = former.length > 0 ? { former: former.map(secretOf) } : {};
         const record: KeptKey | undefined = next && { secret: secretOf(next), isSafe, ...more };
         keepKey(deployment, record);
         setKept(record);
-        visit(undefined);
       },
     }),
-    [visited, newest, kept, deployment],
+    [key, kept, deployment],
   );
   return <KeyContext value={value}>{children}</KeyContext>;
 }

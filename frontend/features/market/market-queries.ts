@@ -54,10 +54,11 @@ export function useAccountInfo(of?: Address) {
   return usePolled(["account", address], address ? () => market.account(address) : skipToken, 2_000, 8_000);
 }
 
-/** The spending key's free balance, and its running leases. */
-export function useCommitments() {
+/** An account's free balance, and its running leases. Default: the spending key's. */
+export function useCommitments(of?: Address) {
   const market = useMarket();
-  const address = useKey().key?.account.address;
+  const { key } = useKey();
+  const address = of ?? key?.account.address;
   const read = address ? () => readCommitments(market, address) : skipToken;
   return usePolled(["commitments", address], read, 2_000, 12_000);
 }
@@ -68,7 +69,7 @@ export function useRuns() {
   const { key } = useKey();
   return usePolled(
     ["runs", key?.account.address],
-    key && dekuper ? () => dekuper.list() : skipToken,
+    key && dekuper ? () => dekuper.account.list() : skipToken,
     1_500,
     8_000,
   );

@@ -88,7 +88,7 @@ export function RunHead({ token, ...shown }: Shown & { token: Token }) {
 
 /** When and why a run will end, and whether it wastes money. */
 function Outlook({ run, view, token, now }: Shown & { token: Token; now: number }) {
-  const { data: commitments } = useCommitments();
+  const { data: commitments } = useCommitments(run.consumer);
   const [permission, setPermission] = useState(globalThis.Notification?.permission);
   const shortfall = commitments && shortfallOfRunning(commitments, run.leases);
   const idle = idleSeconds(view.usage);

@@ -24,15 +24,10 @@ export function SupervisionProvider({ children }: { children: ReactNode }) {
   const market = useMarket();
   const queries = useQueryClient();
   const { links, key: linked } = useLinksOfPage();
-  const { key, newest, former } = useKey();
+  const { key, former } = useKey();
   const [made, setMade] = useState<{ links: unknown; supervision: Supervision }>();
   // The other keys change only together with `key`.
-  const keysOf = useEffectEvent(() => {
-    const all = [key, newest, ...former].filter((one) => one !== undefined);
-    return all.filter(
-      (one, at) => all.findIndex(({ account }) => account.address === one.account.address) === at,
-    );
-  });
+  const keysOf = useEffectEvent(() => (key ? [key, ...former] : []));
   useEffect(() => {
     if (key !== linked) return;
     const closed = new AbortController();

@@ -129,6 +129,11 @@ export class RunWatch {
     await this.#tab.dekuper.account.update(this.#id, (record) => ({ ...record, isDelivered: true }));
   }
 
+  /** A run on a kept machine counts as active only once a tab supervises it. */
+  #isLive(): boolean {
+    return this.run.isActive || this.run.tasks.length === 0;
+  }
+
   #stored(): Promise<RunRecord | undefined> {
     return this.#tab.dekuper.account.host.store.load(this.#id);
   }
@@ -166,7 +171,7 @@ export class RunWatch {
   /** Makes this tab the run's supervisor, or lets it look on while another one is. */
   async #supervise(): Promise<void> {
     const { dekuper, signal, newsListeners } = this.#tab;
-    const { name, isActive } = this.run;
+    const [{ name }, isLive] = [this.run, this.#isLive()];
     const handle = await dekuper.attach(this.run, { by: "app", signal });
     try {
       await this.#watch(handle.events());
@@ -175,14 +180,14 @@ export class RunWatch {
       this.#update({ phase: undefined });
     }
     const { end } = this.view;
-    if (isActive && end) for (const listener of newsListeners) listener(`${name}: ${endingWords(end).title}`);
+    if (isLive && end) for (const listener of newsListeners) listener(`${name}: ${endingWords(end).title}`);
   }
 
   async #watch(events: AsyncIterable<SupervisorEvent>): Promise<void> {
     const over = new AbortController();
     const signal = AbortSignal.any([this.#signal, over.signal]);
     const copies = this.#tab.copiesOf(this.#id);
-    const isWanted = this.run.isActive && this.run.record !== undefined && !this.run.record.foreign;
+    const isWanted = this.#isLive() && this.run.record !== undefined && !this.run.record.foreign;
     copies.measure([], isWanted);
     this.#files = copies.output.files;
     this.#sample(signal).catch(() => undefined); // it ends with the signal

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
-import { bytesToHex, getAddress } from "viem";
+import { bytesToHex, getAddress, type Hex } from "viem";
 import { NetworkFixture } from "../../../test/lib/network-fixture.ts";
 import { until } from "../../../test/lib/until.ts";
 import { launchBrowser, newProfile } from "../browser.ts";
@@ -39,10 +39,10 @@ export async function openAppMarket(
       async () => (await chain.deployer.market.node(operator.address)).offer?.name === names[at]?.provider,
     );
 
-  /** Opens a new browser profile. With dollars, it has a key with that balance. At its end, no page may have thrown. */
-  async function visitor(balance?: number) {
-    const account = await chain.account(balance === undefined ? { wallet: 100 } : { balance });
-    const secret = bytesToHex(account.key.reveal());
+  /** Opens a new browser profile. With dollars, it has a key with that balance, and with a key that one. At its end, no page may have thrown. */
+  async function visitor(balance?: number | Hex) {
+    const account = await chain.account(typeof balance === "number" ? { balance } : { wallet: 100 });
+    const secret = typeof balance === "string" ? balance : bytesToHex(account.key.reveal());
     const key = {
       name: `dekuper.key.${deployment.chainId}.${getAddress(deployment.taskRegistry)}`,
       value: JSON.stringify({ secret, isSafe: true }),

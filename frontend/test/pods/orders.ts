@@ -6,7 +6,6 @@ import { parseEther } from "viem";
 import { mint } from "../../../packages/client/test/chain.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { start } from "../../../test/lib/command-line.ts";
-import { until } from "../../../test/lib/until.ts";
 import {
   button,
   download,
@@ -93,23 +92,6 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
         (await user.runs()).slice(1).map(({ state }) => state),
         ["completed"],
       );
-    });
-
-    it("loses no stop if the page closes at once", async () => {
-      await using user = await visitor(20);
-      const { page, context } = user;
-      await orderRun(page, url, LASTING);
-      await untilRunning(page);
-      await button(page, "Stop").click();
-      await button(page, "Stop and save").evaluate((element) => {
-        element.click();
-        (globalThis as { location?: string }).location = "about:blank";
-      });
-      await page.close();
-      const next = await context.newPage();
-      await next.goto(`${url}/runs`);
-      await next.getByRole("article").getByText("Stopped", { exact: true }).waitFor();
-      await until("the end of the pay", async () => (await user.runs())[0]?.state !== "running");
     });
 
     it("says in the form and on the run that money for an hour does not last a day", async () => {

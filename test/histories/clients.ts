@@ -1,0 +1,218 @@
+/** The command, the SDK and Python behind one interface. Each uses only what it offers to its users. */
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { RunHandle } from "@dekuper/client";
+import { connect, type NodeDekuper } from "@dekuper/client/node";
+import type { RunJson } from "../../cli/src/running/run-view.ts";
+import { type CommandLine, runJson, start, startProgram } from "../lib/command-line.ts";
+import type { NetworkFixture } from "../lib/network-fixture.ts";
+import { root } from "../lib/run-suite.ts";
+import { until } from "../lib/until.ts";
+
+/** The name of every run. */
+export const NAME = "history";
+
+export interface Client extends AsyncDisposable {
+  readonly name: string;
+  /** Its account, for looks at chain and pods. */
+  readonly consumer: NetworkFixture;
+  /** Submits a task, and follows its run. It waits if no provider is free. */
+  run(task: object, options?: { resume: boolean }): Promise<void>;
+  /** Of the newest run, as the client shows it. */
+  phase(): Promise<string | undefined>;
+  /** Adds an hour. */
+  extend(): Promise<void>;
+  stop(): Promise<void>;
+  /** Ends the run's supervisor without a warning, and starts another one. */
+  crash(): Promise<void>;
+  deleteProject(): Promise<void>;
+  /** Waits until it has a copy of the file `starts`. */
+  untilCopied(): Promise<void>;
+  /** Waits for the end. Returns its label, and the file `starts`. */
+  result(): Promise<[end: string | undefined, starts: string]>;
+}
+
+/** A client with a task file, and a folder for each result. */
+abstract class NodeClient {
+  readonly consumer: NetworkFixture;
+  protected readonly env: Readonly<Record<string, string>>;
+  protected readonly file: string;
+  protected to = "";
+  #runs = 0;
+
+  constructor(consumer: NetworkFixture) {
+    this.consumer = consumer;
+    this.env = { DEKUPER_STATE: consumer.stateDir };
+    this.file = join(consumer.stateDir, "project", "task.yaml");
+  }
+
+  async deleteProject(): Promise<void> {
+    rmSync(join(this.file, ".."), { recursive: true });
+  }
+
+  async untilCopied(): Promise<void> {
+    await until("a copy of the output", () => existsSync(join(this.to, "output", "starts")));
+  }
+
+  protected write(task: object): void {
+    mkdirSync(join(this.file, ".."), { recursive: true });
+    writeFileSync(this.file, JSON.stringify(task));
+    this.to = join(this.consumer.stateDir, `result-${++this.#runs}`);
+  }
+
+  protected starts(): string {
+    return readFileSync(join(this.to, "output", "starts"), "utf8");
+  }
+}
+
+export class Command extends NodeClient implements Client {
+  readonly name = "command";
+  #follower: CommandLine | undefined;
+
+  async run(task: object, { resume = false } = {}): Promise<void> {
+    this.write(task);
+    const flags = ["--to", this.to, "--yes", "--wait", ...(resume ? ["--resume"] : [])];
+    this.#follower = start("dekuper", ["run", this.file, ...flags], this.env);
+  }
+
+  async phase(): Promise<string | undefined> {
+    return (await runJson<RunJson[]>(["list", "--json"], { env: this.env }))[0]?.phase;
+  }
+
+  async extend(): Promise<void> {
+    await this.#ask("extend", "1h");
+  }
+
+  async stop(): Promise<void> {
+    await this.#ask("stop");
+  }
+
+  async crash(): Promise<void> {
+    await this[Symbol.asyncDispose]();
+    this.#follower = start("dekuper", ["attach", NAME], this.env);
+  }
+
+  async result(): ReturnType<Client["result"]> {
+    const code = await this.#follower?.ended;
+    const { end } = await this.#ask("show");
+    assert.equal(code === 0, end?.kind === "succeeded", this.#follower?.stderr());
+    return [end?.label, this.starts()];
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#follower?.child.kill("SIGKILL");
+    await this.#follower?.ended;
+  }
+
+  #ask(verb: string, ...args: string[]): Promise<RunJson> {
+    return runJson([verb, NAME, ...args, "--yes", "--json"], { env: this.env });
+  }
+}
+
+export class Sdk extends NodeClient implements Client {
+  readonly name = "SDK";
+  #dekuper: NodeDekuper | undefined;
+  #run!: RunHandle;
+
+  async run(task: object, { resume = false } = {}): Promise<void> {
+    this.write(task);
+    this.#follow(await (await this.#connect()).run(this.file, { to: this.to, wait: true, resume }));
+  }
+
+  async phase(): Promise<string> {
+    return (await this.#run.overview()).phase;
+  }
+
+  async extend(): Promise<void> {
+    await this.#run.extend(3600);
+  }
+
+  stop(): Promise<void> {
+    return this.#run.stop();
+  }
+
+  /** The test's own process cannot be killed, so this one ends in order. */
+  async crash(): Promise<void> {
+    this.#follow(await (await this.#connect()).attach(NAME));
+  }
+
+  async result(): ReturnType<Client["result"]> {
+    return [(await this.#run.result()).end.label, this.starts()];
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#dekuper?.close();
+  }
+
+  async #connect(): Promise<NodeDekuper> {
+    await this.#dekuper?.close();
+    const { stateDir, session } = this.consumer;
+    this.#dekuper = await connect({ network: join(stateDir, "network.json"), key: session.key });
+    return this.#dekuper;
+  }
+
+  #follow(run: RunHandle): void {
+    this.#run = run;
+    run.result().catch(() => undefined); // `result` throws it again
+  }
+}
+
+export class Python extends NodeClient implements Client {
+  readonly name = "Python";
+  #waiting: CommandLine | undefined;
+
+  async run(task: object, { resume = false } = {}): Promise<void> {
+    this.write(task);
+    const options = `to=${JSON.stringify(this.to)}, wait=True, detach=True, resume=${resume ? "True" : "False"}`;
+    await this.#value(`dekuper.run(${JSON.stringify(this.file)}, ${options}).id`);
+  }
+
+  async phase(): Promise<string> {
+    return (await this.#call("show()")).phase;
+  }
+
+  async extend(): Promise<void> {
+    await this.#call('extend("1h")');
+  }
+
+  async stop(): Promise<void> {
+    await this.#call("stop()");
+  }
+
+  async crash(): Promise<void> {
+    await this[Symbol.asyncDispose]();
+    this.#waiting = this.#start(`dekuper.find("${NAME}").wait()`);
+  }
+
+  async result(): ReturnType<Client["result"]> {
+    assert.equal((await this.#waiting?.ended) ?? 0, 0, this.#waiting?.stderr());
+    return [(await this.#call("wait()")).end?.label, this.starts()];
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#waiting?.child.kill("SIGKILL");
+    const { supervisor } = await this.#call("show()");
+    if (supervisor !== null) process.kill(supervisor, "SIGKILL");
+  }
+
+  #call(method: string): Promise<RunJson> {
+    return this.#value(`dekuper.find("${NAME}").${method}`);
+  }
+
+  async #value<Value>(expression: string): Promise<Value> {
+    const program = this.#start(expression);
+    assert.equal(await program.ended, 0, program.stderr());
+    return JSON.parse(program.stdout());
+  }
+
+  #start(expression: string): CommandLine {
+    const env = {
+      ...this.env,
+      PYTHONPATH: join(root, "packages", "python"),
+      PYTHONDONTWRITEBYTECODE: "1",
+      DEKUPER_COMMAND: `'${process.execPath}' '${join(root, "cli", "bin", "dekuper.mjs")}'`,
+    };
+    return startProgram("python3", ["-c", `import dekuper, json; print(json.dumps(${expression}))`], { env });
+  }
+}

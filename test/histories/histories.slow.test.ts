@@ -1,0 +1,181 @@
+/** Five histories of the supervisor's simulation on real parts. The four clients go through each side by side, and must agree. */
+import assert from "node:assert/strict";
+import { after, describe, it, type TestContext } from "node:test";
+import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import { openAppMarket } from "../../frontend/test/pods/app-market.ts";
+import { asOwner } from "../lib/followed-run.ts";
+import { until } from "../lib/until.ts";
+import { App } from "./app-client.ts";
+import { type Client, Command, NAME, Python, Sdk } from "./clients.ts";
+
+const stack = new AsyncDisposableStack();
+after(() => stack.disposeAsync());
+const market = await openAppMarket(stack, [
+  { provider: "Cheap", region: "Halle", rates: { gpuHour: "1", vCpuHour: "0.04" } },
+  { provider: "Dear", region: "Oslo", rates: { gpuHour: "3", vCpuHour: "0.05" } },
+]);
+const { fixture } = market;
+const [cheap, dear] = market.providers as [LocalProvider, LocalProvider];
+
+/** Notes each of its starts, and ends only when the test lets it, also after SIGTERM. So each phase lasts until all have seen it. */
+const TASK = {
+  name: NAME,
+  template: "batch",
+  command: `trap 'touch /tmp/told' TERM
+touch /output/starts; n=$(($(wc -l < /output/starts) + 1))
+echo "start $n" >> /output/starts; echo $n > $CHECKPOINT_DIR/n; echo $n > /tmp/start
+until [ -e /tmp/go ]; do sleep 0.3 || true; done; rm /tmp/go /tmp/start`,
+  grace: "2m",
+  rate: 1,
+  resources: { memory: "64Mi", storage: "64Mi", duration: "30m" },
+};
+
+const ordersOf = ({ consumer: { session } }: Client) => session.market.runs(session.key.account.address);
+
+/** Repeats a script in the newest pod of a client until it succeeds. */
+async function inPod(client: Client, script: string): Promise<void> {
+  const succeeds = async (): Promise<boolean> => {
+    const lease = (await ordersOf(client))[0]?.leases[0] ?? assert.fail();
+    const request = { taskId: lease.taskId, index: 0, rank: 0, command: ["sh", "-c", script] };
+    const shell = await client.consumer.session.links.shell(lease.node, request);
+    for await (const piece of shell.pieces()) {
+      if (!("exitCode" in piece)) continue;
+      await shell.close();
+      return piece.exitCode === 0;
+    }
+    return false;
+  };
+  await until(`${script} in the pod of the ${client.name}`, () => succeeds().catch(() => false));
+}
+
+/** The four clients, each with an account of its own. */
+async function openClients(t: TestContext) {
+  const owned = new AsyncDisposableStack();
+  t.after(() => owned.disposeAsync());
+  const clients: Client[] = [owned.use(await App.open(market))];
+  for (const Kind of [Command, Sdk, Python]) clients.push(owned.use(new Kind(await fixture.consumer())));
+  const all = <Value>(work: (client: Client) => Promise<Value>) => Promise.all(clients.map(work));
+  const phase = async (wanted: string): Promise<void> => {
+    for (const client of clients)
+      await until(`${wanted} in the ${client.name}`, async () => (await client.phase()) === wanted);
+  };
+  const agree = async (ask: (client: Client) => Promise<unknown>, wanted: unknown): Promise<void> =>
+    assert.deepEqual(
+      Object.fromEntries(await all(async (client) => [client.name, await ask(client)])),
+      Object.fromEntries(clients.map(({ name }) => [name, wanted])),
+    );
+  return {
+    ...{ all, phase, agree },
+    async running(start: number): Promise<void> {
+      await all((client) => inPod(client, `grep -qx ${start} /tmp/start`));
+      await phase("running");
+    },
+    async letGo(condition = "true"): Promise<void> {
+      await all((client) => inPod(client, condition));
+      // The pod may end before its shell answers.
+      await all((client) => inPod(client, "(trap '' HUP; sleep 1; touch /tmp/go) >/dev/null 2>&1 &"));
+    },
+    async ended(label: string, starts: string, last = "ended"): Promise<void> {
+      await agree((client) => client.result(), [label, starts]);
+      await phase(last);
+    },
+    /** Checks on the chain that nothing is paid any more, and at which providers the orders were. */
+    async paid(...providers: LocalProvider[]): Promise<void> {
+      await all((client) =>
+        until("the end of the pay", async () =>
+          (await ordersOf(client)).every(({ state }) => state !== "running"),
+        ),
+      );
+      await agree(
+        async (client) => (await ordersOf(client)).map(({ leases }) => leases[0]?.node).reverse(),
+        providers.map(({ operator }) => operator.address),
+      );
+    },
+  };
+}
+
+/** A provider that drains takes no orders. */
+async function draining(provider: LocalProvider): Promise<AsyncDisposable> {
+  await asOwner(provider, "drain", "--by", "20m");
+  return { [Symbol.asyncDispose]: async () => void (await asOwner(provider, "resume")) };
+}
+
+describe("the command, the SDK, Python and the app", () => {
+  it("wait for a free provider, and order once", async (t) => {
+    const clients = await openClients(t);
+    await using _dear = await draining(dear);
+    {
+      await using _cheap = await draining(cheap);
+      await clients.all((client) => client.run(TASK));
+      await clients.phase("waiting");
+    }
+    await clients.running(1);
+    await clients.letGo();
+    await clients.ended("done", "start 1\n");
+    await clients.paid(cheap);
+  });
+
+  it("stop a run, and resume it", async (t) => {
+    const clients = await openClients(t);
+    await clients.all((client) => client.run(TASK));
+    await clients.running(1);
+    const stopped = clients.all((client) => client.stop());
+    await clients.phase("stopping");
+    await clients.letGo("test -e /tmp/told");
+    await stopped;
+    await clients.ended("stopped", "start 1\n");
+    await clients.all((client) => client.run(TASK, { resume: true }));
+    await clients.running(2);
+    await clients.letGo();
+    await clients.ended("done", "start 1\nstart 2\n");
+    await clients.paid(cheap, cheap);
+  });
+
+  it("start the next run on a kept machine", async (t) => {
+    const clients = await openClients(t);
+    for (const round of ["first", "second"]) {
+      const command = `${TASK.command}; echo ${round} >> /output/starts`;
+      await clients.all((client) => client.run({ ...TASK, command, keep: "10m" }));
+      await clients.running(1);
+      await clients.letGo();
+      await clients.ended("done", `start 1\n${round}\n`, "warm");
+    }
+    await clients.all((client) => client.stop());
+    await clients.phase("ended");
+    await clients.paid(cheap);
+  });
+
+  it("extend a run, lose its supervisor, and move it with its time when the provider drains", async (t) => {
+    const clients = await openClients(t);
+    await clients.all((client) => client.run(TASK));
+    await clients.running(1);
+    await clients.all((client) => client.extend());
+    await clients.all((client) => client.crash());
+    await using _cheap = await draining(cheap);
+    await clients.phase("moving");
+    await clients.letGo("test -e /tmp/told");
+    await clients.running(2);
+    await clients.agree(async (client) => ((await ordersOf(client))[0]?.order.duration ?? 0) > 3600, true);
+    await clients.letGo();
+    await clients.ended("done", "start 1\nstart 2\n");
+    await clients.paid(cheap, dear);
+  });
+
+  // It leaves a provider switched off.
+  it("replace a lost provider after the project was deleted, as soon as another one is free", async (t) => {
+    const clients = await openClients(t);
+    await clients.all((client) => client.run(TASK));
+    await clients.running(1);
+    await clients.all((client) => client.untilCopied());
+    await clients.all((client) => client.deleteProject());
+    {
+      await using _dear = await draining(dear);
+      await fixture.killDaemon(cheap);
+      await clients.phase("replacing");
+    }
+    await clients.running(2);
+    await clients.letGo();
+    await clients.ended("done", "start 1\nstart 2\n");
+    await clients.paid(cheap, dear);
+  });
+});
