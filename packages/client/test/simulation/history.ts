@@ -1,0 +1,184 @@
+import { Chain } from "./chain.ts";
+import { takeOverGlobals } from "./globals.ts";
+import { Invariants } from "./invariants.ts";
+import type { Entry } from "./ledger.ts";
+import { Machine } from "./machine.ts";
+import type { Program } from "./program.ts";
+import { Provider } from "./provider.ts";
+import { User } from "./user.ts";
+import { short, World } from "./world.ts";
+
+/** How often each kind of event happens. */
+export const EVENTS = {
+  order: 5,
+  resume: 5,
+  extend: 7,
+  move: 7,
+  stop: 4,
+  attach: 4,
+  kill: 2,
+  interrupt: 1,
+  drain: 3,
+  "lost provider": 4,
+  "silent provider": 2,
+  "stalled provider": 1,
+  "busy market": 1,
+  "RPC outage": 3,
+  "rotated key": 2,
+  "deleted task file": 2,
+} as const;
+
+const RATES = [2_000_000n, 2_400_000n, 3_500_000n, 4_500_000n];
+/** Once nothing goes wrong any more, a stop has this long to end the pay, and all runs to end. In seconds. */
+const STOP_SECONDS = 300;
+const END_SECONDS = 3_600;
+
+/** One history: random events, then a calm in which the user finishes all runs. */
+class History {
+  readonly #world: World;
+  readonly #chain: Chain;
+  readonly #invariants: Invariants;
+  readonly #user: User;
+  readonly #providers: Provider[];
+  readonly #finishers = new Map<Entry, Program>();
+  #isOver = false;
+
+  constructor(world: World) {
+    const [chain, machine] = [new Chain(world), new Machine()];
+    const observer = new Invariants(world, chain, machine);
+    [this.#world, this.#chain, this.#invariants, this.#providers] = [
+      world,
+      chain,
+      observer,
+      observer.providers,
+    ];
+    this.#providers.push(...RATES.map((rate, at) => new Provider({ world, chain, observer }, at + 1, rate)));
+    this.#user = new User(world, chain, machine, observer);
+  }
+
+  async play(): Promise<void> {
+    const world = this.#world;
+    const { clock, random } = world;
+    clock.grainMs = random.pick([1_000, 3_000, 5_000, 5_000]);
+    const tick = (): void => {
+      for (const provider of this.#providers) provider.advance();
+      clock.after(2_000, tick);
+    };
+    tick();
+    if (random.chance(0.1)) this.#happen("busy market");
+    this.#happen("order");
+    let ms = 0;
+    for (let left = random.between(3, 9); left > 0; left--) {
+      ms += random.between(0, random.pick([3_000, 20_000, 60_000]));
+      clock.after(ms, () => this.#happen(random.weighted(EVENTS)));
+    }
+    clock.after(ms + random.between(5_000, 60_000), () => {
+      world.note("nothing new goes wrong from now on");
+      [world.isCalm, clock.grainMs] = [true, 10_000];
+      this.#settle(world.now);
+    });
+    await clock.run(() => this.#isOver || world.violation !== undefined);
+  }
+
+  #happen(event: keyof typeof EVENTS): void {
+    const [world, user] = [this.#world, this.#user];
+    const { random, now } = world;
+    const lease = [...this.#chain.leases.values()].findLast((one) => this.#chain.isPaid(one));
+    const hired = this.#providers.find(({ address }) => address === lease?.node);
+    const provider = hired !== undefined && random.chance(0.8) ? hired : random.pick(this.#providers);
+    const program = random.pick([...user.programs]) as Program | undefined;
+    const lasting = (words: string, least: number, most: number, end: () => void): number => {
+      const seconds = random.between(least, most);
+      world.note(`${words} for ${seconds} s`);
+      world.clock.after(seconds * 1_000, end);
+      return seconds;
+    };
+    const change =
+      (fields: Partial<Provider>, some = [provider]) =>
+      () => {
+        for (const one of some) Object.assign(one, fields);
+      };
+    world.reached.add(`event ${event}`);
+    const events: Record<typeof event, () => unknown> = {
+      order: () => user.order(false),
+      resume: () => user.order(true),
+      extend: () => user.extend(),
+      move: () => user.move(),
+      stop: () => user.stop(),
+      attach: () => user.attach(),
+      kill: () => [program?.note("is killed"), program?.end()],
+      interrupt: () => [program?.note("gets Ctrl-C"), program?.interrupt.abort()],
+      drain: () => {
+        provider.drainAt ??= now + random.between(5, 90);
+        lasting(
+          `${provider.name} drains in ${provider.drainAt - now} s,`,
+          120,
+          240,
+          change({ drainAt: undefined }),
+        );
+      },
+      "lost provider": () => {
+        provider.lose();
+        lasting(`${provider.name} is lost`, 30, 400, change({ state: "up" }));
+      },
+      "silent provider": () => {
+        if (provider.state === "up") change({ state: "away", silentAt: now })();
+        lasting(`${provider.name} is silent`, 5, 90, change({ state: "up" }));
+      },
+      "stalled provider": () => {
+        const stalled = [random.pick(this.#providers.slice(0, 2))];
+        change({ isStalled: true }, stalled)();
+        lasting(`${stalled[0]?.name} starts nothing`, 30, 300, change({ isStalled: false }, stalled));
+      },
+      "busy market": () => {
+        change({ isBusy: true }, this.#providers)();
+        lasting("all providers are busy", 10, 120, change({ isBusy: false }, this.#providers));
+      },
+      "RPC outage": () => {
+        this.#chain.outageUntil = now + lasting("the RPC does not answer", 3, 90, () => undefined);
+      },
+      "rotated key": () => [world.note("the user rotates the key"), user.rotateKey()],
+      "deleted task file": () => [world.note("the user deletes the project"), user.deleteProject()],
+    };
+    events[event]();
+  }
+
+  /** Gives each open run a supervisor, until all are closed and nothing is paid. */
+  #settle(calmSince: number): void {
+    const [world, invariants] = [this.#world, this.#invariants];
+    const entries = [...invariants.ledger.entries.values()];
+    const open = entries.filter(
+      ({ record }) =>
+        !record.isClosed ||
+        (record.phase !== "warm" && record.wishes.some((wish) => wish.settledAt === undefined)),
+    );
+    if (this.#user.programs.size === 0 || world.now > calmSince + 60)
+      for (const entry of open)
+        if (!this.#finishers.get(entry)?.isAlive) this.#finishers.set(entry, this.#user.finish(entry));
+    if (world.now > calmSince + STOP_SECONDS)
+      for (const entry of entries)
+        if (entry.stoppedAt) invariants.requireUnpaid(entry, "long after its stop");
+    const paid = [...this.#chain.leases.values()].filter((lease) => this.#chain.isPaid(lease));
+    this.#isOver = open.length + paid.length + this.#user.programs.size === 0;
+    if (this.#isOver) invariants.requireSettled();
+    else if (world.now > calmSince + END_SECONDS) {
+      const runs = open.map(({ record }) => `run ${short(record.id)} is ${record.phase}`);
+      const programs = [...this.#user.programs].map(({ pid }) => `process ${pid} runs`);
+      world.fail("every run comes to an end", `Still, ${[...runs, ...programs].join(", ")}.`);
+    }
+    world.clock.after(10_000, () => this.#settle(calmSince));
+  }
+}
+
+/** Plays the history of a seed. It takes over this process's time and randomness for good. */
+export async function playHistory(seed: number): Promise<World> {
+  const world = new World(seed);
+  const fail = (error: unknown): void =>
+    world.fail("no error is a surprise", `Nobody catches ${(error as Error)?.stack ?? error}`);
+  takeOverGlobals(world.clock, world.random);
+  process.on("unhandledRejection", fail);
+  await new History(world).play();
+  await new Promise(setImmediate); // Node reports unhandled rejections only between turns
+  process.off("unhandledRejection", fail);
+  return world;
+}

@@ -1,0 +1,95 @@
+import type { BundleInfo, Digest, Outcome } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import type { Proposal } from "../../src/supervisor/proposal.ts";
+import { isOpen, type RunRecord } from "../../src/supervisor/record.ts";
+import type { Lease } from "./chain.ts";
+import type { Pod, Saved } from "./pod.ts";
+import type { Program } from "./program.ts";
+
+/** What the user has agreed to for one run, and what has become of it. Times are Unix times. */
+export interface Entry {
+  record: RunRecord;
+  readonly proposal: Proposal;
+  /** The run whose kept machine it takes. */
+  readonly before: Entry | undefined;
+  /** The leases that were ordered for it, the oldest first. */
+  readonly leases: Lease[];
+  /** The newest work that could be had when it was submitted with `resume`. */
+  readonly resumes: Saved | undefined;
+  /** The extensions that the user has agreed to, and the budget with them. */
+  extensionSeconds: number;
+  budget: bigint | undefined;
+  /** Its own start: its first order, or its submission on a kept machine. */
+  startedAt: number | undefined;
+  /** When a process that stops it has first changed something. */
+  stoppedAt?: number;
+  /** The newest checkpoint that this machine has of it. */
+  copied?: Saved | undefined;
+  /** What the next provider must begin with, at least. */
+  owed?: Saved | undefined;
+  /** The last command that has started for it, and how that ended. */
+  last?: { readonly pod: Pod; readonly round: number; outcome?: Outcome };
+  /** The processes that have copied its result, and have not crashed before they noted that. */
+  readonly deliverers: Program[];
+}
+
+/** What a process has shown its user before it records a run. */
+export type Briefing = Pick<Entry, "proposal" | "resumes">;
+
+/** The simulation's own books, which the invariants read. */
+export class Ledger {
+  readonly entries = new Map<Hex, Entry>();
+  readonly briefings = new Map<Program, Briefing>();
+  readonly checkpoints = new Map<Digest, Saved>();
+  /** The run for which each order was sent. */
+  readonly orders = new Map<Hex, Entry>();
+
+  enter(program: Program, record: RunRecord): Entry {
+    const known = this.entries.get(record.id);
+    const briefing = this.briefings.get(program);
+    if (known !== undefined && known.record.createdAt === record.createdAt)
+      return Object.assign(known, { record });
+    const { proposal, resumes } = briefing as Briefing;
+    const before = record.reuses && this.entries.get(record.reuses);
+    const entry: Entry = {
+      ...{ record, proposal, before, resumes, leases: [], deliverers: [], owed: resumes },
+      ...{ extensionSeconds: 0, budget: proposal.task.budget, startedAt: before && program.world.now },
+    };
+    this.entries.set(record.id, entry);
+    return entry;
+  }
+
+  noteCopy(id: Hex, { digest }: BundleInfo): void {
+    (this.entries.get(id) as Entry).copied = this.checkpoints.get(digest);
+  }
+
+  /** Returns the run whose task a pod has now. */
+  entryAt({ taskId, round }: Pod): Entry | undefined {
+    if (round === undefined || round.number === 1) return this.orders.get(taskId);
+    return [...this.entries.values()].find(({ proposal }) => proposal.task.spec.salt === round.spec.salt);
+  }
+
+  /** Returns the runs that share a kept machine, and so its bill, with a run. */
+  familyOf(entry: Entry): Entry[] {
+    const rootOf = (one: Entry): Entry => (one.before === undefined ? one : rootOf(one.before));
+    return [...this.entries.values()].filter((other) => rootOf(other) === rootOf(entry));
+  }
+
+  /** Tells whether a later run has taken a run's machine. */
+  isSuperseded(entry: Entry): boolean {
+    return [...this.entries.values()].some(({ before, record }) => before === entry && record.run);
+  }
+}
+
+/** Returns the leases that are paid for a run: its own, and the one of the machine that it has taken. */
+export function leasesOf(entry: Entry): Lease[] {
+  const kept = entry.before && entry.record.run ? leasesOf(entry.before) : [];
+  return [...kept, ...entry.leases];
+}
+
+/** Returns the seconds that a run's record confirms as added. */
+export const confirmedSeconds = ({ wishes }: RunRecord): number =>
+  wishes.reduce(
+    (sum, wish) => sum + (wish.kind === "extend" && !isOpen(wish) && !wish.refusal ? wish.seconds : 0),
+    0,
+  );

@@ -1,0 +1,83 @@
+import { DekuperError, type Digest, type RequestOf, type TreePart } from "@dekuper/protocol";
+import type { Address, Hex } from "viem";
+import type { Links } from "../../src/peer/links.ts";
+import type { Program } from "./program.ts";
+import type { Provider } from "./provider.ts";
+
+const QUESTIONS = ["offer", "prepare", "quote", "status", "extend"] as const;
+/** These requests change what a pod does. */
+const COMMANDS = ["start", "stop", "pause", "rerun"] as const;
+const isAmong = <Kind extends string>(kinds: readonly Kind[], kind: string): kind is Kind =>
+  kinds.includes(kind as Kind);
+
+const DIAL_MS = 10_000;
+
+/** The providers as one key of one process reaches them. An answer gets lost at times. */
+export function linksOf(program: Program, providers: readonly Provider[], consumer: Address): Links {
+  const { world } = program;
+  const at = (node: Address) => providers.find(({ address }) => address === node) as Provider;
+  const cut = () => new DekuperError("PEER_UNREACHABLE", "The node does not answer.");
+  const reach = async (node: Address, signal?: AbortSignal): Promise<Provider> => {
+    signal?.throwIfAborted();
+    if (at(node).state === "up") return at(node);
+    await program.wait(world.random.between(1_000, DIAL_MS - 1), signal).catch((error: Error) => {
+      if (error?.name !== "TimeoutError") throw error;
+    });
+    throw cut();
+  };
+  const ask = async (node: Address, kind: string, request: never, signal?: AbortSignal): Promise<unknown> => {
+    const provider = await reach(node, signal);
+    if (kind === "status") {
+      const witnesses = providers.flatMap(({ address }) => (address === node ? [] : address));
+      return program.read(() => ({ ...provider.status(request, consumer), witnesses }));
+    }
+    if (isAmong(QUESTIONS, kind)) return program.read(() => provider[kind](request, consumer));
+    if (isAmong(COMMANDS, kind)) {
+      const answer = await program.effect(`the request ${kind}`, () => {
+        if (provider.state !== "up") throw cut();
+        program.note(`asks ${provider.name} to ${kind}`);
+        return provider[kind](request, consumer);
+      });
+      if (!world.isUnlucky(0.03)) return answer;
+      program.note("gets no answer", "lost answer");
+      throw cut();
+    }
+    if (kind === "probe")
+      return program.read(() => ({ isGone: at((request as RequestOf<"probe">).node).state !== "up" }));
+    if (kind === "copy") {
+      const { parts, from } = request as RequestOf<"copy">;
+      const source = await reach(from.node, signal);
+      await program.read(() => parts.map((name) => provider.parts.set(name, source.parts.require(name))));
+    } else if (kind !== "parts" && kind !== "kept") throw new Error(`The model has no channel ${kind}.`);
+    return {};
+  };
+  const links = {
+    ask,
+    get: async (node: Address, name: Digest, signal?: AbortSignal) => {
+      const { parts } = await reach(node, signal);
+      return program.read(() => parts.require(name));
+    },
+    put: async (node: Address, _lease: unknown, part: TreePart, signal?: AbortSignal) => {
+      const { parts } = await reach(node, signal);
+      if (parts.has(part.name)) return;
+      const bytes = await part.seal();
+      await program.read(() => parts.set(part.name, Uint8Array.from(bytes)));
+    },
+    /** Commands print nothing. A log ends with its command. */
+    logs: (node: Address, { taskId }: { readonly taskId: Hex }) => ({
+      [Symbol.asyncIterator]: () => ({
+        next: async () => {
+          await program.resume(at(node).endOf(taskId));
+          return { done: true };
+        },
+      }),
+    }),
+    isSilent: (node: Address) => at(node).state !== "up",
+    presence: () => {
+      const present = providers.filter(({ state }) => state === "up");
+      return new Map(present.map(({ address }) => [address, { receivedAt: world.clock.now() }]));
+    },
+    stop: async () => undefined,
+  };
+  return links as never;
+}

@@ -1,0 +1,112 @@
+import { DekuperError, taskIdOf } from "@dekuper/protocol";
+import { type Address, type Hex, zeroHash } from "viem";
+import type { Market } from "../../src/chain/market.ts";
+import type { MarketNode } from "../../src/chain/nodes.ts";
+import { MINE_TIMEOUT_MS } from "../../src/chain/pending.ts";
+import type { SentTransaction } from "../../src/chain/send.ts";
+import { aNetwork } from "../builders.ts";
+import type { Call, Chain } from "./chain.ts";
+import type { Program } from "./program.ts";
+
+export const NETWORK = aNetwork();
+export const TOKEN = { symbol: "USDC", decimals: 6 };
+const SENT: SentTransaction = { hash: zeroHash, gasUsed: 0n, block: 0n };
+
+export interface Connection {
+  readonly program: Program;
+  readonly chain: Chain;
+  readonly nodes: readonly MarketNode[];
+  /** Called when an order leaves the machine. */
+  onOrderSent(taskId: Hex): void;
+}
+
+/** The market as one key of one process reaches it, through an RPC that fails at times. */
+export function marketOf({ program, chain, nodes, onOrderSent }: Connection, account: Address): Market {
+  const { world } = program;
+  const { random, clock } = world;
+  const outage = () => new DekuperError("RPC_UNAVAILABLE", "No answer from the RPC.");
+  const read = <Value>(look: () => Value): Promise<Value> =>
+    program.read(() => {
+      if (world.now < chain.outageUntil) throw outage();
+      return look();
+    });
+  const send = async (call: Call, onSent?: () => void): Promise<SentTransaction> => {
+    const error = await read(call.objection);
+    if (error !== undefined) {
+      const code = error === "InsufficientBalance" ? "INSUFFICIENT_FUNDS" : "TRANSACTION_REVERTED";
+      throw new DekuperError(code, `The contract refuses ${call.what}: ${error}.`, { details: { error } });
+    }
+    const fate = world.isUnlucky(0.2) ? random.pick(["late", "never", "unconfirmed"] as const) : undefined;
+    const minedMs = fate === undefined ? random.between(200, 2_000) : random.between(2_000, 70_000);
+    let isReverted = false;
+    await program.effect(`sending ${call.what}`, () => {
+      program.note(`sends ${call.what}${fate ? `, which is mined ${fate}` : ""}`, fate && `mined ${fate}`);
+      onSent?.();
+      if (fate === "never") return;
+      clock.after(minedMs, () => {
+        isReverted = call.objection() !== undefined;
+        if (!isReverted) call.apply();
+      });
+    });
+    if (fate === "unconfirmed") throw outage();
+    await program.wait(fate === "never" ? MINE_TIMEOUT_MS : minedMs + random.between(0, 500));
+    if (fate === "never") throw new DekuperError("TRANSACTION_STUCK", `${call.what} was not mined in time.`);
+    if (!(await read(() => isReverted))) return SENT;
+    const reverted = { details: { hash: zeroHash }, retryable: true };
+    throw new DekuperError("TRANSACTION_REVERTED", `${call.what} was mined but reverted.`, reverted);
+  };
+  const market = {
+    network: NETWORK,
+    check: () => read(() => undefined),
+    revision: async () => 2,
+    requireRevision: async () => undefined,
+    reclaim: async () => undefined,
+    token: async () => TOKEN as never,
+    coinFor: () => read(() => 1n),
+    head: () => read(() => ({ timestamp: BigInt(world.now) }) as never),
+    nodes: () => read(() => [...nodes]),
+    node: (node) => read(() => nodes.find(({ address }) => address === node) as MarketNode),
+    funds: (of) =>
+      read(() => ({ free: chain.free(of), tokens: chain.tokens.get(of) ?? 0n, coin: 9n }) as never),
+    task: (taskId) =>
+      read(() => {
+        const lease = chain.leases.get(taskId);
+        return (
+          lease && { consumer: lease.consumer, startedAt: lease.orderedAt, prepaid: lease.order.prepaid }
+        );
+      }),
+    lease: (taskId) =>
+      read(() => {
+        const lease = chain.leases.get(taskId);
+        if (lease === undefined || lease.stage === "over") return undefined;
+        const { node, ratePerHour, orderedAt, endsAt } = lease;
+        return { node, payee: node, ratePerHour, paidUntil: orderedAt, fundedUntil: endsAt, endsAt };
+      }),
+    run: (taskId) =>
+      read(() => {
+        const lease = chain.leases.get(taskId);
+        if (lease === undefined) throw new DekuperError("NOT_FOUND", `There is no task ${taskId}.`);
+        return chain.summaryOf(lease);
+      }),
+    runs: (of) =>
+      read(() =>
+        [...chain.leases.values()]
+          .filter(({ consumer }) => consumer === of)
+          .map((lease) => chain.summaryOf(lease))
+          .reverse(),
+      ),
+    createTask: async (order, [quote]) => {
+      const taskId = taskIdOf(NETWORK.deployment, account, order);
+      const call = chain.order(taskId, account, order, quote as NonNullable<typeof quote>);
+      return { ...(await send(call, () => onOrderSent(taskId))), taskId };
+    },
+    stopLeases: (taskId) => send(chain.stop(taskId, account)),
+    extendLeases: ([lease]) => {
+      const { taskId, extension } = lease as NonNullable<typeof lease>;
+      return send(chain.extend(taskId, account, extension));
+    },
+    withdraw: (amount) => send(chain.transfer(amount, account)),
+    deposit: (amount, options) => send(chain.transfer(amount, account, options?.to ?? account)),
+  } satisfies Partial<Market>;
+  return market as Partial<Market> as Market;
+}

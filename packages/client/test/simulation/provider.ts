@@ -1,0 +1,148 @@
+import {
+  type AnswerOf,
+  DekuperError,
+  FEATURES,
+  type NodeOffer,
+  QUOTE_SECONDS,
+  type RequestOf,
+  type RunStatus,
+  specDigest,
+  taskIdOf,
+} from "@dekuper/protocol";
+import { type Address, type Hex, zeroHash } from "viem";
+import type { MarketNode } from "../../src/chain/nodes.ts";
+import { address } from "../builders.ts";
+import { Parts } from "./bundles.ts";
+import type { Chain } from "./chain.ts";
+import { NETWORK } from "./market.ts";
+import { openTask, Pod, type PodObserver, type Site } from "./pod.ts";
+import type { World } from "./world.ts";
+
+/** Time before a lease's end by which its command must be over, in seconds. */
+const LAST_SECONDS = 150;
+
+/** A model of a provider's daemon: its troubles, and its answers to consumers. */
+export class Provider implements Site {
+  readonly world: World;
+  readonly chain: Chain;
+  readonly observer: PodObserver;
+  readonly address: Address;
+  readonly name: string;
+  readonly listing: MarketNode;
+  readonly parts = new Parts();
+  readonly pods = new Map<Hex, Pod>();
+  /** `away`: it does not answer, but its pods work. `lost`: they are gone too. */
+  state: "up" | "away" | "lost" = "up";
+  silentAt = 0;
+  drainAt: number | undefined;
+  isStalled = false;
+  isBusy = false;
+  readonly #ratePerHour: bigint;
+  readonly #followers = new Map<() => void, Hex>();
+
+  constructor(around: Pick<Site, "world" | "chain" | "observer">, number: number, ratePerHour: bigint) {
+    [this.world, this.chain, this.observer] = [around.world, around.chain, around.observer];
+    [this.address, this.name, this.#ratePerHour] = [address(number), `provider ${number}`, ratePerHour];
+    const offer: NodeOffer = {
+      ...{ name: this.name, addresses: [], region: "", isolation: "user-namespace" },
+      machines: [{ gpus: 1, gpuModel: "H100", vCpus: 16, memoryMiB: 65_536, storageMiB: 102_400, count: 9 }],
+      rates: { gpuHour: ratePerHour, vCpuHour: 0n },
+    };
+    this.listing = { address: this.address, offer, paid: 1n, isRetired: false } as MarketNode;
+  }
+
+  lose(): void {
+    this.state = "lost";
+    for (const pod of this.pods.values()) if (pod.lease !== undefined) pod.leave("pod-lost");
+  }
+
+  advance(): void {
+    if (this.state !== "up") this.silentAt = this.world.now;
+    if (this.state !== "lost") for (const pod of this.pods.values()) pod.advance(this.state === "up");
+    if (this.state !== "up") return;
+    for (const [end, taskId] of this.#followers) {
+      if (this.pods.get(taskId)?.isOver === false) continue;
+      this.#followers.delete(end);
+      end();
+    }
+  }
+
+  /** Waits until a lease's command has ended. */
+  endOf(taskId: Hex): Promise<void> {
+    return new Promise((end) => this.#followers.set(end, taskId));
+  }
+
+  offer(): AnswerOf<"offer"> {
+    const terms = { workers: 1, ratePerHour: this.#ratePerHour, hasImage: true, features: [...FEATURES] };
+    return this.#refusal() ?? terms;
+  }
+
+  prepare({ order }: RequestOf<"prepare">, consumer: Address): AnswerOf<"prepare"> {
+    const taskId = taskIdOf(NETWORK.deployment, consumer, order);
+    if (!this.pods.has(taskId) && !this.#refusal()) this.pods.set(taskId, new Pod(this, taskId, consumer));
+    return this.#refusal() ?? { isReady: true, doing: "ready", ratePerHour: this.#ratePerHour };
+  }
+
+  quote(): AnswerOf<"quote"> {
+    const terms = { ratePerHour: this.#ratePerHour, expiry: this.world.now + QUOTE_SECONDS, nonce: 0n };
+    return this.#refusal() ?? { quote: { ...terms, r: this.address, vs: zeroHash } };
+  }
+
+  start(request: RequestOf<"start">, consumer: Address): RunStatus {
+    const pod = this.#find(request, consumer);
+    if (pod.round === undefined && !pod.isOver) pod.take(request);
+    return pod.status();
+  }
+
+  status(request: RequestOf<"status">, consumer: Address): RunStatus {
+    return this.#find(request, consumer).status();
+  }
+
+  stop(request: RequestOf<"stop">, consumer: Address): RunStatus {
+    const pod = this.#find(request, consumer);
+    if (pod.isOver) pod.keepsUntil = undefined;
+    else pod.stopped ??= { why: request.why };
+    return pod.status();
+  }
+
+  pause(request: RequestOf<"pause">, consumer: Address): RunStatus {
+    const pod = this.#find(request, consumer);
+    pod.hold(request.seconds, request.isFinal === true);
+    return pod.status();
+  }
+
+  extend(request: RequestOf<"extend">, consumer: Address): AnswerOf<"extend"> {
+    const pod = this.#find(request, consumer);
+    if ((pod.isOver || pod.stopped) && pod.keepsUntil === undefined)
+      return { refused: { reason: "not-running" } };
+    if (this.drainAt !== undefined) return { refused: { reason: "draining" } };
+    const expiry = this.world.now + QUOTE_SECONDS;
+    return { extension: { endsAt: request.endsAt, expiry, r: this.address, vs: zeroHash } };
+  }
+
+  rerun(request: RequestOf<"rerun">, consumer: Address): AnswerOf<"rerun"> {
+    const pod = this.#find(request, consumer);
+    const { round, lease, keepsUntil = 0 } = pod;
+    if (round && round.number > 1 && specDigest(round.spec) === request.specDigest) return pod.status();
+    if (!round || !lease || this.world.now >= keepsUntil || request.round !== round.number + 1)
+      return { refused: { reason: "not-kept" } };
+    if (this.drainAt !== undefined) return { refused: { reason: "draining" } };
+    const { duration } = openTask(this.parts, request).spec;
+    if (lease.endsAt - this.world.now - LAST_SECONDS < duration) return { refused: { reason: "too-short" } };
+    pod.take(request);
+    return pod.status();
+  }
+
+  #refusal(): { readonly refused: { readonly reason: string } } | undefined {
+    if (this.drainAt !== undefined) return { refused: { reason: "draining" } };
+    return this.isBusy ? { refused: { reason: "busy" } } : undefined;
+  }
+
+  #find({ taskId }: { readonly taskId: Hex }, consumer: Address): Pod {
+    const pod = this.pods.get(taskId);
+    if (pod?.consumer !== consumer)
+      throw new DekuperError("NOT_FOUND", "This node has no such lease.", { details: { from: "node" } });
+    pod.advance(false);
+    return pod;
+  }
+}

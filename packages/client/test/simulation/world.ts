@@ -1,0 +1,60 @@
+import { Random } from "./random.ts";
+import { Scheduler } from "./scheduler.ts";
+
+/** Unix time at which each history begins, in milliseconds. */
+const START_MS = 1_800_000_000_000;
+
+export type Invariant =
+  | "nothing is paid twice"
+  | "nothing is paid beyond the limits shown"
+  | "a stop ends the pay"
+  | "an extension holds"
+  | "the newest saved work is found"
+  | "the result arrives once"
+  | "every run comes to an end"
+  | "no error is a surprise";
+
+export interface Violation {
+  readonly invariant: Invariant;
+  readonly words: string;
+}
+
+/** The time, the randomness and the log of one history. */
+export class World {
+  readonly clock = new Scheduler(START_MS);
+  readonly random: Random;
+  readonly lines: string[] = [];
+  /** The kinds of events and the phases that the history has had. */
+  readonly reached = new Set<string>();
+  /** The first one. It ends the history. */
+  violation: Violation | undefined;
+  /** True in the last part of a history, in which nothing new goes wrong. */
+  isCalm = false;
+
+  constructor(seed: number) {
+    this.random = new Random(seed);
+  }
+
+  /** Unix time, seconds. */
+  get now(): number {
+    return Math.floor(this.clock.now() / 1000);
+  }
+
+  note(words: string, reached?: string): void {
+    if (reached !== undefined) this.reached.add(reached);
+    if (this.violation !== undefined) return;
+    this.lines.push(`${((this.clock.now() - START_MS) / 1000).toFixed(3).padStart(9)}  ${words}`);
+  }
+
+  fail(invariant: Invariant, words: string): void {
+    this.note(`VIOLATED: ${invariant}. ${words}`);
+    this.violation ??= { invariant, words };
+  }
+
+  /** Decides whether something goes wrong. */
+  isUnlucky(probability: number): boolean {
+    return !this.isCalm && this.random.chance(probability);
+  }
+}
+
+export const short = (id: string): string => id.slice(0, 8);
