@@ -97,10 +97,11 @@ export function planWish(record: RunRecord, wish: Wish, now: number): Step {
   if (lease === undefined) return refuse("The run has no provider yet.");
   // The successor of a vacant site gets the extension, and ends the wish to move.
   const vacancies = vacanciesOf(record);
-  if (wish.kind === "extend")
-    return vacancies.some(Boolean) ? WAIT : whenDue(record, { kind: "extend", wish }, now);
-  const isExtending = record.wishes.some((other) => other.kind === "extend" && isOpen(other) && other.ends);
-  if (vacancies[wish.site] || isExtending) return WAIT;
+  if (wish.kind === "extend" ? vacancies.some(Boolean) : vacancies[wish.site]) return WAIT;
+  // An extension that may be on its way comes first. It would take the time of a later one for its own.
+  const sent = record.wishes.find((other) => other.kind === "extend" && isOpen(other) && other.ends);
+  if (sent !== undefined && sent.id !== wish.id) return planWish(record, sent, now);
+  if (wish.kind === "extend") return whenDue(record, { kind: "extend", wish }, now);
   return whenDue(record, { kind: "drain", site: wish.site, wish }, now);
 }
 
