@@ -125,12 +125,13 @@ export async function onSavedWork(
   const { from, saved, passed } = found;
   // Only the key that has encrypted the work can go on with it.
   const access = account.access(from.consumer);
-  // The same task can follow a run only once.
+  // The same task can follow an order only once, and a move or a replacement is such a task.
   const [last = from] = runs.filter(
     ({ record, tasks }) => tasks.length > 0 && record?.run?.spec.salt === saved.salt,
   );
   const fresh = await submission.load(access, saved.salt);
-  const { task, facts } = await resumeTask({ ...access, task: fresh, saved, after: last.taskId, signal });
+  const after = last.tasks.at(-1)?.taskId;
+  const { task, facts } = await resumeTask({ ...access, task: fresh, saved, after, signal });
   const skipped = earlier.slice(0, Math.max(0, earlier.indexOf(from))).find((run) => run !== passed);
   const notes = [
     passed &&
