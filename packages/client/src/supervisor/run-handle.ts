@@ -289,7 +289,9 @@ export class RunHandle {
       how,
       signal,
     );
-    if ((await this.record()).end === undefined) await this.#close(signal);
+    const { end } = await this.record();
+    if (end === undefined || end.kind === "cancelled" || end.kind === "not-ordered")
+      await this.#close(signal);
   }
 
   /** Closes the record of a run that is over, unless a supervisor is there to do that. */

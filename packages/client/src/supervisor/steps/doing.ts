@@ -69,6 +69,7 @@ export function ordering(
       return {
         ...record,
         run,
+        isPreparing: undefined,
         pending: { kind, lease: { taskId, index, node, orderBefore }, before: planned.run },
       };
     });
