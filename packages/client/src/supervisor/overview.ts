@@ -103,7 +103,15 @@ export function overviewOf(known: Known, now: number): RunOverview {
   const stoppedAt = record?.wishes.find((wish) => wish.kind === "stop" && !isOpen(wish))?.settledAt;
   // A stopped run is paid for its first minute. After that, only the chain counts.
   const isPaid = chain.state === "running" && !(stoppedAt !== undefined && now < stoppedAt + 2 * MIN_SECONDS);
-  const phase = next ? "ended" : phaseOf(known, chain.state, isPaid, now);
+  // A stop is not done while an order is on its way.
+  const { pending } = record ?? {};
+  const isStopping =
+    record?.phase === "stopping" &&
+    stoppedAt === undefined &&
+    pending !== undefined &&
+    canBeMined(pending.lease, now) &&
+    !tasks.some(({ taskId }) => taskId === pending.lease.taskId);
+  const phase = next ? "ended" : isStopping ? "stopping" : phaseOf(known, chain.state, isPaid, now);
   const { isFailure, label } = ruleOf(end?.kind ?? "");
   return {
     ...chain,
@@ -111,7 +119,7 @@ export function overviewOf(known: Known, now: number): RunOverview {
       record?.round === undefined && run?.spec.keep === undefined ? chain.taskId : `${chain.taskId}-${round}`,
     name: record?.name ?? runName(key, joined.order),
     phase,
-    isActive: isPaid || HIRING.includes(phase),
+    isActive: isPaid || isStopping || HIRING.includes(phase),
     startedAt,
     cost: total > before ? total - before : 0n,
     atMost: sum(tasks.map(mostCostOf)),
