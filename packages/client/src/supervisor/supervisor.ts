@@ -248,7 +248,7 @@ export class Supervisor {
       case "hire": {
         const submitted = this.#submitted;
         this.#submitted = undefined;
-        return hire(doing, submitted);
+        return hire(doing, submitted, this.#options.submitted === undefined);
       }
       case "settle":
         return settle(doing);

@@ -21,8 +21,8 @@ import { revealLike } from "../secrets.ts";
 import { restoreTask } from "../stored-task.ts";
 import { type Doing, ordering, type Submitted, withoutOrder } from "./doing.ts";
 
-/** Sends a run's first order, or starts it on a kept machine. */
-export async function hire(doing: Doing, submitted?: Submitted): Promise<void> {
+/** Sends a run's first order, or starts it on a kept machine. `isHeir`: another process has shown the price. */
+export async function hire(doing: Doing, submitted: Submitted | undefined, isHeir: boolean): Promise<void> {
   const { account, access, record, signal } = doing;
   let task =
     submitted?.task ??
@@ -30,6 +30,8 @@ export async function hire(doing: Doing, submitted?: Submitted): Promise<void> {
   if (record.reuses !== undefined) return reuse(doing, task, await account.load(record.reuses));
   // A run that has just been replaced, or one that ran meanwhile, may have saved a volume.
   if (submitted?.offers === undefined) task = await locateVolumes(task, { ...access, signal });
+  // Nobody can be asked when a run has waited, or has gone to the background, so the price that was shown is its limit.
+  if (record.terms?.waits || (isHeir && doing.confirmRate === undefined)) task = withAgreedRate(task, record);
   const offers = submitted?.offers ?? (await offersFor(doing, task));
   const guard = async (): Promise<void> => {
     const active = record.terms?.isAdded ? [] : namesakesOf(await account.list(), record.name);
@@ -39,7 +41,7 @@ export async function hire(doing: Doing, submitted?: Submitted): Promise<void> {
     );
     if (others.length > 0) throw new RunExists(others, true);
   };
-  await startRun({ ...ordering(doing, "first", withAgreedRate(task, record), guard), offers });
+  await startRun({ ...ordering(doing, "first", task, guard), offers });
   await doing.update((now) => ({ ...now, pending: undefined }));
 }
 
@@ -56,18 +58,17 @@ export async function resumed(doing: Doing, task: PreparedTask): Promise<Prepare
   });
 }
 
-/** Nobody can be asked when a run has waited, so the price that was shown is its limit. */
 function withAgreedRate<Task extends PreparedTask>(task: Task, { terms }: RunRecord): Task {
-  if (!terms?.waits || terms.ratePerHour === undefined) return task;
+  if (terms?.ratePerHour === undefined) return task;
   const agreed = BigInt(terms.ratePerHour);
   return task.rateCap !== undefined && task.rateCap < agreed ? task : { ...task, rateCap: agreed };
 }
 
 async function offersFor(doing: Doing, task: PreparedTask): Promise<readonly FoundOffer[]> {
   const { access, record, signal } = doing;
-  const found = await findOffers({ ...access, task: withAgreedRate(task, record), signal });
+  const found = await findOffers({ ...access, task, signal });
   const [first] = found.offers;
-  if (first === undefined) throw noProvider(withAgreedRate(task, record), found.declined);
+  if (first === undefined) throw noProvider(task, found.declined);
   const rate = rateOfAll(found.offers.slice(0, found.hires));
   const isDearer = rate > BigInt(record.terms?.ratePerHour ?? rate);
   if (isDearer && (await doing.confirmRate?.(first, rate)) === false)
