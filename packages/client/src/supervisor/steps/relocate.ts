@@ -1,4 +1,4 @@
-import { isDekuperError, ranksOfSite } from "@dekuper/protocol";
+import { DekuperError, isDekuperError, ranksOfSite } from "@dekuper/protocol";
 import { ordersOf } from "../../chain/runs.ts";
 import { moveRun } from "../../move/move.ts";
 import { replaceRun } from "../../order/replace.ts";
@@ -7,7 +7,7 @@ import type { EndKind } from "../../runs/ends.ts";
 import { type HiredLease, leaseKey, type Run } from "../../runs/run.ts";
 import { timeOf } from "../../runs/time-limit.ts";
 import type { PreparedTask } from "../../task/task.ts";
-import { budgetOf, type MoveWish, withWish } from "../record.ts";
+import { budgetOf, type MoveWish, type RunRecord, withWish } from "../record.ts";
 import { copiesOf } from "../saved-work.ts";
 import { restoreTask } from "../stored-task.ts";
 import { type Doing, ordering, say } from "./doing.ts";
@@ -53,6 +53,20 @@ async function prepare(doing: Doing, site: number): Promise<{ run: Run; task: Pr
   return { run: watch?.withProgress(run, site) ?? run, task: await restoreTask(account, record, signal) };
 }
 
+/** Refuses a successor if the user has started the name anew, while this run counted as ended. */
+async function requireNewest({ account, record }: Doing): Promise<void> {
+  const isNewer = ({ name, createdAt, terms, reuses }: RunRecord) =>
+    name === record.name && createdAt > record.createdAt && terms && !terms.isAdded && reuses === undefined;
+  for (const other of (await account.records()).filter(isNewer)) {
+    const { isActive, tasks } = await account.overview(other);
+    if (isActive || tasks.length > 0)
+      throw new DekuperError(
+        "RUN_EXISTS",
+        `Its provider is gone, and a newer run called ${record.name} has taken its place.`,
+      );
+  }
+}
+
 /** Hires another provider for a lost one. `isFirstTry`: the user has not heard of the loss yet. */
 export async function replace(doing: Doing, site: number, isFirstTry: boolean): Promise<void> {
   const { account, record, watch } = doing;
@@ -82,7 +96,8 @@ export async function replace(doing: Doing, site: number, isFirstTry: boolean): 
     if (edited.length > 0)
       say(doing, `Left out, because they were changed on this machine: ${listedPaths(edited)}.`);
   }
-  const replaced = await replaceRun({ ...ordering(doing, "replace", task), run, site, checkpoints, output });
+  const options = ordering(doing, "replace", task, () => requireNewest(doing));
+  const replaced = await replaceRun({ ...options, run, site, checkpoints, output });
   await doing.update((now) => ({ ...now, pending: undefined }));
   const lease = replaced.leases[site] as HiredLease;
   if (hasFiles) say(doing, filesWords(lease));
@@ -106,7 +121,7 @@ function filesWords({ provider, checkpoint, output }: HiredLease): string {
 export async function move(doing: Doing, site: number, wish?: MoveWish): Promise<void> {
   const { account, access, signal } = doing;
   const { run, task } = await prepare(doing, site);
-  const options = ordering(doing, "move", task);
+  const options = ordering(doing, "move", task, () => requireNewest(doing));
   const { provider } = run.leases[site] as HiredLease;
   await moveRun({
     ...options,
