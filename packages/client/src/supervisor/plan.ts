@@ -66,7 +66,8 @@ export function planRun(record: RunRecord, facts: Facts, now: number): Step {
   const isStopping = wishes.some(({ kind }) => kind === "stop");
   if (record.isClosed) return isStopping ? WAIT : { kind: "done" };
   if (record.end !== undefined) {
-    const isOwed = facts.canDeliver && record.end.outcome !== undefined && !record.isDelivered;
+    const { outcome, askUntil } = record.end;
+    const isOwed = facts.canDeliver && (outcome ?? askUntil) !== undefined && !record.isDelivered;
     if (isOwed && !isGivenUp(record.retries.deliver)) return whenDue(record, { kind: "deliver" }, now);
     return { kind: "close" };
   }
@@ -126,7 +127,7 @@ function planWatched(record: RunRecord, seen: readonly SiteFacts[], now: number)
     return (retry?.againAt ?? 0) > now ? "later" : "now";
   };
   const step = planSites(runOf(record) as NonNullable<ReturnType<typeof runOf>>, sites, may, now);
-  if (step.kind === "over") return { kind: "conclude" };
+  if (step.kind === "over") return whenDue(record, { kind: "conclude" }, now);
   if (step.kind === "stop-sites") return { ...step, reason: "other-provider-ended" };
   if (step.kind === "wait" || step.kind === "drain" || vacancies[step.site]) return step;
   return whenDue(record, { kind: "vacate", site: step.site }, now);
@@ -196,8 +197,10 @@ function mayPass(
       return step.wish === undefined || (retryable && !isMarkets && code !== "INPUT_CHANGED");
     case "extend":
       return retryable;
-    case "deliver":
-      return retryable && !/^(BLOB_NOT|BLOB_CORRUPT|DISK)/.test(code) && now < (end?.at ?? 0) + KEPT_SECONDS;
+    case "deliver": {
+      const until = end?.askUntil ?? (end?.at ?? 0) + KEPT_SECONDS;
+      return retryable && !/^(BLOB_NOT|BLOB_CORRUPT|DISK)/.test(code) && now < until;
+    }
     default:
       return true;
   }

@@ -135,6 +135,8 @@ export interface RunEnd {
   /** Set if a provider has signed a result. */
   readonly outcome?: Outcome | undefined;
   readonly ended?: EndReason | undefined;
+  /** Set if only the chain tells of a result: Unix time until which its silent provider is asked for it. */
+  readonly askUntil?: number | undefined;
   /** Why nothing was ordered. */
   readonly error?: StoredError | undefined;
 }

@@ -1,4 +1,5 @@
 import { DekuperError, formatBytes, isDekuperError } from "@dekuper/protocol";
+import { ordersOf } from "../../chain/runs.ts";
 import { fetchRun } from "../../results/fetch.ts";
 import { ENDS, endKindOf, kindOfReason, ruleOf } from "../../runs/ends.ts";
 import { type KnownRun, leaseKey } from "../../runs/run.ts";
@@ -11,14 +12,33 @@ import { type Doing, say } from "./doing.ts";
 
 type Over = RunEvent & { readonly kind: "over" };
 
+/** How long to wait for a silent provider that has recorded a result on the chain, in seconds. */
+const SILENT_SECONDS = 600;
+
 /** Records how a run has ended. */
 export async function conclude(doing: Doing): Promise<void> {
   const over = await doing.watch?.conclude();
+  const at = doing.account.now();
+  const isAwaited = endOf(doing.record, over, at).kind === "silent" && (await isCompleted(doing));
   const { end } = await doing.update((record) => {
     if (record.end !== undefined) return record;
-    return { ...record, end: endOf(record, over, doing.account.now()), warmUntil: over?.status?.keepsUntil };
+    const end = { ...endOf(record, over, at), ...(isAwaited && { askUntil: at + SILENT_SECONDS }) };
+    return { ...record, end, warmUntil: over?.status?.keepsUntil };
   });
   if (over !== undefined) doing.emit({ ...over, words: end?.words ?? over.words });
+}
+
+/** Tells whether the chain has a result of one of the run's present leases. */
+async function isCompleted({ access, record }: Doing): Promise<boolean> {
+  const { leases } = runOf(record) as KnownRun;
+  const orders = await ordersOf(
+    access.market,
+    leases.map(({ taskId }) => taskId),
+  );
+  const own = new Set(leases.map(leaseKey));
+  return orders
+    .flatMap((order) => order.leases)
+    .some((one) => one.state === "completed" && own.has(leaseKey(one)));
 }
 
 /** `over` is undefined if nobody has watched the run. */
