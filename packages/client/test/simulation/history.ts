@@ -1,3 +1,4 @@
+import { stopOf } from "../../src/supervisor/record.ts";
 import { Chain } from "./chain.ts";
 import { takeOverGlobals } from "./globals.ts";
 import { Invariants } from "./invariants.ts";
@@ -41,6 +42,7 @@ class History {
   readonly #user: User;
   readonly #providers: Provider[];
   readonly #finishers = new Map<Entry, Program>();
+  readonly #fetched = new Set<Entry>();
   #isOver = false;
 
   constructor(world: World) {
@@ -143,6 +145,12 @@ class History {
     events[event]();
   }
 
+  #isLeft(entry: Entry): boolean {
+    const { record } = entry;
+    const isOwed = stopOf(record) && !record.isDelivered && this.#invariants.hasResult(entry);
+    return Boolean(isOwed) && !this.#fetched.has(entry);
+  }
+
   /** Gives each open run a supervisor, until all are closed and nothing is paid. */
   #settle(calmSince: number): void {
     const [world, invariants] = [this.#world, this.#invariants];
@@ -159,7 +167,14 @@ class History {
       for (const entry of entries)
         if (entry.stoppedAt) invariants.requireUnpaid(entry, "long after its stop");
     const paid = [...this.#chain.leases.values()].filter((lease) => this.#chain.isPaid(lease));
-    this.#isOver = open.length + paid.length + this.#user.programs.size === 0;
+    // A stop waits for no silent provider, and downloads nothing. The result stays at the provider.
+    if (open.length + paid.length === 0 && this.#providers.every(({ state }) => state === "up"))
+      for (const entry of entries.filter((one) => this.#isLeft(one))) {
+        this.#fetched.add(entry);
+        this.#user.fetch(entry);
+      }
+    const left = entries.filter((entry) => this.#isLeft(entry));
+    this.#isOver = left.length + open.length + paid.length + this.#user.programs.size === 0;
     if (this.#isOver) invariants.requireSettled();
     else if (world.now > calmSince + END_SECONDS) {
       const runs = open.map(({ record }) => `run ${short(record.id)} is ${record.phase}`);

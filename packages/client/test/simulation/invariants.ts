@@ -1,4 +1,4 @@
-import { type BundleInfo, type Digest, isDekuperError, type Outcome } from "@dekuper/protocol";
+import { type BundleInfo, costOf, type Digest, isDekuperError, type Outcome } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { RunRecord } from "../../src/supervisor/record.ts";
 import type { StoredError } from "../../src/supervisor/stored-error.ts";
@@ -43,7 +43,9 @@ export class Invariants implements ChainObserver, PodObserver, MachineObserver {
       program.note(`records a pending ${record.pending.kind}`, `order ${record.pending.kind}`);
       // A copy may arrive while a replacement is prepared, but nothing is copied during a move.
       const { pod } = entry.last ?? {};
-      if (record.pending.kind === "move") entry.owed = newer(entry.owed, pod?.round?.saved);
+      const { kind, lease } = record.pending;
+      if (kind === "move" && pod !== undefined)
+        entry.move = { taskId: lease.taskId, saved: pod.round?.saved, from: pod, at: this.#world.now };
     }
     if (Object.keys(record.vacancies).length > 0 && this.#podOf(record)?.isOver !== false)
       entry.owed = newer(entry.owed, entry.copied);
@@ -89,7 +91,8 @@ export class Invariants implements ChainObserver, PodObserver, MachineObserver {
     const [first] = leasesOf(entry);
     const { price, task } = entry.proposal;
     const doubled = task.budget === undefined ? 2n * (first?.ratePerHour ?? 0n) : undefined;
-    const mostRate = first === undefined ? price?.ratePerHour : (task.rateCap ?? doubled);
+    const mostRate =
+      first === undefined ? (entry.raisedRate ?? price?.ratePerHour) : (task.rateCap ?? doubled);
     entry.leases.push(lease);
     entry.startedAt ??= world.now;
     if (lease.ratePerHour > (mostRate ?? lease.ratePerHour))
@@ -97,8 +100,9 @@ export class Invariants implements ChainObserver, PodObserver, MachineObserver {
         "nothing is paid beyond the limits shown",
         `The rate ${lease.ratePerHour} is above ${mostRate}.`,
       );
-    if (first === undefined && costOfLease(lease) > (price?.atMost ?? 0n))
-      world.fail("nothing is paid beyond the limits shown", `The order may cost more than ${price?.atMost}.`);
+    const atMost = entry.raisedRate ? costOf(entry.raisedRate, task.order.duration) : (price?.atMost ?? 0n);
+    if (first === undefined && costOfLease(lease) > atMost)
+      world.fail("nothing is paid beyond the limits shown", `The order may cost more than ${atMost}.`);
   }
 
   onExtended(lease: Lease): void {
@@ -120,7 +124,10 @@ export class Invariants implements ChainObserver, PodObserver, MachineObserver {
     const entry = this.ledger.entryAt(pod);
     const { round } = pod;
     if (entry === undefined || round === undefined) return;
-    const { owed, last, proposal, extensionSeconds } = entry;
+    const { move, last, proposal, extensionSeconds } = entry;
+    // What a move has saved is only at the provider that it leaves.
+    const isThere = move && (move.taskId === pod.taskId || move.from.site.silentAt < move.at);
+    const owed = newer(entry.owed, isThere ? move.saved : undefined);
     if (round.saved !== undefined) world.reached.add(last ? "restored checkpoint" : "resumed checkpoint");
     if (newer(round.saved, owed) !== round.saved)
       world.fail("the newest saved work is found", `The run should begin at step ${owed?.step}.`);
@@ -180,6 +187,11 @@ export class Invariants implements ChainObserver, PodObserver, MachineObserver {
       this.#world.fail("a stop ends the pay", `Lease ${short(paid.taskId)} is still paid ${why}.`);
   }
 
+  /** Tells whether a run's command has come to its own end, at a provider that was not given up before. */
+  hasResult({ last, record }: Entry): boolean {
+    return (last?.outcome === "Success" || last?.outcome === "TimeLimit") && last.pod === this.#podOf(record);
+  }
+
   /** Checks a history in which all runs have ended. */
   requireSettled(): void {
     const world = this.#world;
@@ -192,8 +204,7 @@ export class Invariants implements ChainObserver, PodObserver, MachineObserver {
         .reduce((sum, lease) => sum + costOfLease(lease), 0n);
       if (family.every(({ budget }) => budget !== undefined && cost > budget))
         world.fail("nothing is paid beyond the limits shown", `${name} has cost ${cost}, above its budget.`);
-      if (last?.outcome !== "Success" && last?.outcome !== "TimeLimit") continue;
-      if (last.pod !== this.#podOf(record)) continue; // it was given up before anybody saw its end
+      if (last === undefined || !this.hasResult(entry)) continue;
       const bytes = this.#machine.folders.get(record.folder ?? "")?.files.get("result");
       const output: Output | undefined = bytes && JSON.parse(Buffer.from(bytes).toString());
       if (!record.isDelivered || output?.taskId !== last.pod.taskId || output.round !== last.round)

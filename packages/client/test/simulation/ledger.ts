@@ -27,6 +27,10 @@ export interface Entry {
   copied?: Saved | undefined;
   /** What the next provider must begin with, at least. */
   owed?: Saved | undefined;
+  /** The last move: its order, and what the paused command has saved where and when. */
+  move?: { readonly taskId: Hex; readonly saved: Saved | undefined; readonly from: Pod; readonly at: number };
+  /** A higher hourly price for its first order, to which the user has agreed. */
+  raisedRate?: bigint;
   /** The last command that has started for it, and how that ended. */
   last?: { readonly pod: Pod; readonly round: number; outcome?: Outcome };
   /** The processes that have copied its result, and have not crashed before they noted that. */

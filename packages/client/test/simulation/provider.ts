@@ -52,7 +52,7 @@ export class Provider implements Site {
   }
 
   lose(): void {
-    this.state = "lost";
+    [this.state, this.silentAt] = ["lost", this.world.now];
     for (const pod of this.pods.values()) if (pod.lease !== undefined) pod.leave("pod-lost");
   }
 

@@ -1,6 +1,7 @@
 import { type SpendingKey, spendingKeyOf } from "../../src/account/keys.ts";
 import type { Signer } from "../../src/account/signer.ts";
 import { Dekuper } from "../../src/supervisor/dekuper.ts";
+import type { RunOverview } from "../../src/supervisor/overview.ts";
 import type { RunHandle } from "../../src/supervisor/run-handle.ts";
 import type { RunOptions } from "../../src/supervisor/submission.ts";
 import type { Chain } from "./chain.ts";
@@ -60,11 +61,22 @@ export class User {
         );
         ledger.briefings.set(program, { proposal, resumes });
       };
+      let entry: Entry | undefined;
+      const confirmRate: RunOptions["confirmRate"] = async (_, rate) => {
+        const agrees = random.chance(0.5);
+        program.note(`${agrees ? "agrees to" : "declines"} ${rate} an hour`, "question about a higher price");
+        if (agrees && entry !== undefined) entry.raisedRate = rate;
+        return agrees;
+      };
       const run = await dekuper.start(submission, {
         resume,
         wait,
         ifRunning,
         confirm,
+        confirmRate,
+        onSubmitted: ({ id }) => {
+          entry = ledger.entries.get(id);
+        },
         signal: program.interrupt.signal,
       });
       if (follows) await run.result();
@@ -121,6 +133,11 @@ export class User {
     });
   }
 
+  /** Does what the command advises after a stop. */
+  fetch({ record: { id } }: Entry): Program {
+    return this.#spawn(`fetches run ${short(id)}`, (dekuper) => dekuper.handle(id).fetch());
+  }
+
   rotateKey(): void {
     const next = KEYS[this.#keys.length];
     if (next === undefined) return;
@@ -137,7 +154,12 @@ export class User {
 
   #onRun(words: string, work: (run: RunHandle, entry: Entry, program: Program) => Promise<void>): void {
     this.#spawn(words, async (dekuper, program) => {
-      const run = await dekuper.attach("train", { signal: program.interrupt.signal });
+      // While a run is sent to a kept machine, the name fits two. Then the user gives the id of one.
+      const among = (called: readonly RunOverview[]) =>
+        called[1]?.isActive ? this.#world.random.pick(called) : called[0];
+      const run = await dekuper.attach(await dekuper.find("train", { among }), {
+        signal: program.interrupt.signal,
+      });
       program.note(`finds run ${short(run.id)}`);
       await work(run, this.#invariants.ledger.entries.get(run.id) as Entry, program);
     });
