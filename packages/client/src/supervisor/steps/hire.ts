@@ -35,9 +35,11 @@ export async function hire(doing: Doing, submitted: Submitted | undefined, isHei
   const offers = submitted?.offers ?? (await offersFor(doing, task));
   const guard = async (): Promise<void> => {
     const active = record.terms?.isAdded ? [] : namesakesOf(await account.list(), record.name);
-    // This machine's other runs have passed the same guard.
-    const others = active.filter(
-      ({ run }) => run.record?.id !== record.id && run.record?.terms === undefined,
+    // This machine's later runs have passed the same guard. An earlier one may have ordered while this one was admitted.
+    const others = active.filter(({ run: { record: other, state } }) =>
+      other?.terms === undefined
+        ? other?.id !== record.id
+        : other.createdAt < record.createdAt && (state === "running" || other.pending),
     );
     if (others.length > 0) throw new RunExists(others, true);
   };
