@@ -31,7 +31,7 @@ export interface SavedWork extends Restore {
 
 export interface SavedWorkOptions {
   /** Without it, only this machine's copies count. */
-  readonly links?: Pick<Links, "ask" | "get"> | undefined;
+  readonly links?: (Pick<Links, "ask" | "get"> & Partial<Pick<Links, "isSilent">>) | undefined;
   readonly key: SpendingKey;
   readonly run: KnownRun;
   /** The checkpoints that `watchRun` copied. */
@@ -159,10 +159,12 @@ async function savedAt(options: SavedWorkOptions, lease: LeaseAt, site: number):
   if (atNode !== undefined) return found(own.output, atNode, own.checkpoint?.takenAt);
   const uploaded = bucket && salt ? await checkpointsIn(bucket, taskKeyOf(key, salt), run, site) : [];
   const copies: Source[] = [...uploaded, await store?.newest()].filter((one) => one !== undefined);
-  // Until a run has saved again after a move, only the provider before has its newest state.
+  // Until a run has saved again, only the provider before has its newest state: after a move, or if a lost one is back.
   const before = leasesAt(run, site).at(-2);
   const isNewer =
-    before?.isMoved === true && copies.every(({ takenAt }) => takenAt <= (before.progress?.at ?? 0));
+    before !== undefined &&
+    (before.isMoved || links?.isSilent?.(before.node) === false) &&
+    copies.every(({ takenAt }) => takenAt <= (before.progress?.at ?? 0));
   const moved = await ask(isNewer ? before : undefined);
   const hasCopy = (moved.output && (await options.output?.copy?.())) !== undefined;
   const output = own.output ?? (moved.checkpoint !== undefined || !hasCopy ? moved.output : undefined);
