@@ -3,9 +3,9 @@ import type { Hex } from "viem";
 import type { RunRecord } from "../../src/supervisor/record.ts";
 import type { StoredError } from "../../src/supervisor/stored-error.ts";
 import { type Chain, type ChainObserver, costOfLease, type Lease } from "./chain.ts";
-import { confirmedSeconds, type Entry, Ledger, leasesOf } from "./ledger.ts";
+import { confirmedSeconds, type Entry, Ledger, leasesOf, reachable, type Work } from "./ledger.ts";
 import type { Machine, MachineObserver } from "./machine.ts";
-import type { Output, Pod, PodObserver, Saved } from "./pod.ts";
+import { FILE_STEP, type Output, type Pod, type PodObserver, type Saved } from "./pod.ts";
 import type { Program } from "./program.ts";
 import type { Provider } from "./provider.ts";
 import { short, type World } from "./world.ts";
@@ -125,9 +125,8 @@ export class Invariants implements ChainObserver, PodObserver, MachineObserver {
     const { round } = pod;
     if (entry === undefined || round === undefined) return;
     const { move, last, proposal, extensionSeconds } = entry;
-    // What a move has saved is only at the provider that it leaves.
-    const isThere = move && (move.taskId === pod.taskId || move.from.site.silentAt < move.at);
-    const owed = newer(entry.owed, isThere ? move.saved : undefined);
+    const moved = move?.taskId === pod.taskId ? move.saved : reachable(move);
+    const owed = [moved, reachable(entry.resumes)].reduce(newer, entry.owed);
     if (round.saved !== undefined) world.reached.add(last ? "restored checkpoint" : "resumed checkpoint");
     if (newer(round.saved, owed) !== round.saved)
       world.fail("the newest saved work is found", `The run should begin at step ${owed?.step}.`);
@@ -166,16 +165,22 @@ export class Invariants implements ChainObserver, PodObserver, MachineObserver {
   }
 
   /** Returns the checkpoint that `resume` must find now, if nothing changes meanwhile. */
-  newestWork(since: number): Saved | undefined {
+  newestWork(since: number): Work | undefined {
     const entries = [...this.ledger.entries.values()].filter(({ last }) => last !== undefined);
-    for (const { last, copied } of entries.toSorted(
+    /** The inputs of the newer runs that have files, but no checkpoint. They count before the work of another script. */
+    const scripts = new Set<boolean>();
+    for (const { last, copied, proposal } of entries.toSorted(
       (one, other) => (other.startedAt ?? 0) - (one.startedAt ?? 0),
     )) {
       const { pod, round, outcome } = last as NonNullable<typeof last>;
       const isThere = pod.site.silentAt < since && pod.round?.number === round;
       const { digest, takenAt = 0 } = (isThere && pod.round?.checkpoint) || {};
       const found = digest && takenAt < since ? this.ledger.checkpoints.get(digest) : copied;
-      if (found !== undefined || outcome === "Success") return found;
+      const script = proposal.task.inputs !== undefined;
+      if (scripts.has(!script)) return undefined;
+      if (found !== undefined) return { saved: found, from: pod, at: since, copied };
+      if (outcome === "Success") return undefined;
+      if (!pod.isOver || (pod.round?.step ?? 0) >= FILE_STEP) scripts.add(script);
     }
     return undefined;
   }

@@ -6,6 +6,17 @@ import type { Lease } from "./chain.ts";
 import type { Pod, Saved } from "./pod.ts";
 import type { Program } from "./program.ts";
 
+/** Saved work that a provider had at a time, and this machine's copy, which counts once that provider has been silent. */
+export interface Work {
+  readonly saved: Saved | undefined;
+  readonly from: Pod;
+  readonly at: number;
+  readonly copied?: Saved | undefined;
+}
+
+export const reachable = (work: Work | undefined): Saved | undefined =>
+  work && (work.from.site.silentAt < work.at ? work.saved : work.copied);
+
 /** What the user has agreed to for one run, and what has become of it. Times are Unix times. */
 export interface Entry {
   record: RunRecord;
@@ -15,7 +26,7 @@ export interface Entry {
   /** The leases that were ordered for it, the oldest first. */
   readonly leases: Lease[];
   /** The newest work that could be had when it was submitted with `resume`. */
-  readonly resumes: Saved | undefined;
+  readonly resumes: Work | undefined;
   /** The extensions that the user has agreed to, and the budget with them. */
   extensionSeconds: number;
   budget: bigint | undefined;
@@ -28,7 +39,7 @@ export interface Entry {
   /** What the next provider must begin with, at least. */
   owed?: Saved | undefined;
   /** The last move: its order, and what the paused command has saved where and when. */
-  move?: { readonly taskId: Hex; readonly saved: Saved | undefined; readonly from: Pod; readonly at: number };
+  move?: Work & { readonly taskId: Hex };
   /** A higher hourly price for its first order, to which the user has agreed. */
   raisedRate?: bigint;
   /** The last command that has started for it, and how that ended. */
@@ -56,7 +67,7 @@ export class Ledger {
     const { proposal, resumes } = briefing as Briefing;
     const before = record.reuses && this.entries.get(record.reuses);
     const entry: Entry = {
-      ...{ record, proposal, before, resumes, leases: [], deliverers: [], owed: resumes },
+      ...{ record, proposal, before, resumes, leases: [], deliverers: [] },
       ...{ extensionSeconds: 0, budget: proposal.task.budget, startedAt: before && program.world.now },
     };
     this.entries.set(record.id, entry);

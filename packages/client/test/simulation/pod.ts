@@ -19,6 +19,9 @@ import { short, type World } from "./world.ts";
 /** How long a hired node waits for the key or for its pods, in seconds. */
 const START_SECONDS = 600;
 
+/** A command that is stopped before this step has written no file. */
+export const FILE_STEP = 10;
+
 /** The content of a checkpoint. `savedAt` is Unix time, and stays when another provider restores it. */
 export interface Saved {
   readonly step: number;
@@ -215,7 +218,11 @@ export class Pod {
     const { key, spec, inputs, number, startedAt = 0, step } = round;
     this.#save(round, true);
     const output: Output = { taskId: this.taskId, round: number };
-    const delivery = parts.writeBundle(key, "result", step >= 10 ? output : undefined);
+    const delivery = parts.writeBundle(
+      key,
+      "result",
+      step >= FILE_STEP || outcome !== "Stopped" ? output : undefined,
+    );
     const statement: ResultStatement = {
       ...{ taskId: this.taskId, index: 0, outcome, exitCode: 0, startedAt, endedAt: world.now },
       ...{ image: zeroHash, spec: specDigest(spec), inputs, delivery },

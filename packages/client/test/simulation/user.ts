@@ -54,7 +54,8 @@ export class User {
       const before = this.#invariants.newestWork(now);
       const confirm: RunOptions["confirm"] = async (proposal) => {
         // Only what could be had all the while must be found.
-        const resumes = resume && before === this.#invariants.newestWork(now) ? before : undefined;
+        const resumes =
+          resume && before?.saved === this.#invariants.newestWork(now)?.saved ? before : undefined;
         const { price, warm } = proposal;
         program.note(
           `shows ${price?.ratePerHour} an hour, ${price?.atMost} at most${warm ? `, ${warm.seconds} s more` : ""}`,
