@@ -108,7 +108,9 @@ export class Supervisor {
     const account = this.#account;
     const { clock, locks } = account.host;
     const release = await locks.take(lockOf(wish), { signal });
-    const wishIn = ({ wishes }: RunRecord) => (wishes.find(({ id }) => id === wish.id) ?? wish) as Kind;
+    // A run that has ended without an order leaves its id to the same task, which must not inherit the wish.
+    const wishIn = ({ wishes }: RunRecord) =>
+      (wishes.find(({ id }) => id === wish.id) ?? { ...wish, settledAt: account.now() }) as Kind;
     try {
       await this.#update((record) =>
         record.wishes.some(({ id }) => id === wish.id)
