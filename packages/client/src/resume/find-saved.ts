@@ -131,10 +131,11 @@ async function savedAt(options: SavedWorkOptions, lease: LeaseAt, site: number):
   let isSilent = false;
   const ask = async (
     one: LeaseAt | undefined,
+    isExpected = true,
   ): Promise<Record<"checkpoint" | "output", Source | undefined>> => {
     const isAsked = one !== undefined && links !== undefined && one.node !== options.unasked;
     const answer = isAsked ? await statusOf(links, one, signal) : undefined;
-    isSilent ||= answer === null;
+    isSilent ||= isExpected && answer === null;
     // A kept machine has only the work of its newest run.
     const status =
       run.spec !== undefined && one === lease && answer?.round !== run.round ? undefined : answer;
@@ -165,7 +166,7 @@ async function savedAt(options: SavedWorkOptions, lease: LeaseAt, site: number):
     before !== undefined &&
     (before.isMoved || links?.isSilent?.(before.node) === false) &&
     copies.every(({ takenAt }) => takenAt <= (before.progress?.at ?? 0));
-  const moved = await ask(isNewer ? before : undefined);
+  const moved = await ask(isNewer ? before : undefined, before?.isMoved === true);
   const hasCopy = (moved.output && (await options.output?.copy?.())) !== undefined;
   const output = own.output ?? (moved.checkpoint !== undefined || !hasCopy ? moved.output : undefined);
   for (const source of [moved.checkpoint, ...copies.sort((one, other) => other.takenAt - one.takenAt)]) {
