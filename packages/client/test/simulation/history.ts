@@ -168,7 +168,9 @@ class History {
         if (entry.stoppedAt) invariants.requireUnpaid(entry, "long after its stop");
     const paid = [...this.#chain.leases.values()].filter((lease) => this.#chain.isPaid(lease));
     // A stop waits for no silent provider, and downloads nothing. The result stays at the provider.
-    if (open.length + paid.length === 0 && this.#providers.every(({ state }) => state === "up"))
+    const isAllUp =
+      world.now >= this.#chain.outageUntil && this.#providers.every(({ state }) => state === "up");
+    if (open.length + paid.length === 0 && isAllUp)
       for (const entry of entries.filter((one) => this.#isLeft(one))) {
         this.#fetched.add(entry);
         this.#user.fetch(entry);
