@@ -141,6 +141,7 @@ const computing: readonly Suite[] = [
   types("frontend", "frontend", frontend),
   types("all else", ".", everything),
   inOneProcess("client", ["packages/client/test/{,statement/}*.test.ts"], client),
+  inOneProcess("simulation of the supervisor", ["packages/client/test/simulation/*.test.ts"], client),
   {
     group: "contracts",
     name: "contracts",

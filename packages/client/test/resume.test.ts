@@ -7,6 +7,8 @@ import {
   bytesFile,
   fetchLastOutput,
   findSavedWork,
+  type HiredLease,
+  type Links,
   newSpendingKey,
   type PreparedTask,
   prepareTask,
@@ -33,6 +35,7 @@ import {
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { leaseDataOf } from "../src/data/restore.ts";
 import { sendParts } from "../src/data/send.ts";
+import { withSuccessor } from "../src/order/successor.ts";
 import { inputDigestsOf } from "../src/resume/changed-inputs.ts";
 import { address, aNetwork, aRun, aSpec } from "./builders.ts";
 
@@ -210,6 +213,22 @@ describe("resumeTask", () => {
       saved?.outputs[0]?.index.files.map(({ unfinished }) => unfinished),
       [undefined, true],
     );
+  });
+
+  it("takes the work of a lost provider that is back, if its successor has saved nothing", async () => {
+    const back: Pick<Links, "ask" | "get"> = await nodeWith({ step: "5" });
+    const run = withSuccessor(aRun(), 0, aRun({ node: address(3) }).leases[0] as HiredLease);
+    const ask = (node: string) => (node === address(1) ? back.ask : async () => ({ phase: "over" }));
+    const from = (isSilent: boolean) => {
+      const links = {
+        ...back,
+        ask: (node: never) => ask(node)(node, "status", {} as never),
+        isSilent: () => isSilent,
+      };
+      return findSavedWork({ key, run, links: links as never });
+    };
+    equal((await from(false))?.outputs[0]?.index.files[0]?.path, "step");
+    equal(await from(true), undefined);
   });
 
   it("finds nothing if the node is gone and this machine has no copy", async () => {

@@ -19,7 +19,7 @@ export interface Lease {
 
 /** A transaction. `objection` names the contract's error, if it would revert now. */
 export interface Call {
-  readonly what: string;
+  readonly what: "the order" | "the stop" | "the extension" | "a transfer";
   objection(): string | undefined;
   apply(): void;
 }

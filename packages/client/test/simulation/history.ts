@@ -1,5 +1,6 @@
 import { stopOf } from "../../src/supervisor/record.ts";
 import { Chain } from "./chain.ts";
+import { EVENTS } from "./events.ts";
 import { takeOverGlobals } from "./globals.ts";
 import { Invariants } from "./invariants.ts";
 import type { Entry } from "./ledger.ts";
@@ -8,26 +9,6 @@ import type { Program } from "./program.ts";
 import { Provider } from "./provider.ts";
 import { User } from "./user.ts";
 import { short, World } from "./world.ts";
-
-/** How often each kind of event happens. */
-export const EVENTS = {
-  order: 5,
-  resume: 5,
-  extend: 7,
-  move: 7,
-  stop: 4,
-  attach: 4,
-  kill: 2,
-  interrupt: 1,
-  drain: 3,
-  "lost provider": 4,
-  "silent provider": 2,
-  "stalled provider": 1,
-  "busy market": 1,
-  "RPC outage": 3,
-  "rotated key": 2,
-  "deleted task file": 2,
-} as const;
 
 const RATES = [2_000_000n, 2_400_000n, 3_500_000n, 4_500_000n];
 /** Once nothing goes wrong any more, a stop has this long to end the pay, and all runs to end. In seconds. */
@@ -69,12 +50,14 @@ class History {
     tick();
     if (random.chance(0.1)) this.#happen("busy market");
     this.#happen("order");
+    // The next run must come while the machine is kept.
+    if (this.#user.keeps) clock.after(random.between(20_000, 90_000), () => this.#happen("order"));
     let ms = 0;
     for (let left = random.between(3, 9); left > 0; left--) {
       ms += random.between(0, random.pick([3_000, 20_000, 60_000]));
       clock.after(ms, () => this.#happen(random.weighted(EVENTS)));
     }
-    clock.after(ms + random.between(5_000, 60_000), () => {
+    clock.after(Math.max(ms + random.between(5_000, 60_000), this.#user.keeps ? 95_000 : 0), () => {
       world.note("nothing new goes wrong from now on");
       [world.isCalm, clock.grainMs] = [true, 10_000];
       this.#settle(world.now);

@@ -1,4 +1,4 @@
-import type { World } from "./world.ts";
+import type { Effect, World } from "./world.ts";
 
 const never = (): Promise<never> => new Promise(() => undefined);
 
@@ -45,8 +45,8 @@ export class Program {
     return this.wait(this.world.random.between(1, 300)).then(() => value);
   }
 
-  /** Changes something outside the process. `what` completes "crashes before". */
-  async effect<Value>(what: string, change: () => Value): Promise<Value> {
+  /** Changes something outside the process. */
+  async effect<Value>(what: Effect, change: () => Value): Promise<Value> {
     const { random } = this.world;
     await this.wait(random.between(1, this.world.isUnlucky(0.1) ? 1_000 : 20));
     if (this.#crashes("before", what)) return never();
@@ -67,9 +67,10 @@ export class Program {
     );
   }
 
-  #crashes(when: string, what: string): boolean {
+  #crashes(when: string, what: Effect): boolean {
     if (!this.isAlive) return true;
-    if (--this.#gapsLeft > 0 || this.world.isCalm) return false;
+    const isDue = --this.#gapsLeft <= 0 || (what === this.world.fragile && this.world.isUnlucky(0.2));
+    if (!isDue || this.world.isCalm) return false;
     this.note(`crashes ${when} ${what}`, `crash ${when} ${what}`);
     this.end();
     return true;

@@ -24,11 +24,12 @@ type Work = (dekuper: Dekuper, program: Program) => Promise<unknown>;
 /** What a person does with the SDK. Each deed is a process of its own, which may crash. */
 export class User {
   readonly programs = new Set<Program>();
+  /** True if its tasks keep their machines. */
+  readonly keeps: boolean;
   readonly #world: World;
   readonly #chain: Chain;
   readonly #machine: Machine;
   readonly #invariants: Invariants;
-  readonly #keeps: boolean;
   /** The current one first. */
   #keys = KEYS.slice(0, 1) as [SpendingKey, ...SpendingKey[]];
   #project: Project | undefined;
@@ -36,7 +37,7 @@ export class User {
 
   constructor(world: World, chain: Chain, machine: Machine, invariants: Invariants) {
     [this.#world, this.#chain, this.#machine, this.#invariants] = [world, chain, machine, invariants];
-    this.#keeps = world.random.chance(0.3);
+    this.keeps = world.random.chance(0.3);
     chain.deposits.set(this.#keys[0].account.address, DEPOSIT);
   }
 
@@ -45,7 +46,7 @@ export class User {
     const { random, now } = this.#world;
     const { ledger } = this.#invariants;
     if (this.#project?.isDeleted !== false || random.chance(0.5))
-      this.#project = new Project(random, this.#keeps);
+      this.#project = new Project(random, this.keeps);
     const { submission, words } = this.#project;
     const ifRunning = random.pick([undefined, resume ? "replace" : "follow", "replace"] as const);
     const [wait, follows] = [random.chance(0.3), random.chance(0.85)];

@@ -14,6 +14,17 @@ export type Invariant =
   | "every run comes to an end"
   | "no error is a surprise";
 
+/** What a process changes outside itself. Each completes "crashes before". */
+export const EFFECTS = [
+  ...(["saving a record", "writing a result"] as const),
+  ...(["the inputs", "a checkpoint", "a result"] as const).map((what) => `copying ${what}` as const),
+  ...(["the order", "the stop", "the extension", "a transfer"] as const).map(
+    (what) => `sending ${what}` as const,
+  ),
+  ...(["start", "stop", "pause", "rerun"] as const).map((what) => `the request ${what}` as const),
+] as const;
+export type Effect = (typeof EFFECTS)[number];
+
 export interface Violation {
   readonly invariant: Invariant;
   readonly words: string;
@@ -23,6 +34,8 @@ export interface Violation {
 export class World {
   readonly clock = new Scheduler(START_MS);
   readonly random: Random;
+  /** Processes often crash at this one, so that rare effects get their crashes too. */
+  readonly fragile: Effect;
   readonly lines: string[] = [];
   /** The kinds of events and the phases that the history has had. */
   readonly reached = new Set<string>();
@@ -33,6 +46,7 @@ export class World {
 
   constructor(seed: number) {
     this.random = new Random(seed);
+    this.fragile = this.random.pick(EFFECTS);
   }
 
   /** Unix time, seconds. */

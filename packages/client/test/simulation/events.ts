@@ -1,0 +1,19 @@
+/** How often each kind of event happens. */
+export const EVENTS = {
+  order: 5,
+  resume: 5,
+  extend: 7,
+  move: 7,
+  stop: 4,
+  attach: 4,
+  kill: 2,
+  interrupt: 1,
+  drain: 3,
+  "lost provider": 4,
+  "silent provider": 2,
+  "stalled provider": 1,
+  "busy market": 1,
+  "RPC outage": 3,
+  "rotated key": 2,
+  "deleted task file": 2,
+} as const;

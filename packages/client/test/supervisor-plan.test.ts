@@ -1,0 +1,47 @@
+import { deepEqual, equal } from "node:assert/strict";
+import { describe, it } from "node:test";
+import { newSpendingKey } from "@dekuper/client";
+import { DekuperError } from "@dekuper/protocol";
+import type { HiredLease } from "../src/runs/run.ts";
+import { overviewOf } from "../src/supervisor/overview.ts";
+import { planRetry, planRun, planWish } from "../src/supervisor/plan.ts";
+import { newRecord, type RunRecord, type Wish } from "../src/supervisor/record.ts";
+import { storedError } from "../src/supervisor/stored-error.ts";
+import { aRun } from "./builders.ts";
+
+const NOW = 1_000;
+const run = aRun({ orderBefore: NOW + 60 });
+const lease = run.leases[0] as HiredLease;
+const aRecord = (change: Partial<RunRecord>): RunRecord =>
+  newRecord({ id: run.taskId, consumer: run.consumer, name: "train", createdAt: 0, run, ...change });
+
+describe("a supervisor's plan", () => {
+  it("finishes an extension that may be on its way before the next one", () => {
+    const sent: Wish = { id: "a", kind: "extend", seconds: 60, ends: [{ ...lease, endsAt: 2_000 }] };
+    const next: Wish = { id: "b", kind: "extend", seconds: 120 };
+    deepEqual(planWish(aRecord({ wishes: [sent, next] }), next, NOW), { kind: "extend", wish: sent });
+    const settled = aRecord({ wishes: [{ ...sent, settledAt: NOW }, next] });
+    deepEqual(planWish(settled, next, NOW), { kind: "extend", wish: next });
+  });
+
+  it("asks a silent provider for a result that the chain has, for a limited time", () => {
+    const end = { kind: "silent", words: "", at: NOW } as const;
+    const facts = { taken: new Set<string>(), canDeliver: true };
+    equal(planRun(aRecord({ end }), facts, NOW).kind, "close");
+    const record = aRecord({ end: { ...end, askUntil: NOW + 600 } });
+    const step = planRun(record, facts, NOW);
+    equal(step.kind, "deliver");
+    const error = storedError(new DekuperError("PEER_UNREACHABLE", "The node does not answer."));
+    const isRepeated = (now: number) => planRetry(record, "deliver", step, error, now).againAt !== undefined;
+    deepEqual([NOW + 599, NOW + 600].map(isRepeated), [true, false]);
+  });
+});
+
+describe("a stopped run", () => {
+  it("is active for as long as its order can be mined", () => {
+    const stop: Wish = { id: "a", kind: "stop", why: { reason: "requested" }, now: false };
+    const record = aRecord({ wishes: [stop], pending: { kind: "first", lease } });
+    const isActive = (now: number) => overviewOf({ key: newSpendingKey(), tasks: [], record }, now).isActive;
+    deepEqual([NOW, NOW + 600].map(isActive), [true, false]);
+  });
+});
