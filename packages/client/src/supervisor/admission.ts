@@ -371,7 +371,11 @@ async function create(
     submitted,
     copying: copying?.catch(() => undefined),
   });
-  if (waits) await copying;
-  await handle.claim();
+  await handle.claim(); // first, because another supervisor would find no inputs yet
+  if (waits)
+    await copying?.catch(async (error: unknown) => {
+      await handle.release();
+      throw error;
+    });
   return handle;
 }
