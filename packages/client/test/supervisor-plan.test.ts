@@ -1,12 +1,14 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { newSpendingKey } from "@dekuper/client";
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, type RunStatus } from "@dekuper/protocol";
+import { endKindOf } from "../src/runs/ends.ts";
 import type { HiredLease } from "../src/runs/run.ts";
 import { overviewOf } from "../src/supervisor/overview.ts";
 import { planRetry, planRun, planWish } from "../src/supervisor/plan.ts";
 import { newRecord, type RunRecord, type Wish } from "../src/supervisor/record.ts";
 import { storedError } from "../src/supervisor/stored-error.ts";
+import { statusOfRound } from "../src/watch/lease-health.ts";
 import { aRun } from "./builders.ts";
 
 const NOW = 1_000;
@@ -34,6 +36,16 @@ describe("a supervisor's plan", () => {
     const error = storedError(new DekuperError("PEER_UNREACHABLE", "The node does not answer."));
     const isRepeated = (now: number) => planRetry(record, "deliver", step, error, now).againAt !== undefined;
     deepEqual([NOW + 599, NOW + 600].map(isRepeated), [true, false]);
+  });
+});
+
+describe("a kept machine that never got its next run", () => {
+  it("counts as lost, although the run before has succeeded", () => {
+    const status = { phase: "over", result: { statement: { outcome: "Success" } } } as RunStatus;
+    deepEqual(
+      [1, 2].map((round) => endKindOf(statusOfRound(status, round))),
+      ["succeeded", "lost"],
+    );
   });
 });
 

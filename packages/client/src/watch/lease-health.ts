@@ -75,6 +75,13 @@ export function withStatus(health: LeaseHealth, status: RunStatus, now: number):
   };
 }
 
+/** A kept machine that never got a run still tells of the one before. To this run, it has ended without a result. */
+export function statusOfRound(status: RunStatus, round = 1): RunStatus {
+  const { phase, workers } = status;
+  if (phase !== "over" || (status.round ?? 1) >= round) return status;
+  return { phase, workers, attempt: 0, round, left: { reason: "not-kept" } };
+}
+
 /** After an answer that is an error or cannot be read. The node is there, and its work may be fine. */
 export function withProblem(health: LeaseHealth, problem: DekuperError, now: number): LeaseHealth {
   const { since = now, count = 0 } = health.denied ?? {};

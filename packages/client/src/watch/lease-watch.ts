@@ -152,7 +152,7 @@ export class LeaseWatch {
     const { options, signal } = this.#sites;
     const before = this.health;
     const answer = await askStatus(options.links, this.lease, signal).then(
-      (status) => ({ status }),
+      (status) => ({ status: rules.statusOfRound(status, this.#sites.run.round) }),
       (error: unknown) => ({ error }),
     );
     signal.throwIfAborted();

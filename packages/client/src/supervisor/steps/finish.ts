@@ -19,7 +19,8 @@ const SILENT_SECONDS = 600;
 export async function conclude(doing: Doing): Promise<void> {
   const over = await doing.watch?.conclude();
   const at = doing.account.now();
-  const isUnseen = over !== undefined && over.status?.result === undefined && !stopOf(doing.record);
+  const isUnseen =
+    over !== undefined && (over.status?.result ?? over.status?.left) === undefined && !stopOf(doing.record);
   const isAwaited = isUnseen && (await isCompleted(doing));
   const { end } = await doing.update((record) => {
     if (record.end !== undefined) return record;
