@@ -30,6 +30,7 @@ export function takeOverGlobals(clock: Scheduler, random: Random): void {
     setInterval: repeat,
     clearTimeout: cancel,
     clearInterval: cancel,
+    SharedArrayBuffer: undefined, // as in a browser: to clear one for each upload takes a quarter of the time
   });
   Object.assign(crypto, {
     randomUUID: () => random.bytes(4).toString("hex"),

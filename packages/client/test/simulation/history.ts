@@ -52,6 +52,7 @@ class History {
     this.#happen("order");
     // The next run must come while the machine is kept.
     if (this.#user.keeps) clock.after(random.between(20_000, 90_000), () => this.#happen("order"));
+    if (this.#user.keeps && random.chance(0.3)) world.fragile = "the request rerun";
     let ms = 0;
     for (let left = random.between(3, 9); left > 0; left--) {
       ms += random.between(0, random.pick([3_000, 20_000, 60_000]));

@@ -35,7 +35,7 @@ export class World {
   readonly clock = new Scheduler(START_MS);
   readonly random: Random;
   /** Processes often crash at this one, so that rare effects get their crashes too. */
-  readonly fragile: Effect;
+  fragile: Effect;
   readonly lines: string[] = [];
   /** The kinds of events and the phases that the history has had. */
   readonly reached = new Set<string>();
