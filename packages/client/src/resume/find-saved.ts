@@ -160,13 +160,18 @@ async function savedAt(options: SavedWorkOptions, lease: LeaseAt, site: number):
   if (atNode !== undefined) return found(own.output, atNode, own.checkpoint?.takenAt);
   const uploaded = bucket && salt ? await checkpointsIn(bucket, taskKeyOf(key, salt), run, site) : [];
   const copies: Source[] = [...uploaded, await store?.newest()].filter((one) => one !== undefined);
-  // Until a run has saved again, only the provider before has its newest state: after a move, or if a lost one is back.
-  const before = leasesAt(run, site).at(-2);
-  const isNewer =
-    before !== undefined &&
-    (before.isMoved || links?.isSilent?.(before.node) === false) &&
-    copies.every(({ takenAt }) => takenAt <= (before.progress?.at ?? 0));
-  const moved = await ask(isNewer ? before : undefined, before?.isMoved === true);
+  // Until a run has saved again, a provider before has its newest state: the one that it moved from, or a lost one that is back.
+  let moved = await ask(undefined);
+  for (const before of leasesAt(run, site).slice(0, -1).reverse()) {
+    const { isMoved = false, progress, node } = before;
+    const isNewer = copies.every(({ takenAt }) => takenAt <= (progress?.at ?? 0));
+    const has = await ask(
+      isNewer && (isMoved || links?.isSilent?.(node) === false) ? before : undefined,
+      isMoved,
+    );
+    if (has.checkpoint !== undefined || moved.output === undefined) moved = has;
+    if (has.checkpoint !== undefined || isMoved) break;
+  }
   const hasCopy = (moved.output && (await options.output?.copy?.())) !== undefined;
   const output = own.output ?? (moved.checkpoint !== undefined || !hasCopy ? moved.output : undefined);
   for (const source of [moved.checkpoint, ...copies.sort((one, other) => other.takenAt - one.takenAt)]) {
