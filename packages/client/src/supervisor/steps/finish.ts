@@ -89,7 +89,7 @@ export async function deliver(doing: Doing, folder?: string): Promise<Delivery |
         sink,
         signal,
         onProgress: (done, total) => onProgress(FETCHING, done, total),
-      }).catch(unlessSuperseded),
+      }).catch((error: unknown) => unlessOfOtherRun(error, record)),
     onProgress,
     signal,
   });
@@ -113,9 +113,11 @@ export async function deliver(doing: Doing, folder?: string): Promise<Delivery |
 
 const FETCHING = "fetching the result";
 
-function unlessSuperseded(cause: unknown): never {
+function unlessOfOtherRun(cause: unknown, { end }: RunRecord): never {
   const { what, got, expected } = isDekuperError(cause, "RESULT_INVALID") ? cause.details : {};
-  if (what !== "round" || Number(got) < Number(expected)) throw cause;
+  const isEarlier = Number(got) < Number(expected);
+  if (what !== "round" || (isEarlier && end?.askUntil === undefined)) throw cause;
+  if (isEarlier) throw new DekuperError("NOT_FOUND", "The kept machine has never got this run.", { cause });
   throw new DekuperError(
     "NOT_FOUND",
     "The provider has only the result of a later run on the kept machine.",
