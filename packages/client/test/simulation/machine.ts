@@ -45,6 +45,7 @@ export class Machine {
             this.records.get(record.id),
             recordText.decode(recordText.encode(record)),
           ];
+          if (stored.createdAt !== before?.createdAt) this.copied.delete(record.id);
           this.records.set(record.id, stored);
           this.observer?.onRecord(program, stored, before);
         }),

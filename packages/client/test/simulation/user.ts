@@ -130,7 +130,7 @@ export class User {
   /** Follows a run to its end, or stops it if it was never ordered and does not wait. */
   finish({ record: { id } }: Entry): Program {
     return this.#spawn(`finishes run ${short(id)}`, async (dekuper) => {
-      const run = await dekuper.attach(id);
+      const run = dekuper.handle(id); // to `attach`, the id of an order means the newest run of its machine
       await ((await run.overview()).isListed ? run.result() : run.stop());
     });
   }
