@@ -349,6 +349,7 @@ async function create(
         waits,
         isAdded,
         ratePerHour: price?.ratePerHour.toString(),
+        atMost: warm && price?.atMost.toString(),
         ...(stopped.length > 0 && { waitsUntil: account.now() + FREEING_SECONDS }),
       },
       resumes: resumes && (resumes.record?.id ?? resumes.taskId),

@@ -64,6 +64,8 @@ export interface Terms {
   readonly waitsUntil?: number | undefined;
   /** The hourly price that was shown. A run that waits pays no more, and another one asks first. */
   readonly ratePerHour?: Amount | undefined;
+  /** The most that was shown for a kept machine, with all its runs. */
+  readonly atMost?: Amount | undefined;
   /** True if the user pays for other runs of this name too. */
   readonly isAdded?: boolean | undefined;
 }

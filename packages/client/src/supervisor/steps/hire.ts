@@ -9,8 +9,8 @@ import type { FoundOffer } from "../../order/offer.ts";
 import { startRun } from "../../order/order.ts";
 import { askStatus } from "../../peer/status.ts";
 import { resumeTask } from "../../resume/resume-task.ts";
-import { rerun } from "../../runs/rerun.ts";
-import { leaseKey, type Run } from "../../runs/run.ts";
+import { rerun, rerunCostOf } from "../../runs/rerun.ts";
+import { type HiredLease, leaseKey, type Run } from "../../runs/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { locateVolumes } from "../../volumes/project.ts";
 import { isClockStopped, stopRun } from "../../watch/stop.ts";
@@ -27,7 +27,7 @@ export async function hire(doing: Doing, submitted: Submitted | undefined, isHei
   let task =
     submitted?.task ??
     (await resumed(doing, await restoreTask(account, await account.reveal(record), signal)));
-  if (record.reuses !== undefined) return reuse(doing, task, await account.load(record.reuses));
+  if (record.reuses !== undefined) return reuse(doing, task, await account.load(record.reuses), isHeir);
   // A run that has just been replaced, or one that ran meanwhile, may have saved a volume.
   if (submitted?.offers === undefined) task = await locateVolumes(task, { ...access, signal });
   // Nobody can be asked when a run has waited, or has gone to the background, so the price that was shown is its limit.
@@ -81,7 +81,7 @@ async function offersFor(doing: Doing, task: PreparedTask): Promise<readonly Fou
   return found.offers;
 }
 
-async function reuse(doing: Doing, task: PreparedTask, before: RunRecord): Promise<void> {
+async function reuse(doing: Doing, task: PreparedTask, before: RunRecord, isHeir: boolean): Promise<void> {
   const { account, access, record } = doing;
   const others = (await account.records()).filter(
     ({ id, reuses, run }) => id !== record.id && reuses === before.id && run,
@@ -89,6 +89,12 @@ async function reuse(doing: Doing, task: PreparedTask, before: RunRecord): Promi
   if (before.run === undefined || stopOf(before) || others.length > 0)
     throw new DekuperError("WRONG_STATE", "The machine is no longer kept.", {
       details: { reason: "not-kept" },
+    });
+  // The later the run starts, the more time its lease needs.
+  const cost = isHeir && (await rerunCostOf(access.market, before.run.leases[0] as HiredLease, task));
+  if (cost && cost.seconds > 0 && cost.atMost > BigInt(record.terms?.atMost ?? cost.atMost))
+    throw new DekuperError("NOT_ALLOWED", "By now the kept machine may cost more than you agreed to.", {
+      hint: "Submit the task again.",
     });
   await rerun({
     ...ordering(doing, "rerun", task),
