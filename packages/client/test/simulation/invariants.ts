@@ -107,10 +107,7 @@ export class Invariants implements ChainObserver, PodObserver, MachineObserver {
 
   onExtended(lease: Lease): void {
     const family = this.ledger.familyOf(this.ledger.orders.get(lease.taskId) as Entry);
-    const agreed = family.reduce(
-      (sum, one) => sum + one.extensionSeconds + (one.proposal.warm?.seconds ?? 0),
-      0,
-    );
+    const agreed = family.reduce((sum, one) => sum + one.extensionSeconds + one.warmSeconds, 0);
     const added = family.flatMap(({ leases }) => leases).reduce((sum, one) => sum + one.extendedSeconds, 0);
     if (added > agreed)
       this.#world.fail(

@@ -30,6 +30,8 @@ export interface Entry {
   /** The extensions that the user has agreed to, and the budget with them. */
   extensionSeconds: number;
   budget: bigint | undefined;
+  /** What the user has agreed to add to a kept machine for it, also when the same task was submitted before. */
+  readonly warmSeconds: number;
   /** Its own start: its first order, or its submission on a kept machine. */
   startedAt: number | undefined;
   /** When a process that stops it has first changed something. */
@@ -68,6 +70,7 @@ export class Ledger {
     const before = record.reuses && this.entries.get(record.reuses);
     const entry: Entry = {
       ...{ record, proposal, before, resumes, leases: [], deliverers: [] },
+      warmSeconds: (known?.warmSeconds ?? 0) + (proposal.warm?.seconds ?? 0),
       ...{ extensionSeconds: 0, budget: proposal.task.budget, startedAt: before && program.world.now },
     };
     this.entries.set(record.id, entry);
