@@ -70,12 +70,12 @@ function memoryCheckpoints(fits: () => boolean): CheckpointStore {
   const parts = new Map<Digest, Uint8Array>();
   let newest: HeldCheckpoint | undefined;
   return {
-    size: async (name) => {
-      if (!fits()) throw new DekuperError("WRONG_STATE", "The checkpoint is too large for a page.");
-      return parts.get(name)?.length;
-    },
+    size: async (name) => parts.get(name)?.length,
     read: async (name) => parts.get(name) ?? new Uint8Array(),
-    save: async (name, bytes) => void parts.set(name, bytes),
+    save: async (name, bytes) => {
+      if (!fits()) throw new DekuperError("WRONG_STATE", "The checkpoint is too large for a page.");
+      parts.set(name, bytes);
+    },
     retain: async (wanted) => {
       const held = new Set(newest?.parts.map(({ name }) => name));
       for (const name of parts.keys()) if (!wanted.has(name) && !held.has(name)) parts.delete(name);

@@ -239,12 +239,13 @@ export class RunHandle {
   ): Promise<Run> {
     const account = this.#account;
     const { site = 0, to, confirmProvider } = how;
-    const { run } = await this.#supervisor.adopt(this.#signal);
+    const { run, pending } = await this.#supervisor.adopt(this.#signal);
     if (run === undefined)
       throw new DekuperError("NOT_FOUND", "This machine has not ordered the run, so it lacks its task.", {
         hint: "Move it on the machine that started it. Or stop it, and go on with `dekuper run TASK --resume`.",
       });
-    const from = leaseKey(run.leases[site] as LeaseAt);
+    // A move that is on its way may be called off.
+    const from = leaseKey(((pending?.kind === "move" && pending.before) || run).leases[site] as LeaseAt);
     const wish: Wish = {
       id: crypto.randomUUID(),
       kind: "move",
