@@ -61,6 +61,17 @@ describe("programs", () => {
     );
   });
 
+  it("sweep from Python, and stop a run when the program ends", async () => {
+    await market.write("swept.yaml", task("echo $LR > /output/lr"));
+    await market.write("bound.yaml", task("sleep 600"));
+    const code = `import dekuper
+for trial in dekuper.sweep("swept.yaml", {"LR": [0.1, 0.2]}, to="trials"):
+    print(trial.wait()["end"]["kind"], open(f"trials/{trial.name}/output/lr").read(), end="")
+dekuper.run("bound.yaml", stop_on_exit=True)`;
+    assert.equal(await python(code), "succeeded 0.1\nsucceeded 0.2\n");
+    assert.notEqual((await market.listed("bound")).state, "running");
+  });
+
   it("stop a run from Python, and get errors with their codes", async () => {
     await market.write("long.yaml", task("echo begun; sleep 600"));
     const code = `import dekuper

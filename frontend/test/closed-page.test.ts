@@ -20,7 +20,7 @@ it("loses no stop if the page closes before the provider has heard of it", async
   // After the click, nothing else runs in this page.
   const clicked = page.waitForEvent("dialog");
   button(page, "Stop and save")
-    .evaluate((element) => [element.click(), (globalThis as unknown as { alert(): void }).alert()])
+    .evaluate((element: HTMLElement) => [element.click(), alert()])
     .catch(() => undefined);
   await clicked;
   await page.close();
