@@ -149,11 +149,12 @@ describe("a move", { concurrency: 3 }, () => {
     const [first, second] = network.record.providers.map(({ operator }) => operator.address);
     const task = counter("bound", { only: [first, second] });
     await using run = await started(task);
-    const refusal = async (...flags: string[]) => {
-      const command = start("dekuper", ["move", "bound", ...flags], run.env);
+    const refusalOf = async ({ env }: FollowedRun, ...flags: string[]) => {
+      const command = start("dekuper", ["move", "bound", ...flags], env);
       assert.notEqual(await command.ended, 0);
       return command.stderr().replace(/\s+/g, " ");
     };
+    const refusal = (...flags: string[]) => refusalOf(run, ...flags);
     const asked = start("terminal", [`"${process.execPath}" cli/bin/dekuper.mjs move bound`], run.env);
     await asked.until(/costs .* an hour instead of .*Move there\?/s);
     asked.child.stdin?.write("n\r");
@@ -165,8 +166,11 @@ describe("a move", { concurrency: 3 }, () => {
       ["rate", /the task allows.* admits dearer providers/],
       ["budget", /the budget is.* admits dearer providers/],
     ] as const) {
-      await writeFile(join(run.folder, "task.yaml"), JSON.stringify({ ...task, [limit]: 0.0001 }));
-      assert.match(await refusal(), words);
+      // The order lasts an hour, so both limits just admit the cheaper provider.
+      const most = ((Number((await run.record()).leases[0]?.ratePerHour) * 1.05) / 1e6).toFixed(6);
+      await using limited = await started({ ...task, [limit]: most });
+      assert.match(await refusalOf(limited), words);
+      assert.equal((await limited.status()).attempt, 1);
     }
     assert.equal((await run.status()).attempt, 1);
     await assertNoStepLost(run);

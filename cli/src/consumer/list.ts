@@ -24,7 +24,9 @@ export const list: Handler = async (context) => {
         out.line("No runs yet.");
         return out.next("dekuper run --help");
       }
-      const hasLimits = runs.some(({ timeLimitAt }) => timeLimitAt !== undefined);
+      const leftOf = ({ warmUntil, timeLimitAt: end = warmUntil }: (typeof runs)[number]): string =>
+        end === undefined ? "-" : formatSeconds(Math.max(0, end - now));
+      const hasLimits = runs.some((run) => leftOf(run) !== "-");
       printTable(
         out,
         [
@@ -41,9 +43,7 @@ export const list: Handler = async (context) => {
           idOf(run),
           stateOf(out, run),
           formatSeconds(Math.max(0, (run.isActive ? now : (run.endedAt ?? now)) - run.startedAt)),
-          ...(hasLimits
-            ? [run.timeLimitAt === undefined ? "-" : formatSeconds(Math.max(0, run.timeLimitAt - now))]
-            : []),
+          ...(hasLimits ? [leftOf(run)] : []),
           formatCost(run.cost, token),
           formatTime(run.startedAt),
         ]),

@@ -63,7 +63,15 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
     });
   const moved = await withWishes(context, [handle], () =>
     handle.move({ site, to, confirmProvider, patienceMs: PATIENCE_MS }),
-  );
+  ).catch(async (error: unknown) => {
+    const { pending, run: now } = await handle.record();
+    if (context.signal.aborted && pending === undefined && now?.leases[site]?.node === old.node) {
+      context.progress.clear();
+      const restart = stages.length > 0 ? " Its command starts again from what it has saved." : "";
+      context.out.tell(`${name} stays at ${old.provider}.${restart}`);
+    }
+    throw error;
+  });
   const {
     node,
     provider,

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import {
@@ -144,7 +145,7 @@ export const show: Handler<{ payments?: boolean }> = async (context, [text = ""]
               : undefined,
         ],
         ["its log", supervisor?.logFile?.replace(homedir(), "~")],
-        [record?.isDelivered ? "result" : "files so far", run.leases.length === 0 ? undefined : folder],
+        [record?.isDelivered ? "result" : "files so far", folder && existsSync(folder) ? folder : undefined],
       ]);
       printWorkers(out, status);
       printFigures(out, figures);

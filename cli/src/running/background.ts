@@ -1,4 +1,5 @@
 /** The background supervisor is `dekuper attach` in a process of its own. All that it needs is in the runs' records. */
+
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { poll, type RunHandle } from "@dekuper/client";
@@ -7,6 +8,7 @@ import { bytesToHex } from "viem";
 import type { CommandContext } from "../context.ts";
 import { BACKGROUND_LOG, Interrupt } from "../interrupt.ts";
 import { isAlive, type LocalProcess, startDetached } from "../processes.ts";
+import { typedPath } from "./find-run.ts";
 import { TASK_FLAGS } from "./task-flags.ts";
 
 const entry = fileURLToPath(new URL("../../bin/dekuper.mjs", import.meta.url));
@@ -128,12 +130,16 @@ export async function inForeground<Result>(
     if (stopsOnExit) await stopAll(context, open);
     else await detach(context, open, await started);
     const typed = await name();
-    if (stopsOnExit) out.tell(`${typed} is stopped.`);
-    else {
+    if (stopsOnExit) {
+      out.tell(`${typed} is stopped.`);
+      if (runs.length === 1 && records[0]?.run) out.note(`its files: ${out.typed(`dekuper fetch ${typed}`)}`);
+    } else {
+      const folder = runs.length === 1 ? records[0]?.folder : undefined;
       const isWaiting = records.some(({ phase }) => phase === "waiting");
       out.tell(
         `${typed} keeps running in the background${isWaiting ? ", and hires when a provider is free" : ""}.`,
       );
+      if (folder !== undefined) out.note(`result: ${typedPath(folder)}`);
       out.note(
         `follow: ${out.typed(`dekuper attach ${typed}`)}\nstop:   ${out.typed(`dekuper stop ${typed}`)}`,
       );

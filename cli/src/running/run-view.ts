@@ -36,8 +36,8 @@ export function stateOf(
   run: Pick<RunOverview, "phase" | "state" | "end">,
   kind = run.end?.kind,
 ): string {
-  if (run.phase !== "ended")
-    return out.paint(run.phase === "running" || run.phase === "warm" ? "cyan" : "yellow", run.phase);
+  if (run.phase === "warm") return out.paint("cyan", "kept");
+  if (run.phase !== "ended") return out.paint(run.phase === "running" ? "cyan" : "yellow", run.phase);
   if (kind === undefined || kind === "unknown") {
     if (run.state === "completed") return "ended";
     return run.state === "left"

@@ -38,7 +38,7 @@ export function BalanceFigures() {
       facts={[
         ["Free", <Money key="free" amount={account?.free} token={token} />],
         ["Paid ahead for runs", <Money key="prepaid" amount={account?.prepaid} token={token} />],
-        ["Lasts, at what runs now", lasts === undefined ? "Nothing runs" : formatSeconds(lasts)],
+        ["Lasts, at what runs now", lasts === undefined ? "Not in use" : formatSeconds(lasts)],
         ["Gas for about", orders === undefined ? "…" : orders > 999 ? "999+ runs" : counted(orders, "run")],
       ]}
     />

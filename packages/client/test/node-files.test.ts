@@ -1,4 +1,4 @@
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, rejects } from "node:assert/strict";
 import { readdir, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
@@ -6,6 +6,7 @@ import { checkpointFolder, runFolder } from "@dekuper/client/node";
 import { digestOf } from "@dekuper/protocol";
 import { stringToBytes } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
+import { connect } from "../src/node/connect.ts";
 import { isLog } from "../src/node/result-files.ts";
 import { aRun } from "./builders.ts";
 
@@ -68,3 +69,9 @@ it("a public copy of a result knows the logs of earlier starts and providers too
     logs,
   );
 });
+
+it("connect names a network file that is missing", () =>
+  rejects(
+    connect({ network: "/absent/network.json", key: "key" }),
+    /network file \/absent\/network.json cannot be read/,
+  ));

@@ -6,7 +6,8 @@ import { endKindOf } from "../src/runs/ends.ts";
 import type { HiredLease } from "../src/runs/run.ts";
 import { overviewOf } from "../src/supervisor/overview.ts";
 import { planRetry, planRun, planWish } from "../src/supervisor/plan.ts";
-import { newRecord, type RunRecord, type Wish } from "../src/supervisor/record.ts";
+import { newRecord, type RunRecord, type Wish, withPhase } from "../src/supervisor/record.ts";
+import { answered } from "../src/supervisor/steps/wishes.ts";
 import { storedError } from "../src/supervisor/stored-error.ts";
 import { statusOfRound } from "../src/watch/lease-health.ts";
 import { aRun } from "./builders.ts";
@@ -24,6 +25,12 @@ describe("a supervisor's plan", () => {
     deepEqual(planWish(aRecord({ wishes: [sent, next] }), next, NOW), { kind: "extend", wish: sent });
     const settled = aRecord({ wishes: [{ ...sent, settledAt: NOW }, next] });
     deepEqual(planWish(settled, next, NOW), { kind: "extend", wish: next });
+  });
+
+  it("lets a run be running again after a move that was interrupted", () => {
+    const wish: Wish = { id: "a", kind: "move", site: 0, from: "" };
+    const record = aRecord({ wishes: [wish], isPreparing: true });
+    deepEqual([record.phase, withPhase(answered(record, wish, NOW)).phase], ["moving", "running"]);
   });
 
   it("asks a silent provider for a result that the chain has, for a limited time", () => {

@@ -1,7 +1,7 @@
 import { realpathSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import type { DekuperError, Network, TaskFile } from "@dekuper/protocol";
+import { DekuperError, type Network, type TaskFile } from "@dekuper/protocol";
 import { readKeyFile } from "../account/key-file.ts";
 import type { SpendingKey } from "../account/keys.ts";
 import type { Signer } from "../account/signer.ts";
@@ -64,13 +64,13 @@ export interface TaskOptions extends RunOptions {
 export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
   const { network: given, formerKeys = [], env = process.env, onUnreadable, scan, logFile } = options;
   const network =
-    typeof given === "string" ? parseNetwork(JSON.parse(await readFile(given, "utf8")), given) : given;
+    typeof given === "string" ? parseNetwork(JSON.parse(await textOf(given, "network")), given) : given;
   // A local market keeps its runs beside its network file.
   const usual = typeof given === "string" && network.local ? dirname(resolve(given)) : stateFolder(env);
   const folder = runsFolder(resolve(options.stateFolder ?? usual), network);
   const keys = await Promise.all(
     [options.key, ...formerKeys].map(async (key) =>
-      typeof key === "string" ? readKeyFile(await readFile(key, "utf8")) : key,
+      typeof key === "string" ? readKeyFile(await textOf(key, "key")) : key,
     ),
   );
   const logStore = logFolder(join(folder, "chain-logs"));
@@ -85,6 +85,16 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
   const store = recordFolder(folder, former, locks, onUnreadable);
   const host = { clock: systemClock, store, locks, files: filesIn(folder, store, env) };
   return new NodeDekuper(host, signers as [Signer], folder, env);
+}
+
+function textOf(path: string, kind: "network" | "key"): Promise<string> {
+  return readFile(path, "utf8").catch(({ code }: NodeJS.ErrnoException) => {
+    // A key that was given in the place of its path must not be printed.
+    const place = kind === "key" ? "" : ` ${resolve(path)}`;
+    throw new DekuperError("CONFIG_INVALID", `The ${kind} file${place} cannot be read: ${code}.`, {
+      hint: `Give \`connect\` its path as \`${kind}\`.`,
+    });
+  });
 }
 
 /** An account's runs, ordered from task files and supervised by this process. */

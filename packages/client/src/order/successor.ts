@@ -140,7 +140,7 @@ export function noSuccessor({ taskId }: Run, declined: readonly DeclinedOffer[],
   return new DekuperError("NO_NODE_FITS", `No other provider can go on with the run. ${why}`.trim(), {
     details: { taskId },
     hint: declined.some(({ exceedsLimit }) => exceedsLimit)
-      ? `A higher \`rate\` or \`budget\` admits dearer providers. ${hint}`
+      ? `A higher \`rate\` or \`budget\` admits dearer providers, from the next \`dekuper run --resume\` on. Until then, the rest of the first budget counts. ${hint}`
       : hint,
     retryable: true,
   });

@@ -95,5 +95,8 @@ export function answered(record: RunRecord, wish: Wish, settledAt: number, refus
   // The budget of an extension that is still open counts through `budgetOf` alone, because it may be refused.
   const budget = budgetOf({ ...next, wishes: next.wishes.filter((one) => !isOpen(one)) });
   const { [`wish ${wish.id}`]: _, ...retries } = next.retries;
-  return { ...next, run: next.run && { ...next.run, budget }, wishes: next.wishes.filter(isRecent), retries };
+  // A move that was interrupted has left its mark.
+  const isPreparing = wish.kind === "move" ? undefined : next.isPreparing;
+  const run = next.run && { ...next.run, budget };
+  return { ...next, run, wishes: next.wishes.filter(isRecent), retries, isPreparing };
 }
