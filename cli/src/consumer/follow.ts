@@ -104,7 +104,7 @@ export async function followToEnd(
       out.line();
       const reuse = `run://${name} is an input for other runs until ${formatTime(keptUntil)}`;
       printFields(out, [
-        ["paid", isWarm ? undefined : `${formatCost(paid, token)}${payees}`],
+        ["paid", isWarm ? undefined : `${formatCost(cost, token)}${payees}`],
         ["cause", cause],
         [
           "resume",
