@@ -65,7 +65,7 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
   signal?.addEventListener("abort", onAbort, { once: true });
   try {
     signal?.throwIfAborted();
-    const state = await openState(config, network.deployment, life, onStep);
+    const state = await openState(config, network.deployment, life, log, onStep);
     const node = state.account.address;
     const followed = new FollowedConfig(config, log);
     const onError = (error: unknown) => log.warn({ error: errorFields(error) }, "sale-not-recorded");
@@ -94,7 +94,7 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
     const links = await openLinks(base, chain, cluster);
     const market = openMarket(base, chain, cluster, links);
     const runs = runLeases(base, chain, cluster, market, links);
-    const watched = { ...base, stateDir: config.stateDir, blobs: state.blobs, pollMs: config.pollInterval };
+    const watched = { ...base, stateDir: config.stateDir, room: market.room, pollMs: config.pollInterval };
     life.run(watchHealth(watched, life.signal));
     const peer = await openPeer(base, chain, cluster, market, runs, links);
     const url = await serve(base, chain, cluster, market, peer);

@@ -10,17 +10,19 @@ import (
 	"dekuper.io/agent/internal/net/gateway"
 	"dekuper.io/agent/internal/net/mesh"
 	"dekuper.io/agent/internal/net/probe"
+	"dekuper.io/agent/internal/store"
 )
 
 var programs = map[string]func(words []string) error{
 	"door":    door.Main,
 	"gateway": gateway.Run,
 	"probe":   probe.Run,
+	"store":   store.Main,
 }
 
 func main() {
 	mesh.RelaxTimers()
-	err := errors.New("usage: internet gateway NAME... | probe TRY... | door --listen ADDRESS")
+	err := errors.New("usage: internet gateway NAME... | probe TRY... | door --listen ADDRESS | store FOLDER MIN_FREE_BYTES")
 	if len(os.Args) > 1 && programs[os.Args[1]] != nil {
 		err = programs[os.Args[1]](os.Args[2:])
 	}

@@ -52,11 +52,7 @@ func (f *first) run(order Order, standard [3]*os.File, told <-chan struct{}) (ex
 	case <-told:
 	case <-f.ends:
 	}
-	syscall.Kill(-process, syscall.SIGTERM)
-	deadline := time.Now().Add(time.Duration(order.GraceSeconds) * time.Second)
-	for syscall.Kill(-process, 0) == nil && time.Now().Before(deadline) {
-		time.Sleep(groupCheck)
-	}
+	end(process, time.Duration(order.GraceSeconds)*time.Second)
 	syscall.Kill(-process, syscall.SIGKILL)
 	select {
 	case status := <-ended:

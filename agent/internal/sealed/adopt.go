@@ -6,11 +6,11 @@ import (
 	"slices"
 )
 
-// Adopt lets the next snapshot name the parts of a tree that was just restored, without reading unchanged files again.
-func (f *Folder) Adopt(key *Key, store *Store, name string) error {
+// Adopt lets the next snapshot name the parts of trees that were just restored, without reading unchanged files again.
+func (f *Folder) Adopt(key *Key, store *Store, names ...string) error {
 	f.lock.Lock()
 	defer f.lock.Unlock()
-	index, missing, err := store.readTree(key, name)
+	trees, missing, err := store.readTrees(key, names)
 	if err != nil || len(missing) > 0 {
 		return err
 	}
@@ -20,6 +20,13 @@ func (f *Folder) Adopt(key *Key, store *Store, name string) error {
 	}
 	defer root.Close()
 	f.parts = map[identity]sealedPart{}
+	for _, index := range trees {
+		f.adopt(index, root)
+	}
+	return nil
+}
+
+func (f *Folder) adopt(index *tree, root *os.Root) {
 	add := func(number int64, pieces []piece) {
 		part := sealedPart{identity: identityOf(pieces), name: index.Parts[number], size: headBytes + tagBytes}
 		for _, piece := range pieces {
@@ -34,7 +41,7 @@ func (f *Folder) Adopt(key *Key, store *Store, name string) error {
 	shared := map[int64][]placed{}
 	for _, saved := range index.Files {
 		info, err := root.Lstat(saved.Path)
-		if err != nil || saved.Unfinished {
+		if err != nil || saved.Unfinished || info.Size() != saved.Size || info.ModTime().UnixMilli() != saved.MTime {
 			continue
 		}
 		file, offset := fileOf(root, saved.location(), info), int64(0)
@@ -58,5 +65,4 @@ func (f *Folder) Adopt(key *Key, store *Store, name string) error {
 		}
 		add(number, pieces)
 	}
-	return nil
 }

@@ -59,9 +59,9 @@ func copyOf(file *treeFile, names []string, sizes map[string]int) *savedCopy {
 	return saved
 }
 
-// held returns the newest copy whose parts the receiver has, or nil.
+// held returns the newest copy whose parts the receiver has, or nil. With `has` nil, it has all.
 func (c *savedCopy) held(has map[string]bool) *savedCopy {
-	for c != nil && slices.ContainsFunc(c.pieces, func(piece savedPiece) bool { return !has[piece.name] }) {
+	for c != nil && has != nil && slices.ContainsFunc(c.pieces, func(piece savedPiece) bool { return !has[piece.name] }) {
 		c = c.before
 	}
 	return c

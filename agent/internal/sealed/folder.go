@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -24,10 +26,16 @@ var nothing = "0x" + strings.Repeat("0", 2*keyBytes)
 
 // Folder creates snapshots of a folder as trees. It remembers the last snapshot, and reads only files that have changed since.
 type Folder struct {
-	dir    string
-	steady bool
-	work   string // The working folder. Snapshots include what commands wrote there. "": none.
-	now    func() time.Time
+	dir      string
+	steady   bool
+	isVolume bool   // It comes back as it was, also with folders that look unfinished.
+	work     string // The working folder. Snapshots include what commands wrote there. "": none.
+	now      func() time.Time
+	// Spare is a folder on the same disk for copies of files that a program rewrites while they are read. "": they are read again.
+	Spare string
+
+	activity atomic.Pointer[activity]
+	borrowed atomic.Pointer[map[string]borrowedFile]
 
 	lock   sync.Mutex // One snapshot at a time. Guards the fields below.
 	filled time.Time  // When `work` got its inputs.
@@ -39,12 +47,21 @@ type Folder struct {
 	inputs     map[location]savedCopy
 	openSince  map[FileID]time.Time
 	leftovers  *leftovers // nil in a pod's first run.
+	numbered   map[location]*seriesSoFar
+	frozen     *listing // See Freeze.
+	isFilling  bool     // Restore has begun, and lacks parts.
+	filling    string   // What it restores.
+	noRoomFor  int64    // See Restored.
 }
 
-// NewFolder makes a Folder. If a steady folder changes while it is read, the snapshot is discarded, because
-// checkpoints must be consistent.
+// NewFolder makes a Folder. A snapshot of a steady folder has all its files as they were at one moment, or there is none.
 func NewFolder(dir string, steady bool) *Folder {
 	return &Folder{dir: dir, steady: steady, now: time.Now}
+}
+
+// NewVolume makes a Folder that outlives the run.
+func NewVolume(dir string) *Folder {
+	return &Folder{dir: dir, isVolume: true, now: time.Now}
 }
 
 // NewOutput makes a Folder whose snapshots also include files that commands wrote into `work`, the folder of their inputs.
@@ -77,6 +94,11 @@ type Wish struct {
 	IsWhole  bool     // If the files do not all fit, there is nothing to keep.
 	Have     []string // Parts that it has already.
 	Ended    bool     // True if no command is running, so that the agent may change the permissions of unreadable files.
+	// HasSucceeded: the command has ended by itself, with the code 0.
+	HasSucceeded bool
+	// IsFrozen takes the files that Freeze holds, without the folders of HeldBack, which other workers have not finished.
+	IsFrozen bool
+	HeldBack []string
 	// WithLeftovers adds what earlier runs in this pod wrote into the working folder.
 	WithLeftovers bool
 	// Writing returns the files that programs have open for writing now, and what the command's end has done. nil: none.
@@ -89,7 +111,8 @@ type Report struct {
 	// HalfWritten are the paths of files whose last whole copies stay.
 	HalfWritten []string
 	// Skipped describes the entries that a tree cannot have, such as links that lead outside.
-	Skipped []string
+	Skipped  []string
+	HeldBack []HeldBack
 }
 
 // Snapshot writes the parts of the folder's tree as frames, the root last. A part that the receiver has is only named. The last
@@ -97,40 +120,25 @@ type Report struct {
 func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wish) (Report, error) {
 	f.lock.Lock()
 	defer f.lock.Unlock()
-	found, err := f.list(wish)
+	s := newSnapshot(key, out, wish.Have, f.parts)
+	found, isChanging, err := f.takeListing(wish, s.has)
 	if err != nil {
 		return Report{}, err
 	}
 	defer found.close()
-	s := newSnapshot(key, out, wish.Have, f.parts)
-	time.Sleep(clockTick)
-	markBulk(found.Files)
-	mustBeSteady := f.steady && !wish.Ended
-	if isSaving := f.settle(found.Files, wish, s.has); found.isEmpty() || isSaving && mustBeSteady {
+	if found.isEmpty() || isChanging {
 		return Report{}, writeFrame(out, nothing, 0, nil)
 	}
-	var before []byte
-	logs := f.logsAmong(found.Files)
-	if mustBeSteady {
-		before = found.state(logs)
-	}
-	report := Report{LeftOut: found.fit(wish.MaxBytes)}
+	report := Report{LeftOut: found.fit(wish.MaxBytes), HeldBack: found.heldBack}
 	if wish.IsWhole && report.LeftOut > 0 {
 		return report, writeFrame(out, nothing, 0, nil)
 	}
-	if err := f.send(ctx, s, found.Files, wish); err != nil {
+	hasChanged, err := f.send(ctx, s, found, wish)
+	if err != nil {
 		return Report{}, err
 	}
-	f.parts = s.parts
-	if mustBeSteady {
-		now, err := f.list(wish)
-		if err != nil {
-			return Report{}, err
-		}
-		now.close()
-		if !bytes.Equal(now.state(logs), before) {
-			return Report{}, writeFrame(out, nothing, 0, nil)
-		}
+	if f.parts = s.parts; hasChanged && f.steady && !wish.Ended {
+		return Report{}, writeFrame(out, nothing, 0, nil)
 	}
 	report.LeftOut += found.fit(wish.MaxBytes) // A file may have become larger, or have given way to a larger copy.
 	report.HalfWritten = found.halfWritten
@@ -149,6 +157,9 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 		}
 	}
 	f.remember(found.Files, s)
+	for _, file := range found.Files {
+		file.Unfinished = file.Unfinished || isHeldBack(found.heldBack, file.location())
+	}
 	root, err := s.sendIndex(found.index(s.names))
 	if err != nil {
 		return Report{}, err
@@ -156,12 +167,73 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 	return report, writeFrame(out, root, 0, nil)
 }
 
-// send sends the contents of files. What changes while it is read is no whole copy: it is read again, or set aside.
-func (f *Folder) send(ctx context.Context, s *snapshot, files []*treeFile, wish Wish) error {
-	for round := 0; len(files) > 0; round++ {
+// takeListing returns the frozen listing if the wish asks for it, and otherwise a new one. isChanging: it must not be kept.
+func (f *Folder) takeListing(wish Wish, has map[string]bool) (found *listing, isChanging bool, err error) {
+	if !wish.IsFrozen || f.frozen == nil {
+		if f.thaw(); wish.IsFrozen || f.isFilling && f.steady {
+			return &listing{}, true, nil
+		}
+		return f.survey(wish, has)
+	}
+	found, f.frozen = f.frozen, nil
+	var others []HeldBack
+	for _, name := range wish.HeldBack {
+		others = append(others, HeldBack{Path: name})
+	}
+	found.leaveOut(others)
+	for _, file := range found.Files {
+		if file.earlier.held(has) != file.earlier { // An older copy would not belong to the other files.
+			return found, true, nil
+		}
+	}
+	return found, false, nil
+}
+
+// survey lists the folder, judges which files are whole, and holds those. isChanging: a command is changing a steady folder.
+func (f *Folder) survey(wish Wish, has map[string]bool) (found *listing, isChanging bool, err error) {
+	if found, err = f.list(wish); err != nil {
+		return nil, false, err
+	}
+	time.Sleep(clockTick)
+	markBulk(found.Files)
+	rewritten, cut := f.settle(found.Files, wish, has)
+	found.logs, found.cut = f.logsAmong(found.Files), cut
+	if !wish.HasSucceeded {
+		found.heldBack = f.unfinishedIn(&found.tree, func(folder *numberedFolder) bool { return folder.mayGrow(wish.Ended, cut, f.now()) })
+	}
+	if f.steady {
+		found.leaveOut(found.heldBack)
+	}
+	mustBeSteady := f.steady && !wish.Ended
+	if mustBeSteady && slices.ContainsFunc(rewritten, func(file *treeFile) bool { return !isHeldBack(found.heldBack, file.location()) }) {
+		return found, true, nil
+	}
+	f.holdFiles(found)
+	if !mustBeSteady {
+		return found, false, nil
+	}
+	now, err := f.list(wish)
+	if err != nil {
+		found.close()
+		return nil, false, err
+	}
+	now.close()
+	now.leaveOut(found.heldBack)
+	// A new file that is still open is no part of the save before it.
+	ignored := maps.Clone(found.logs)
+	for _, file := range found.Files {
+		ignored[file.location()] = ignored[file.location()] || file.Unfinished || isRecord(file.Path)
+	}
+	return found, !bytes.Equal(now.state(ignored), found.state(ignored)), nil
+}
+
+// send sends the contents of files. What changes while it is read is no whole copy: it is read again, or set aside. It returns whether
+// that has happened to a file that is no log.
+func (f *Folder) send(ctx context.Context, s *snapshot, found *listing, wish Wish) (hasChanged bool, err error) {
+	for round, files := 0, found.Files; len(files) > 0; round++ {
 		files = slices.DeleteFunc(slices.Clone(files), func(file *treeFile) bool { return file.earlier != nil || file.isOmitted })
 		if err := s.sendContents(ctx, files); err != nil {
-			return err
+			return false, err
 		}
 		var again []*treeFile
 		for _, file := range files {
@@ -170,12 +242,13 @@ func (f *Folder) send(ctx context.Context, s *snapshot, files []*treeFile, wish 
 			}
 			if last := f.copies[file.location()]; last != nil && last.matches(file) {
 				file.sample = last.sample
-			} else {
+			} else if file.held == nil {
 				file.sample = sampleOf(file.root, file.Path, file.Size)
 			}
 			if !file.wasRead || !file.hasChanged() {
 				continue
 			}
+			hasChanged = hasChanged || !found.logs[file.location()] && !isRecord(file.Path)
 			if info, err := file.root.Lstat(file.Path); err == nil && round < rereads && info.Mode().IsRegular() && info.Size() <= MaxPart {
 				*file = *fileOf(file.root, file.location(), info)
 				again = append(again, file)
@@ -188,7 +261,7 @@ func (f *Folder) send(ctx context.Context, s *snapshot, files []*treeFile, wish 
 			f.settle(files, wish, s.has)
 		}
 	}
-	return nil
+	return hasChanged, nil
 }
 
 func (f *Folder) list(wish Wish) (*listing, error) {
@@ -205,5 +278,6 @@ func (f *Folder) list(wish Wish) (*listing, error) {
 		l.close()
 		return nil, err
 	}
+	f.dropBorrowed(l)
 	return l, nil
 }

@@ -110,10 +110,10 @@ func (f *Folder) logsAmong(files []*treeFile) map[location]bool {
 	return logs
 }
 
-// settle decides for each file whether it is whole, and what takes its place if it is not. It returns true if a save is under way.
-func (f *Folder) settle(files []*treeFile, wish Wish, has map[string]bool) (isSaving bool) {
+// settle decides for each file whether it is whole, and what takes its place if it is not. It returns the files that are being
+// rewritten. With `has` nil, the receiver has all earlier copies.
+func (f *Folder) settle(files []*treeFile, wish Wish, has map[string]bool) (rewritten []*treeFile, cut Cut) {
 	var open map[FileID]bool
-	var cut Cut
 	if wish.Writing != nil {
 		open, cut = wish.Writing()
 	}
@@ -146,10 +146,12 @@ func (f *Folder) settle(files []*treeFile, wish Wish, has map[string]bool) (isSa
 			file.Unfinished = true
 		default:
 			f.setAside(file, whole)
-			isSaving = isSaving || file.earlier != nil && open[id] && !isLong && !file.earlier.matches(file)
+			if file.earlier != nil && open[id] && !isLong && !file.earlier.matches(file) {
+				rewritten = append(rewritten, file)
+			}
 		}
 	}
-	return isSaving
+	return rewritten, cut
 }
 
 // setAside handles a file that a program has not finished. Its whole copy takes its place, unless the file only continues that.
@@ -169,6 +171,9 @@ func (f *Folder) setAside(file *treeFile, whole *savedCopy) {
 
 // hasChanged tells whether a file is no longer as it was listed.
 func (f *treeFile) hasChanged() bool {
+	if f.held != nil {
+		return !f.held.release()
+	}
 	now, err := f.root.Lstat(f.Path)
 	return err != nil || stampOf(now) != f.listed
 }

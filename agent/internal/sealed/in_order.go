@@ -8,7 +8,7 @@ import (
 // inOrder processes several items at the same time, and yields the results in order.
 func inOrder[Item, Result any](items []Item, work func(Item) Result) iter.Seq2[int, Result] {
 	return func(yield func(int, Result) bool) {
-		atOnce := min(runtime.GOMAXPROCS(0), 4) + 1 // One waits until its result is taken.
+		atOnce := runtime.GOMAXPROCS(0) + 1 // One waits until its result is taken.
 		running := make(chan chan Result, atOnce)
 		next := 0
 		for at := range items {

@@ -19,7 +19,7 @@ func (i *Inputs) Open(ctx context.Context, key *Key, store *Store, root string, 
 	}
 	want := unionOf(trees, i.Dir, keep...)
 	want.former = i.places
-	if missing, err = unpack(ctx, key, store, want); err == nil && len(missing) == 0 {
+	if missing, err = unpack(ctx, i.Dir+root, key, store, want); err == nil && len(missing) == 0 {
 		i.places = want.places
 	}
 	return missing, err

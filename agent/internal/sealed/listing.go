@@ -12,7 +12,7 @@ import (
 
 const (
 	maxSkipped = 1_000
-	maxEntries = 1 << 20 // Of one tree: bounds the agent's memory.
+	maxEntries = 1 << 22 // Of one tree: bounds the agent's memory.
 )
 
 // Reasons why an entry is not in the tree.
@@ -22,6 +22,7 @@ const (
 	special     = "special"
 	unreadable  = "unreadable"
 	linkOutside = "link-outside"
+	unfinished  = "unfinished"
 )
 
 // madeByTools are folders that tools create and can create again.
@@ -38,6 +39,10 @@ type listing struct {
 	isOutdated  func(name string, info os.FileInfo) bool
 	leftovers   *leftovers
 	isLeftover  map[location]bool
+	held        []*heldFile
+	logs        map[location]bool
+	cut         Cut
+	heldBack    []HeldBack
 }
 
 // add lists the entries of dir that are not listed yet. With a time, it lists only entries that have changed
@@ -136,7 +141,21 @@ func (l *listing) isEmpty() bool {
 	return len(l.Files)+len(l.Links)+len(l.Skipped) == 0 && !hasEmptyFolder
 }
 
+// leaveOut removes folders with all that they hold, and lists them as skipped.
+func (l *listing) leaveOut(folders []HeldBack) {
+	for _, folder := range folders {
+		if slices.ContainsFunc(l.Folders, func(one treeFolder) bool { return one.Path == folder.Path }) {
+			l.skip(folder.Path, unfinished)
+		}
+	}
+	rest := l.only(func(at location) bool { return !isHeldBack(folders, at) })
+	l.Files, l.Links, l.Folders = rest.Files, rest.Links, rest.Folders
+}
+
 func (l *listing) close() {
+	for _, file := range l.held {
+		file.release()
+	}
 	for _, root := range l.roots {
 		root.Close()
 	}

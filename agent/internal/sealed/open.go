@@ -2,78 +2,27 @@ package sealed
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
-	"slices"
+	"sync/atomic"
 	"time"
 )
 
-// holeBytes are written at once. If all are zero, they become a hole in the file.
+// holeBytes become a hole in the file if all are zero.
 const holeBytes = 64 << 10
 
 // Open makes dir contain the union of the trees. If several trees have a file, the newest one is used, or
 // else that of the first root. It keeps correct files and deletes everything else, except at the places to
-// keep. It returns the names of missing parts: put them into the store and call it again. When none are
-// missing, dir is complete, and the store has deleted its copy of the contents. Do not call it concurrently.
+// keep. It returns the names of missing parts: put them into the store, which writes them into their files, and call it again.
+// When none are missing, dir is complete, and the store has no copy of the contents. Do not call it concurrently.
 func Open(ctx context.Context, key *Key, store *Store, roots []string, dir string, keep ...string) (missing []string, err error) {
 	trees, missing, err := store.readTrees(key, roots)
 	if err != nil || len(missing) > 0 {
 		return missing, err
 	}
-	return unpack(ctx, key, store, unionOf(trees, dir, keep...))
-}
-
-// unpack makes the folder of each union hold it, as Open does. It reads a part once, also if several unions need it.
-func unpack(ctx context.Context, key *Key, store *Store, unions ...*union) (missing []string, err error) {
-	parts := map[string][]stretch{}
-	for _, want := range unions {
-		if want.root, err = os.OpenRoot(want.dir); err != nil {
-			return nil, err
-		}
-		defer want.root.Close()
-		if err := want.clean(want.root); err != nil {
-			return nil, err
-		}
-		want.addStretches(parts)
-	}
-	names := slices.Sorted(maps.Keys(parts))
-	if missing = store.lacks(names); len(missing) > 0 {
-		return missing, nil
-	}
-	for _, want := range unions {
-		if err := want.begin(want.root); err != nil {
-			return nil, err
-		}
-	}
-	type opened struct {
-		plain []byte
-		err   error
-	}
-	for at, part := range inOrder(names, func(name string) opened {
-		plain, err := store.open(key, name)
-		return opened{plain, err}
-	}) {
-		if err := cmp.Or(ctx.Err(), part.err); err != nil {
-			return nil, err
-		}
-		isHole := isZero(part.plain) // A sparse file may use this part thousands of times.
-		for _, stretch := range parts[names[at]] {
-			if err := stretch.write(part.plain, isHole); err != nil {
-				return nil, fmt.Errorf("%s: %w", stretch.file.Path, err)
-			}
-		}
-		store.remove(names[at])
-	}
-	for _, want := range unions {
-		for _, name := range want.parts {
-			store.remove(name) // Also parts of files that were already in place.
-		}
-	}
-	return nil, nil
+	return unpack(ctx, fmt.Sprint(dir, roots), key, store, unionOf(trees, dir, keep...))
 }
 
 // isZero tells whether there are only zeros. It compares each byte with the next one, which is fast.
@@ -98,16 +47,19 @@ func (s stretch) write(plain []byte, isHole bool) error {
 		return err
 	}
 	defer file.Close()
-	at := s.at
-	for block := range slices.Chunk(plain[s.offset:][:s.length], holeBytes) {
-		if len(block) < holeBytes || !isHole && !isZero(block) {
-			if _, err := file.WriteAt(block, at); err != nil {
-				return err
-			}
+	content := plain[s.offset:][:s.length]
+	isEmpty := func(at int) bool { return at+holeBytes <= len(content) && (isHole || isZero(content[at:][:holeBytes])) }
+	for from := 0; from < len(content); from += holeBytes {
+		to := from
+		for to < len(content) && !isEmpty(to) {
+			to += holeBytes
 		}
-		at += int64(len(block))
+		if _, err := file.WriteAt(content[from:min(to, len(content))], s.at+int64(from)); err != nil {
+			return err
+		}
+		from = to
 	}
-	if s.file.left--; s.file.left > 0 {
+	if atomic.AddInt32(&s.file.left, -1) > 0 {
 		return nil
 	}
 	if err := errors.Join(file.Truncate(s.file.Size), file.Chmod(s.file.rights()), file.Close()); err != nil {

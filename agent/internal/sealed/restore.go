@@ -3,6 +3,7 @@ package sealed
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -15,19 +16,47 @@ import (
 // staging is where files wait, inside the folder that they belong to, until Unstage moves them to their paths.
 const staging = ".dekuper-restore"
 
+// Restored tells what a folder lacks of its snapshots.
+type Restored struct {
+	HeldBack []HeldBack
+	// NoRoomFor is the size of the other workers' files, if their shards are left out for it.
+	NoRoomFor int64
+}
+
 // Restore makes the folder hold earlier snapshots, as Open does. Entries of the working folder are staged there: see Unstage.
 func (f *Folder) Restore(ctx context.Context, key *Key, store *Store, roots []string) (missing []string, err error) {
+	missing, _, err = f.RestoreShare(ctx, key, store, roots, Share{})
+	return missing, err
+}
+
+// RestoreShare is Restore for one of several workers.
+func (f *Folder) RestoreShare(ctx context.Context, key *Key, store *Store, roots []string, share Share) (missing []string, report Restored, err error) {
 	f.lock.Lock()
 	defer f.lock.Unlock()
+	f.thaw()
 	trees, missing, err := store.readTrees(key, roots)
 	if err != nil || len(missing) > 0 {
-		return missing, err
+		return missing, report, err
 	}
 	sizes := partSizes(trees)
-	for at, index := range trees {
-		trees[at] = index.all()
-		trees[at].Files = slices.DeleteFunc(trees[at].Files, isHalfOfASave)
+	together := &tree{}
+	for _, index := range pick(trees, func(location) bool { return true }) {
+		together.Files, together.Folders = append(together.Files, index.Files...), append(together.Folders, index.Folders...)
 	}
+	report.HeldBack = f.unfinishedIn(together, nil)
+	trees = pick(trees, func(at location) bool { return !isHeldBack(report.HeldBack, at) })
+	for _, index := range trees {
+		index.Files = slices.DeleteFunc(index.Files, isHalfOfASave)
+	}
+	name := fmt.Sprint(f.dir, roots, share)
+	if f.isFilling && f.filling == name { // The parts that have come since take room too.
+		share.OwnShards = share.OwnShards || f.noRoomFor > 0
+		share.isDecided = true
+	}
+	if lacking := share.divide(trees, f.dir); !share.isDecided {
+		f.noRoomFor = lacking
+	}
+	f.isFilling, f.filling, report.NoRoomFor = true, name, f.noRoomFor
 	unions := []*union{unionOf(pick(trees, func(at location) bool { return !f.isInWork(at) }), f.dir)}
 	unions[0].own = f.ownAmong(unions[0].files)
 	work := unionOf(pick(trees, f.isInWork), filepath.Join(f.work, staging))
@@ -38,25 +67,33 @@ func (f *Folder) Restore(ctx context.Context, key *Key, store *Store, roots []st
 		err = os.RemoveAll(work.dir) // It may have the files of another rank.
 	}
 	if err != nil {
-		return nil, err
+		return nil, report, err
 	}
 	files := make([][]*treeFile, len(unions))
 	for at, want := range unions {
 		files[at] = slices.Collect(maps.Values(want.files)) // unpack forgets those that are in place.
 	}
-	if missing, err = unpack(ctx, key, store, unions...); err != nil || len(missing) > 0 {
-		return missing, err
+	if missing, err = unpack(ctx, name, key, store, unions...); err != nil || len(missing) > 0 {
+		return missing, report, err
 	}
 	f.copies, f.unfinished, f.openSince = map[location]*savedCopy{}, map[location]*savedCopy{}, nil
+	borrowed := map[string]borrowedFile{}
 	for at, want := range unions {
+		for _, file := range files[at] {
+			if file.isBorrowed {
+				borrowed[file.Path] = borrowedFile{file.Size, file.MTime}
+			}
+		}
 		f.rememberRestored(want.dir, files[at], sizes)
 	}
+	f.borrowed.Store(&borrowed)
+	f.isFilling = false
 	f.restored = time.Time{}
 	if len(roots) > 0 && len(work.places) == 0 {
 		f.restored = time.Now()
 		time.Sleep(clockTick)
 	}
-	return nil, nil
+	return nil, report, nil
 }
 
 // Repair replaces the files that a command has left half-written by their copies in earlier snapshots. It returns missing parts
@@ -83,13 +120,32 @@ func (f *Folder) Repair(ctx context.Context, key *Key, store *Store, roots []str
 		}
 		unions = append(unions, want)
 	}
-	if missing, err = unpack(ctx, key, store, unions...); err != nil || len(missing) > 0 {
+	if missing, err = unpack(ctx, "", key, store, unions...); err != nil || len(missing) > 0 {
 		return missing, err
 	}
 	for _, want := range unions {
 		err = errors.Join(err, Unstage(filepath.Dir(want.dir)))
 	}
 	return nil, err
+}
+
+// RemoveUnfinished deletes the numbered folders that a command has not finished, before the next one starts in the same pod.
+func (f *Folder) RemoveUnfinished(wish Wish) ([]HeldBack, error) {
+	f.lock.Lock()
+	defer f.lock.Unlock()
+	found, _, err := f.survey(wish, nil)
+	if err != nil {
+		return nil, err
+	}
+	found.close()
+	for _, folder := range found.heldBack {
+		root, failed := os.OpenRoot(map[bool]string{false: f.dir, true: f.work}[folder.work])
+		if failed == nil {
+			failed = errors.Join(root.RemoveAll(folder.Path), root.Close())
+		}
+		err = errors.Join(err, failed)
+	}
+	return found.heldBack, err
 }
 
 // Unstage lays the files that Restore has staged in dir over those that are there. A task's setup runs before that, so that

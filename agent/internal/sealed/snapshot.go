@@ -111,6 +111,11 @@ func (s *snapshot) sendContents(ctx context.Context, files []*treeFile) error {
 			}
 			piece.file.unreadable = piece.file.unreadable || length < 0
 			piece.file.wasRead = piece.file.wasRead || !part.isKnown
+			if held := piece.file.held; held != nil {
+				if held.unread.Store(piece.offset + piece.length); piece.offset+piece.length == piece.file.Size {
+					held.release()
+				}
+			}
 		}
 		if !slices.Contains(part.lengths, -1) {
 			s.parts[part.identity] = part
@@ -241,6 +246,11 @@ func (p piece) isHole() bool {
 	if !p.file.sparse {
 		return false
 	}
+	if held := p.file.held; held != nil {
+		held.lock.RLock()
+		defer held.lock.RUnlock()
+		return p.isHoleIn(held.file)
+	}
 	file, err := p.open()
 	if err != nil {
 		return false
@@ -292,11 +302,15 @@ func (f *treeFile) measure(info fs.FileInfo) {
 
 // read reads a piece, or as much of it as the file still has.
 func (p piece) read(into []byte) (int, error) {
-	file, err := p.open()
-	if err != nil {
-		return 0, err
+	var file io.ReaderAt = p.file.held
+	if p.file.held == nil {
+		open, err := p.open()
+		if err != nil {
+			return 0, err
+		}
+		defer open.Close()
+		file = open
 	}
-	defer file.Close()
 	length, err := file.ReadAt(into, p.offset)
 	if err == io.EOF {
 		err = nil

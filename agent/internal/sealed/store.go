@@ -8,7 +8,9 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
+	"sync/atomic"
 )
 
 // ErrWrongName says that bytes are not the part that their name promises.
@@ -16,16 +18,36 @@ var ErrWrongName = errors.New("the bytes do not hash to the part's name")
 
 var partName = regexp.MustCompile(`^0x[0-9a-f]{64}$`)
 
-// Store keeps sealed parts in a folder, one file each.
-type Store struct{ dir string }
+// Store keeps sealed parts in a folder, one file each, unless a folder is waiting for them.
+type Store struct {
+	dir       string
+	unpacking atomic.Pointer[unpacking]
+	places    chan struct{} // Bounds the parts in memory.
+}
 
 // NewStore makes the folder if it is missing.
-func NewStore(dir string) (*Store, error) { return &Store{dir}, os.MkdirAll(dir, 0o700) }
+func NewStore(dir string) (*Store, error) {
+	return &Store{dir: dir, places: make(chan struct{}, runtime.GOMAXPROCS(0)+1)}, os.MkdirAll(dir, 0o700)
+}
 
-// Put stores a part. Wrong bytes give ErrWrongName and leave nothing behind.
+// Put stores a part, or writes it into the files that wait for it. Wrong bytes give ErrWrongName and leave nothing behind.
 func (s *Store) Put(name string, body io.Reader) error {
 	if !partName.MatchString(name) {
 		return fmt.Errorf("%w: %q is no name of a part", ErrWrongName, name)
+	}
+	s.places <- struct{}{}
+	defer func() { <-s.places }()
+	buffer := buffers.Get().(*[maxSealed]byte)
+	defer buffers.Put(buffer)
+	part, err := readPart(body, buffer)
+	if err != nil {
+		return err
+	}
+	if nameOf(sha256.Sum256(part)) != name {
+		return ErrWrongName
+	}
+	if work := s.unpacking.Load(); work.wants(name) {
+		return work.write(name, part)
 	}
 	file, err := os.CreateTemp(s.dir, "new-")
 	if err != nil {
@@ -33,14 +55,46 @@ func (s *Store) Put(name string, body io.Reader) error {
 	}
 	defer os.Remove(file.Name())
 	defer file.Close()
-	hash := sha256.New()
-	if _, err := io.Copy(io.MultiWriter(file, hash), io.LimitReader(body, maxSealed+1)); err != nil {
+	if _, err := file.Write(part); err != nil {
 		return err
 	}
-	if nameOf([sha256.Size]byte(hash.Sum(nil))) != name {
-		return ErrWrongName
-	}
 	return os.Rename(file.Name(), s.path(name))
+}
+
+func readPart(body io.Reader, buffer *[maxSealed]byte) (part []byte, err error) {
+	for filled, length := 0, 0; err == nil; part = buffer[:filled] {
+		if filled == maxSealed {
+			if more, _ := io.ReadFull(body, make([]byte, 1)); more > 0 {
+				return nil, ErrWrongName
+			}
+			return part, nil
+		}
+		length, err = body.Read(buffer[filled:])
+		filled += length
+	}
+	if err == io.EOF {
+		err = nil
+	}
+	return part, err
+}
+
+// unpackOne writes a stored part into its files, and deletes it.
+func (s *Store) unpackOne(work *unpacking, name string) error {
+	file, err := os.Open(s.path(name))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	buffer := buffers.Get().(*[maxSealed]byte)
+	defer buffers.Put(buffer)
+	part, err := readPart(file, buffer)
+	if err == nil {
+		err = work.write(name, part)
+	}
+	if err == nil {
+		s.remove(name)
+	}
+	return err
 }
 
 // lacks returns the parts that are missing.

@@ -77,9 +77,11 @@ type treeFile struct {
 	isBulk     bool       // See markBulk.
 	isOmitted  bool       // It is half-written, and its whole copy is one of the inputs.
 	earlier    *savedCopy // Its last whole copy, if that takes its place.
+	held       *heldFile  // nil: it is read by its path.
 	// While it is written:
-	names []string // Of the tree's parts.
-	left  int      // Pieces that are not written.
+	isBorrowed bool     // See Share.
+	names      []string // Of the tree's parts.
+	left       int32    // Pieces that are not written.
 }
 
 // rights are the permission bits that the file gets. We must be able to read it again.

@@ -36,14 +36,13 @@ func unionOf(trees []*tree, dir string, keep ...string) *union {
 	return u
 }
 
-// add adds a tree's entries whose places are free. A newer file replaces an older one: after a restart every worker has copies of
-// the others' files, which are out of date soon.
+// add adds a tree's entries whose places are free. A newer file replaces an older one, which another worker has written.
 func (u *union) add(index *tree) {
 	u.parts = append(u.parts, index.Parts...)
 	for _, file := range index.Files {
 		older := u.files[file.Path]
 		if u.places.take(file.Path, true) || older != nil && older.MTime < file.MTime {
-			file.names, file.left = index.Parts, len(file.Parts)
+			file.names, file.left = index.Parts, int32(len(file.Parts))
 			u.files[file.Path] = file
 		}
 	}

@@ -14,20 +14,19 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"dekuper.io/agent/internal/sealed"
 	"dekuper.io/agent/internal/task"
 )
-
-// mostNamed is how many half-written files the log names.
-const mostNamed = 10
 
 type openOrder struct {
 	Seed, Salt hexadecimal // Of the task's key. Empty: only `Trees` are opened.
 	Trees      []keyedTree // In the inputs' folder, beside the tree `Inputs`.
 	Inputs     string      // Root of a tree, "" for none.
 	Checkpoint []string    // Roots by rank.
+	// Owners has the Place that answers for each tree of the checkpoint. nil: this worker answers for all. OwnShards: see sealed.Share.
+	Owners    []int
+	OwnShards bool
 	// Output has the root of what earlier attempts wrote at this Place, the command's NODE_RANK. nil: /output and the working folder stay as they are.
 	Output  []string
 	Place   int
@@ -142,22 +141,48 @@ func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (mi
 	// Opening deletes the parts, so do it once for an order: the output may need the same ones.
 	if name := fmt.Sprint(order.Attempt, order.Checkpoint); name != s.openedCheckpoint {
 		s.openedCheckpoint = ""
-		if missing, err = s.folders["checkpoint"].Restore(ctx, key, s.store, order.Checkpoint); err != nil || len(missing) > 0 {
+		if missing, err = s.openCheckpoint(ctx, key, order); err != nil || len(missing) > 0 {
 			return missing, err
 		}
 		s.openedCheckpoint = name
 	}
-	// A pod that keeps its place has newer files than any snapshot, except for those that are half-written.
-	if order.Output != nil && (s.opened.Output == nil || order.Place != s.opened.Place) {
-		s.opened.Output = nil // Until it is complete, the folder belongs to no place.
-		if missing, err = s.folders["output"].Restore(ctx, key, s.store, order.Output); err != nil || len(missing) > 0 {
-			return missing, err
-		}
-	} else if missing, err = s.folders["output"].Repair(ctx, key, s.store, order.Output, s.Cut()); err != nil || len(missing) > 0 {
+	if missing, err = s.openOutput(ctx, key, order); err != nil || len(missing) > 0 {
 		return missing, err
 	}
 	s.opened, s.openedCheckpoint = order, ""
 	return nil, nil
+}
+
+func (s *server) openCheckpoint(ctx context.Context, key *sealed.Key, order openOrder) (missing []string, err error) {
+	folder, share := s.folders["checkpoint"], sealed.Share{OwnShards: order.OwnShards}
+	for _, owner := range order.Owners {
+		share.IsOwn = append(share.IsOwn, owner == order.Place)
+	}
+	missing, restored, err := folder.RestoreShare(ctx, key, s.store, order.Checkpoint, share)
+	if err != nil || len(missing) > 0 {
+		return missing, err
+	}
+	s.tellHeldBack(order.Attempt-1, restored.HeldBack)
+	if restored.NoRoomFor > 0 {
+		s.warnOnce(fmt.Sprint(order.Attempt, "shards"), "This machine has no room for the other workers' %d GiB of the checkpoint, so this worker "+
+			"gets only its own shards. If it needs all, raise `resources.storage` to the size of the whole checkpoint.", restored.NoRoomFor>>30)
+	}
+	return nil, folder.Adopt(key, s.store, order.Checkpoint...)
+}
+
+func (s *server) openOutput(ctx context.Context, key *sealed.Key, order openOrder) (missing []string, err error) {
+	folder := s.folders["output"]
+	var restored sealed.Restored
+	if order.Output != nil && (s.opened.Output == nil || order.Place != s.opened.Place) {
+		s.opened.Output = nil // Until it is complete, the folder belongs to no place.
+		missing, restored, err = folder.RestoreShare(ctx, key, s.store, order.Output, sealed.Share{})
+	} else if missing, err = folder.Repair(ctx, key, s.store, order.Output, s.Cut()); err == nil && len(missing) == 0 {
+		// A pod that keeps its place has newer files than any snapshot, except for those that are unfinished.
+		wish, _ := s.wish()
+		restored.HeldBack, err = folder.RemoveUnfinished(wish)
+	}
+	s.tellHeldBack(order.Attempt-1, restored.HeldBack)
+	return missing, err
 }
 
 func placesOf(trees []keyedTree) (places []string) {
@@ -186,67 +211,6 @@ func (s *server) learnKey(order openOrder) (*sealed.Key, error) {
 	}
 	s.key, s.peerToken = key, token
 	return key, os.WriteFile(s.root.PeerToken(), []byte(token), 0o600)
-}
-
-func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
-	var order struct {
-		Folder   string
-		MaxBytes int64
-		Have     []string
-	}
-	if err := readJSON(r, &order); err != nil {
-		return err
-	}
-	s.lock.Lock()
-	key, folder := s.key, s.folders[order.Folder]
-	kept, isVolume := s.volumes[order.Folder]
-	s.lock.Unlock()
-	if isVolume {
-		key, folder = kept.key, kept.Folder
-	}
-	if folder == nil {
-		return refuse(http.StatusBadRequest, "`folder` is %q; it must be output or checkpoint, or a volume that is open.", order.Folder)
-	}
-	if key == nil {
-		return refuse(http.StatusConflict, "The agent has no key yet; `POST /open` gives it one.")
-	}
-	state, _ := s.Now()
-	wish := sealed.Wish{MaxBytes: order.MaxBytes, Have: order.Have, Ended: state.Phase == task.Ended, Writing: s.Writing}
-	wish.IsWhole, wish.WithLeftovers = isCache(order.Folder), !state.IsQuickTry(time.Now())
-	report, err := folder.Snapshot(r.Context(), key, w, wish)
-	if err != nil {
-		panic(http.ErrAbortHandler) // After the first bytes, only a broken stream can report an error.
-	}
-	if isVolume {
-		if wish.Ended && !isCache(order.Folder) && len(report.Skipped) > 0 {
-			s.warnOnce(fmt.Sprint(state.Attempt, order.Folder), "A volume cannot keep %s.",
-				strings.Join(report.Skipped[:min(len(report.Skipped), mostNamed)], ", "))
-		}
-		return nil
-	}
-	if report.LeftOut > 0 {
-		setting := map[string]string{"output": "output.maxSize", "checkpoint": "resources.storage"}[order.Folder]
-		s.warnOnce(fmt.Sprint(state.Attempt, order.Folder),
-			"/%s is larger than the %d MiB that are delivered. Its largest files are left out: %d MiB. Raise `%s`.",
-			order.Folder, order.MaxBytes>>20, (report.LeftOut+1<<20-1)>>20, setting)
-	}
-	for _, path := range report.HalfWritten[:min(len(report.HalfWritten), mostNamed)] {
-		if wish.Ended {
-			s.warnOnce(fmt.Sprint(state.Attempt, order.Folder, "/", path),
-				"%s was half-written when the command ended. The %s keeps its last whole copy.", path, order.Folder)
-		}
-	}
-	return nil
-}
-
-// warnOnce writes a line into the log, unless there has been one about this subject.
-func (s *server) warnOnce(subject, format string, values ...any) {
-	s.lock.Lock()
-	defer s.lock.Unlock()
-	if !s.warned[subject] {
-		s.warned[subject] = true
-		fmt.Fprintf(s.log, "dekuper: "+format+"\n", values...)
-	}
 }
 
 // openDirect allows requests with a token to transfer parts over TCP, which is faster than the daemon's exec.

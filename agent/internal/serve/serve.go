@@ -82,6 +82,10 @@ func Serve(root paths.Root, peers string) error {
 			"checkpoint": sealed.NewFolder(root.Checkpoint(), true),
 		},
 	}
+	for _, folder := range s.folders {
+		folder.Spare = root.Parts()
+	}
+	s.Borrowed, s.OnStart = s.folders["checkpoint"].BorrowedBytes, s.folders["checkpoint"].Follow
 	way := &tunnel{socket: root.DaemonSocket()}
 	routes := http.NewServeMux()
 	for pattern, answer := range map[string]handler{
@@ -92,6 +96,8 @@ func Serve(root paths.Root, peers string) error {
 		"POST /tunnel":      way.open,
 		"POST /open":        s.open,
 		"POST /snapshot":    s.snapshot,
+		"POST /freeze":      s.freeze,
+		"POST /thaw":        s.thaw,
 		"POST /start":       s.start,
 		"POST /stop":        s.stop,
 		"POST /extend":      s.extend,

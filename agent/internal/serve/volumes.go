@@ -41,7 +41,8 @@ func (s *server) openVolumes(ctx context.Context, orders []volumeOrder) (missing
 			if err := os.MkdirAll(dir, 0o755); err != nil {
 				return nil, err
 			}
-			open.Folder = sealed.NewFolder(dir, false)
+			open.Folder = sealed.NewVolume(dir)
+			open.Spare = s.root.Parts()
 			if missing, err = s.restore(ctx, open.Folder, order.From); err != nil || len(missing) > 0 {
 				return missing, err
 			}

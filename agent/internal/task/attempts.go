@@ -54,6 +54,9 @@ type Attempts struct {
 	mask      *Mask // Between the commands' output and the log.
 	News      News
 	Traffic   proxy.Traffic
+	// Borrowed returns the bytes of files that take none of the task's storage. OnStart is called just before each attempt.
+	Borrowed func() int64
+	OnStart  func()
 
 	// Turn is held while files are opened or a command starts, because only one of these may happen at a time.
 	Turn sync.Mutex
@@ -141,6 +144,7 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 	}
 	kills := a.container.MemoryKills()
 	order.IsTask = true
+	a.OnStart()
 	command, err := a.container.Start(order.Order)
 	if err != nil {
 		return err

@@ -33,8 +33,13 @@ func (s State) IsQuickTry(now time.Time) bool {
 	return ran < time.Minute.Milliseconds() && (s.Phase != Ended || s.Reason == exited)
 }
 
+// HasSucceeded tells whether the command has ended by itself, with the code 0.
+func (s State) HasSucceeded() bool {
+	return s.Phase == Ended && s.Reason == exited && s.ExitCode != nil && *s.ExitCode == 0
+}
+
 // features are what this agent can do beyond release 0.1.0, by the names in packages/protocol/src/wire/features.ts.
-var features = []string{"restore", "mask-secrets", "extend", "volumes", "keep", "torch"}
+var features = []string{"restore", "mask-secrets", "extend", "volumes", "keep", "torch", "shards", "long-grace"}
 
 // Exit codes after a signal, as in a shell.
 const (

@@ -73,6 +73,8 @@ func (a *Attempts) awaitFull(ended <-chan struct{}, roomOf func(stats.DiskUse) i
 		if err != nil {
 			continue
 		}
+		borrowed := a.Borrowed()
+		use.Total, use.Largest = use.Total-borrowed, use.Largest-borrowed
 		left, usedThen, countedAt = roomOf(use), used, time.Now()
 		restsUntil = countedAt.Add(4 * countedAt.Sub(began))
 		if left < 0 && wasFull { // One count may meet a file twice while it is moved.

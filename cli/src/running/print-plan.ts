@@ -7,7 +7,7 @@ import {
   shortfallWords,
   warningsOf,
 } from "@dekuper/client";
-import { HAND_OVER_SECONDS, parseImage, privateBytesOf, type RemoteInput } from "@dekuper/protocol";
+import { handOverSeconds, parseImage, privateBytesOf, type RemoteInput } from "@dekuper/protocol";
 import {
   formatBytes,
   formatCost,
@@ -151,7 +151,7 @@ function printOffers(out: Terminal, found: Proposal): void {
     const { lastsSeconds, ...own } = costWith(hired, found);
     const { atMost } = (found.warm || found.isWaiting ? found.price : undefined) ?? own;
     const free = formatMoney(account.free, token);
-    const saving = formatSeconds(HAND_OVER_SECONDS);
+    const saving = formatSeconds(handOverSeconds(found.task.spec));
     printFields(out, [
       ...hired.chosen.flatMap(({ provider, node, paid, record }) => [
         [

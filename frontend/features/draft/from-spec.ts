@@ -53,7 +53,12 @@ export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">)
         duration: time(spec.duration),
       },
     },
-    ...{ grace: time(spec.grace), idle: time(spec.idle), keep: time(spec.keep) },
+    ...{
+      grace: time(spec.longGrace ?? spec.grace),
+      shards: spec.ownShards && "own",
+      idle: time(spec.idle),
+      keep: time(spec.keep),
+    },
     output:
       spec.output.maxBytes === storageMiB * 2 ** 20
         ? undefined

@@ -1,5 +1,5 @@
 import { commandWords, type FoundOffer, warningsOf } from "@dekuper/client";
-import { costOf, formatCost, HAND_OVER_SECONDS, isDekuperError, type Token } from "@dekuper/protocol";
+import { costOf, formatCost, handOverSeconds, isDekuperError, type Token } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
@@ -95,8 +95,8 @@ function Price({ plan, draft, onChange }: Props) {
               {runs > 1 && ` for ${runs} runs`}
             </p>
             <p className="muted">
-              With up to {HAND_OVER_SECONDS / 60} min to save the result. By the second, at least 1 minute,
-              plus gas.
+              With up to {Math.ceil(handOverSeconds(task.spec) / 60)} min to save the result. By the second,
+              at least 1 minute, plus gas.
               {task.budget === undefined && " Without a limit, replacing a lost provider can cost more."}
             </p>
           </>

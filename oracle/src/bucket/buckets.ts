@@ -9,19 +9,22 @@ import {
 } from "@dekuper/protocol";
 import { Backoff } from "../chain/backoff.ts";
 import type { Clock } from "../chain/clock.ts";
-import type { LeaseJournal, LeaseRecord, StoredBundle } from "../journal/leases.ts";
+import { holdersOf, type LeaseJournal, type LeaseRecord, type StoredBundle } from "../journal/leases.ts";
 import { keyOf } from "../lease/material.ts";
 import { Shares } from "../peer/limits/shares.ts";
 import { type OracleLog, printable } from "../service/log.ts";
 import type { Metrics } from "../service/metrics.ts";
 import type { BlobStore } from "../store/blob-store.ts";
+import type { DiskRoom } from "../store/disk-room.ts";
+import { type Owned, savedAs, savedBy } from "../store/pins.ts";
 import type { BucketLine } from "./bucket-line.ts";
 import { Uploader } from "./uploader.ts";
 
 export interface BucketsDeps {
   /** For the uploaders' states. */
   readonly dir: string;
-  readonly journal: Pick<LeaseJournal, "find" | "live" | "parts" | "recordKept">;
+  readonly journal: Pick<LeaseJournal, "find" | "live" | "recordKept">;
+  readonly room: Pick<DiskRoom, "grant">;
   readonly blobs: BlobStore;
   readonly line: () => Promise<BucketLine>;
   readonly metrics: Pick<Metrics, "peer">;
@@ -36,7 +39,7 @@ const TRIES = 3;
 const PULLED_AT_A_TIME = 8;
 
 interface Entry {
-  readonly lease: LeaseRef;
+  readonly lease: Owned;
   readonly uploader: Uploader;
   failures: number;
   problem?: string | undefined;
@@ -71,13 +74,14 @@ export class Buckets {
   /** Throws `BUCKET_REFUSED`, or `BLOB_CORRUPT` if the bytes are not the part. */
   async pull(
     record: LeaseRecord,
-    { digest, url, offset, size }: RequestOf<"pull">,
+    { digest, url, offset, size, rank }: RequestOf<"pull">,
     signal: AbortSignal,
   ): Promise<AnswerOf<"pull">> {
-    const { blobs, journal, line } = this.deps;
+    const { blobs, room, line } = this.deps;
     requireHost(record, url);
     if (record.isClosed) throw new DekuperError("WRONG_STATE", "The lease is over.");
-    if (!(await blobs.has(digest))) {
+    const { pin } = await room.grant(record.consumer, { ...record, rank }, size);
+    if ((await blobs.add(pin, [digest])).length > 0) {
       const evicted = new AbortController();
       const place = await this.memory.take(record.consumer, () => evicted.abort(), signal);
       try {
@@ -89,13 +93,12 @@ export class Buckets {
               `The node cannot read the checkpoint: ${printable(error.message)}.`,
             );
           });
-        await blobs.put(digest, part, record.consumer);
+        await blobs.put(pin, digest, part);
         this.deps.metrics.peer.inc({ event: "bucket_bytes_in" }, size);
       } finally {
         place.leave();
       }
     }
-    journal.parts.add(record, "input", digest, [digest]);
     return {};
   }
 
@@ -143,25 +146,38 @@ export class Buckets {
     { trees, ...checkpoint }: StoredBundle,
     signal: AbortSignal,
   ): Promise<void> {
-    const { journal, line, clock, log } = this.deps;
+    const { journal, blobs, line, clock, log } = this.deps;
     const { lease, uploader } = entry;
+    // Newer checkpoints may supersede this one meanwhile.
+    const pin = `${savedBy(lease)}upload`;
     try {
-      const names = trees.flatMap((tree) => (tree === null ? [] : journal.parts.partsOf(lease, tree.root)));
-      await uploader.upload(checkpoint, [...names, checkpoint.digest], await line(), signal);
+      const holders = [...holdersOf({ ...checkpoint, trees })].map(
+        (holder) => savedAs(lease, "checkpoint") + holder,
+      );
+      await blobs.drop([pin]);
+      await blobs.add(pin, [], holders);
+      const sizes = await blobs.partsOf([pin]);
+      if (![...holdersOf({ ...checkpoint, trees })].every((holder) => sizes.has(holder)))
+        throw new Error("the node has lost a part of the checkpoint");
+      await uploader.upload(checkpoint, sizes, await line(), signal);
       journal.recordKept(lease, checkpoint.digest);
       entry.failures = 0;
       this.retries.succeeded(nameOf(lease));
-      log.info({ ...lease, digest: checkpoint.digest }, "checkpoint-uploaded");
+      log.info(
+        { taskId: lease.taskId, index: lease.index, digest: checkpoint.digest },
+        "checkpoint-uploaded",
+      );
     } catch (error) {
       entry.failures++;
       entry.problem = printable((error as Error).message, 200);
       this.retries.failed(nameOf(lease), clock.now());
       if (!signal.aborted) log.warn({ ...lease, problem: entry.problem }, "checkpoint-not-uploaded");
     }
+    await blobs.drop([pin]).catch(() => undefined); // the next upload or the upkeep drops it
   }
 
-  private entryOf({ taskId, index, key, envelope }: LeaseRecord): Entry | undefined {
-    const lease = { taskId, index };
+  private entryOf({ taskId, index, consumer, key, envelope }: LeaseRecord): Entry | undefined {
+    const lease = { taskId, index, consumer };
     const name = nameOf(lease);
     if (!this.entries.has(name) && key !== undefined && envelope.bucketHost !== undefined) {
       const uploader = new Uploader(join(this.deps.dir, name), keyOf(key), this.deps.blobs);

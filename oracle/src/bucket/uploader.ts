@@ -32,11 +32,11 @@ interface State {
 export class Uploader {
   private readonly file: string;
   private readonly key: TaskKey;
-  private readonly blobs: Pick<BlobStore, "sizesOf" | "read" | "touch">;
+  private readonly blobs: Pick<BlobStore, "read">;
   private state: State | undefined;
 
   /** The state in `file` is sealed with the task's key, which the node deletes with the lease. */
-  constructor(file: string, key: TaskKey, blobs: Pick<BlobStore, "sizesOf" | "read" | "touch">) {
+  constructor(file: string, key: TaskKey, blobs: Pick<BlobStore, "read">) {
     this.file = file;
     this.key = key;
     this.blobs = blobs;
@@ -59,23 +59,18 @@ export class Uploader {
     this.save({ links, grantedAt });
   }
 
-  /** `names`: all parts of the checkpoint. Call it once at a time. */
+  /** `sizes`: all parts of the checkpoint, in the order of its files. Call it once at a time. */
   async upload(
     checkpoint: BundleInfo,
-    names: readonly Digest[],
+    sizes: ReadonlyMap<Digest, number>,
     line: BucketLine,
     signal: AbortSignal,
   ): Promise<void> {
     await this.commit(line, signal);
     if (this.state === undefined || this.newest?.digest === checkpoint.digest) return;
     const { held } = this.state;
-    const sizes = this.blobs.sizesOf(names);
-    if (!names.every((name) => sizes.has(name)))
-      throw new Error("the node has lost a part of the checkpoint");
-    const ordered = new Map(names.map((name) => [name, sizes.get(name) ?? 0])); // so a file's parts share their packs
-    const { kept, fresh } = planPacks(ordered, held);
+    const { kept, fresh } = planPacks(sizes, held);
     await inParallel(fresh, PACKS_AT_A_TIME, async (pack) => {
-      await this.blobs.touch(names); // newer checkpoints may have replaced this one
       await line.put(this.linkTo(pack.slot), bytesOf(pack.parts), this.contentOf(pack), signal);
     });
     this.save({

@@ -10,7 +10,10 @@ import type {
   WorkerStats,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
+import type { Moment } from "./agents/moment.ts";
 import type { ClusterMachine } from "./pools.ts";
+
+export type { Moment };
 
 /** The pods to create before the node is hired, when their command is still unknown. */
 export interface PodOrder extends LeaseRef {
@@ -116,6 +119,22 @@ export interface Parts {
   read(name: Digest): Promise<Uint8Array>;
   /** Stores a sealed part, unless it exists. Throws `BLOB_CORRUPT` if the name is not that of the bytes. */
   put(name: Digest, bytes: Uint8Array): Promise<void>;
+  /** @internal Moves parts without this thread, where a pod's address can be reached. */
+  readonly plane?: DataPlane;
+}
+
+/** An agent's `HOST:PORT`, and the token with which parts move there. */
+export interface PodWay {
+  readonly address: string;
+  readonly token: string;
+}
+
+/** The store's own connections to pods. They throw `PEER_UNREACHABLE` if a pod does not answer. */
+export interface DataPlane {
+  /** The parts that a snapshot need not bring. */
+  known(): Promise<readonly Digest[]>;
+  send(pod: PodWay, names: readonly Digest[], signal: AbortSignal): Promise<void>;
+  receive(pod: PodWay, wish: SnapshotWish, signal: AbortSignal): Promise<Omit<Snapshot, "parts"> | undefined>;
 }
 
 /** What the workers of a lease must know about a run with several providers. */
@@ -163,8 +182,10 @@ export interface RunOrder {
   readonly inputs?: Digest | undefined;
   /** Other trees in /input. */
   readonly trees?: readonly KeyedTree[] | undefined;
-  /** Roots of the checkpoint's trees, by rank. Every worker gets the files of all. */
+  /** Roots of the checkpoint's trees, by rank. Every worker gets the files of all, unless the spec has `ownShards`. */
   readonly checkpoint?: readonly Digest[];
+  /** The `NODE_RANK` that has saved each of these trees. */
+  readonly savedBy?: readonly number[] | undefined;
   /** Roots of what earlier attempts wrote to /output and the working folder, by `NODE_RANK`. A pod that takes over a rank gets its files. */
   readonly outputs?: readonly (Digest | undefined)[] | undefined;
   /** Names of the variables whose values the agents mask in the log. */
@@ -181,7 +202,11 @@ export interface RunOrder {
 }
 
 /** Sealed inputs for waiting pods: the names of their parts, and the trees whose keys are known before the hire. */
-export type EarlyInputs = { readonly names: readonly Digest[] } & Pick<RunOrder, "trees">;
+export type EarlyInputs = {
+  readonly names: readonly Digest[];
+  /** The only worker that needs these parts. Default: all. */
+  readonly rank?: number | undefined;
+} & Pick<RunOrder, "trees">;
 
 /** Which log to read, and from which byte on. */
 export type LogWish = Omit<RequestOf<"logs">, keyof LeaseRef>;
@@ -195,15 +220,18 @@ export interface SnapshotWish {
   readonly folder: string;
   readonly maxBytes: number;
   readonly have?: readonly Digest[];
+  /** Takes the files that `freeze` holds, without the numbered folders of `heldBack`. */
+  readonly isFrozen?: boolean;
+  readonly heldBack?: readonly string[];
 }
 
 /** A folder of a worker, as sealed parts that lie on the node's disk. */
 export interface Snapshot {
   /** Names the tree. */
   readonly root: Digest;
-  /** Every part of the tree, root and index too. */
+  /** Every part of the tree, root and index too. Empty if the store has received them by itself. */
   readonly parts: readonly Digest[];
-  /** Sealed bytes of `parts`. */
+  /** Sealed bytes of the tree. */
   readonly size: number;
 }
 
@@ -288,6 +316,10 @@ export interface ClusterDriver {
     parts: Parts,
     signal: AbortSignal,
   ): Promise<Snapshot | undefined>;
+  /** @internal Has a worker hold its checkpoint folder for the next snapshot. Returns undefined if its agent is too old. */
+  freeze?(key: LeaseRef, rank: number, signal: AbortSignal): Promise<Moment | undefined>;
+  /** @internal Ends that. With `isTorn`, the worker's log says that the last save does not count. */
+  thaw?(key: LeaseRef, rank: number, isTorn: boolean, signal: AbortSignal): Promise<void>;
   /**
    * Reads what a worker's command wrote to stdout and stderr, from `offset` bytes on. The answer's `offset` is higher if the
    * agent no longer has them. The bytes end at such a gap: read on from there. With `follow` they end when the attempt does.

@@ -1,7 +1,6 @@
 import type { Duplex } from "node:stream";
 import {
   DekuperError,
-  type Digest,
   type Isolation,
   inParallel,
   isolationClasses,
@@ -18,7 +17,7 @@ import { Agents } from "./agents/agents.ts";
 import { type ReadyWorker, startAttempt } from "./agents/attempt.ts";
 import { connectAgents } from "./agents/mesh.ts";
 import { openSession, replacement } from "./agents/session.ts";
-import { receiveSnapshot } from "./agents/snapshot.ts";
+import { freeze, takeSnapshot } from "./agents/snapshot.ts";
 import { openTrees, PODS_AT_A_TIME, sendParts } from "./agents/trees.ts";
 import { asDekuperError } from "./api/api-errors.ts";
 import { followKubeconfig } from "./api/kubeconfig.ts";
@@ -37,6 +36,7 @@ import type {
   LogBytes,
   LogWish,
   Mesh,
+  Moment,
   Parts,
   PodOrder,
   RunOrder,
@@ -144,14 +144,13 @@ class KubernetesDriver implements ClusterDriver {
 
   preload(
     key: LeaseRef,
-    { names, trees = [] }: EarlyInputs,
+    { names, rank, trees = [] }: EarlyInputs,
     parts: Parts,
     signal: AbortSignal,
   ): Promise<void> {
     return this.guard("take the inputs", async () => {
-      const links = (await this.running(key, signal)).flatMap(
-        ({ metadata }) => this.agents.linkTo(metadata?.uid ?? "") ?? [],
-      );
+      const pods = (await this.running(key, signal)).filter((pod) => rankOf(pod) === (rank ?? rankOf(pod)));
+      const links = pods.flatMap(({ metadata }) => this.agents.linkTo(metadata?.uid ?? "") ?? []);
       await inParallel(links, PODS_AT_A_TIME, async (link) => {
         await sendParts(link, names, parts, signal);
         if (trees.length > 0) await openTrees(link, { trees }, parts, signal);
@@ -209,25 +208,24 @@ class KubernetesDriver implements ClusterDriver {
   async snapshot(
     key: LeaseRef,
     rank: number,
-    { folder, maxBytes, have = [] }: SnapshotWish,
+    wish: SnapshotWish,
     parts: Parts,
     signal: AbortSignal,
   ): Promise<Snapshot | undefined> {
-    const link = await this.worker(key, rank, signal);
-    const held = new Set<Digest>();
-    for (const name of have) if (await parts.has(name)) held.add(name);
-    try {
-      const body = { folder, maxBytes, have: [...held] };
-      const { bytes } = await link.request({ method: "POST", path: "/snapshot", body }, signal);
-      return await receiveSnapshot(bytes, parts, held);
-    } catch (cause) {
-      signal.throwIfAborted();
-      if (cause instanceof DekuperError) throw cause;
-      const why = cause instanceof Error ? cause.message : String(cause);
-      throw new DekuperError("OUTPUT_UNREADABLE", `The folder could not be read from the pod: ${why}.`, {
-        cause,
-      });
-    }
+    return takeSnapshot(await this.worker(key, rank, signal), wish, parts, signal);
+  }
+
+  freeze(key: LeaseRef, rank: number, signal: AbortSignal): Promise<Moment | undefined> {
+    return this.guard("hold the checkpoint", async () =>
+      freeze(await this.worker(key, rank, signal), signal),
+    );
+  }
+
+  async thaw(key: LeaseRef, rank: number, isTorn: boolean, signal: AbortSignal): Promise<void> {
+    await (await this.worker(key, rank, signal)).ask(
+      { method: "POST", path: "/thaw", body: { isTorn } },
+      signal,
+    );
   }
 
   readLog(key: LeaseRef, { rank, offset, follow }: LogWish, signal: AbortSignal): Promise<LogBytes> {

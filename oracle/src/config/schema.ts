@@ -181,7 +181,16 @@ export const oracleConfigSchema = z.strictObject({
   maxImageBytes: bytes
     .default(64 * 1024 ** 3)
     .describe("Maximum compressed size of a task's image, in bytes."),
-  maxInputBytes: bytes.default(512 * 1024 ** 3).describe("Maximum size of a task's inputs, in bytes."),
+  maxInputBytes: bytes
+    .default(2 ** 50)
+    .describe("Maximum size of a task's inputs, in bytes. Without it, only the disk limits them."),
+  diskOvercommit: z
+    .number()
+    .min(1)
+    .default(1)
+    .describe(
+      "How many times the disk of `stateDir` is sold. With 1, each order reserves its inputs, and twice the `storage` of all its workers.",
+    ),
   maxDownloadedBytes: bytes
     .default(256 * 1024 ** 3)
     .describe(
@@ -287,7 +296,9 @@ export const oracleConfigSchema = z.strictObject({
       program: z
         .string()
         .optional()
-        .describe("Path of the program `internet`, which moves the bytes. Default: the one in this package."),
+        .describe(
+          "Path of the program `internet`, which moves the bytes, and is the chunk store unless this package has one. Default: the one in this package.",
+        ),
     })
     .prefault({})
     .describe("Links to other providers, for tasks that several providers run together."),

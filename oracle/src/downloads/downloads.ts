@@ -2,6 +2,7 @@ import { createHash, hkdfSync } from "node:crypto";
 import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
 import {
+  DekuperError,
   type Digest,
   type Envelope,
   type InputLinks,
@@ -15,9 +16,10 @@ import {
 } from "@dekuper/protocol";
 import { type Address, bytesToHex, type Hex } from "viem";
 import type { KeyedTree } from "../cluster/driver.ts";
-import { connectThreads } from "../part-server/thread-calls.ts";
+import { connectCalls } from "../service/calls.ts";
 import { errorFields, type OracleLog, printable } from "../service/log.ts";
 import type { BlobStore } from "../store/blob-store.ts";
+import { SPARE } from "../store/pins.ts";
 import { FileCache } from "./file-cache.ts";
 import type {
   DownloadProgress,
@@ -30,6 +32,8 @@ import type {
 
 export interface DownloadsOptions {
   readonly blobs: BlobStore;
+  /** Throws `DISK_FULL` unless the disk can spare so many bytes. */
+  readonly requireSpare: (size: number) => Promise<void>;
   /** Folder of the cache's index. */
   readonly dir: string;
   /** 32 bytes, from which the keys of the data follow. */
@@ -57,6 +61,8 @@ export type DownloadStanding =
 
 /** One input that is being downloaded, or was, for all leases that want it. */
 interface Job extends DownloadProgress {
+  /** Holds its parts until a lease does. */
+  readonly pin: string;
   readonly from: string;
   readonly startedAt: number;
   readonly ended: AbortController;
@@ -89,7 +95,13 @@ export class Downloads {
     this.cache = new FileCache(options);
   }
 
+  /** The files of finished downloads. */
+  get files(): Pick<FileCache, "tidy"> {
+    return this.cache;
+  }
+
   async stop(): Promise<void> {
+    await this.cache.opened;
     await this.thread?.worker.terminate();
     this.cache.close();
   }
@@ -138,6 +150,7 @@ export class Downloads {
       if (job.askedAt + SILENT_SECONDS > this.options.now()) continue;
       job.ended.abort(new Error("No client wants this input any more."));
       this.jobs.delete(name);
+      this.options.blobs.drop([job.pin]).catch(() => undefined); // the next start drops it
     }
   }
 
@@ -151,26 +164,24 @@ export class Downloads {
   }
 
   private job(input: RemoteInput, consumer: Address, token: string | undefined): Job {
-    const { now, blobs } = this.options;
+    const { now } = this.options;
     const owner = ownerOf(input, consumer);
     const name = [owner, input.from, input.to, JSON.stringify(input.select), token].join(" ");
     const job = this.jobs.get(name) ?? this.begin(input, owner, token);
     this.jobs.set(name, job);
-    // Touch the parts once an hour, because the store deletes unused ones, and a large file may take days.
-    if (Math.floor(now() / 3600) > Math.floor(job.askedAt / 3600))
-      blobs.touch([...job.loose.keys()]).catch(() => undefined);
     job.askedAt = now();
     return job;
   }
 
   private begin({ from, to, select }: RemoteInput, owner: string, token: string | undefined): Job {
     const startedAt = this.options.now();
+    const id = ++this.lastId;
     const job: Job = {
+      pin: `${SPARE}download-${id}`,
       ...{ from, startedAt, askedAt: startedAt, done: 0, total: 0 },
       ended: new AbortController(),
       loose: new Map(),
     };
-    const id = ++this.lastId;
     this.byId.set(id, job);
     const scope = owner === PUBLIC ? "" : `${owner} `;
     const order = { id, from, to, select, token, scope, mtime: startedAt * 1000, ...this.keyOf(owner) };
@@ -180,20 +191,22 @@ export class Downloads {
         this.options.log.warn({ from, error: errorFields(error) }, "input-not-downloaded");
         job.refused = unfit(isDekuperError(error) ? error.message : "the provider's download failed");
       })
-      .finally(async () => {
+      .finally(() => {
         this.byId.delete(id);
-        await this.cache.release(job.loose, job.tree !== undefined);
-      })
-      .catch(() => undefined); // the daemon is stopping
+        this.cache.release(job.loose);
+      });
     return job;
   }
 
   private async fetch(job: Job, order: Omit<FetchOrder, "ownAddresses">): Promise<void> {
+    await this.cache.opened;
     const ownAddresses = await this.options.ownAddresses();
     const { work } = this.startThread();
     const fetched = await work.fetch({ ...order, ownAddresses }, job.ended.signal);
     if ("unfit" in fetched) job.refused = unfit(fetched.unfit);
     else {
+      const lost = await this.options.blobs.add(job.pin, fetched.parts);
+      if (lost.length > 0) throw new DekuperError("DISK_FULL", "The provider's disk had no room for it.");
       job.done = job.total = fetched.size;
       job.tree = fetched;
       this.options.log.info({ from: job.from, bytes: fetched.size }, "input-downloaded");
@@ -211,7 +224,7 @@ export class Downloads {
       this.thread = undefined;
       for (const job of this.byId.values()) job.refused = unfit("the provider's download failed");
     });
-    this.thread = { worker, work: connectThreads<DownloadWork>(worker, this.answers()) };
+    this.thread = { worker, work: connectCalls<DownloadWork>(worker, this.answers()) };
     return this.thread;
   }
 
@@ -227,7 +240,7 @@ export class Downloads {
         const job = need(id);
         const starts = [...this.jobs.values()].map(({ startedAt }) => startedAt);
         const busySince = Math.min(this.options.now(), ...starts);
-        await this.cache.adopt(name, file, size, busySince);
+        await this.cache.adopt(job.pin, name, file, size, busySince);
         job.loose.set(name, size);
       },
       stored: async ({ id, files }) => {

@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import {
@@ -11,8 +12,7 @@ import {
   type TreeIndex,
 } from "@dekuper/protocol";
 import { type Hex, hexToBytes } from "viem";
-import { connectThreads } from "../part-server/thread-calls.ts";
-import { writeSynced } from "../store/write-synced.ts";
+import { connectCalls } from "../service/calls.ts";
 import { untilDone } from "./content.ts";
 import { type Get, publicGet, Unfit } from "./get.ts";
 import { type Pieces, type StoredFile, takeIn } from "./intake.ts";
@@ -91,7 +91,7 @@ const { inbox } = workerData as WorkerOptions;
 /** Grows only: an address may have open connections. */
 const own = new Set<string>();
 const getPublic = publicGet(own);
-const daemon = connectThreads<DownloadRequests>(parentPort as NonNullable<typeof parentPort>, {
+const daemon = connectCalls<DownloadRequests>(parentPort as NonNullable<typeof parentPort>, {
   fetch: async (order, signal) => {
     try {
       return await fetchInput(order, signal);
@@ -197,6 +197,6 @@ async function sealFiles(
 
 async function store(id: number, { name, bytes }: SealedPart): Promise<void> {
   const file = join(inbox, randomUUID());
-  await writeSynced(file, bytes);
+  await writeFile(file, bytes, { flag: "wx", mode: 0o600 });
   await daemon.keep({ id, name, file, size: bytes.length });
 }

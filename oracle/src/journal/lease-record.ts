@@ -81,6 +81,17 @@ export interface StoredBundle {
   readonly trees: readonly (StoredTree | null)[];
 }
 
+/** The last copies of an attempt. */
+export interface EarlierSave {
+  readonly attempt: number;
+  readonly checkpoint?: StoredBundle | undefined;
+  readonly output?: StoredBundle | undefined;
+  /** The last step that its log names. */
+  readonly step?: number | undefined;
+  /** How long it ran. */
+  readonly seconds: number;
+}
+
 /** How the commands ended. Kept here, because the pods may disappear. Times in Unix seconds. */
 export interface EndedRun {
   /** Exit code of the first command that failed; 0 if none did. */
@@ -138,6 +149,8 @@ export interface LeaseRecord {
   readonly createdAt: number;
   /** True if the node has nothing left to do for the lease. */
   readonly isClosed: boolean;
+  /** Since when, Unix milliseconds. */
+  readonly closedAt?: number | undefined;
   /** The newest quote, but with the lowest rate ever signed for this lease. */
   readonly quote?: SignedTerms;
   /** The task's key; gone once the pods are gone. */
@@ -177,7 +190,9 @@ export interface LeaseRecord {
   /** The last copy of all workers' CHECKPOINT_DIR. */
   readonly checkpoint?: StoredBundle;
   /** The copy before `checkpoint`. */
-  readonly previousCheckpoint?: StoredBundle;
+  readonly previousCheckpoint?: StoredBundle | undefined;
+  /** What was saved before a restart. It stays until a later attempt has come further. */
+  readonly earlier?: EarlierSave | undefined;
   /** The last copy of all workers' /output. */
   readonly output?: StoredBundle;
   /** The newest checkpoint of which a client has a copy. */
@@ -197,5 +212,14 @@ export interface LeaseRecord {
 /** What the journal stores about a lease besides its terms. */
 export type Facts = Omit<
   LeaseRecord,
-  "taskId" | "index" | "consumer" | "order" | "envelope" | "createdAt" | "isClosed" | "key" | "steps"
+  | "taskId"
+  | "index"
+  | "consumer"
+  | "order"
+  | "envelope"
+  | "createdAt"
+  | "isClosed"
+  | "closedAt"
+  | "key"
+  | "steps"
 > & { readonly steps: readonly Step[] };

@@ -15,7 +15,6 @@ import type {
   StopCause,
   StoredBundle,
 } from "./lease-record.ts";
-import { PartJournal } from "./parts.ts";
 import { RecordReader } from "./record-reader.ts";
 import { type RestartCause, restarted } from "./restart.ts";
 import { sealText } from "./sealed.ts";
@@ -26,8 +25,6 @@ export type { RestartCause };
 
 /** The journal of leases. Every method returns after its data is safely on disk. */
 export class LeaseJournal {
-  /** The sealed parts that leases need. */
-  readonly parts: PartJournal;
   private readonly db: Database;
   private readonly secret: Uint8Array;
   private readonly records: RecordReader;
@@ -45,7 +42,6 @@ export class LeaseJournal {
     onStep: (step: string) => void = () => undefined,
   ) {
     this.db = db;
-    this.parts = new PartJournal(db);
     this.secret = secret;
     this.records = new RecordReader(secret);
     this.now = now;
@@ -72,14 +68,8 @@ export class LeaseJournal {
   }
 
   /** Records the trees of the downloaded inputs. */
-  recordFetched(
-    lease: LeaseRef,
-    trees: readonly { readonly root: Digest; readonly parts: readonly Digest[] }[],
-  ): void {
-    this.db.transaction(() => {
-      for (const { root, parts } of trees) this.parts.add(lease, "input", root, parts);
-      this.change(lease, ({ fetched = [] }) => ({ fetched: [...fetched, ...trees.map(({ root }) => root)] }));
-    });
+  recordFetched(lease: LeaseRef, roots: readonly Digest[]): void {
+    this.change(lease, ({ fetched = [] }) => ({ fetched: [...fetched, ...roots] }));
     this.did("fetched");
   }
 
@@ -95,15 +85,12 @@ export class LeaseJournal {
 
   /** Stores the task's key, encrypted. Later keys are ignored. */
   recordKey(lease: LeaseRef, key: LeaseSecrets): void {
-    this.db.transaction(() => {
-      this.db.run(
-        "UPDATE leases SET sealed_key = ? WHERE task_id = ? AND lease_index = ? AND sealed_key IS NULL",
-        sealText(this.secret, toJson(key)),
-        lease.taskId,
-        lease.index,
-      );
-      this.parts.add(lease, "spec", key.spec, [key.spec]);
-    });
+    this.db.run(
+      "UPDATE leases SET sealed_key = ? WHERE task_id = ? AND lease_index = ? AND sealed_key IS NULL",
+      sealText(this.secret, toJson(key)),
+      lease.taskId,
+      lease.index,
+    );
     this.did("key");
   }
 
@@ -181,25 +168,17 @@ export class LeaseJournal {
     this.did("ended");
   }
 
-  /**
-   * Records the newest output or checkpoint. Keeps the previous one too, because a client may be reading it. `parts`: those of each tree that
-   * is new, by its root.
-   */
-  recordBundle(
-    lease: LeaseRef,
-    kind: "output" | "checkpoint",
-    bundle: StoredBundle,
-    parts: ReadonlyMap<Digest, readonly Digest[]>,
-  ): void {
-    this.db.transaction(() => {
-      const before = this.find(lease)?.[kind];
-      const kept = [before, bundle].flatMap((one) => (one === undefined ? [] : holdersOf(one)));
-      this.parts.keepOnly(lease, kind, kept);
-      const previous = kind === "checkpoint" && before !== undefined ? { previousCheckpoint: before } : {};
-      this.change(lease, () => ({ [kind]: bundle, ...previous }));
-      this.parts.add(lease, kind, bundle.digest, [bundle.digest]);
-      for (const [root, names] of parts) this.parts.add(lease, kind, root, names);
-    });
+  /** Records the newest output or checkpoint, whose parts have their pins. */
+  recordBundle(lease: LeaseRef, kind: "output" | "checkpoint", bundle: StoredBundle): void {
+    this.change(lease, ({ checkpoint }) => ({
+      [kind]: bundle,
+      ...(kind === "checkpoint" && { previousCheckpoint: checkpoint }),
+    }));
+  }
+
+  /** The lease no longer has these copies. */
+  recordSuperseded(lease: LeaseRef, copies: "previousCheckpoint" | "earlier"): void {
+    this.change(lease, () => ({ [copies]: undefined }));
   }
 
   /** A client holds a copy of this checkpoint. */
@@ -207,23 +186,11 @@ export class LeaseJournal {
     this.change(lease, () => ({ kept: checkpoint }));
   }
 
-  /**
-   * Records the final result. `trees`: roots of the outputs in its delivery, which were recorded before.
-   * `logs`: parts of the logs.
-   */
-  recordResult(
-    lease: LeaseRef,
-    result: SignedResult,
-    { trees, logs }: { readonly trees: readonly Digest[]; readonly logs: readonly Digest[] },
-    keepsUntil?: number,
-  ): void {
-    this.db.transaction(() => {
-      if (this.find(lease)?.result !== undefined) return;
-      const { delivery } = result.statement;
-      this.change(lease, ({ stopCause }) => ({ result, ...(keepsUntil && !stopCause && { keepsUntil }) }));
-      this.parts.add(lease, "delivery", delivery, [delivery, ...logs]);
-      this.parts.deliver(lease, trees);
-    });
+  /** Records the final result. Later ones are ignored. */
+  recordResult(lease: LeaseRef, result: SignedResult, keepsUntil?: number): void {
+    this.change(lease, (facts) =>
+      facts.result ? {} : { result, ...(keepsUntil && !facts.stopCause && { keepsUntil }) },
+    );
     this.did("result");
   }
 
@@ -250,19 +217,16 @@ export class LeaseJournal {
       restartedAt: at,
       round,
     };
-    this.db.transaction(() => {
-      this.db.run(
-        "UPDATE leases SET terms = ?, facts = ?, sealed_key = ? WHERE task_id = ? AND lease_index = ?",
-        ...[
-          toJson({ order, envelope: next.envelope }),
-          toJson(facts),
-          sealText(this.secret, toJson(next.key)),
-          taskId,
-          index,
-        ],
-      );
-      for (const kind of ["output", "checkpoint", "delivery"] as const) this.parts.keepOnly(lease, kind, []);
-    });
+    this.db.run(
+      "UPDATE leases SET terms = ?, facts = ?, sealed_key = ? WHERE task_id = ? AND lease_index = ?",
+      ...[
+        toJson({ order, envelope: next.envelope }),
+        toJson(facts),
+        sealText(this.secret, toJson(next.key)),
+        taskId,
+        index,
+      ],
+    );
     this.did("round");
   }
 
@@ -303,20 +267,15 @@ export class LeaseJournal {
       .map((row) => this.records.read(row));
   }
 
-  /** Marks a lease as finished. Deletes the task's key and its inputs, and keeps the rest until `sweep`. */
+  /** Marks a lease as finished. Deletes the task's key, and keeps the rest until `sweep`. */
   close(lease: LeaseRef): void {
-    this.db.transaction(() => {
-      const hasResult = this.find(lease)?.result !== undefined;
-      this.db.run(
-        "UPDATE leases SET over_at = ?, sealed_key = NULL WHERE task_id = ? AND lease_index = ? AND over_at IS NULL",
-        this.now(),
-        lease.taskId,
-        lease.index,
-      );
-      this.records.forget(lease);
-      this.parts.keepOnly(lease, "input", []);
-      if (hasResult) this.parts.keepOnly(lease, "output", []); // the delivery contains all data
-    });
+    this.db.run(
+      "UPDATE leases SET over_at = ?, sealed_key = NULL WHERE task_id = ? AND lease_index = ? AND over_at IS NULL",
+      this.now(),
+      lease.taskId,
+      lease.index,
+    );
+    this.records.forget(lease);
   }
 
   /** Deletes a lease with all its data. */
@@ -354,7 +313,9 @@ function withStep({ steps }: Facts, step: Step): Pick<Facts, "steps"> {
   return { steps: steps.includes(step) ? steps : [...steps, step] };
 }
 
-/** Returns the names of a bundle and its trees. */
-function holdersOf({ digest, trees }: StoredBundle): Digest[] {
-  return [digest, ...trees.flatMap((tree) => (tree === null ? [] : [tree.root]))];
+/** Returns the names of bundles and their trees. */
+export function holdersOf(...bundles: readonly (StoredBundle | undefined)[]): Set<Digest> {
+  return new Set(
+    bundles.flatMap((one) => (one ? [one.digest, ...one.trees.flatMap((tree) => tree?.root ?? [])] : [])),
+  );
 }

@@ -37,6 +37,7 @@ export class RecordReader {
       consumer: row.consumer as Address,
       createdAt: row.created_at as number,
       isClosed: row.over_at !== null,
+      ...(row.over_at !== null && { closedAt: row.over_at as number }),
       ...terms,
       ...facts,
       steps: new Set(steps),

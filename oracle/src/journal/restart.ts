@@ -1,4 +1,4 @@
-import type { Facts } from "./lease-record.ts";
+import type { EarlierSave, Facts } from "./lease-record.ts";
 
 /** A command that failed sooner than this counts as a strike even with a new checkpoint, unless it made new steps. In seconds. */
 const SHORT_SECONDS = 60;
@@ -20,6 +20,7 @@ export function restarted(facts: Facts, at: number, cause: RestartCause): Partia
       ? hasCheckpoint && (hasLasted || hasAdvanced(facts))
       : hasCheckpoint || (hasOutput && hasLasted);
   return {
+    earlier: furthestOf(facts, at),
     steps: steps.filter((step) => step !== "started"),
     attempt: attempt + 1,
     restartedAt: at,
@@ -40,4 +41,16 @@ function hasAdvanced({ attempts = [] }: Facts): boolean {
     steps.last > last &&
     2 * (steps.lastAt - steps.firstAt) > to - from
   );
+}
+
+/** A script may start from zero and overwrite its files. So the copies of the attempt that came furthest stay. */
+function furthestOf(facts: Facts, at: number): EarlierSave | undefined {
+  const { earlier, attempt, attemptAt = at, checkpoint, output, attempts = [], steps } = facts;
+  if ((checkpoint ?? output) === undefined || !steps.includes("started")) return earlier;
+  const step = attempts.find((one) => one.attempt === attempt)?.steps?.last;
+  const ended = { attempt, checkpoint, output, step, seconds: at - attemptAt };
+  if (earlier === undefined) return ended;
+  const isFurther =
+    earlier.step === undefined ? ended.seconds >= earlier.seconds : (step ?? -1) >= earlier.step;
+  return isFurther ? ended : earlier;
 }

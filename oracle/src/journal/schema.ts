@@ -17,8 +17,7 @@ const schema = `
   ) STRICT;
   CREATE INDEX leases_by_consumer ON leases (consumer);
   CREATE INDEX leases_live ON leases (created_at) WHERE over_at IS NULL;
-  -- The sealed parts of leases that rest here. kind: spec, input, output, checkpoint or delivery.
-  -- holder: the tree or bundle that the part belongs to. was_read: only older releases use it.
+  -- The sealed parts of leases, as releases up to 0.2.0 have left them. The daemon moves them to pins at its start.
   CREATE TABLE lease_parts (
     digest TEXT NOT NULL,
     kind TEXT NOT NULL,
@@ -60,4 +59,11 @@ const schema = `
 `;
 
 /** The journal of leases and transactions. */
-export const journal: Tables = { file: "oracle.sqlite", schema, version: 2, synchronous: "FULL" };
+export const journal: Tables = {
+  file: "oracle.sqlite",
+  schema,
+  version: 3,
+  synchronous: "FULL",
+  // Only the number changes: an older daemon knows no pins, and would delete the parts.
+  migrations: { 3: "SELECT 1" },
+};

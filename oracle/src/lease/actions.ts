@@ -10,6 +10,7 @@ import {
 import { zeroHash } from "viem";
 import type { HiredLease } from "../chain/leases.ts";
 import type { LeaseObservation } from "../cluster/driver.ts";
+import { keepFetched } from "../downloads/keep-fetched.ts";
 import type { LeaseRecord, LeaseSecrets, RestartCause, StopCause } from "../journal/leases.ts";
 import { isRestart, REFUSED_SECONDS } from "../plan/lease.ts";
 import type { LeaseAction } from "../plan/plan.ts";
@@ -27,8 +28,6 @@ export interface LeaseContext {
   readonly seen: LeaseObservation | undefined;
 }
 
-/** Minimum time to keep a run's data after it was sent to the pods, in seconds. Upkeep extends it. */
-const HOLD_SECONDS = 3_600;
 /** Interval between looks at a download, in milliseconds. */
 const DOWNLOAD_MS = 2_000;
 /** Maximum time for the last copies of a lease that ends without a result, in milliseconds. Nobody may be paying for it. */
@@ -67,7 +66,7 @@ export class LeaseActions {
         return journal.recordSaved(record, record.attempt);
       case "save":
         await this.deps.volumes.save(record, placesOf(context.seen)[0], limit).catch(() => undefined); // the copy before stays
-        await snapshots.save(record, placesOf(context.seen), signal);
+        await snapshots.save(record, placesOf(context.seen), signal, () => limit.touch());
         return journal.recordSaved(record, record.attempt);
       case "restart":
         return journal.recordRestart(record, this.now(), restartCauseOf(context.seen));
@@ -121,15 +120,19 @@ export class LeaseActions {
       try {
         const spec = await material.spec(record, secrets);
         if (!(await this.fetchPrivate(record, spec.env.HF_TOKEN, limit.signal))) return;
-        await material.retain(record, secrets, startedAt + HOLD_SECONDS);
+        await material.requireTrees(secrets);
         const { checkpoint: bundle } = secrets;
         const checkpoint =
           bundle && (await material.treesOf(bundle, secrets)).filter((root) => root !== undefined);
+        const savedBy =
+          bundle && (await material.treesOf(bundle, secrets)).flatMap((root, place) => (root ? place : []));
+        const outputs = await this.outputsOf(record, key);
+        const hasSaved = bundle !== undefined || outputs.some(Boolean);
         const inputs = await volumes.keepInputs(record);
         const run = {
           attempt,
           round,
-          spec,
+          spec: { ...spec, command: (hasSaved && spec.restartCommand) || spec.command },
           seed: key.seed,
           inputs: inputs === undefined ? key.inputs : undefined,
           volumes: seen.features?.includes("volumes") ? volumes.open(record) : [],
@@ -138,8 +141,8 @@ export class LeaseActions {
             ...(spec.runInputs ?? []).map(({ tree, to, seed, salt }) => ({ root: tree, to, seed, salt })),
             ...(inputs === undefined ? [] : [inputs]),
           ],
-          ...(checkpoint === undefined ? {} : { checkpoint }),
-          outputs: await this.outputsOf(record, key),
+          ...(checkpoint === undefined ? {} : { checkpoint, savedBy }),
+          outputs,
           masked: key.masked,
           runSeconds: Math.min(spec.duration, this.secondsLeft(record, terms)),
           // The first attempt needs all workers that were sold. Later ones continue with those that are left.
@@ -147,7 +150,7 @@ export class LeaseActions {
           site: record.site,
         };
         if (round?.extendedBefore) await this.extend({ record, terms, seen }, limit.signal, 0);
-        await driver.run(record, run, limit.watchParts(blobs), limit.signal);
+        await driver.run(record, run, blobs.forPods({ onMoved: () => limit.touch() }), limit.signal);
       } catch (error) {
         if (!isUnusable(error)) throw error;
         const left = { reason: "data-unusable", has: printable(error.message) };
@@ -183,8 +186,8 @@ export class LeaseActions {
   }
 
   /** Returns how long commands can run from now on, so that their result is handed over within the lease. */
-  private secondsLeft({ order }: LeaseRecord, { endsAt }: HiredLease): number {
-    return Math.max(1, endsAt - this.now() - lastSeconds(order.duration));
+  private secondsLeft(record: LeaseRecord, { endsAt }: HiredLease): number {
+    return Math.max(1, endsAt - this.now() - lastSeconds(record));
   }
 
   /** Returns the newest output of each rank: that of an earlier attempt, or else the one from the consumer. */
@@ -201,18 +204,19 @@ export class LeaseActions {
     if (!record.steps.has("started") || places.every((rank) => rank === undefined)) return;
     const { snapshots } = this.deps;
     await snapshots.interrupt(record);
-    await snapshots.save(record, places, AbortSignal.any([signal, AbortSignal.timeout(LAST_COPY_MS)]));
+    const until = AbortSignal.any([signal, AbortSignal.timeout(LAST_COPY_MS)]);
+    await snapshots.save(record, places, until).catch(() => undefined); // the copy before stays
     signal.throwIfAborted();
   }
 
   /** Downloads the inputs that need the consumer's token. Returns false until they are here, so that the planner can decide again. */
   private async fetchPrivate(record: LeaseRecord, token = "", signal: AbortSignal): Promise<boolean> {
-    const { downloads, journal, clock } = this.deps;
+    const { downloads, clock } = this.deps;
     const { remoteInputs = [] } = record.envelope;
     if (!remoteInputs.some(needsToken) || record.fetched?.length === remoteInputs.length) return true;
     const standing = downloads.of(record, undefined, token);
     if (standing.kind === "refused") throw new DekuperError("BLOB_NOT_FOUND", refusalWords(standing.refused));
-    if (standing.kind === "ready") journal.recordFetched(record, standing.trees);
+    if (standing.kind === "ready") await keepFetched(this.deps, record, standing.trees);
     else await clock.sleep(DOWNLOAD_MS, signal);
     return standing.kind === "ready";
   }

@@ -3,7 +3,7 @@ import {
   type Deployment,
   extensionTypedData,
   formatSeconds,
-  HAND_OVER_SECONDS,
+  handOverSeconds,
   lacksFeatures,
   MAX_RUN_SECONDS,
   QUOTE_SECONDS,
@@ -69,7 +69,7 @@ export class Extensions {
     const [choice] = choicesFor(envelope.resources, { ...(await capacity.read(signal)), rates }, pools);
     if (choice === undefined) return { reason: "not-for-sale" };
     if (choice.rate * BigInt(envelope.workers) > terms.ratePerHour) return { reason: "price-risen" };
-    const end = endsAt - HAND_OVER_SECONDS;
+    const end = endsAt - handOverSeconds(record.envelope);
     return tooLong(end - reader.now(), MAX_RUN_SECONDS) ?? tooLong(end - terms.startedAt, maxDuration);
   }
 }

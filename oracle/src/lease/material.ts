@@ -5,24 +5,21 @@ import {
   decodeSpec,
   type Envelope,
   envelopeOf,
-  type LeaseRef,
   openBundle,
   TaskKey,
   type TaskSpec,
 } from "@dekuper/protocol";
 import { hexToBytes } from "viem";
 import type { LeaseRecord, LeaseSecrets, Round } from "../journal/leases.ts";
-import type { PartJournal } from "../journal/parts.ts";
 import type { BlobStore } from "../store/blob-store.ts";
+import { givenTo, type Owned, savedAs } from "../store/pins.ts";
 
 /** The tasks' sealed data on the node's disk. The daemon decrypts only specs and bundles. */
 export class Material {
-  private readonly blobs: Pick<BlobStore, "touch" | "read" | "retain">;
-  private readonly parts: Pick<PartJournal, "inputsOf">;
+  private readonly blobs: Pick<BlobStore, "lacks" | "read" | "add" | "sync">;
 
-  constructor(blobs: Pick<BlobStore, "touch" | "read" | "retain">, parts: Pick<PartJournal, "inputsOf">) {
+  constructor(blobs: Material["blobs"]) {
     this.blobs = blobs;
-    this.parts = parts;
   }
 
   /**
@@ -39,24 +36,26 @@ export class Material {
     );
   }
 
-  /**
-   * Keeps all data of a run until a Unix time. Without a time, it only checks that all parts exist. Throws
-   * `BLOB_NOT_FOUND` if one is missing.
-   */
-  async retain(lease: LeaseRef, secrets: LeaseSecrets, until?: number): Promise<void> {
+  /** Makes a run's data survive a power cut, and lets its consumer read the spec. Throws `BLOB_NOT_FOUND` if a tree is missing. */
+  async keep(lease: Owned, secrets: LeaseSecrets): Promise<void> {
+    await this.requireTrees(secrets);
+    await this.blobs.add(savedAs(lease, "spec") + secrets.spec, [secrets.spec]);
+    await Promise.all([this.blobs.sync(savedAs(lease, "spec")), this.blobs.sync(givenTo(lease))]);
+  }
+
+  /** Throws `BLOB_NOT_FOUND` unless the roots of all that a run begins with are here. */
+  async requireTrees(secrets: LeaseSecrets): Promise<void> {
     const { spec, inputs, checkpoint, output } = secrets;
-    const names = new Set([spec, ...this.parts.inputsOf(lease)]);
+    const names = new Set([spec]);
     if (inputs !== undefined) names.add(inputs);
     for (const { from } of secrets.volumes ?? []) if (from !== undefined) names.add(from.root);
     for (const bundle of [checkpoint, output])
       if (bundle !== undefined)
         for (const name of [bundle, ...(await this.treesOf(bundle, secrets))])
           if (name !== undefined) names.add(name);
-    const here = new Set(await this.blobs.touch([...names]));
-    for (const name of names)
-      if (!here.has(name))
-        throw new DekuperError("BLOB_NOT_FOUND", `The node has no part ${name}: send it, then start again.`);
-    if (until !== undefined) await this.blobs.retain([...names], until);
+    const [missing] = await this.blobs.lacks([...names]);
+    if (missing !== undefined)
+      throw new DekuperError("BLOB_NOT_FOUND", `The node has no part ${missing}: send it, then start again.`);
   }
 
   /** The roots of a bundle's trees, by rank. Throws `BLOB_NOT_FOUND`, or `BLOB_CORRUPT` if the key does not open it. */

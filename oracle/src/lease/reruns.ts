@@ -18,7 +18,7 @@ import type { Runs, RunsDeps } from "./runs.ts";
 export interface RerunsDeps extends Pick<RunsDeps, "termsOf" | "hurry"> {
   readonly runs: Pick<Runs, "find" | "status">;
   readonly journal: Pick<LeaseJournal, "find" | "recordRound">;
-  readonly material: Pick<Material, "spec" | "retain">;
+  readonly material: Pick<Material, "spec" | "keep">;
   readonly logs: Pick<LogCapture, "clear">;
   readonly reader: Pick<ChainReader, "now">;
   readonly health: Pick<Health, "drain">;
@@ -72,9 +72,9 @@ export class Reruns implements Pick<Answers, "rerun"> {
     const isTooLarge = spec.inputBytes > spec.resources.storageMiB * 2 ** 20;
     const difference = rerunProblem(kept, spec) ?? (isTooLarge ? "size" : undefined);
     if (difference !== undefined) return { reason: "other-pods", has: difference };
-    await material.retain(record, key);
+    await material.keep(record, key);
     const terms = termsOf(record);
-    const left = (terms?.endsAt ?? 0) - reader.now() - lastSeconds(record.order.duration);
+    const left = (terms?.endsAt ?? 0) - reader.now() - lastSeconds(record);
     if (left < spec.duration) {
       hurry(); // an extension may just have been mined
       return {

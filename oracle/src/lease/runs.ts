@@ -12,12 +12,19 @@ import {
   type SiteLink,
   siteOf,
 } from "@dekuper/protocol";
-import type { Clock } from "../chain/clock.ts";
 import { type HiredLease, leaseName } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseObservation } from "../cluster/driver.ts";
-import type { LeaseJournal, LeaseRecord, LeaseSecrets, StoredBundle } from "../journal/leases.ts";
+import type {
+  EarlierSave,
+  LeaseJournal,
+  LeaseRecord,
+  LeaseSecrets,
+  StoredBundle,
+} from "../journal/leases.ts";
 import type { Answers, Caller } from "../peer/peer.ts";
+import type { BlobStore } from "../store/blob-store.ts";
+import { heldBy, savedAs } from "../store/pins.ts";
 import type { Extensions } from "./extensions.ts";
 import type { LogCapture } from "./log-capture.ts";
 import { differenceOf, type Material } from "./material.ts";
@@ -25,9 +32,9 @@ import { workerStatesOf } from "./worker-states.ts";
 
 export interface RunsDeps {
   readonly journal: LeaseJournal;
-  readonly material: Pick<Material, "spec" | "retain">;
+  readonly material: Pick<Material, "spec" | "keep">;
+  readonly blobs: Pick<BlobStore, "pins">;
   readonly logs: Pick<LogCapture, "lastWrite">;
-  readonly clock: Pick<Clock, "now">;
   /** The newest terms that the chain showed. */
   readonly termsOf: (lease: LeaseRef) => HiredLease | undefined;
   /** The lease as the cluster last showed it. */
@@ -44,8 +51,6 @@ export interface RunsDeps {
   readonly reader: Pick<ChainReader, "now">;
 }
 
-/** Minimum time to keep the data after `start`, in seconds. Upkeep extends it. */
-const FIRST_HOLD_SECONDS = 3_600;
 /** So many names fit into an answer. */
 const MAX_SPECS = 200;
 /** Exit code after SIGKILL. */
@@ -109,6 +114,7 @@ export class Runs
       ...(checkpoint === undefined ? {} : { checkpoint: infoOf(checkpoint) }),
       ...(previousCheckpoint === undefined ? {} : { previousCheckpoint: infoOf(previousCheckpoint) }),
       ...(output === undefined ? {} : { output: infoOf(output) }),
+      ...(record.earlier && { earlier: earlierOf(record, record.earlier) }),
       ...(envelope.providers === undefined ? {} : { links: [...this.deps.linksOf(lease)] }),
       ...(result === undefined ? {} : { result }),
       ...(left === undefined ? {} : { left }),
@@ -122,7 +128,9 @@ export class Runs
   }
 
   async spec(lease: LeaseRef, caller: Caller): ReturnType<Answers["spec"]> {
-    return { digests: this.deps.journal.parts.specsOf(this.find(lease, caller)).slice(0, MAX_SPECS) };
+    const specs = await this.deps.blobs.pins(savedAs(this.find(lease, caller), "spec"));
+    specs.sort((one, other) => other.changedAt - one.changedAt);
+    return { digests: specs.slice(0, MAX_SPECS).map(({ name }) => heldBy(name)) };
   }
 
   /** Stops the commands. The node delivers their output so far, and keeps no pods. */
@@ -165,16 +173,14 @@ export class Runs
 
   /** Checks the decrypted spec. If it is not the prepared task, the node ends the lease. */
   private async take(record: LeaseRecord, secrets: LeaseSecrets, members: readonly Member[]): Promise<void> {
-    const { journal, material, clock } = this.deps;
+    const { journal, material } = this.deps;
     const { index, envelope } = record;
     const leave = (reason: string, has: string) => journal.recordLeft(record, { reason, has });
     try {
       const spec = await material.spec(record, secrets);
       const difference = differenceOf(spec, envelope);
       if (difference !== undefined) return leave("spec-differs", difference);
-      // Until the node is hired, the data counts towards the consumer's quota.
-      const until = Math.floor(clock.now() / 1000) + FIRST_HOLD_SECONDS;
-      await material.retain(record, secrets, record.steps.has("hired") ? until : undefined);
+      await material.keep(record, secrets);
       if (spec.providers !== undefined) journal.recordMembers(record, siteOf(spec, index), members);
     } catch (error) {
       if (!isDekuperError(error, "MESSAGE_INVALID")) throw error;
@@ -211,3 +217,15 @@ function endReasonOf({ stopCause, stopReason }: LeaseRecord): EndReason | undefi
 }
 
 const infoOf = ({ digest, size, takenAt }: StoredBundle) => ({ digest, size, takenAt });
+
+function earlierOf(
+  { round }: LeaseRecord,
+  { attempt, checkpoint, output, step }: EarlierSave,
+): RunStatus["earlier"] {
+  return {
+    attempt: attempt - (round?.firstAttempt ?? 1) + 1,
+    ...(checkpoint && { checkpoint: infoOf(checkpoint) }),
+    ...(output && { output: infoOf(output) }),
+    ...(step !== undefined && { step }),
+  };
+}

@@ -4,6 +4,7 @@ import type { LeaseObservation } from "../cluster/driver.ts";
 import type { EndedRun, LeaseRecord } from "../journal/leases.ts";
 import { sealDelivery } from "../result/delivery.ts";
 import { signResult } from "../result/statement.ts";
+import { deliveryOf } from "../store/pins.ts";
 import type { LeaseActionDeps } from "./action-deps.ts";
 import { keyOf } from "./material.ts";
 import { placesOf } from "./places.ts";
@@ -37,9 +38,13 @@ export async function sealResult(
     const isEvicted = record.stopCause === "disk-full" && seen.workers[rank]?.state !== "ended";
     return { tree: output?.trees[rank] ?? null, log: isEvicted ? withEviction(log, envelope) : log };
   };
-  const delivery = await sealDelivery(keyOf(key), envelope.workers, resultOf, blobs);
+  const pin = `${deliveryOf(record, record.round?.number)}logs`;
+  const delivery = await sealDelivery(keyOf(key), envelope.workers, resultOf, (...part) =>
+    blobs.put(pin, ...part),
+  );
+  await blobs.sync(pin);
   const result = await signResult({ ...record, inputs: key.inputs }, run, delivery, deps);
-  journal.recordResult(record, result, delivery, keepsUntil?.());
+  journal.recordResult(record, result, keepsUntil?.());
 }
 
 /** Ends the log of a worker whose pod the kubelet has deleted for its full disk. */

@@ -1,21 +1,13 @@
-import { DekuperError, type Digest, inParallel, type LeaseRef, sealBundle } from "@dekuper/protocol";
-import type { Clock } from "../chain/clock.ts";
-import type { ClusterDriver } from "../cluster/driver.ts";
-import type { LeaseJournal, LeaseRecord, StoredBundle, StoredTree } from "../journal/leases.ts";
-import { errorFields, type OracleLog } from "../service/log.ts";
-import type { BlobStore } from "../store/blob-store.ts";
-import { keyOf } from "./material.ts";
+import { DekuperError, isDekuperError, type LeaseRef } from "@dekuper/protocol";
+import type { LeaseRecord, StoredBundle } from "../journal/leases.ts";
+import type { Health } from "../service/health.ts";
+import { errorFields } from "../service/log.ts";
+import { type BundleDeps, Bundles, FOLDERS, type Folder } from "./bundles.ts";
+import type { Places } from "./places.ts";
 import { SilenceLimit } from "./silence.ts";
 
-const FOLDERS = ["checkpoint", "output"] as const;
-export type Folder = (typeof FOLDERS)[number];
-
-export interface SnapshotDeps {
-  readonly driver: Pick<ClusterDriver, "snapshot">;
-  readonly blobs: BlobStore;
-  readonly journal: Pick<LeaseJournal, "find" | "recordBundle" | "parts">;
-  readonly clock: Pick<Clock, "now">;
-  readonly log: Pick<OracleLog, "info" | "warn">;
+export interface SnapshotDeps extends BundleDeps {
+  readonly health: Pick<Health, "note">;
   /** Shortest time between two snapshots of a folder, milliseconds. */
   readonly intervalMs: number;
 }
@@ -25,15 +17,6 @@ const SILENT_MS = 2 * 60_000;
 /** Share of the time for snapshots of a folder, unless the pause after one would be longer than `MOST_PAUSE_MS`. */
 const SHARE = 1 / 5;
 const MOST_PAUSE_MS = 30_000;
-
-/** See `placesOf`. */
-export type Places = readonly (number | undefined)[];
-
-/** How long to keep parts of an incomplete snapshot, in seconds. */
-const HOLD_SECONDS = 24 * 3600;
-
-/** Number of workers whose folders are copied at the same time. Each may transfer a few parts of 8 MiB at once. */
-const WORKERS_AT_A_TIME = 8;
 
 /** Number of tries for the last checkpoint. */
 const LAST_TRIES = 3;
@@ -51,11 +34,11 @@ export class Snapshots {
   private readonly deps: SnapshotDeps;
   private readonly taking = new Map<string, Taking>();
   private readonly dueAt = new Map<string, number>();
-  /** Parts that arrived since the last complete snapshot of a folder, so that an interrupted snapshot need not send them again. */
-  private readonly arrived = new Map<string, Set<Digest>>();
+  private readonly bundles: Bundles;
 
   constructor(deps: SnapshotDeps) {
     this.deps = deps;
+    this.bundles = new Bundles(deps);
   }
 
   /** Starts the snapshots that are due, in the background. */
@@ -63,30 +46,32 @@ export class Snapshots {
     for (const folder of FOLDERS) this.considerOne(lease, folder, places, signal);
   }
 
-  /** Takes an attempt's last checkpoint, and then the output that belongs to it. Logs failures. */
-  async save(lease: LeaseRecord, places: Places, signal: AbortSignal): Promise<void> {
+  /** Takes an attempt's last checkpoint, and then the output that belongs to it. Logs failures, and throws only `DISK_FULL`. */
+  async save(lease: LeaseRecord, places: Places, signal: AbortSignal, onMoved?: () => void): Promise<void> {
     for (const folder of FOLDERS) {
       const current = this.taking.get(nameOf(lease, folder));
       if (places.includes(undefined)) current?.stop.abort(); // it may wait for the lost worker
-      await current?.done; // the next one need not send the stored parts again
-      await this.tryToTake(lease, folder, places, signal);
+      await this.finished(lease, folder, onMoved); // the next one need not send the stored parts again
+      const error = await this.tryToTake(lease, folder, places, signal, onMoved);
+      if (isDekuperError(error, "DISK_FULL")) throw error; // a restart would replace the only copy
     }
   }
 
   /** `save` that throws the driver's errors. */
   async takeAll(lease: LeaseRecord, places: Places, limit: SilenceLimit): Promise<void> {
     await this.interrupt(lease);
-    for (const folder of FOLDERS) await this.take(lease, folder, places, limit);
+    for (const folder of FOLDERS) await this.bundles.take(lease, folder, places, limit);
   }
 
   /** Takes the last checkpoint, after the commands have ended. A checkpoint that cannot be read must not cost the result. */
   async lastCheckpoint(lease: LeaseRecord, places: Places, limit: SilenceLimit): Promise<void> {
-    await this.taking.get(nameOf(lease, "checkpoint"))?.done;
+    await this.finished(lease, "checkpoint", () => limit.touch());
     for (let tries = 1; ; tries++) {
       try {
-        return void (await this.take(lease, "checkpoint", places, limit));
+        return void (await this.bundles.take(lease, "checkpoint", places, limit));
       } catch (error) {
         limit.signal.throwIfAborted();
+        if (isDekuperError(error, "DISK_FULL")) throw error; // the pods keep it until there is room
         this.warn(lease, "checkpoint", error);
         if (tries === LAST_TRIES) return;
       }
@@ -99,8 +84,8 @@ export class Snapshots {
     places: Places,
     limit: SilenceLimit,
   ): Promise<StoredBundle | undefined> {
-    await this.taking.get(nameOf(lease, "output"))?.done;
-    return this.take(lease, "output", places, limit);
+    await this.finished(lease, "output", () => limit.touch());
+    return this.bundles.take(lease, "output", places, limit);
   }
 
   /** Aborts current snapshots. The next ones continue where they broke off. */
@@ -112,13 +97,14 @@ export class Snapshots {
     }
   }
 
-  /** Aborts current snapshots before the pods are deleted or get other files. */
-  async stop(lease: LeaseRef): Promise<void> {
+  /** Aborts current snapshots before the pods are deleted or get other files, and deletes what they have left. */
+  async stop(lease: LeaseRecord): Promise<void> {
     await this.interrupt(lease);
     for (const folder of FOLDERS) {
       this.dueAt.delete(nameOf(lease, folder));
-      this.arrived.delete(nameOf(lease, folder));
+      await this.bundles.prune(lease, folder);
     }
+    this.bundles.forget(lease);
   }
 
   async settled(): Promise<void> {
@@ -145,17 +131,28 @@ export class Snapshots {
     this.taking.set(name, { stop, done });
   }
 
+  /** Waits for the snapshot that is being taken, which has a limit of its own. */
+  private async finished(lease: LeaseRef, folder: Folder, onWaiting?: () => void): Promise<void> {
+    const waiting = setInterval(() => onWaiting?.(), SILENT_MS);
+    await this.taking.get(nameOf(lease, folder))?.done;
+    clearInterval(waiting);
+  }
+
+  /** Returns the error that has ended it. */
   private async tryToTake(
     lease: LeaseRecord,
     folder: Folder,
     places: Places,
     signal: AbortSignal,
-  ): Promise<void> {
-    const limit = new SilenceLimit(signal, SILENT_MS);
+    onMoved?: () => void,
+  ): Promise<unknown> {
+    const limit = new SilenceLimit(signal, SILENT_MS, onMoved);
     try {
-      await this.take(lease, folder, places, limit);
+      return void (await this.bundles.take(lease, folder, places, limit));
     } catch (error) {
+      this.deps.health.note(error);
       if (!signal.aborted) this.warn(lease, folder, error);
+      return error;
     } finally {
       limit.end();
     }
@@ -163,78 +160,6 @@ export class Snapshots {
 
   private warn({ taskId, index }: LeaseRef, folder: Folder, error: unknown): void {
     this.deps.log.warn({ taskId, index, folder, error: errorFields(error) }, "snapshot-not-taken");
-  }
-
-  /**
-   * Returns the parts of the files that a worker saved or got last. The agent does not send them again, and puts
-   * them in the place of a half-written file.
-   */
-  private knownParts(lease: LeaseRecord, folder: Folder, place: number): readonly Digest[] {
-    const { journal } = this.deps;
-    const { trees = [] } = journal.find(lease)?.[folder] ?? {};
-    const own = trees[place] ?? null;
-    // After a restart, each worker has the checkpoint files of all.
-    const roots = (folder === "checkpoint" && lease.attempt > 1 ? trees : [own]).map((tree) => tree?.root);
-    const saved = [...new Set(roots)].flatMap((root) => (root ? journal.parts.partsOf(lease, root) : []));
-    const isGiven = own === null && lease.key?.[folder] !== undefined;
-    return isGiven ? [...saved, ...journal.parts.inputsOf(lease)] : saved;
-  }
-
-  private async take(
-    lease: LeaseRecord,
-    folder: Folder,
-    places: Places,
-    limit: SilenceLimit,
-  ): Promise<StoredBundle | undefined> {
-    const { driver, blobs, journal, clock, log } = this.deps;
-    const { taskId, index, key, envelope } = lease;
-    if (key === undefined) return undefined;
-    const before = journal.find(lease)?.[folder];
-    if (places.length === 0) return before; // no agent has reported yet
-    const maxBytes = folder === "output" ? envelope.outputBytes : envelope.resources.storageMiB * 2 ** 20;
-    const arrived = this.arrived.get(nameOf(lease, folder)) ?? new Set<Digest>();
-    this.arrived.set(nameOf(lease, folder), arrived);
-    await blobs.retain([...arrived], Math.floor(clock.now() / 1000) + HOLD_SECONDS);
-    const store = limit.watchParts(blobs);
-    const put = async (name: Digest, bytes: Uint8Array) => {
-      await store.put(name, bytes);
-      arrived.add(name);
-    };
-    const parts = new Map<Digest, readonly Digest[]>();
-    // A smaller crew has the checkpoint files of all workers, but not their output.
-    const kept = folder === "output" ? before?.trees : undefined;
-    const trees: (StoredTree | null)[] = Array.from(
-      { length: envelope.workers },
-      (_, at) => kept?.[at] ?? null,
-    );
-    await inParallel([...places.entries()], WORKERS_AT_A_TIME, async ([place, rank]) => {
-      const last = before?.trees[place] ?? null;
-      if (rank === undefined) {
-        trees[place] = last; // keep the last copy of a lost worker
-        return;
-      }
-      const have = [...new Set([...this.knownParts(lease, folder, place), ...arrived])];
-      const options = { folder, maxBytes, have };
-      const taken = await driver.snapshot(lease, rank, options, { ...store, put }, limit.signal);
-      limit.touch();
-      if (taken !== undefined) {
-        parts.set(taken.root, taken.parts);
-        trees[place] = { root: taken.root, size: taken.size };
-      } else trees[place] = folder === "checkpoint" ? last : null; // it may be writing the next checkpoint
-    });
-    this.arrived.delete(nameOf(lease, folder));
-    if (trees.every((tree) => tree === null)) return undefined;
-    const { name, bytes } = await sealBundle(
-      keyOf(key),
-      trees.map((tree) => (tree === null ? {} : { tree: tree.root })),
-    );
-    if (name === before?.digest) return before;
-    await blobs.put(name, bytes);
-    const size = trees.reduce((sum, tree) => sum + (tree?.size ?? 0), bytes.length);
-    const bundle = { digest: name, size, takenAt: Math.floor(clock.now() / 1000), trees };
-    journal.recordBundle(lease, folder, bundle, parts);
-    log.info({ taskId, index, folder, digest: name, size }, "snapshot-taken");
-    return bundle;
   }
 }
 

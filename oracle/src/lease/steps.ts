@@ -1,4 +1,4 @@
-import { type LeaseRef, loadingSeconds } from "@dekuper/protocol";
+import { type LeaseRef, loadingSeconds, savingSeconds } from "@dekuper/protocol";
 import { zeroHash } from "viem";
 import { Backoff } from "../chain/backoff.ts";
 import type { Call } from "../chain/calls.ts";
@@ -21,6 +21,7 @@ import type { LeaseVolumes } from "../volumes/lease-volumes.ts";
 import type { LeaseActions } from "./actions.ts";
 import type { ChainView } from "./chain-view.ts";
 import type { ClusterView } from "./cluster-view.ts";
+import type { CopyProgress } from "./copy-progress.ts";
 import type { IdleWatch } from "./idle-watch.ts";
 import type { LogCapture } from "./log-capture.ts";
 import { placesOf } from "./places.ts";
@@ -38,6 +39,7 @@ export interface LeaseStepsDeps {
   readonly idle: Pick<IdleWatch, "consider" | "of" | "settled">;
   readonly times: Pick<AttemptTimes, "consider" | "forget">;
   readonly snapshots: Pick<Snapshots, "consider" | "settled">;
+  readonly progress: Pick<CopyProgress, "of" | "forget">;
   readonly volumes: Pick<LeaseVolumes, "consider" | "settled">;
   /** Missing if the node has no links to other providers. */
   readonly links: Pick<Links, "consider" | "isReady" | "cutOffAt" | "forget" | "settled"> | undefined;
@@ -177,6 +179,7 @@ export class LeaseSteps {
       cluster.forget(record);
       chain.forget(record);
       logs.forget(record);
+      this.deps.progress.forget(record);
       this.deps.times.forget(record);
       links?.forget(record);
       this.warned.delete(leaseName(record));
@@ -198,6 +201,7 @@ export class LeaseSteps {
         keepFinishedPods,
         isLinked: links?.isReady(record, cluster.find(record)) ?? true,
         cutOffAt: links?.cutOffAt(record),
+        copiedAgo: this.deps.progress.of(record)?.idleFor,
         silence: this.deps.idle.of(record),
         isClaiming: queue.isPending({ name: "claim", args }),
         isCompleting: queue.isPending({ name: "complete", args }),
@@ -217,7 +221,7 @@ export class LeaseSteps {
       snapshots.consider(record, placesOf(seen), signal);
       volumes.consider(record, placesOf(seen)[0], signal);
     }
-    const { warnAt } = moneyOf(terms, record.order);
+    const { warnAt } = moneyOf(terms, record);
     const isShort = warnAt !== undefined && reader.now() >= warnAt && terms.paidUntil >= warnAt;
     const key = leaseName(record);
     if (isShort && !this.warned.has(key))
@@ -234,7 +238,8 @@ export class LeaseSteps {
     const context = { record, terms: chain.termsOf(record), seen: cluster.find(record) };
     const end = metrics.actionSeconds.startTimer({ action: kind });
     // Agents report no progress while they open the inputs and restore saved files.
-    const openingMs = kind === "run" ? 1000 * loadingSeconds(bytesToOpen(record)) : 0;
+    const openingMs =
+      kind === "run" ? 1000 * (loadingSeconds(bytesToOpen(record)) + savingSeconds(record.envelope)) : 0;
     const limit = new SilenceLimit(signal, SILENT_MS + openingMs);
     try {
       await actions.take(action, context, limit);

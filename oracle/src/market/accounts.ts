@@ -1,10 +1,9 @@
-import { DekuperError, type Deployment, paymentEscrowAbi } from "@dekuper/protocol";
+import { type Deployment, paymentEscrowAbi } from "@dekuper/protocol";
 import { type Address, getAddress } from "viem";
-import { leaseName } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseJournal } from "../journal/leases.ts";
 import type { ReadPolicy } from "../peer/peer.ts";
-import type { VolumeStore } from "../volumes/volume-store.ts";
+import type { DiskRoom } from "../store/disk-room.ts";
 
 /** How long to cache a balance, in milliseconds, and the maximum number of cached balances. */
 const FRESH_MS = 3_000;
@@ -52,22 +51,15 @@ export class Accounts {
 
 /** Decides what consumers may read, and who is a customer. */
 export function readPolicyOf(
-  journal: Pick<LeaseJournal, "find" | "ofConsumer" | "parts">,
+  journal: Pick<LeaseJournal, "find" | "ofConsumer">,
   accounts: Accounts,
-  volumes?: Pick<VolumeStore, "readerOf" | "isOf">,
+  room: Pick<DiskRoom, "grant">,
 ): ReadPolicy {
   return {
     consumerOf: (lease) => journal.find(lease)?.consumer,
-    readerOf: (part) => journal.parts.readerOf(part) ?? volumes?.readerOf(part),
-    isOutput: (tree, part) => journal.parts.isOutput(tree, part) || volumes?.isOf(tree, part) === true,
     isCustomer: async (consumer) =>
       journal.ofConsumer(consumer).some(({ hiredAt }) => hiredAt !== undefined) ||
       (await accounts.freeOf(consumer)) > 0n,
-    onPart: (lease, name, consumer) => {
-      const record = journal.find(lease);
-      if (record === undefined || record.consumer !== consumer)
-        throw new DekuperError("NOT_FOUND", `This node has no lease ${leaseName(lease)} of this consumer's.`);
-      if (!record.isClosed) journal.parts.add(lease, "input", name, [name]);
-    },
+    grant: (...upload) => room.grant(...upload),
   };
 }

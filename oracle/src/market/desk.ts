@@ -26,6 +26,7 @@ import { choicesFor } from "../plan/prices.ts";
 import { type Offer, planOffer, planTerms, type SellingFacts } from "../plan/quote.ts";
 import { planTurn, type Unpaid } from "../plan/turns.ts";
 import { printable } from "../service/log.ts";
+import type { DiskRoom } from "../store/disk-room.ts";
 import type { VolumeService } from "../volumes/volume-service.ts";
 import type { Accounts } from "./accounts.ts";
 import type { Capacity } from "./capacity.ts";
@@ -38,7 +39,8 @@ export interface DeskDeps {
   readonly deployment: Deployment;
   readonly account: Pick<LocalAccount, "address" | "signTypedData">;
   readonly reader: Pick<ChainReader, "now">;
-  readonly journal: Pick<LeaseJournal, "prepare" | "find" | "recordQuote" | "parts">;
+  readonly journal: Pick<LeaseJournal, "prepare" | "find" | "recordQuote">;
+  readonly room: Pick<DiskRoom, "refusalOf">;
   readonly accounts: Pick<Accounts, "freeOf">;
   readonly capacity: Pick<Capacity, "read">;
   readonly images: Pick<ImageChecker, "find" | "check">;
@@ -46,7 +48,15 @@ export interface DeskDeps {
   readonly slots: Pick<Slots, "choose">;
   readonly pods: Pick<
     WaitingPods,
-    "waiting" | "ask" | "lastAsked" | "dismiss" | "isDismissed" | "standingOf" | "look" | "features"
+    | "waiting"
+    | "ask"
+    | "lastAsked"
+    | "dismiss"
+    | "isDismissed"
+    | "standingOf"
+    | "look"
+    | "hasGiven"
+    | "features"
   >;
   /** `consumers`: the only accounts that the node serves. Undefined: all. */
   readonly settings: () => Pick<SellingFacts, "rates" | "maxDuration" | "maxInputBytes" | "network"> & {
@@ -130,7 +140,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
         ratePerHour,
       };
     const record = journal.prepare(wanted);
-    pods.ask(record, inputLinks);
+    await pods.ask(record, inputLinks);
     await pods.look(signal);
     const standing = this.standingOf(journal.find(lease) ?? record);
     if ("refused" in standing) return this.refuse(standing.refused);
@@ -179,7 +189,9 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     try {
       const room = { ...(await capacity.read(signal)), ...settings, links: links(), problem: problem() };
       const offer = planOffer(envelope, room, pools);
-      return "refused" in offer ? offer : { ...offer, room };
+      if ("refused" in offer) return offer;
+      const refused = await this.deps.room.refusalOf({ ...envelope, workers: offer.workers });
+      return refused === undefined ? { ...offer, room } : { refused };
     } catch (error) {
       if (isDekuperError(error, "CLUSTER_UNREACHABLE")) return { refused: { reason: "cluster-unreachable" } };
       throw error;
@@ -236,14 +248,14 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
 
   /** Tells whether an order is ready, and what it is waiting for. The client says when it has sent all data. */
   private standingOf(record: LeaseRecord): Progress | { readonly refused: Refusal } {
-    const { pods, journal } = this.deps;
+    const { pods } = this.deps;
     const standing = pods.standingOf(record);
     if (standing.kind === "refused") return standing;
     if (standing.kind === "coming") {
       const { doing, wantsLinks } = standing;
       return { isReady: false, doing: phrase(doing), ...(wantsLinks && { wantsLinks }) };
     }
-    if (!journal.parts.hasGiven(record, record.fetched ?? []))
+    if (!pods.hasGiven(record))
       return { isReady: false, doing: "waiting for the task's data", lacksData: true };
     if (standing.kind === "yielding")
       return { isReady: true, doing: "ready, and the pods are made when you order" };

@@ -1,5 +1,4 @@
 import {
-  type Digest,
   FEATURES,
   type InputLinks,
   isDekuperError,
@@ -9,22 +8,26 @@ import {
   type WantedLinks,
 } from "@dekuper/protocol";
 import { leaseName } from "../chain/leases.ts";
-import type { ClusterDriver, LeaseObservation, Parts } from "../cluster/driver.ts";
+import type { ClusterDriver, LeaseObservation } from "../cluster/driver.ts";
 import type { DownloadStanding, Downloads } from "../downloads/downloads.ts";
+import { keepFetched } from "../downloads/keep-fetched.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
 import type { SellingFacts } from "../plan/quote.ts";
 import { type Fate, planWaiting, type WaitingLease } from "../plan/waiting.ts";
 import { errorFields, type OracleLog, printable } from "../service/log.ts";
+import type { BlobStore } from "../store/blob-store.ts";
+import { givenTo, isUpload, rankOf } from "../store/pins.ts";
+import type { Pin } from "../store/store-process.ts";
 
 export interface WaitingPodsDeps {
   readonly driver: Pick<ClusterDriver, "prepare" | "preload" | "tearDown">;
   /** The newest list of the cluster's leases. Undefined while the API server does not answer. */
   readonly seen: () => readonly LeaseObservation[] | undefined;
   /** The sealed parts that consumers have given. */
-  readonly parts: Parts;
+  readonly blobs: Pick<BlobStore, "add" | "sync" | "pins" | "page" | "forPods">;
   /** Their inputs from the Internet. */
   readonly downloads: Pick<Downloads, "of" | "placed" | "tidy">;
-  readonly journal: Pick<LeaseJournal, "live" | "find" | "forget" | "parts" | "recordFetched">;
+  readonly journal: Pick<LeaseJournal, "live" | "find" | "forget" | "recordFetched">;
   /** What is free beside hired leases. */
   readonly room: (signal: AbortSignal) => Promise<Pick<SellingFacts, "free" | "owed">>;
   /** The chain's time, Unix seconds. */
@@ -36,6 +39,8 @@ export interface WaitingPodsDeps {
 
 /** How long a pod may have a problem before the node refuses the order, in seconds. */
 const PROBLEM_SECONDS = 30;
+/** Number of parts that go into the pods before the next are looked up. */
+const LOADED_AT_ONCE = 512;
 
 interface Entry {
   askedAt: number;
@@ -45,8 +50,12 @@ interface Entry {
   problemSince?: number | undefined;
   refused?: Refusal;
   download?: DownloadStanding;
-  /** Inputs that all of these pods have. */
-  loaded?: { readonly pods: string; readonly parts: ReadonlySet<Digest> };
+  /** What the lease has been given, at the last look. */
+  given?: readonly Pin[];
+  /** How many parts of each pin these pods have, and how many downloaded trees they have opened. */
+  loaded?: { readonly pods: string; readonly parts: Map<string, number>; trees: number };
+  /** Ends the copies into the pods. */
+  readonly gone: AbortController;
 }
 
 /** The state of a waiting lease's pods. */
@@ -86,13 +95,13 @@ export class WaitingPods {
   }
 
   /** Records that a client still wants its pods, and gets their inputs from the Internet. */
-  ask(lease: LeaseRecord, inputLinks?: InputLinks): void {
-    const { downloads, journal, now } = this.deps;
+  async ask(lease: LeaseRecord, inputLinks?: InputLinks): Promise<void> {
+    const { downloads, now } = this.deps;
     const entry = this.entryOf(lease);
     entry.askedAt = now();
     if (lease.envelope.remoteInputs === undefined || lease.fetched !== undefined) return;
     entry.download = downloads.of(lease, inputLinks);
-    if (entry.download.kind === "ready") journal.recordFetched(lease, entry.download.trees);
+    if (entry.download.kind === "ready") await keepFetched(this.deps, lease, entry.download.trees);
   }
 
   /** Stops waiting for a lease whose client has moved on. */
@@ -104,6 +113,11 @@ export class WaitingPods {
     return this.lastAsked(lease) === 0;
   }
 
+  /** Tells whether the consumer had sent anything for a lease at the last look. */
+  hasGiven(lease: LeaseRef): boolean {
+    return this.entryOf(lease).given?.some(({ name }) => isUpload(name)) ?? false;
+  }
+
   standingOf(lease: LeaseRef): PodStanding {
     const { fate, refused, download } = this.entryOf(lease);
     if (refused !== undefined) return { kind: "refused", refused };
@@ -113,18 +127,24 @@ export class WaitingPods {
     if (leases === undefined) return { kind: "coming", doing: "The node cannot reach its cluster." };
     const seen = leases.find((other) => leaseName(other) === leaseName(lease));
     if (seen?.stage === "ready" && !seen.terminating)
-      return { kind: "ready", hasInputs: this.missingIn(seen).length === 0 };
+      return { kind: "ready", hasInputs: this.isLoaded(seen) };
     return { kind: "coming", doing: seen?.message ?? progressOf(seen) };
   }
 
   /** Starts one round: creates missing pods and deletes unwanted ones. Returns before the cluster has finished. */
   async look(signal: AbortSignal): Promise<void> {
     const { journal, now } = this.deps;
+    for (const record of this.waiting())
+      this.entryOf(record).given = await this.deps.blobs.pins(givenTo(record));
     const seen = this.deps.seen();
     this.deps.downloads.tidy();
     const waiting = this.waiting();
     const names = new Set(waiting.map(leaseName));
-    for (const name of this.entries.keys()) if (!names.has(name)) this.entries.delete(name);
+    for (const [name, { gone }] of this.entries) {
+      if (names.has(name)) continue;
+      gone.abort(); // a hired lease gets the rest with its key
+      this.entries.delete(name);
+    }
     if (seen === undefined) return;
     const live = new Set(journal.live().map(leaseName));
     for (const lease of seen)
@@ -214,24 +234,50 @@ export class WaitingPods {
 
   /** Copies arrived inputs into the pods, so that commands start at once when the node is hired. */
   private load(seen: LeaseObservation, entry: Entry, signal: AbortSignal): void {
-    const { driver, parts, journal, downloads } = this.deps;
-    const missing = this.missingIn(seen);
-    if (missing.length === 0) return;
-    const pods = podsOf(seen);
-    const before = entry.loaded?.pods === pods ? entry.loaded.parts : [];
-    this.inBackground("inputs-not-loaded", seen, async () => {
-      const record = journal.find(seen);
-      const trees = record && downloads.placed(record, record.fetched ?? []);
-      await driver.preload(seen, { names: missing, trees }, parts, signal);
-      entry.loaded = { pods, parts: new Set([...before, ...missing]) };
-    });
+    const { driver, blobs, journal, downloads } = this.deps;
+    const record = journal.find(seen);
+    if (record === undefined || this.isLoaded(seen)) return;
+    const until = AbortSignal.any([signal, entry.gone.signal]);
+    const parts = blobs.forPods({ onMoved: () => undefined });
+    const work = async (): Promise<void> => {
+      const pods = podsOf(seen);
+      const loaded =
+        entry.loaded?.pods === pods ? entry.loaded : { pods, parts: new Map<string, number>(), trees: 0 };
+      entry.loaded = loaded;
+      const trees = downloads.placed(record, record.fetched ?? []);
+      if (loaded.trees < trees.length) await driver.preload(seen, { names: [], trees }, parts, until);
+      loaded.trees = trees.length;
+      const send = async ({ name: pin }: Pin): Promise<void> => {
+        const offset = loaded.parts.get(pin) ?? 0;
+        const names = (await blobs.page(pin, offset, LOADED_AT_ONCE)).map(({ name }) => name);
+        await driver.preload(seen, { names, rank: rankOf(pin) }, parts, until);
+        loaded.parts.set(pin, offset + names.length);
+      };
+      // During a move, more parts come all the time.
+      for (let pins = this.missingIn(seen); pins.length > 0; pins = this.missingIn(seen)) {
+        await Promise.all(pins.map(send));
+        entry.given = await blobs.pins(givenTo(record));
+        until.throwIfAborted();
+      }
+    };
+    this.inBackground("inputs-not-loaded", seen, () =>
+      work().catch((error: unknown) => {
+        if (!until.aborted) throw error;
+      }),
+    );
   }
 
-  /** Parts that the consumer has given and that are not in all pods. */
-  private missingIn(seen: LeaseObservation): readonly Digest[] {
+  private isLoaded(seen: LeaseObservation): boolean {
     const { loaded } = this.entryOf(seen);
-    const inputs = this.deps.journal.parts.inputsOf(seen);
-    return loaded?.pods === podsOf(seen) ? inputs.filter((name) => !loaded.parts.has(name)) : inputs;
+    const trees = loaded?.pods === podsOf(seen) ? loaded.trees : 0;
+    return this.missingIn(seen).length === 0 && trees >= (this.deps.journal.find(seen)?.fetched?.length ?? 0);
+  }
+
+  /** The pins of the consumer's uploads that have parts which are not in their pods. */
+  private missingIn(seen: LeaseObservation): readonly Pin[] {
+    const { loaded, given = [] } = this.entryOf(seen);
+    const countOf = (pin: string) => (loaded?.pods === podsOf(seen) && loaded.parts.get(pin)) || 0;
+    return given.filter(({ name, parts }) => isUpload(name) && countOf(name) < parts);
   }
 
   private tearDown(lease: LeaseRef, signal: AbortSignal): void {
@@ -250,7 +296,7 @@ export class WaitingPods {
 
   private entryOf(lease: LeaseRef): Entry {
     const name = leaseName(lease);
-    const entry = this.entries.get(name) ?? { askedAt: this.startedAt };
+    const entry = this.entries.get(name) ?? { askedAt: this.startedAt, gone: new AbortController() };
     this.entries.set(name, entry);
     return entry;
   }

@@ -6,6 +6,7 @@ import { HireWatch } from "../chain/hires.ts";
 import { publicRequest } from "../downloads/get.ts";
 import { LeaseActions } from "../lease/actions.ts";
 import { ChainView } from "../lease/chain-view.ts";
+import { CopyProgress } from "../lease/copy-progress.ts";
 import { Extensions } from "../lease/extensions.ts";
 import { IdleWatch } from "../lease/idle-watch.ts";
 import { LogCapture } from "../lease/log-capture.ts";
@@ -28,15 +29,33 @@ export function runLeases(
   base: Base,
   chain: Chain,
   cluster: Cluster,
-  { waiting, downloads, capacity, volumeService, ownAddresses }: Market,
+  { waiting, downloads, capacity, room, volumeService, ownAddresses }: Market,
   nodeLinks: NodeLinks | undefined,
-): { readonly runs: Runs; readonly reruns: Reruns; readonly buckets: Buckets } {
+): {
+  readonly runs: Runs;
+  readonly reruns: Reruns;
+  readonly buckets: Buckets;
+  readonly progress: CopyProgress;
+} {
   const { config, network, node, state, log, life } = base;
   const { driver, view } = cluster;
   const { deployment } = network;
   const { leases: journal, account, blobs } = state;
   const { signal } = life;
-  const shared = { ...base, ...chain, deployment, driver, cluster: view, journal, account, blobs, signal };
+  const progress = new CopyProgress(base.clock);
+  const shared = {
+    ...base,
+    ...chain,
+    room,
+    progress,
+    deployment,
+    driver,
+    cluster: view,
+    journal,
+    account,
+    blobs,
+    signal,
+  };
   const times = new AttemptTimes(journal, base.clock);
   let line: BucketLine | undefined;
   const buckets = new Buckets({
@@ -55,8 +74,12 @@ export function runLeases(
     onFailure: (of, error) => log.warn({ ...of, error: errorFields(error) }, "log-capture-broke"),
   });
   life.onStop(() => logs.stop());
-  const snapshots = new Snapshots({ ...shared, intervalMs: config.snapshotInterval * 1000 });
-  const material = new Material(blobs, journal.parts);
+  const snapshots = new Snapshots({
+    ...shared,
+    stepOf: (record) => times.of(record).find(({ attempt }) => attempt === record.attempt)?.steps?.last,
+    intervalMs: config.snapshotInterval * 1000,
+  });
+  const material = new Material(blobs);
   const volumes = new LeaseVolumes({
     ...shared,
     volumes: state.volumes,
@@ -92,7 +115,7 @@ export function runLeases(
     nodeLinks.silenceOf = (record) => idle.answerFor(record);
   }
   life.run(loop.run(signal));
-  life.run(keepUp({ ...shared, logs: state.logs, volumes: volumeService }, signal));
+  life.run(keepUp({ ...shared, logs: state.logs, holders: [volumeService, downloads.files] }, signal));
   const asked = {
     ...{ ...shared, material, logs },
     termsOf: (lease: LeaseRef) => leases.termsOf(lease),
@@ -104,10 +127,17 @@ export function runLeases(
     drainAt: () => base.health.drain?.by,
     moreOf: (record) => {
       const [bucket, attempts] = [buckets.statusOf(record), times.of(record)];
-      return { ...(bucket && { bucket }), ...(attempts.length > 0 && { attempts }) };
+      const { bytes: copiedBytes } = progress.of(record) ?? {};
+      const isDiskFull = base.health.isDiskFull && (record.result ?? record.left) === undefined;
+      return {
+        ...(copiedBytes && { copiedBytes }),
+        ...(isDiskFull && { isDiskFull }),
+        ...(bucket && { bucket }),
+        ...(attempts.length > 0 && { attempts }),
+      };
     },
     seen: (lease) => view.find(lease),
     linksOf: (lease) => nodeLinks?.links.statusOf(lease) ?? [],
   });
-  return { runs, buckets, reruns: new Reruns({ ...asked, runs, wake: () => loop.wake() }) };
+  return { runs, buckets, progress, reruns: new Reruns({ ...asked, runs, wake: () => loop.wake() }) };
 }

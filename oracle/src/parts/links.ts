@@ -1,5 +1,4 @@
 import { existsSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 import type { LinksOffer } from "@dekuper/protocol";
 import { readLeases } from "../chain/leases.ts";
 import type { LeaseRecord } from "../journal/leases.ts";
@@ -9,6 +8,7 @@ import { LinkBook } from "../links/link-book.ts";
 import { Links } from "../links/links.ts";
 import { Measures } from "../links/measures.ts";
 import type { PeerNode } from "../peer/peer-node.ts";
+import { PACKED_PROGRAM } from "../service/program.ts";
 import type { Base, Chain, Cluster } from "./parts.ts";
 
 /** The links between this provider's workers and those of others. */
@@ -25,11 +25,6 @@ export interface NodeLinks {
   silenceOf?: (record: LeaseRecord) => number | undefined;
 }
 
-/** The program that comes with this package. */
-const PACKED = fileURLToPath(
-  new URL(`../../agent/${process.arch === "x64" ? "amd64" : process.arch}/internet`, import.meta.url),
-);
-
 /** Starts the door. Returns undefined if there is no program for it, so that the node takes no runs with several providers. */
 export async function openLinks(
   base: Base,
@@ -37,7 +32,7 @@ export async function openLinks(
   { driver }: Cluster,
 ): Promise<NodeLinks | undefined> {
   const { config, network, node, state, clock, log, life, metrics } = base;
-  const { host, port, announce, program = PACKED } = config.links;
+  const { host, port, announce, program = PACKED_PROGRAM } = config.links;
   if (!existsSync(program)) {
     log.info({ program }, "no-links");
     return undefined;

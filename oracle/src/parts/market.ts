@@ -7,6 +7,7 @@ import { ImageChecker } from "../market/images.ts";
 import { Slots } from "../market/slots.ts";
 import { WaitingPods } from "../market/waiting-pods.ts";
 import { printable } from "../service/log.ts";
+import { DiskRoom } from "../store/disk-room.ts";
 import { VolumeService } from "../volumes/volume-service.ts";
 import { ownAddressesOf } from "./cluster.ts";
 import type { NodeLinks } from "./links.ts";
@@ -33,7 +34,21 @@ export function openMarket(
   const accounts = new Accounts(reader, deployment, clock);
   const capacity = new Capacity(shared);
   const ownAddresses = async () => [...ownAddressesOf(config), ...(await driver.addresses(life.signal))];
+  const volumeService = new VolumeService({
+    volumes: state.volumes,
+    blobs,
+    journal,
+    settings: config.volumes,
+  });
+  const room = new DiskRoom({
+    blobs,
+    journal,
+    freeCaches: (bytes) => volumeService.free(bytes, Math.floor(clock.now() / 1000)),
+    overcommit: () => config.diskOvercommit,
+    now: clock.now,
+  });
   const downloads = new Downloads({
+    requireSpare: (size) => room.requireSpare(size),
     blobs,
     dir: config.stateDir,
     secret: state.secretFor("downloads"),
@@ -45,7 +60,7 @@ export function openMarket(
   life.onStop(() => downloads.stop());
   const waiting = new WaitingPods({
     ...shared,
-    parts: blobs,
+    blobs,
     downloads,
     room: (signal) => capacity.read(signal),
     now: () => reader.now(),
@@ -58,14 +73,9 @@ export function openMarket(
     },
   });
   life.onStop(() => waiting.settled());
-  const volumeService = new VolumeService({
-    volumes: state.volumes,
-    blobs,
-    journal,
-    settings: config.volumes,
-  });
   const desk = new Desk({
     volumes: volumeService,
+    room,
     ...shared,
     accounts,
     capacity,
@@ -81,5 +91,5 @@ export function openMarket(
     onRefusal: (reason) => metrics.refusals.inc({ reason }),
     signal: life.signal,
   });
-  return { accounts, capacity, downloads, waiting, desk, volumeService, ownAddresses };
+  return { accounts, capacity, downloads, waiting, desk, room, volumeService, ownAddresses };
 }

@@ -11,13 +11,13 @@ import { WorkerSessions } from "../lease/sessions.ts";
 import { readPolicyOf } from "../market/accounts.ts";
 import { Presence } from "../market/presence.ts";
 import { TagResolver } from "../market/tags.ts";
-import { startPartServer } from "../part-server/server.ts";
 import type { CountPeer } from "../peer/options.ts";
 import type { Answers } from "../peer/peer.ts";
 import type { PeerNode } from "../peer/peer-node.ts";
 import { createPeerNode } from "../peer/peer-node.ts";
 import { isLoopback } from "../peer/reach/addresses.ts";
 import { Witness } from "../peer/witness.ts";
+import { openPartDesk } from "../store/part-desk.ts";
 import type { runLeases } from "./leases.ts";
 import type { NodeLinks } from "./links.ts";
 import { allowedBy, type Market } from "./market.ts";
@@ -29,25 +29,17 @@ export async function openPeer(
   { queue, directory }: Chain,
   { driver }: Cluster,
   market: Market,
-  { runs, reruns, buckets }: ReturnType<typeof runLeases>,
+  { runs, reruns, buckets, progress }: ReturnType<typeof runLeases>,
   links: NodeLinks | undefined,
 ): Promise<PeerNode> {
   const { config, network, state, clock, log, life, metrics, health, ledger } = base;
   const { deployment } = network;
   const { accounts, desk, volumeService } = market;
   const { leases: journal, blobs } = state;
-  const readPolicy = readPolicyOf(journal, accounts, state.volumes);
+  const readPolicy = readPolicyOf(journal, accounts, market.room);
   const count: CountPeer = (event, by = 1) => metrics.peer.inc({ event }, by);
   const { partsHost: host, partsPort: port } = config;
-  const parts = await startPartServer({
-    host,
-    port,
-    store: blobs,
-    policy: readPolicy,
-    count,
-    log,
-  });
-  life.onStop(() => parts.stop());
+  const parts = await openPartDesk({ host, port, store: blobs, policy: readPolicy, count });
   const sessions = new WorkerSessions(driver, runs);
   const tags = new TagResolver({ clock, imageHosts: config.imageHosts });
   const witness: Witness = new Witness(() => peer);
@@ -76,6 +68,7 @@ export async function openPeer(
       return { ...status, ...(witnesses.length > 0 && { witnesses }) };
     },
     pause: (request, caller) => runs.pause(request, caller),
+    saving: async (request, caller) => progress.arrivals(runs.find(request, caller), request.offset),
     grant: async (request, caller) => buckets.grant(runs.find(request, caller), request),
     pull: async (request, caller) => buckets.pull(runs.find(request, caller), request, caller.signal),
     probe: (request) => witness.probe(request),
@@ -86,11 +79,8 @@ export async function openPeer(
     extend: (request, caller) => runs.extend(request, caller),
     kept: (request, caller) => runs.kept(request, caller),
     parts: ({ tree }, { consumer }) => parts.access(consumer, tree),
-    copy: async ({ parts: names, from: { node, ...access }, ...lease }, { consumer, signal }) => {
-      await parts.copy(consumer, lease, names, async () => ({
-        ...access,
-        host: await peer.hostOf(node, signal),
-      }));
+    copy: async (request, { consumer, signal }) => {
+      await parts.copy(consumer, request, (node) => peer.hostOf(node, signal), signal);
       return {};
     },
     stats: (request, caller) => sessions.stats(request, caller),

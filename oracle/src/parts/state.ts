@@ -13,12 +13,15 @@ import { TransactionJournal } from "../journal/transactions.ts";
 import { LinkKeys } from "../links/keys.ts";
 import { salesTables } from "../sales/tables.ts";
 import type { Lifetime } from "../service/lifetime.ts";
+import type { OracleLog } from "../service/log.ts";
+import { programOf } from "../service/program.ts";
 import { passwordOf } from "../service/start.ts";
 import { openStateFolder } from "../service/state-folder.ts";
 import type { BlobStore } from "../store/blob-store.ts";
-import { createBlobStore, quotasFor } from "../store/blob-store.ts";
+import { createBlobStore } from "../store/blob-store.ts";
 import type { LogStore } from "../store/log-store.ts";
 import { createLogStore } from "../store/log-store.ts";
+import { pinReleasedParts } from "../store/released-parts.ts";
 import { VolumeStore, volumeTables } from "../volumes/volume-store.ts";
 
 /** Everything that the daemon keeps on disk, and the operator's key. */
@@ -42,6 +45,7 @@ export async function openState(
   config: OracleConfig,
   deployment: Deployment,
   life: Lifetime,
+  log: Pick<OracleLog, "warn">,
   onStep?: (step: string) => void,
 ): Promise<State> {
   const { stateDir } = config;
@@ -56,9 +60,11 @@ export async function openState(
   life.onStop(() => sales.close());
   const volumes = new Database(stateDir, volumeTables);
   life.onStop(() => volumes.close());
+  const dir = join(stateDir, "blobs");
   const blobs = await createBlobStore({
-    dir: join(stateDir, "blobs"),
-    quotas: quotasFor(config.maxInputBytes),
+    dir,
+    program: programOf(config),
+    onProblem: (words) => log.warn({ words }, "store-problem"),
   });
   life.onStop(() => blobs.close());
   const { now } = systemClock;
@@ -66,11 +72,13 @@ export async function openState(
     hkdf(sha256, hexToBytes(secret), undefined, new TextEncoder().encode(`dekuper ${use}`), 32);
   const logs = createLogStore({ dir: join(stateDir, "logs"), secret: secretFor("logs") });
   life.onStop(() => logs.close());
+  const leases = new LeaseJournal(db, secretFor("journal"), now, onStep);
+  await pinReleasedParts({ blobs, dir, leases, journal: db, volumes });
   return {
     instanceId: folder.instanceId,
     key,
     account: privateKeyToAccount(secret),
-    leases: new LeaseJournal(db, secretFor("journal"), now, onStep),
+    leases,
     transactions: new TransactionJournal(db, now),
     sales,
     volumes: new VolumeStore(volumes),

@@ -1,26 +1,30 @@
 import { DekuperError, encodeAnswer, type RequestOf } from "@dekuper/protocol";
 import type { BlobStore } from "../store/blob-store.ts";
+import { requireCustomer } from "../store/part-desk.ts";
+import { readableBy } from "../store/pins.ts";
 import type { Call } from "./call.ts";
 import type { Place } from "./limits/places.ts";
 import type { Shares } from "./limits/shares.ts";
 import type { CountPeer } from "./options.ts";
-import type { PartDesk } from "./part-desk.ts";
+import type { ReadPolicy } from "./peer.ts";
 
 interface Parts {
   readonly store: BlobStore;
-  readonly desk: PartDesk;
+  readonly policy: ReadPolicy;
   readonly count: CountPeer;
   /** Limits the number of parts in memory. */
   readonly memory: Shares;
 }
 
 /** Serves `put`: accepts a part if the node lacks it, and sends a second answer when the part is on disk. */
-export function servePut({ store, desk, count, memory }: Parts) {
+export function servePut({ store, policy, count, memory }: Parts) {
   return async (request: RequestOf<"put">, call: Call): Promise<void> => {
     const { digest, size } = request;
     const { caller, stream } = call;
-    const owner = await desk.requireCustomer(caller.consumer);
-    if (!(await desk.offer(owner, request, digest))) {
+    const owner = await requireCustomer(policy, caller.consumer);
+    const { pin } = await policy.grant(owner, request, 0);
+    if ((await store.add(pin, [digest])).length > 0) {
+      await policy.grant(owner, request, size);
       await inMemory(memory, owner, call, async (place) => {
         await stream.writeFrame(encodeAnswer("put", { isThere: false }, stream));
         const part = new Uint8Array(size);
@@ -32,21 +36,20 @@ export function servePut({ store, desk, count, memory }: Parts) {
           call.touch();
           place.touch();
         }
-        await store.put(digest, part, owner);
+        await store.put(pin, digest, part);
       });
-      desk.given(owner, request, digest);
     }
     await stream.writeFrame(encodeAnswer("put", { isThere: true }, stream));
   };
 }
 
 /** Serves `get`. */
-export function serveGet({ store, desk, count, memory }: Parts) {
+export function serveGet({ store, count, memory }: Parts) {
   return async ({ digest }: RequestOf<"get">, call: Call): Promise<void> => {
     const { caller, stream } = call;
-    const reader = desk.requireReader(caller.consumer, digest);
+    const reader = caller.consumer ?? "0x";
     await inMemory(memory, reader, call, async (place) => {
-      const part = await store.read(digest);
+      const part = await store.read(digest, { prefix: readableBy(reader) });
       await stream.writeFrame(encodeAnswer("get", { size: part.length }, stream));
       try {
         for (let from = 0; from < part.length; from += STEP_BYTES) {

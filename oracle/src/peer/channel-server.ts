@@ -22,7 +22,6 @@ import type { Pools } from "./limits/pools.ts";
 import { Shares } from "./limits/shares.ts";
 import { serveLogs } from "./logs-channel.ts";
 import type { PeerContext } from "./options.ts";
-import { PartDesk } from "./part-desk.ts";
 import type { AnsweredKind, Caller } from "./peer.ts";
 import type { RelayMeter } from "./reach/relay-meter.ts";
 import { hostOf, registeredNode } from "./remote.ts";
@@ -66,8 +65,7 @@ export class ChannelServer {
     this.onRequest = onRequest;
     const { readPolicy, blobStore, sessions, count } = context;
     const memory = new Shares(this.context.limits.partsInMemory);
-    const desk = new PartDesk(blobStore, readPolicy);
-    const blobs = { store: blobStore, desk, count, memory };
+    const blobs = { store: blobStore, policy: readPolicy, count, memory };
     this.serving = {
       hello: async (request, { peer, stream, caller }) => {
         await this.callers.hello(peer, request, caller.signal);

@@ -2,7 +2,6 @@ import type { Duplex } from "node:stream";
 import type {
   AnswerOf,
   ChannelKind,
-  Digest,
   DirectoryNode,
   LeaseRef,
   PeerDirectory,
@@ -10,6 +9,7 @@ import type {
   RequestOf,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
+import type { Grant } from "../store/store-process.ts";
 
 export type { DirectoryNode, PeerDirectory, Presence };
 
@@ -42,19 +42,16 @@ export type Sessions = {
   readonly [Kind in SessionKind]: (request: RequestOf<Kind>, caller: Caller) => Promise<Duplex>;
 };
 
-/** Decides which consumers may read and store parts. */
+/** Decides which consumers may read logs and store parts. */
 export interface ReadPolicy {
   /** The consumer of a lease that this node remembers. */
   consumerOf(lease: LeaseRef): Address | undefined;
-  /** Returns the consumer who may read a part, because it belongs to one of their runs. */
-  readerOf(part: Digest): Address | undefined;
-  /** Tells whether a part belongs to this output of a run, which its consumer may let another node read. */
-  isOutput(tree: Digest, part: Digest): boolean;
   /** Tells whether a consumer has free money in the escrow or a lease here. Strangers cannot take such a customer's places. */
   isCustomer(consumer: Address): Promise<boolean>;
-  /**
-   * Called for each part that a client uploads for a lease, when the part is on disk, even if it was there
-   * before. The client gets its answer afterwards, or the error that this throws.
-   */
-  onPart(lease: LeaseRef, name: Digest, consumer: Address): void;
+  /** Lets a consumer send `size` bytes for a lease. Throws `NOT_FOUND`, `BLOB_QUOTA` or `DISK_FULL`. */
+  grant(
+    consumer: Address,
+    sent: LeaseRef & { readonly rank?: number | undefined },
+    size: number,
+  ): Promise<Grant>;
 }

@@ -77,6 +77,8 @@ export interface NodeFacts {
   readonly isLinked: boolean;
   /** Since when they reach too few of them to go on. */
   readonly cutOffAt?: Seconds | undefined;
+  /** Seconds since a part last came from the pods. */
+  readonly copiedAgo?: number | undefined;
   /** Missing while no command runs, and until the task's spec is read. */
   readonly silence?: Silence | undefined;
   /** The lease's claim is in the transaction queue. */

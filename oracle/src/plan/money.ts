@@ -1,4 +1,4 @@
-import type { Order } from "@dekuper/protocol";
+import { type Envelope, type Order, savingSeconds } from "@dekuper/protocol";
 import type { HiredLease } from "../chain/leases.ts";
 import type { LeaseFacts, Seconds } from "./facts.ts";
 
@@ -10,7 +10,10 @@ const WARN_BELOW = 1_800;
 const LEAVE_BELOW = 600;
 
 type Funds = Pick<HiredLease, "paidUntil" | "fundedUntil" | "endsAt">;
-type Terms = Pick<Order, "prepaid" | "duration">;
+type Terms = {
+  readonly order: Pick<Order, "prepaid" | "duration">;
+  readonly envelope: Pick<Envelope, "longGrace">;
+};
 
 /** Times at which the node must react to the lease's money. A time is undefined if the money lasts until the planned end. */
 export interface Money {
@@ -25,11 +28,12 @@ export interface Money {
  * Returns when to claim, to warn and to end the lease. Leases with little prepaid time, such as those of
  * tests, have shorter limits.
  */
-export function moneyOf({ paidUntil, fundedUntil, endsAt }: Funds, { prepaid, duration }: Terms): Money {
+export function moneyOf({ paidUntil, fundedUntil, endsAt }: Funds, { order, envelope }: Terms): Money {
   if (fundedUntil >= endsAt)
     return { claimAt: paidUntil + MOST_UNCLAIMED, warnAt: undefined, leaveAt: undefined };
-  const ahead = Math.min(prepaid, duration);
-  const leaveBelow = Math.min(LEAVE_BELOW, Math.floor(ahead / 6));
+  const ahead = Math.min(order.prepaid, order.duration);
+  const saving = Math.min(savingSeconds(envelope), Math.floor(ahead / 4));
+  const leaveBelow = Math.min(LEAVE_BELOW, Math.floor(ahead / 6)) + saving;
   const shortAt = fundedUntil - leaveBelow;
   const regular = paidUntil + Math.max(1, Math.min(MOST_UNCLAIMED, Math.floor(ahead / 2)));
   // Claim once more when the money runs low, because the consumer may have added some. If this claim gets no
@@ -37,8 +41,8 @@ export function moneyOf({ paidUntil, fundedUntil, endsAt }: Funds, { prepaid, du
   const isAnswered = paidUntil >= shortAt;
   return {
     claimAt: isAnswered ? regular : Math.min(regular, shortAt),
-    warnAt: fundedUntil - Math.min(WARN_BELOW, Math.floor(ahead / 2)),
-    leaveAt: isAnswered ? shortAt : fundedUntil - Math.floor(leaveBelow / 2),
+    warnAt: fundedUntil - Math.min(WARN_BELOW + saving, Math.floor(ahead / 2)),
+    leaveAt: isAnswered ? shortAt : fundedUntil - Math.floor((leaveBelow + saving) / 2),
   };
 }
 
@@ -47,6 +51,6 @@ export function isClaimDue({ chain, record, node }: LeaseFacts, now: Seconds): b
   const isOver = (record.result ?? record.left) !== undefined && record.keepsUntil === undefined;
   if (chain.kind !== "hired" || isOver) return false;
   if (!node.maySign || node.isClaiming || node.isCompleting) return false;
-  const { claimAt } = moneyOf(chain, record.order);
+  const { claimAt } = moneyOf(chain, record);
   return now >= claimAt && claimAt < chain.endsAt;
 }

@@ -1,4 +1,4 @@
-import { fewestOf, isAbsent, MAX_GRACE_SECONDS } from "@dekuper/protocol";
+import { fewestOf, isAbsent, MAX_GRACE_SECONDS, savingSeconds } from "@dekuper/protocol";
 import type { HiredLease } from "../chain/leases.ts";
 import type { StopCause } from "../journal/leases.ts";
 import type { LeaseFacts, RecordFacts, Seconds, SeenLease } from "./facts.ts";
@@ -20,7 +20,7 @@ export const IRREPLACEABLE_SECONDS = 60;
 export const PATIENCE_SECONDS = 15;
 /** The same, if the cluster says that it cannot replace it now. The lost pod may hold its machine for a moment. */
 export const NO_ROOM_SECONDS = 3;
-/** How long the node tries to read the output of commands that have ended, seconds. */
+/** How long the node tries in vain to read the output of commands that have ended, seconds. */
 export const UNREADABLE_SECONDS = 3_600;
 /** How long a command that was told to end may take before it is told again, seconds. */
 export const STOP_SECONDS = MAX_GRACE_SECONDS + 30;
@@ -130,7 +130,9 @@ function planEnded(
   { end }: SeenLease,
   cause: StopCause | undefined,
 ): Plan {
-  if (cluster.isReachable && cluster.endedFor >= UNREADABLE_SECONDS) return leave("output-unreadable");
+  const { copiedAgo = Number.POSITIVE_INFINITY } = node;
+  const isUnread = cluster.isReachable && Math.min(cluster.endedFor, copiedAgo) >= UNREADABLE_SECONDS;
+  if (isUnread) return leave("output-unreadable");
   if (node.diskFull) return wait("disk-full");
   if ((end?.exitCode === 0 && record.stopCause === undefined) || record.run !== undefined) return act("seal");
   if (record.savedAttempt !== record.attempt) return act("save");
@@ -146,21 +148,19 @@ function mayRestart({ key, stopCause, strikes }: RecordFacts): boolean {
 export const lost = (reason = "PodDeleted") => leave("pod-lost", reason);
 
 /** Why running commands must end now: they are not paid any longer. */
-function stopCauseOf(
-  terms: HiredLease,
-  { order, hiredAt = terms.startedAt }: RecordFacts,
-  now: Seconds,
-): StopCause | undefined {
+function stopCauseOf(terms: HiredLease, record: RecordFacts, now: Seconds): StopCause | undefined {
+  const { order, envelope, hiredAt = terms.startedAt } = record;
   const { endsAt, paidUntil, extendedSeconds = 0 } = terms;
   const isStopped = endsAt < hiredAt + order.duration + extendedSeconds;
   // If a claim finds no money, the lease ends at the time of the claim. After a consumer's `stop` it ends at another time.
   if (isStopped && now >= endsAt) return endsAt === paidUntil ? "money" : "consumer";
-  if (!isStopped && now >= endsAt - Math.floor(lastSeconds(order.duration) / 2)) return "time";
-  const { leaveAt } = moneyOf(terms, order);
+  if (!isStopped && now >= endsAt - Math.floor((lastSeconds(record) + savingSeconds(envelope)) / 2))
+    return "time";
+  const { leaveAt } = moneyOf(terms, record);
   return leaveAt !== undefined && now >= leaveAt ? "money" : undefined;
 }
 
 /** Time before the end of a lease in which the command must be over, seconds: less for a very short lease. */
-export function lastSeconds(duration: number): number {
-  return Math.min(LAST_SECONDS, Math.floor(duration / 4));
+export function lastSeconds({ order, envelope }: Pick<RecordFacts, "order" | "envelope">): number {
+  return Math.min(LAST_SECONDS, Math.floor(order.duration / 4)) + savingSeconds(envelope);
 }

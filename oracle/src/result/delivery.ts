@@ -1,6 +1,5 @@
 import { type Bundle, type Digest, MAX_PART_BYTES, sealBundle, type TaskKey } from "@dekuper/protocol";
 import type { StoredTree } from "../journal/leases.ts";
-import type { BlobStore } from "../store/blob-store.ts";
 
 /** The results of one worker. */
 export interface WorkerResult {
@@ -16,10 +15,6 @@ export interface SealedDelivery {
   readonly digest: Digest;
   /** Sealed bytes of everything in it. */
   readonly size: number;
-  /** Roots of the outputs. */
-  readonly trees: readonly Digest[];
-  /** Parts of the logs. */
-  readonly logs: readonly Digest[];
 }
 
 /** Seals the logs, and names them and the outputs in one bundle. `resultOf` is asked for one rank after the other, from 0 on. */
@@ -27,21 +22,19 @@ export async function sealDelivery(
   key: TaskKey,
   workers: number,
   resultOf: (rank: number) => Promise<WorkerResult>,
-  blobs: Pick<BlobStore, "put">,
+  put: (name: Digest, bytes: Uint8Array) => Promise<void>,
 ): Promise<SealedDelivery> {
   const entries: Bundle["workers"] = [];
-  const logs: Digest[] = [];
   let size = 0;
   for (let rank = 0; rank < workers; rank++) {
     const { tree, log } = await resultOf(rank);
     const names: Digest[] = [];
     for await (const plain of inParts(log)) {
       const { name, bytes } = await key.seal(plain);
-      await blobs.put(name, bytes);
+      await put(name, bytes);
       names.push(name);
       size += bytes.length;
     }
-    logs.push(...names);
     size += tree?.size ?? 0;
     entries.push({
       ...(tree === null ? {} : { tree: tree.root }),
@@ -49,9 +42,8 @@ export async function sealDelivery(
     });
   }
   const { name, bytes } = await sealBundle(key, entries);
-  await blobs.put(name, bytes);
-  const trees = entries.flatMap(({ tree }) => (tree === undefined ? [] : [tree]));
-  return { digest: name, size: size + bytes.length, trees, logs };
+  await put(name, bytes);
+  return { digest: name, size: size + bytes.length };
 }
 
 /** Combines pieces into full parts. Only the last may be smaller. */

@@ -4,7 +4,6 @@ import { journal } from "../journal/schema.ts";
 import type { Tables } from "../journal/tables.ts";
 import { salesTables } from "../sales/tables.ts";
 import { logTables } from "../store/log-store.ts";
-import { partTables } from "../store/part-index.ts";
 import { volumeTables } from "../volumes/volume-store.ts";
 
 /** Returns every database of a state folder, and the folder in which it lies. */
@@ -13,7 +12,6 @@ export function databasesIn(
 ): readonly { readonly folder: string; readonly tables: Tables }[] {
   return [
     { folder: stateDir, tables: journal },
-    { folder: join(stateDir, "blobs"), tables: partTables },
     { folder: join(stateDir, "logs"), tables: logTables },
     { folder: stateDir, tables: downloadTables },
     { folder: stateDir, tables: salesTables },

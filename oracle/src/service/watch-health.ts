@@ -1,6 +1,5 @@
-import { isDekuperError } from "@dekuper/protocol";
 import type { Clock } from "../chain/clock.ts";
-import type { BlobStore } from "../store/blob-store.ts";
+import type { DiskRoom } from "../store/disk-room.ts";
 import { readDrain } from "./drain.ts";
 import type { Health, Reason } from "./health.ts";
 import type { OracleLog } from "./log.ts";
@@ -8,7 +7,7 @@ import type { OracleLog } from "./log.ts";
 export interface HealthWatchDeps {
   readonly health: Health;
   readonly stateDir: string;
-  readonly blobs: Pick<BlobStore, "requireDisk">;
+  readonly room: Pick<DiskRoom, "make">;
   /** Interval between two looks, in milliseconds. */
   readonly pollMs: number;
   readonly clock: Pick<Clock, "sleep">;
@@ -20,14 +19,11 @@ const EXPECTED: ReadonlySet<Reason> = new Set(["stopping", "draining", "untested
 
 /** Reads the drain and the disk until `signal` fires, and logs each new reason for which the node does not sell, with its fix. */
 export async function watchHealth(deps: HealthWatchDeps, signal: AbortSignal): Promise<void> {
-  const { health, stateDir, blobs, clock, log } = deps;
+  const { health, stateDir, room, clock, log } = deps;
   let told: ReadonlySet<Reason> = new Set();
   while (!signal.aborted) {
     health.drain = readDrain(stateDir);
-    health.isDiskLow = await blobs.requireDisk(0).then(
-      () => false,
-      (error: unknown) => isDekuperError(error, "DISK_FULL"),
-    );
+    health.isDiskLow = (await room.make(0).catch(() => 0)) < 0;
     await clock.sleep(deps.pollMs, signal);
     const { problems } = health;
     for (const { reason, hint } of problems)

@@ -1,19 +1,22 @@
-import { CACHES, cacheBytesOf, type Digest, type LeaseRef, type VolumeKey } from "@dekuper/protocol";
+import { CACHES, cacheBytesOf, type LeaseRef, type VolumeKey } from "@dekuper/protocol";
 import type { Clock } from "../chain/clock.ts";
 import { leaseName } from "../chain/leases.ts";
 import type { ClusterDriver, KeyedTree, VolumeOrder } from "../cluster/driver.ts";
 import type { OracleConfig } from "../config/schema.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
+import type { CopyProgress } from "../lease/copy-progress.ts";
 import { SilenceLimit } from "../lease/silence.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 import type { BlobStore } from "../store/blob-store.ts";
+import { givenTo, keptInputsOf, treesOfVolume } from "../store/pins.ts";
 import type { Saving, VolumeStore } from "./volume-store.ts";
 
 export interface LeaseVolumesDeps {
   readonly volumes: VolumeStore;
   readonly driver: Pick<ClusterDriver, "snapshot">;
   readonly blobs: BlobStore;
-  readonly journal: Pick<LeaseJournal, "find" | "recordVolume" | "parts">;
+  readonly journal: Pick<LeaseJournal, "find" | "live" | "recordVolume">;
+  readonly progress: Pick<CopyProgress, "note">;
   readonly clock: Pick<Clock, "now">;
   readonly log: Pick<OracleLog, "warn">;
   readonly settings: OracleConfig["volumes"];
@@ -24,8 +27,6 @@ export interface LeaseVolumesDeps {
 /** A pause is at least so many times as long as the copy before it. */
 const PAUSE_FACTOR = 10;
 const SILENT_MS = 2 * 60_000;
-/** How long parts stay before the upkeep has seen their volume, in seconds. */
-const HOLD_SECONDS = 900;
 
 const isNamed = ({ folder }: VolumeKey): boolean => /^volume\/\d$/.test(folder);
 const isCache = ({ folder }: VolumeKey): boolean => CACHES.some((name) => folder === `cache/${name}`);
@@ -34,8 +35,6 @@ const isCache = ({ folder }: VolumeKey): boolean => CACHES.some((name) => folder
 export class LeaseVolumes {
   private readonly deps: LeaseVolumesDeps;
   private readonly turns = new Map<string, { dueAt: number; stop?: AbortController; done?: Promise<void> }>();
-  /** Parts of caches that were copied while commands ran. Only the last copy counts, and it need not send them again. */
-  private readonly early = new Map<string, readonly Digest[]>();
 
   constructor(deps: LeaseVolumesDeps) {
     this.deps = deps;
@@ -46,7 +45,10 @@ export class LeaseVolumes {
     const { inputs: root, volumes = [] } = lease.key ?? {};
     const key = volumes.find(({ folder }) => folder === "inputs");
     if (key === undefined || root === undefined) return undefined;
-    await this.keep(lease, key, this.deps.journal.parts.partsOf(lease, key.id), { isAdded: true });
+    const { blobs, clock } = this.deps;
+    const trees = treesOfVolume({ consumer: lease.consumer, id: key.id, isNamed: false });
+    await blobs.add(`${trees}day-${Math.floor(clock.now() / 86_400_000)}`, [], [keptInputsOf(lease)]);
+    this.keep(lease, key, { bytes: await blobs.bytesOf([trees]) });
     return { root, to: "", seed: key.seed, salt: key.id };
   }
 
@@ -102,8 +104,6 @@ export class LeaseVolumes {
     stop?.abort();
     await done;
     this.turns.delete(leaseName(lease));
-    for (const name of this.early.keys())
-      if (name.startsWith(`${leaseName(lease)} `)) this.early.delete(name);
   }
 
   async settled(): Promise<void> {
@@ -111,58 +111,62 @@ export class LeaseVolumes {
   }
 
   private async copy(lease: LeaseRecord, rank: number, limit: SilenceLimit, isLast: boolean): Promise<void> {
-    const { volumes, journal, driver, blobs } = this.deps;
+    const { volumes, journal, driver, blobs, progress } = this.deps;
     const { consumer, envelope, key } = lease;
     let room = cacheBytesOf(envelope.resources);
     for (const volume of key?.volumes ?? []) {
       const { id, folder } = volume;
       const before = journal.find(lease)?.volumes?.[id];
       if (before === undefined) continue;
-      const name = `${leaseName(lease)} ${id}`;
-      const have = [...volumes.partsOf(consumer, id), ...(this.early.get(name) ?? [])];
-      const wish = { folder, have, maxBytes: isNamed(volume) ? Number.MAX_SAFE_INTEGER : Math.max(0, room) };
-      const taken = await driver
-        .snapshot(lease, rank, wish, limit.watchParts(blobs), limit.signal)
-        .catch((error: unknown) => {
-          if (isNamed(volume) || limit.signal.aborted) throw error;
-          this.warn(lease, error);
-          return "failed" as const;
-        });
+      const trees = treesOfVolume({ consumer, id, isNamed: isNamed(volume) });
+      const arriving = `${trees}0x${lease.taskId.slice(2, 34)}.${lease.index}`;
+      const store = blobs.forPods({
+        ...{ known: [trees, ...(volume.from ? [givenTo(lease)] : [])], arriving, trees },
+        onMoved: (parts) => {
+          limit.touch();
+          progress.note(lease, parts);
+        },
+      });
+      const wish = { folder, maxBytes: isNamed(volume) ? Number.MAX_SAFE_INTEGER : Math.max(0, room) };
+      const taken = await driver.snapshot(lease, rank, wish, store, limit.signal).catch((error: unknown) => {
+        if (isNamed(volume) || limit.signal.aborted) throw error;
+        this.warn(lease, error);
+        return "failed" as const;
+      });
       if (taken === "failed") continue;
       const { root, parts = [], size = 0 } = taken ?? {};
       if (isCache(volume)) room -= size;
-      if (isCache(volume) && !isLast) this.early.set(name, parts);
+      if (root !== undefined) await blobs.add(trees + root, parts);
+      // Only the last copy of a cache counts. It need not send again what came before.
+      if (isCache(volume) && !isLast) continue;
+      const { root: former } = volumes.find(consumer, id) ?? {};
       // A run that only reads must not undo what another one has written meanwhile.
-      else if ((root ?? null) === before) volumes.keepUntil(consumer, id, this.until());
+      if ((root ?? null) === before) volumes.keepUntil(consumer, id, this.until());
       else {
+        await blobs.sync(trees);
         if (isCache(volume) && root === undefined) volumes.remove(consumer, id);
-        else await this.keep(lease, volume, parts, { root });
+        else this.keep(lease, volume, { root, bytes: size });
         journal.recordVolume(lease, id, root ?? null);
       }
+      const needed = [
+        volumes.find(consumer, id)?.root,
+        ...journal.live().map((other) => other.volumes?.[id]),
+      ];
+      await blobs.drop([
+        arriving,
+        ...[former, before].flatMap((one) => (one && !needed.includes(one) ? trees + one : [])),
+      ]);
     }
   }
 
-  private async keep(
+  private keep(
     { consumer, taskId }: LeaseRecord,
     volume: VolumeKey,
-    names: readonly Digest[],
-    how: Pick<Saving, "root" | "isAdded">,
-  ): Promise<void> {
-    const { volumes, blobs, clock } = this.deps;
-    const savedAt = Math.floor(clock.now() / 1000);
-    await blobs.retain(names, savedAt + HOLD_SECONDS);
+    state: Pick<Saving, "root" | "bytes">,
+  ): void {
     const { id, label } = volume;
-    const times = { savedAt, keptUntil: this.until() };
-    volumes.save({
-      consumer,
-      taskId,
-      id,
-      label,
-      isNamed: isNamed(volume),
-      parts: blobs.sizesOf(names),
-      ...times,
-      ...how,
-    });
+    const times = { savedAt: Math.floor(this.deps.clock.now() / 1000), keptUntil: this.until() };
+    this.deps.volumes.save({ consumer, taskId, id, label, isNamed: isNamed(volume), ...times, ...state });
   }
 
   private until(): number {

@@ -5,12 +5,13 @@ import type { OracleConfig } from "../config/schema.ts";
 import type { LeaseJournal } from "../journal/leases.ts";
 import type { Answers, Caller } from "../peer/peer.ts";
 import type { BlobStore } from "../store/blob-store.ts";
+import { CACHE, heldBy, holderOf, keptInputsOf, treesOfVolume, uploadsOf } from "../store/pins.ts";
 import type { VolumeStore } from "./volume-store.ts";
 
 export interface VolumeServiceDeps {
   readonly volumes: VolumeStore;
-  readonly blobs: Pick<BlobStore, "touch" | "keepUntil" | "freeBytes">;
-  readonly journal: Pick<LeaseJournal, "find" | "live" | "parts">;
+  readonly blobs: Pick<BlobStore, "add" | "pins" | "drop" | "bytesOf" | "freeBytes">;
+  readonly journal: Pick<LeaseJournal, "find" | "live">;
   readonly settings: OracleConfig["volumes"];
 }
 
@@ -60,10 +61,8 @@ export class VolumeService implements Pick<Answers, "volumes" | "discard" | "reu
         `Run ${user.taskId.slice(0, 10)} uses the volume: stop it first.`,
       );
     for (const id of ids) {
-      // The names of inputs are the consumer's word, and may be those of other people's parts.
-      const parts = volumes.find(consumer, id)?.root === undefined ? [] : volumes.partsOf(consumer, id);
       volumes.remove(consumer, id);
-      await blobs.keepUntil(parts, 0);
+      for (const prefix of prefixesOf(consumer, id)) await blobs.drop(await blobs.pins(prefix));
     }
     return {};
   }
@@ -76,17 +75,45 @@ export class VolumeService implements Pick<Answers, "volumes" | "discard" | "reu
     const { resources, mounts } = record.envelope;
     const most = mounts === undefined ? cacheBytesOf(resources) : resources.storageMiB * 2 ** 20;
     const fits = (volumes.find(consumer, id)?.bytes ?? 0) <= most;
-    const here = await blobs.touch(parts ?? (fits ? volumes.partsOf(consumer, id) : []));
-    journal.parts.add(lease, "input", id, here);
-    const has = new Set(here);
-    return { has: (parts ?? []).map((name) => Number(has.has(name))).join("") };
+    if (parts === undefined) {
+      const { root } = volumes.find(consumer, id) ?? {};
+      if (fits && root)
+        await blobs.add(
+          uploadsOf(record),
+          [],
+          prefixesOf(consumer, id).map((prefix) => prefix + root),
+        );
+      return { has: "" };
+    }
+    const missing = new Set(await blobs.add(keptInputsOf(record), parts));
+    await blobs.add(uploadsOf(record), parts);
+    return { has: parts.map((name) => Number(!missing.has(name))).join("") };
   }
 
-  /** Removes what has expired or has no room. `now` is Unix time. Returns the parts that must stay. */
-  async tidy(now: number): Promise<readonly Hex[]> {
-    const { volumes, blobs, settings } = this.deps;
-    const missing = Math.max(0, SPARE_BYTES - (await blobs.freeBytes()));
-    volumes.sweep(now, Math.min(settings.maxBytes, volumes.bytes - missing));
-    return volumes.wanted();
+  /** Removes what has expired or has no room. `now` is Unix time. */
+  async tidy(now: number): Promise<void> {
+    await this.free(Math.max(0, SPARE_BYTES - (await this.deps.blobs.freeBytes())), now);
+  }
+
+  /** Removes caches and inputs of so many bytes, and what has expired at a Unix time. */
+  async free(bytes: number, now: number): Promise<void> {
+    const { volumes, blobs, journal, settings } = this.deps;
+    volumes.sweep(now, Math.min(settings.maxBytes, volumes.bytes - bytes));
+    const pins = [...(await blobs.pins("saved/")), ...(await blobs.pins(CACHE))];
+    const inUse = new Set(journal.live().flatMap(({ key }) => key?.volumes?.map(({ id }) => id) ?? []));
+    for (const { name, changedAt } of pins) {
+      const { consumer, volume: id } = holderOf(name);
+      if (consumer === undefined || id === undefined || inUse.has(id)) continue;
+      const found = volumes.find(consumer, id);
+      // The inputs of each day expire by themselves.
+      const isInputs = !heldBy(name).startsWith("0x");
+      if (found && (isInputs ? changedAt / 1000 + settings.keep > now : heldBy(name) === found.root))
+        continue;
+      await blobs.drop([name]);
+      if (found && isInputs) volumes.resize(consumer, id, await blobs.bytesOf(prefixesOf(consumer, id)));
+    }
   }
 }
+
+const prefixesOf = (consumer: Address, id: Hex): string[] =>
+  [true, false].map((isNamed) => treesOfVolume({ consumer, id, isNamed }));

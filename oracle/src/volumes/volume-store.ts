@@ -3,7 +3,7 @@ import type { Address, Hex } from "viem";
 import type { Database } from "../journal/database.ts";
 import type { Row, Tables } from "../journal/tables.ts";
 
-/** Times in Unix seconds. `is_named`: the node must keep it until `kept_until`; others may go earlier. */
+/** Times in Unix seconds. `is_named`: the node must keep it until `kept_until`; others may go earlier. `volume_parts` has only rows of release 0.2.0, until the daemon has moved them to pins. */
 const schema = `
   CREATE TABLE volumes (
     number INTEGER PRIMARY KEY, consumer TEXT NOT NULL, id TEXT NOT NULL, label TEXT NOT NULL, is_named INTEGER NOT NULL,
@@ -25,18 +25,15 @@ export interface Saving extends Pick<VolumeKey, "id" | "label"> {
   readonly taskId: Hex;
   readonly isNamed: boolean;
   readonly root?: Digest | undefined;
-  /** Sealed bytes by name. */
-  readonly parts: ReadonlyMap<Digest, number>;
-  /** True if the earlier parts stay too, each for its own time. */
-  readonly isAdded?: boolean;
+  /** Sealed bytes. */
+  readonly bytes: number;
   readonly savedAt: number;
   readonly keptUntil: number;
 }
 
 const ONE = "(SELECT number FROM volumes WHERE consumer = ? AND id = ?)";
-const MEASURE = "UPDATE volumes SET bytes = (SELECT total(size) FROM volume_parts WHERE volume = number)";
 
-/** Records which sealed parts belong to which volume. The node has a volume's key only while a run uses it. */
+/** Records the volumes, whose parts have pins: see `treesOfVolume`. The node has a volume's key only while a run uses it. */
 export class VolumeStore {
   private readonly db: Database;
 
@@ -45,22 +42,17 @@ export class VolumeStore {
   }
 
   save(saving: Saving): void {
-    const { consumer, id, label, isNamed, root = null, taskId, savedAt, keptUntil, parts } = saving;
-    const { db } = this;
-    db.transaction(() => {
-      db.run(
-        `INSERT INTO volumes (consumer, id, label, is_named, root, task_id, saved_at, kept_until) VALUES (?, ?, ?, ?, ?, ?, ?, ?)
-         ON CONFLICT DO UPDATE SET root = excluded.root, task_id = excluded.task_id, saved_at = excluded.saved_at,
-           kept_until = max(kept_until, excluded.kept_until)`,
-        ...[consumer, id, label, Number(isNamed), root, taskId, savedAt, keptUntil],
-      );
-      if (saving.isAdded !== true) db.run(`DELETE FROM volume_parts WHERE volume = ${ONE}`, consumer, id);
-      db.run(
-        `INSERT OR REPLACE INTO volume_parts SELECT ${ONE}, value ->> 0, value ->> 1, ? FROM json_each(?)`,
-        ...[consumer, id, keptUntil, JSON.stringify([...parts])],
-      );
-      db.run(`${MEASURE} WHERE number = ${ONE}`, consumer, id);
-    });
+    const { consumer, id, label, isNamed, root = null, bytes, taskId, savedAt, keptUntil } = saving;
+    this.db.run(
+      `INSERT INTO volumes (consumer, id, label, is_named, root, bytes, task_id, saved_at, kept_until) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
+       ON CONFLICT DO UPDATE SET root = excluded.root, bytes = excluded.bytes, task_id = excluded.task_id, saved_at = excluded.saved_at,
+         kept_until = max(kept_until, excluded.kept_until)`,
+      ...[consumer, id, label, Number(isNamed), root, bytes, taskId, savedAt, keptUntil],
+    );
+  }
+
+  resize(consumer: Address, id: Hex, bytes: number): void {
+    this.db.run(`UPDATE volumes SET bytes = ? WHERE number = ${ONE}`, bytes, consumer, id);
   }
 
   /** Never shortens the time. */
@@ -93,10 +85,6 @@ export class VolumeStore {
       .map(volumeOf);
   }
 
-  partsOf(consumer: Address, id: Hex): Digest[] {
-    return this.db.all(`SELECT digest FROM volume_parts WHERE volume = ${ONE}`, consumer, id).map(digestOf);
-  }
-
   remove(consumer: Address, id: Hex): void {
     this.db.run("DELETE FROM volumes WHERE consumer = ? AND id = ?", consumer, id);
   }
@@ -112,25 +100,6 @@ export class VolumeStore {
     return Number(this.db.get(sql, consumer ?? null)?.bytes);
   }
 
-  /** Returns who may read a part. Only named volumes count: their parts come from pods, while consumers choose the names of inputs. */
-  readerOf(part: Digest): Address | undefined {
-    const sql =
-      "SELECT consumer FROM volumes JOIN volume_parts ON volume = number WHERE digest = ? AND is_named";
-    return this.db.get(sql, part)?.consumer as Address | undefined;
-  }
-
-  /** Tells whether a part belongs to the named volume with this root. */
-  isOf(root: Digest, part: Digest): boolean {
-    const sql =
-      "SELECT 1 FROM volumes JOIN volume_parts ON volume = number WHERE digest = ? AND root = ? AND is_named";
-    return this.db.get(sql, part, root) !== undefined;
-  }
-
-  /** Returns the parts of all volumes. */
-  wanted(): Digest[] {
-    return this.db.all("SELECT DISTINCT digest FROM volume_parts").map(digestOf);
-  }
-
   /**
    * Removes what has expired. While the rest exceeds `maxBytes`, it removes caches and inputs: the least recently used
    * one of the consumer who has most.
@@ -138,9 +107,6 @@ export class VolumeStore {
   sweep(now: number, maxBytes: number): void {
     const { db } = this;
     db.run("DELETE FROM volumes WHERE kept_until < ?", now);
-    const inputs = "SELECT number FROM volumes WHERE root IS NULL";
-    if (db.run(`DELETE FROM volume_parts WHERE kept_until < ? AND volume IN (${inputs})`, now) > 0)
-      db.run(`${MEASURE} WHERE root IS NULL`);
     const next = `SELECT number FROM volumes WHERE NOT is_named
       ORDER BY total(bytes) OVER (PARTITION BY consumer) DESC, kept_until LIMIT 1`;
     while (this.bytes > maxBytes && db.run(`DELETE FROM volumes WHERE number = (${next})`) > 0);
@@ -151,8 +117,6 @@ export class VolumeStore {
     return Number(this.db.get("SELECT total(bytes) AS bytes FROM volumes")?.bytes);
   }
 }
-
-const digestOf = (row: Row): Digest => row.digest as Digest;
 
 const volumeOf = (row: Row): KeptVolume => ({
   id: row.id as Hex,

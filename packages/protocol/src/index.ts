@@ -232,12 +232,15 @@ export {
   encodeSpec,
   envelopeSchema,
   fewestOf,
+  graceOf,
+  handOverSeconds,
   leaseSeconds,
   MAX_GRACE_SECONDS,
   MAX_KEEP_SECONDS,
   MAX_RUN_SECONDS,
   MAX_SPEC_BYTES,
   RESERVED_ENV,
+  savingSeconds,
   taskSpecSchema,
 } from "./task/spec.ts";
 /** @internal */
@@ -320,7 +323,7 @@ export { MAX_ASKED_HEARTBEATS } from "./wire/heartbeats-channel.ts";
 /** @internal */
 export { linkSigner, linkTypedData } from "./wire/link.ts";
 /** @internal */
-export { MAX_PAUSE_SECONDS } from "./wire/long-runs.ts";
+export { MAX_PAUSE_SECONDS, MAX_SAVING_PARTS } from "./wire/long-runs.ts";
 /** @internal */
 export { FREE_RELAY_BYTES, rtcConfigurationOf } from "./wire/nat.ts";
 /** @internal */

@@ -82,7 +82,6 @@ export class AgentLink {
 
   async stop(): Promise<void> {
     this.ended.abort();
-    this.direct?.stop();
     await this.running;
   }
 
@@ -107,8 +106,6 @@ export class AgentLink {
     { method, path, body }: AgentRequest,
     signal: AbortSignal,
   ): Promise<{ readonly headers: IncomingHttpHeaders; readonly bytes: Readable }> {
-    const answer = await this.direct?.request(this, { method, path, body }, signal);
-    if (answer !== undefined) return answer;
     const session = await this.connected(signal);
     const stream = session.request({ ":method": method, ":path": path }, { signal, endStream: false });
     const bytes = whole(stream);

@@ -40,7 +40,16 @@ export const agentStateSchema = z.object({
 export type AgentState = z.output<typeof agentStateSchema>;
 
 /** The features that need the agent's help. */
-const AGENT_FEATURES: readonly Feature[] = ["restore", "mask-secrets", "extend", "volumes", "keep", "torch"];
+const AGENT_FEATURES: readonly Feature[] = [
+  "restore",
+  "mask-secrets",
+  "extend",
+  "volumes",
+  "keep",
+  "torch",
+  "shards",
+  "long-grace",
+];
 
 /** Returns what the daemon can do with these agents, or undefined if none has reported. */
 export function featuresWith(states: readonly (AgentState | undefined)[]): readonly Feature[] | undefined {

@@ -1,5 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { cacheBytesOf, DekuperError, inParallel, type LeaseRef, ranksOfSite } from "@dekuper/protocol";
+import {
+  cacheBytesOf,
+  DekuperError,
+  graceOf,
+  inParallel,
+  type LeaseRef,
+  ranksOfSite,
+} from "@dekuper/protocol";
 import type { Parts, RunOrder } from "../driver.ts";
 import { graceMiBOf } from "../objects/resources.ts";
 import type { AgentLink } from "./agent-link.ts";
@@ -36,9 +43,23 @@ export async function startAttempt(
 ): Promise<void> {
   const { attempt, spec, seed, inputs, trees: others, checkpoint, runSeconds, processes, site = 0 } = order;
   const rest = workers.filter(({ state }) => state.attempt < attempt);
-  await Promise.all(rest.map(({ link }) => endCommand(link, spec.grace, signal)));
+  await Promise.all(rest.map(({ link }) => endCommand(link, graceOf(spec), signal)));
   const { volumes = [], round: { number: round, firstAttempt = 1, setup } = {} } = order;
-  const trees = { attempt, round, seed, salt: spec.salt, trees: others, inputs, checkpoint, volumes };
+  // A smaller crew shares out the trees of the missing workers. With any other number, each worker may need any shard.
+  const owners = order.savedBy?.map((place) => place % workers.length);
+  const ownShards = spec.ownShards === true && order.savedBy?.join() === [...workers.keys()].join();
+  const trees = {
+    attempt,
+    round,
+    seed,
+    salt: spec.salt,
+    trees: others,
+    inputs,
+    checkpoint,
+    owners,
+    ownShards,
+    volumes,
+  };
   const caches = volumes.flatMap(({ folder }) => /^cache\/(.*)/.exec(folder)?.[1] ?? []);
   const forAgent = {
     ...(caches.length > 0 && { DEKUPER_CACHES: caches.join(" ") }),
@@ -70,7 +91,7 @@ export async function startAttempt(
         rank,
         workers: addresses,
         runSeconds,
-        graceSeconds: spec.grace,
+        graceSeconds: graceOf(spec),
         processes,
         storageBytes: spec.resources.storageMiB * 2 ** 20,
         graceBytes: graceMiBOf(spec.resources) * 2 ** 20,

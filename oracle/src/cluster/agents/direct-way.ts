@@ -1,10 +1,11 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { Agent, type IncomingMessage, request as send } from "node:http";
-import { connect } from "node:net";
+import { get } from "node:http";
+import { connect, isIPv6 } from "node:net";
 import type { Duplex } from "node:stream";
-import { text } from "node:stream/consumers";
-import { type AgentCaller, AgentRefusal, type AgentRequest } from "./agent-request.ts";
+import { isDekuperError } from "@dekuper/protocol";
+import type { PodWay } from "../driver.ts";
+import type { AgentCaller } from "./agent-request.ts";
 import { openTunnel } from "./tunnel.ts";
 
 /** TCP port of the agents. */
@@ -15,13 +16,8 @@ const REACH_MS = 3_000;
 const PAUSE_MS = 5 * 60_000;
 /** Time limit for an answer of the agent, in milliseconds. */
 const ANSWER_MS = 15_000;
-/**
- * Maximum time without a byte in either direction, in milliseconds. It is long, because an agent may read a
- * large folder before it sends anything.
- */
-const IDLE_MS = 2 * 60_000;
-const CONNECTIONS = 4;
-const FORBIDDEN = 403;
+/** Tries of a transfer before it takes the link. */
+const TRIES = 2;
 /** Errors of a connection that are not the daemon's own fault, as too many open files would be. The last is the time limit. */
 const NOBODY_THERE = ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH", "ABORT_ERR"];
 
@@ -42,15 +38,15 @@ export function isSilent({ silentAt = Number.NEGATIVE_INFINITY }: PodNetwork): b
 }
 
 /**
- * Transfers parts to and from one agent over TCP to the pod's address, several times faster than through the
+ * Lets the store move parts to and from one agent over TCP to the pod's address, many times faster than through the
  * API server. Parts are encrypted, so this needs no TLS. A token that was sent over the agent's link
  * authorises the requests. If the pod's address cannot be reached, parts use the link.
  */
 export class DirectWay {
   private readonly address: string;
   private readonly network: PodNetwork;
-  private readonly connections = new Agent({ keepAlive: true, maxSockets: CONNECTIONS });
   private token: Promise<string | undefined> | undefined;
+  private readonly secret = randomBytes(32).toString("hex");
   private hasAnswered = false;
 
   constructor(address: string, network: PodNetwork) {
@@ -58,23 +54,24 @@ export class DirectWay {
     this.network = network;
   }
 
-  /** Returns undefined if the request must use the link. Throws `AgentRefusal`. */
-  async request(link: AgentCaller, request: AgentRequest, signal: AbortSignal) {
-    if (!/^\/(parts\/|snapshot$)/.test(request.path)) return undefined;
-    this.token ??= this.open(link).catch(() => undefined);
-    const token = await this.token;
-    if (token === undefined) return undefined;
-    const answer = await this.send(request, token, signal).catch(() => undefined);
-    signal.throwIfAborted();
-    if (answer === undefined || answer.statusCode === FORBIDDEN) {
-      answer?.destroy();
-      this.token = Promise.resolve(undefined);
-      return undefined;
+  /** Returns the result of `move`, or undefined if the parts must use the link. */
+  async transfer<Result>(
+    link: AgentCaller,
+    move: (pod: PodWay) => Promise<Result>,
+  ): Promise<{ readonly result: Result } | undefined> {
+    const address = `${isIPv6(this.address) ? `[${this.address}]` : this.address}:${AGENT_PORT}`;
+    for (let tries = 0; tries < TRIES; tries++) {
+      this.token ??= this.open(link).catch(() => undefined);
+      const token = await this.token;
+      if (token === undefined) break;
+      try {
+        return { result: await move({ address, token }) };
+      } catch (error) {
+        if (!isDekuperError(error, "PEER_UNREACHABLE")) throw error;
+      }
     }
-    const { statusCode = 0, headers } = answer;
-    if (statusCode < 400) return { headers, bytes: answer };
-    const { error } = JSON.parse(await text(answer)) as { error: string };
-    throw new AgentRefusal(statusCode, error);
+    this.token = this.hasAnswered ? undefined : this.token; // the next transfer looks again
+    return undefined;
   }
 
   /** Opens a connection that is as good as the link's own. Returns undefined if there can be none. */
@@ -108,10 +105,6 @@ export class DirectWay {
     }
   }
 
-  stop(): void {
-    this.connections.destroy();
-  }
-
   private async open(link: AgentCaller): Promise<string | undefined> {
     if (isSilent(this.network)) return undefined;
     try {
@@ -120,7 +113,11 @@ export class DirectWay {
       await once(socket, "connect", { signal: AbortSignal.timeout(REACH_MS) }).finally(() =>
         socket.destroy(),
       );
-      const alive = await this.send({ method: "GET", path: "/alive" }, "", AbortSignal.timeout(ANSWER_MS));
+      const signal = AbortSignal.timeout(ANSWER_MS);
+      const [alive] = await once(
+        get({ host: this.address, port: AGENT_PORT, path: "/alive", agent: false, signal }),
+        "response",
+      );
       alive.resume();
     } catch {
       if (!this.network.hasAnswered) this.network.silentAt = performance.now();
@@ -128,26 +125,8 @@ export class DirectWay {
     }
     this.hasAnswered = true;
     this.network.hasAnswered = true;
-    const token = randomBytes(32).toString("hex");
+    const token = this.secret;
     await link.ask({ method: "PUT", path: "/direct", body: { token } }, AbortSignal.timeout(ANSWER_MS));
     return token;
-  }
-
-  private async send({ method, path, body }: AgentRequest, token: string, signal: AbortSignal) {
-    const sent = send({
-      host: this.address,
-      port: AGENT_PORT,
-      agent: this.connections,
-      headers: { authorization: `Bearer ${token}` },
-      method,
-      path,
-      signal,
-    });
-    sent.setTimeout(IDLE_MS, () => sent.destroy(new Error("the pod went silent")));
-    const answered = once(sent, "response") as Promise<[IncomingMessage]>;
-    if (body === undefined) sent.end();
-    else sent.end(body instanceof Uint8Array ? body : JSON.stringify(body));
-    const [answer] = await answered;
-    return answer;
   }
 }

@@ -1,4 +1,4 @@
-import type { TaskSpec } from "@dekuper/protocol";
+import { graceOf, type TaskSpec } from "@dekuper/protocol";
 import { hubVariables } from "./hub-variables.ts";
 import { proxyVariables } from "./proxy-variables.ts";
 import type { Variable, WorkerPlace } from "./variable.ts";
@@ -50,6 +50,11 @@ export const usualVariables: readonly Variable[] = [
   ),
   variable("PIP_BREAK_SYSTEM_PACKAGES", "1", "`pip install` also works in images of Debian and Ubuntu."),
   variable("PIP_ROOT_USER_ACTION", "ignore", "pip does not warn about running as root."),
+  variable(
+    "TORCH_ELASTIC_SHUTDOWN_TIMEOUT",
+    (spec) => String(graceOf(spec)),
+    "torchrun gives its processes the task's `grace`.",
+  ),
   variable("NCCL_DEBUG", "WARN", "NCCL prints a warning if it finds no network between the workers."),
   variable("GRPC_DNS_RESOLVER", "native", "Ray resolves the workers' names by `/etc/hosts`."),
   // Open MPI up to version 4, and from version 5.

@@ -1,18 +1,49 @@
 import { DekuperError, type Digest, MAX_SEALED_BYTES } from "@dekuper/protocol";
 import { bytesToHex, zeroHash } from "viem";
-import type { Parts, Snapshot } from "../driver.ts";
+import type { Parts, Snapshot, SnapshotWish } from "../driver.ts";
+import type { AgentLink } from "./agent-link.ts";
+import { type Moment, momentSchema } from "./moment.ts";
 
 const NAME_BYTES = 32;
 const HEAD_BYTES = NAME_BYTES + 4;
 /** Parts that are checked and written while the next one arrives. */
 const STORED_AT_A_TIME = 3;
 
+/** Stores a folder of a worker. If the store cannot reach the pod, the parts pass this thread. */
+export async function takeSnapshot(
+  link: AgentLink,
+  { have = [], ...wish }: SnapshotWish,
+  parts: Parts,
+  signal: AbortSignal,
+): Promise<Snapshot | undefined> {
+  const { plane } = parts;
+  const direct = plane && (await link.direct?.transfer(link, (pod) => plane.receive(pod, wish, signal)));
+  if (direct !== undefined) return direct.result && { ...direct.result, parts: [] };
+  const held = new Set(await plane?.known());
+  for (const name of have) if (await parts.has(name)) held.add(name);
+  try {
+    const body = { ...wish, have: [...held] };
+    const { bytes } = await link.request({ method: "POST", path: "/snapshot", body }, signal);
+    return await receiveSnapshot(bytes, parts, held);
+  } catch (cause) {
+    signal.throwIfAborted();
+    if (cause instanceof DekuperError) throw cause;
+    throw unreadable(cause instanceof Error ? cause.message : String(cause), cause);
+  }
+}
+
+/** Returns undefined for an agent of release 0.2.0 or older. */
+export async function freeze(link: AgentLink, signal: AbortSignal): Promise<Moment | undefined> {
+  if ((await link.heard(signal)).features?.includes("shards") !== true) return undefined;
+  return momentSchema.parse(await link.ask({ method: "POST", path: "/freeze" }, signal));
+}
+
 /**
  * Stores what the agent answers to `POST /snapshot`: each part of the tree as a frame of name (32 bytes), length (4 bytes, big
  * endian) and sealed part. Parts in `held` come without their bytes. The last frame has length 0 and the root's name, or zeros if there
  * is nothing to keep.
  */
-export async function receiveSnapshot(
+async function receiveSnapshot(
   stream: AsyncIterable<Uint8Array>,
   parts: Parts,
   held: ReadonlySet<Digest>,
@@ -42,8 +73,10 @@ export async function receiveSnapshot(
   }
 }
 
-function unreadable(why: string): DekuperError {
-  return new DekuperError("OUTPUT_UNREADABLE", `The folder could not be read from the pod: ${why}.`);
+function unreadable(why: string, cause?: unknown): DekuperError {
+  return new DekuperError("OUTPUT_UNREADABLE", `The folder could not be read from the pod: ${why}.`, {
+    cause,
+  });
 }
 
 /** Reads exactly the requested number of bytes from a stream. */

@@ -3,8 +3,8 @@ import type { Hex } from "viem";
 import type { KeyedTree, Parts, VolumeOrder } from "../driver.ts";
 import type { AgentLink } from "./agent-link.ts";
 
-/** Number of pods that receive data at the same time, and of parts of 8 MiB in transit to each. Together they limit the memory. */
-export const PODS_AT_A_TIME = 4;
+/** Number of pods that receive data at the same time, and of parts of 8 MiB in transit to each over its link. Together they limit the memory. */
+export const PODS_AT_A_TIME = 8;
 const PARTS_AT_A_TIME = 2;
 /** Inputs, checkpoint and output may share a part, and the agent deletes it after each. */
 const MOST_SENDS = 3;
@@ -19,6 +19,9 @@ export interface TreesOrder {
   readonly inputs?: Digest | undefined;
   /** Roots of the trees in CHECKPOINT_DIR. */
   readonly checkpoint?: readonly Digest[] | undefined;
+  /** The `place` that answers for each of them, and whether the others need its shards. */
+  readonly owners?: readonly number[] | undefined;
+  readonly ownShards?: boolean;
   /** Root of the tree for /output, if there is one. The agent opens it only if the pod is new at this `place`. */
   readonly output?: readonly Digest[];
   readonly place?: number;
@@ -33,6 +36,12 @@ export async function sendParts(
   parts: Parts,
   signal: AbortSignal,
 ): Promise<void> {
+  const { plane } = parts;
+  if (
+    names.length === 0 ||
+    (plane && (await link.direct?.transfer(link, (pod) => plane.send(pod, names, signal))))
+  )
+    return;
   await inParallel(names, PARTS_AT_A_TIME, async (name) => {
     const body = await parts.read(name);
     await link.ask({ method: "PUT", path: `/parts/${name}`, body }, signal);

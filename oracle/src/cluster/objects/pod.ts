@@ -14,7 +14,14 @@ import type { PodOrder } from "../driver.ts";
 import { type ForSale, onMachinesForSale, type Rdma } from "./for-sale.ts";
 import { leaseLabels, names } from "./names.ts";
 import type { Place } from "./place.ts";
-import { helperRoom, podRoom, type Room, STORAGE_HEADROOM_MIB, shmMiBOf } from "./resources.ts";
+import {
+  helperRoom,
+  kubeletStorageOf,
+  podRoom,
+  type Room,
+  STORAGE_HEADROOM_MIB,
+  shmMiBOf,
+} from "./resources.ts";
 
 /** Settings for the pods of a provider's cluster. */
 export interface PodOptions extends ForSale {
@@ -97,6 +104,7 @@ function podSpec(order: PodOrder, place: Place, options: PodOptions): V1PodSpec 
     caches,
     ...namedVolumes(order.envelope, true),
   ]);
+  serve.env?.push({ name: "DEKUPER_VCPUS", value: String(resources.vCpus) });
   // The agent reports the worker as ready only if the task's container has these GPUs.
   if (resources.gpus > 0) serve.env?.push({ name: "DEKUPER_GPUS", value: String(resources.gpus) });
   return {
@@ -108,7 +116,7 @@ function podSpec(order: PodOrder, place: Place, options: PodOptions): V1PodSpec 
     dnsPolicy: "None",
     dnsConfig: { nameservers: ["127.0.0.1"], options: [{ name: "attempts", value: "1" }] },
     // The agent gives the command the task's own grace period, and then ends the pod at once.
-    terminationGracePeriodSeconds: MAX_GRACE_SECONDS + 5,
+    terminationGracePeriodSeconds: (order.envelope.longGrace ?? MAX_GRACE_SECONDS) + 5,
     ...(place.terms && {
       affinity: {
         nodeAffinity: {
@@ -170,7 +178,10 @@ function agentContainer(
     imagePullPolicy: "IfNotPresent",
     command,
     workingDir: "/",
-    env: [NO_GPUS, { name: "GOMEMLIMIT", value: `${helperRoom.memoryLimitMiB - 32}MiB` }],
+    env: [
+      NO_GPUS,
+      { name: "GOMEMLIMIT", value: `${Number.parseInt(resources.limits.memory ?? "", 10) - 32}MiB` },
+    ],
     securityContext: lockedAndReadOnly,
     resources,
     volumeMounts: [mounts.link, mounts.private, ...more],
@@ -223,7 +234,7 @@ function volumes({ envelope }: PodOrder, headroomMiB: number): V1Volume[] {
     name,
     emptyDir: { sizeLimit: `${sizeMiB}Mi` },
   });
-  const limitMiB = resources.storageMiB + headroomMiB;
+  const limitMiB = kubeletStorageOf(envelope, headroomMiB);
   return [
     disk("bin", 32),
     disk("link", 8),

@@ -9,7 +9,7 @@ export interface Room {
 /**
  * Resources of the agent's container, in addition to the order. It adds no CPU request, because it works mostly
  * when the task does not, and seals parts on idle cores. It keeps a log of 16 MiB and a few parts of 8 MiB in
- * memory.
+ * memory. Its limits grow with the order: see `helperLimitsOf`.
  */
 export const helperRoom = {
   cpuLimitMillis: 4_000,
@@ -17,6 +17,28 @@ export const helperRoom = {
   memoryLimitMiB: 192,
   storageMiB: 32,
 } as const;
+
+/** Memory for each thread of the agent, and the most for its lists of files, in MiB. A file takes about a kilobyte. */
+const THREAD_MIB = 32;
+const LISTS_MIB = 8 * 1024;
+
+/** The agent may use as many cores as the task. Its memory is no request, and counts only while it works on many files. */
+export function helperLimitsOf({ vCpus, memoryMiB }: Pick<Resources, "vCpus" | "memoryMiB">): {
+  readonly millis: number;
+  readonly memoryMiB: number;
+} {
+  const millis = Math.min(Math.max(helperRoom.cpuLimitMillis, vCpus * 1000), 64_000);
+  const threadsMiB = ((millis - helperRoom.cpuLimitMillis) / 1000) * THREAD_MIB;
+  return { millis, memoryMiB: helperRoom.memoryLimitMiB + threadsMiB + Math.min(memoryMiB, LISTS_MIB) };
+}
+
+/** After a restart a worker has the checkpoint files of all. Those of the others do not count as its storage. */
+export function kubeletStorageOf(
+  { resources, workers }: Pick<Envelope, "resources" | "workers">,
+  headroomMiB: number,
+): number {
+  return resources.storageMiB * workers + headroomMiB;
+}
 
 /**
  * How far the kubelet's limits on a pod's files lie above the ordered storage. The kubelet deletes a pod with all its files
@@ -60,7 +82,7 @@ export function processesOf({ vCpus }: Pick<Resources, "vCpus">, userNamespaces:
  * of the task's CPU request, up to its own limit, so that busy commands do not starve it.
  */
 export function podRoom(
-  { resources, providers }: Pick<Envelope, "resources" | "providers">,
+  { resources, providers, workers }: Pick<Envelope, "resources" | "providers" | "workers">,
   gpuResource: string,
   cpuRequestShare = 1,
   storageHeadroomMiB = STORAGE_HEADROOM_MIB,
@@ -78,15 +100,15 @@ export function podRoom(
       requests: { cpu: `${millis - lent}m`, "ephemeral-storage": `${storageMiB}Mi`, ...shared },
       limits: {
         cpu: `${vCpus * 1000}m`,
-        "ephemeral-storage": `${storageMiB + storageHeadroomMiB}Mi`,
+        "ephemeral-storage": `${kubeletStorageOf({ resources, workers }, storageHeadroomMiB)}Mi`,
         ...shared,
       },
     },
     helper: {
       requests: { cpu: `${lent}m`, memory: `${helperRoom.memoryMiB}Mi`, ...helperStorage },
       limits: {
-        cpu: `${helperRoom.cpuLimitMillis}m`,
-        memory: `${helperRoom.memoryLimitMiB}Mi`,
+        cpu: `${helperLimitsOf(resources).millis}m`,
+        memory: `${helperLimitsOf(resources).memoryMiB}Mi`,
         ...helperStorage,
       },
     },

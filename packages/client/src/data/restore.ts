@@ -5,6 +5,7 @@ import {
   type TaskKey,
   type TaskSpec,
   type TreePart,
+  workersOfSite,
 } from "@dekuper/protocol";
 import { bundleOf, type SavedTrees } from "./saved-tree.ts";
 
@@ -40,12 +41,21 @@ export async function leaseDataOf(
   const site = siteOf(spec, index);
   // If the number of providers has changed, any of them may need any checkpoint file.
   const isSameSpread = checkpoints.length === (spec.providers ?? 1);
-  const checkpoint = await bundleOf(key, isSameSpread ? (checkpoints[site] ?? []) : checkpoints.flat());
-  const ranks = spec.needs?.includes("restore") ? ranksOfSite(spec, site) : [];
-  const output = await bundleOf(
+  // Each worker gets the parts of its own trees before the hire, and those of others with the key.
+  const placed = (trees: SavedTrees): SavedTrees =>
+    trees.map(
+      (tree, place) =>
+        tree && {
+          ...tree,
+          parts: tree.parts.map((part) => ({ ...part, rank: place % workersOfSite(spec) })),
+        },
+    );
+  const checkpoint = await bundleOf(
     key,
-    ranks.map((rank) => outputs[rank]),
+    placed(isSameSpread ? (checkpoints[site] ?? []) : checkpoints.flat()),
   );
+  const ranks = spec.needs?.includes("restore") ? ranksOfSite(spec, site) : [];
+  const output = await bundleOf(key, placed(ranks.map((rank) => outputs[rank])));
   const parts = [...(checkpoint?.parts ?? []), ...(output?.parts ?? [])];
   return { checkpoint: checkpoint?.digest, output: output?.digest, parts };
 }

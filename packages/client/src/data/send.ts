@@ -2,6 +2,7 @@ import { inParallel, type LeaseRef, PartMemory, type TreePart, type UnnamedPart 
 import type { Address } from "viem";
 import type { Links } from "../peer/links.ts";
 import type { PreparedTask } from "../task/task.ts";
+import { type FarPart, NodeCopy } from "./copy.ts";
 import { AT_ONCE } from "./parallel.ts";
 import { leaseDataOf, type Restoring } from "./restore.ts";
 
@@ -45,39 +46,31 @@ export async function sendTask(
 async function measured(part: TreePart): Promise<TreePart> {
   if (part.isEstimate !== true) return part;
   const bytes = await part.seal();
-  return { name: part.name, size: bytes.length, seal: async () => bytes };
+  return { name: part.name, rank: part.rank, size: bytes.length, seal: async () => bytes };
 }
 
-/** Number of parts that a node gets from another one with one request. */
-const COPIED_AT_ONCE = 2;
-
-/** Parts that lie at another node, in small groups, and those in a bucket, one by one. */
-function groupsOf(parts: readonly (TreePart | UnnamedPart)[]): [TreePart, ...TreePart[]][] {
-  const groups: [TreePart, ...TreePart[]][] = [];
-  for (const part of parts) {
-    if ("named" in part || (part.at ?? part.link) === undefined) continue;
-    const last = groups.at(-1);
-    if (part.at !== undefined && last?.[0].at === part.at && last.length < COPIED_AT_ONCE) last.push(part);
-    else groups.push([part]);
-  }
-  return groups;
-}
-
-/** Makes a node get parts from another one or from a bucket, with a key that opens nothing else there. */
-async function copy(
-  ask: Links["ask"],
+/** Makes a node get a part from a bucket. Returns whether it could. */
+async function pull(
+  links: Pick<Links, "ask">,
   node: Address,
   { taskId, index }: LeaseRef,
-  group: readonly [TreePart, ...TreePart[]],
-  signal: AbortSignal | undefined,
-): Promise<void> {
-  const [{ name: digest, at, link }] = group;
-  if (link !== undefined) await ask(node, "pull", { taskId, index, digest, ...(await link()) }, signal);
-  if (at === undefined) return;
-  const { node: other, tree } = at;
-  const access = await ask(other, "parts", { tree }, signal);
-  const parts = group.map(({ name }) => name);
-  await ask(node, "copy", { taskId, index, parts, from: { node: other, ...access } }, signal);
+  part: TreePart,
+  signal?: AbortSignal,
+): Promise<boolean> {
+  const { name: digest, link, rank } = part;
+  try {
+    if (link !== undefined)
+      await links.ask(
+        node,
+        "pull",
+        { taskId, index, digest, ...(await link()), ...(rank !== undefined && { rank }) },
+        signal,
+      );
+    return link !== undefined;
+  } catch {
+    signal?.throwIfAborted();
+    return false;
+  }
 }
 
 /**
@@ -95,20 +88,29 @@ export async function sendParts(
   const memory = new PartMemory();
   const sent = new Set<string>();
   let done = 0;
-  const ask = links.ask?.bind(links);
-  await inParallel(ask ? groupsOf(parts) : [], AT_ONCE, async (group) => {
-    const isDone = await copy(ask as Links["ask"], node, lease, group, signal).then(
-      () => true,
-      () => false, // then this machine passes them on
-    );
-    signal?.throwIfAborted();
-    if (!isDone) return;
-    for (const part of group) {
+  const note = (arrived: readonly TreePart[]): void => {
+    for (const part of arrived) {
       sent.add(part.name);
       done += part.size;
     }
     onProgress?.(done, total);
-  });
+  };
+  // This machine passes on what the node cannot get by itself.
+  if (links.ask !== undefined) {
+    const asking = { ask: links.ask.bind(links) };
+    const named = parts.filter((part): part is TreePart => !("named" in part));
+    await inParallel(
+      named.filter(({ link }) => link),
+      AT_ONCE,
+      async (part) => {
+        if (await pull(asking, node, lease, part, signal)) note([part]);
+      },
+    );
+    const far = named.filter(
+      (part): part is TreePart & FarPart => part.at !== undefined && !sent.has(part.name),
+    );
+    await new NodeCopy(asking, node, lease).copy(far, note, signal);
+  }
   const rest = parts.filter((part) => "named" in part || !sent.has(part.name));
   await inParallel(rest, AT_ONCE, (part) =>
     memory.lend(async (room) => {

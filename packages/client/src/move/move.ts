@@ -6,6 +6,7 @@ import {
   loadingSeconds,
   type RunStatus,
   ranksOfSite,
+  savingSeconds,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { taskKeyOf } from "../account/keys.ts";
@@ -32,6 +33,7 @@ import { hasBegun, standstillOf } from "../watch/standstill.ts";
 import { stopRun } from "../watch/stop.ts";
 import { prepareDestination } from "./destination.ts";
 import { PausedLease, patientStatus, requireUnfinished } from "./paused-lease.ts";
+import { streamSave } from "./stream.ts";
 
 export interface MoveOptions extends SuccessorOptions {
   /** The node to move to. The run's choice of providers must admit it. Default: the best offer. */
@@ -42,11 +44,11 @@ export interface MoveOptions extends SuccessorOptions {
 
 /** The budget keeps room for paying both providers this long after the order, in seconds. */
 const OVERLAP_SECONDS = 300;
-const POLL_MS = 250;
+const POLL_MS = 100;
 
 /**
  * Moves one site of a run to another provider, within the rest of its time and money. It prepares the new provider, has the
- * commands save as at any stop, passes their checkpoint and files from node to node, starts them there, and then ends the old lease.
+ * commands save as at any stop, streams their checkpoint and files from pod to pod, starts them there, and then ends the old lease.
  * If that fails, the run goes on where it was; the error's `details.wasPaused` tells whether its commands start again.
  * It also moves a run that its provider has just ended for a drain. Change a run's providers one at a time.
  */
@@ -70,16 +72,21 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
   try {
     onStage?.("saving");
     void keepReady(destination, waiting.signal);
+    let isSaved = false;
+    const streaming = streamSave(links, old, destination, () => isSaved, waiting.signal);
     const saved = await paused.save(
-      loadingSeconds(run.spec.resources.storageMiB * 2 ** 20 * old.workers),
+      savingSeconds(run.spec) + loadingSeconds(run.spec.resources.storageMiB * 2 ** 20 * old.workers),
       signal,
     );
+    isSaved = true;
     const task = {
       ...destination.task,
       project: (await sameTask(options)).project,
       restore: await stateOf(options, saved),
     };
+    await streaming;
     const order = {
+      isHurried: true,
       ...options,
       task,
       offers: [destination.offer],

@@ -10,7 +10,7 @@ import { endWords, isHandedOn } from "../watch/end-words.ts";
 /** A node ends the pause if its client is silent for this long, in seconds. */
 const SILENCE_SECONDS = 60;
 const RENEW_MS = 15_000;
-const POLL_MS = 250;
+const POLL_MS = 100;
 
 /** Asks for a lease's status, and waits out a short break of the connection. */
 export function patientStatus(

@@ -19,7 +19,12 @@ export async function openPartLine(
   const agent = new PartServerAgent(way);
   try {
     const late = AbortSignal.timeout(CONNECT_MS);
-    await agent.ask({ method: "HEAD", path: "/", signal: signal ? AbortSignal.any([signal, late]) : late });
+    const { isFine } = await agent.ask({
+      method: "HEAD",
+      path: "/",
+      signal: signal ? AbortSignal.any([signal, late]) : late,
+    });
+    if (!isFine) throw new DekuperError("PEER_UNREACHABLE", "The node's part server refuses the ticket.");
   } catch (error) {
     agent.close();
     throw error;
@@ -27,8 +32,8 @@ export async function openPartLine(
   const script = new URL(`./get-thread${extname(import.meta.url)}`, import.meta.url);
   const threads = new Threads<GetWork, Got>(script, way, AT_ONCE);
   return {
-    async put({ digest, taskId, index, size }, read, signal, onSent) {
-      const path = `/parts/${digest}?${new URLSearchParams({ taskId, index: `${index}`, size: `${size}` })}`;
+    async put({ digest, taskId, index, size, rank }, read, signal, onSent) {
+      const path = `/parts/${digest}?${new URLSearchParams({ taskId, index: `${index}`, size: `${size}`, ...(rank !== undefined && { rank: `${rank}` }) })}`;
       const offered = await agent.ask({ method: "POST", path, signal });
       if (decodeAnswer("put", offered.bytes).isThere) return;
       const stored = await agent.ask({ method: "PUT", path, signal, body: await read(), onSent });

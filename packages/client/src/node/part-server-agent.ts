@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
-import { Agent, request } from "node:https";
+import { Agent, type AgentOptions, request } from "node:https";
 import { finished } from "node:stream/promises";
 import { DekuperError, MAX_SEALED_BYTES, type PartServerWay, partServerTls } from "@dekuper/protocol/thread";
 import { AT_ONCE } from "../data/parallel.ts";
@@ -24,11 +24,13 @@ export interface Asked {
 export class PartServerAgent {
   private readonly agent: Agent;
   private readonly server: { readonly host: string; readonly port: number };
+  private readonly ticket: { readonly authorization?: string };
 
-  constructor({ host, port, identity, key }: PartServerWay) {
+  constructor({ host, port, identity, key, certificate }: PartServerWay) {
+    this.ticket = certificate === undefined ? {} : { authorization: `Bearer ${identity} ${key}` };
     this.server = { host, port };
     this.agent = new Agent({
-      ...partServerTls({ identity, key }),
+      ...(certificate === undefined ? partServerTls({ identity, key }) : trusting(certificate)),
       keepAlive: true,
       maxSockets: AT_ONCE,
       maxCachedSessions: 0, // a resumed session does not identify the client
@@ -41,7 +43,7 @@ export class PartServerAgent {
 
   /** Sends a request. Throws `PEER_UNREACHABLE` or `TIMED_OUT`. If the node refuses, the response says why. */
   async ask({ method, path, signal, body, onSent }: Asked): Promise<{ isFine: boolean; bytes: Uint8Array }> {
-    const headers = { "content-length": body?.length ?? 0 };
+    const headers = { ...this.ticket, "content-length": body?.length ?? 0 };
     const sent = request({ ...this.server, agent: this.agent, method, path, headers, signal });
     sent.setTimeout(IDLE_MS, () =>
       sent.destroy(new DekuperError("TIMED_OUT", `The node was silent for ${IDLE_MS / 1000} s.`)),
@@ -65,6 +67,13 @@ export class PartServerAgent {
     }
   }
 }
+
+/** TLS options that accept one certificate, under any name. */
+const trusting = (certificate: string): AgentOptions => ({
+  minVersion: "TLSv1.3",
+  ca: `-----BEGIN CERTIFICATE-----\n${certificate.replace(/.{64}(?!$)/g, "$&\n")}\n-----END CERTIFICATE-----\n`,
+  checkServerIdentity: () => undefined,
+});
 
 /** Reads a response's body, at most the size of a part. */
 async function bytesOf(answer: IncomingMessage): Promise<Uint8Array> {

@@ -16,7 +16,7 @@ import { fitted, type PreparedTask } from "../task/task.ts";
 import { within } from "../time/clock.ts";
 import { rateOfAll, tooDear } from "./limits.ts";
 import type { FoundOffer } from "./offer.ts";
-import { keepReady, prepareNode, unready } from "./prepare.ts";
+import { keepReady, type Preparation, prepareNode, unready } from "./prepare.ts";
 import type { StartOptions } from "./start-options.ts";
 import { connect } from "./ways.ts";
 
@@ -41,6 +41,7 @@ export interface AgreeOptions
   > {
   /** Nodes that the run has already. */
   readonly members?: readonly Address[] | undefined;
+  readonly isHurried?: Preparation["isHurried"];
   /** Orders with the signed prices. Called again with others if a provider is the reason that it failed. */
   readonly order: (task: PreparedTask, agreed: readonly Agreed[]) => Promise<Run>;
 }

@@ -44,6 +44,8 @@ export interface Preparation {
     PreparedTask,
     "order" | "spec" | "sealedSpec" | "inputs" | "borrowed" | "signInputs" | "secrets" | "project"
   >;
+  /** The order goes out while the node still puts the data into the pods, because another provider is paid meanwhile. */
+  readonly isHurried?: boolean | undefined;
   readonly onProgress?: ((progress: StartProgress) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -165,7 +167,7 @@ async function waitUntilReady(from: Preparation, upload: Upload): Promise<void> 
       if (answer.doing !== said && request.envelope.remoteInputs !== undefined) began = reachedAt;
       if (answer.doing !== said) onProgress?.({ step: "preparing", node, provider, doing: answer.doing });
       said = answer.doing;
-      if (answer.isReady && upload.isDone) return;
+      if ((answer.isReady || (from.isHurried && answer.isLoading)) && upload.isDone) return;
       inputLinks = answer.wantsLinks && (await task.signInputs?.(answer.wantsLinks));
       if (inputLinks !== undefined) {
         began = reachedAt;

@@ -126,12 +126,12 @@ class ClientLinks {
   async put(
     node: Address,
     lease: LeaseRef,
-    { name, size, seal }: TreePart,
+    { name, size, rank, seal }: TreePart,
     signal?: AbortSignal,
     onSent?: (bytes: number) => void,
   ): Promise<void> {
     const retries = new Retries();
-    const request = { taskId: lease.taskId, index: lease.index, digest: name, size };
+    const request = { taskId: lease.taskId, index: lease.index, digest: name, size, rank };
     const progress = (sent: number) => {
       retries.progress();
       onSent?.(sent);

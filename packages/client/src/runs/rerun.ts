@@ -2,7 +2,7 @@ import {
   costOf,
   DekuperError,
   formatAmount,
-  HAND_OVER_SECONDS,
+  handOverSeconds,
   type Refusal,
   refusalWords,
   rerunProblem,
@@ -143,7 +143,7 @@ export async function rerunCostOf(
   ]);
   const at = Math.max(Number(head.timestamp), Math.floor(Date.now() / 1000));
   if (lease === undefined || lease.endsAt <= at) throw declined({ reason: "not-kept" });
-  const missing = at + inSeconds + spec.duration + HAND_OVER_SECONDS - lease.endsAt;
+  const missing = at + inSeconds + spec.duration + handOverSeconds(spec) - lease.endsAt;
   if (missing > 0 && (await market.revision()) < 2) throw declined({ reason: "lease-over" });
   const seconds = missing > 0 ? missing + (spec.keep ?? 0) : 0;
   const atMost = mostCostOf(order) + costOf(ratePerHour, seconds);

@@ -6,6 +6,7 @@ import {
   type InputLinks,
   isImageByDigest,
   leaseSeconds,
+  MAX_GRACE_SECONDS,
   MAX_SPEC_BYTES,
   type Network,
   type Order,
@@ -22,6 +23,7 @@ import {
   type RegistryLogin,
   type RemoteInput,
   type SourceFolder,
+  savingSeconds,
   specDigest,
   type TaskFile,
   type TaskSpec,
@@ -34,7 +36,7 @@ import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
 import type { TokenInfo } from "../chain/account.ts";
 import { scriptSetup } from "../command/interpreter.ts";
 import { importsDekuperTorch, sourcesOf } from "../command/sources.ts";
-import { commandOf } from "../command/task-command.ts";
+import { commandOf, restartCommandOf } from "../command/task-command.ts";
 import { commandWarnings } from "../command/warnings.ts";
 import type { CheckpointBucket } from "../data/bucket-checkpoints.ts";
 import { type EnvFiles, reviewVariables, variablesOf } from "../env/task-variables.ts";
@@ -153,6 +155,11 @@ export async function prepareTask(
   if (file.keep !== undefined) needs.push("keep");
   if (from.remoteInputs?.some(({ select }) => select !== undefined)) needs.push("hub-paths");
   if ((await sourcesOf(command, folder)).some(importsDekuperTorch)) needs.push("torch");
+  const restartCommand = restartCommandOf(file);
+  if (restartCommand !== undefined) needs.push("on-restart");
+  if (file.shards === "own") needs.push("shards");
+  const grace = orDefault(file.grace, parseSeconds, DEFAULT_GRACE_SECONDS);
+  if (grace > MAX_GRACE_SECONDS) needs.push("long-grace");
   const { checkpoints } = file;
   if (checkpoints !== undefined) needs.push("bucket");
   if (checkpoints !== undefined && from.bucketHost === undefined)
@@ -165,6 +172,8 @@ export async function prepareTask(
     name: file.name,
     image,
     command: command.words,
+    ...(restartCommand && { restartCommand }),
+    ...(file.shards === "own" && { ownShards: true }),
     ...(from.login === undefined ? {} : { login: from.login }),
     ...(setup === undefined ? {} : { setup: scriptSetup(setup) }),
     env: { ...template.env, ...variablesOf(file, from.env, from.envFiles) },
@@ -187,7 +196,8 @@ export async function prepareTask(
       mounts: mounts.map(([, path]) => path),
     }),
     ...(checkpoints !== undefined && { checkpoints, bucketHost: from.bucketHost }),
-    grace: orDefault(file.grace, parseSeconds, DEFAULT_GRACE_SECONDS),
+    grace: Math.min(grace, MAX_GRACE_SECONDS),
+    ...(grace > MAX_GRACE_SECONDS && { longGrace: grace }),
     idle: orDefault(file.idle, parseSeconds, 0),
     inputBytes: (inputs?.room ?? 0) + (from.runInputs?.size ?? 0) + privateBytesOf(from.remoteInputs),
     ...(file.network === undefined ? {} : { network: file.network }),
@@ -195,7 +205,8 @@ export async function prepareTask(
     ...(from.runInputs?.inputs.length ? { runInputs: from.runInputs.inputs } : {}),
     output: { maxBytes: orDefault(file.output?.maxSize, parseBytes, storageMiB * 2 ** 20) },
   });
-  const prepaid = orDefault(file.prepaid, parseSeconds, PREPAID_SECONDS);
+  // A node whose money runs out keeps at most a quarter of the prepaid time for a long save.
+  const prepaid = orDefault(file.prepaid, parseSeconds, Math.max(PREPAID_SECONDS, 4 * savingSeconds(spec)));
   const work = await sealedWork(key, spec, prepaid);
   const { secrets, warnings } = reviewVariables(file, from.env, from.envFiles);
   return {

@@ -118,7 +118,13 @@ export class LeaseWatch {
     this.why ??= why;
     const stop = async (): Promise<void> => {
       await options.onStop?.(this.lease, why);
-      await stopRun({ ...options, run: { leases: [this.lease] }, now, why, signal });
+      await stopRun({
+        ...options,
+        run: { leases: [this.lease], spec: this.#sites.run.spec },
+        now,
+        why,
+        signal,
+      });
     };
     this.#stopping ??= stop().catch(async () => {
       await options.clock.sleep(STOP_AGAIN_MS, signal).catch(() => undefined);

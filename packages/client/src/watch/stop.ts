@@ -1,4 +1,4 @@
-import { type EndReason, HAND_OVER_SECONDS } from "@dekuper/protocol";
+import { type EndReason, handOverSeconds, type TaskSpec } from "@dekuper/protocol";
 import type { Market } from "../chain/market.ts";
 import type { Links } from "../peer/links.ts";
 import { ANSWER_MS } from "../peer/status.ts";
@@ -8,10 +8,10 @@ import { poll } from "../time/polling.ts";
 
 /** Time without progress after which the client sends the transaction `stop`, in milliseconds. */
 const STANDSTILL_MS = 120_000;
-/** Maximum time for a node to end a run, even if it makes progress, in milliseconds. */
-const MOST_MS = HAND_OVER_SECONDS * 1_000;
 const POLL_MS = 1_000;
 const CHAIN_POLL_MS = 300;
+
+type Patience = Pick<TaskSpec, "longGrace">;
 
 interface StopOptions {
   readonly market: Pick<Market, "lease" | "head" | "stopLeases">;
@@ -23,15 +23,19 @@ interface StopOptions {
 
 /**
  * Asks all nodes of a run to end it and hand over its output, and waits until they have done so and are no longer
- * paid. Sends the transaction `stop` if a node makes no progress for two minutes, or if the end takes ten minutes.
+ * paid. Sends the transaction `stop` if a node makes no progress for two minutes, or if the end takes longer than
+ * ten minutes and twice a long `grace`.
  * With `now`, it sends the transaction at once and does not wait for the nodes.
  */
 export async function stopRun(
-  options: StopOptions & { readonly run: Pick<RunRef, "leases">; readonly now?: boolean | undefined },
+  options: StopOptions & {
+    readonly run: Pick<RunRef, "leases"> & { readonly spec?: Patience | undefined };
+    readonly now?: boolean | undefined;
+  },
 ): Promise<void> {
-  const { leases } = options.run;
+  const { leases, spec = {} } = options.run;
   if (options.now !== true) {
-    await Promise.all(leases.map((lease) => stopLease(options, lease)));
+    await Promise.all(leases.map((lease) => stopLease(options, lease, spec)));
     return;
   }
   const told = leases.map((lease) => askLease(options, lease, "stop").catch(() => undefined));
@@ -53,24 +57,27 @@ const askLease = (
   return links.ask(node, kind, request, within(ANSWER_MS, signal));
 };
 
-async function stopLease(options: StopOptions, lease: LeaseAt): Promise<void> {
+async function stopLease(options: StopOptions, lease: LeaseAt, spec: Patience): Promise<void> {
   const { market, signal } = options;
+  const graceEnd = Date.now() + (spec.longGrace ?? 0) * 1_000;
   let kind: "stop" | "status" = "stop";
   let seen = { state: "", at: Date.now() };
   const look = async () => {
     try {
-      const { phase, lastLogAt, workers } = await askLease(options, lease, kind);
+      const { phase, lastLogAt, workers, copiedBytes } = await askLease(options, lease, kind);
       kind = "status";
       if (phase === "over") return "over";
-      const state = `${phase} ${lastLogAt} ${workers}`;
-      if (state !== seen.state) seen = { state, at: Date.now() };
+      const state = `${phase} ${lastLogAt} ${workers} ${copiedBytes}`;
+      // The pod's agent ends a command that stops saving.
+      const isSaving = workers.includes("running") && Date.now() < graceEnd;
+      if (state !== seen.state || isSaving) seen = { state, at: Date.now() };
     } catch {
       signal?.throwIfAborted();
       if (await isClockStopped(market, lease)) return "unpaid";
     }
     return Date.now() >= seen.at + STANDSTILL_MS && "stalled";
   };
-  const found = await poll(look, { everyMs: POLL_MS, forMs: MOST_MS, signal });
+  const found = await poll(look, { everyMs: POLL_MS, forMs: handOverSeconds(spec) * 1_000, signal });
   if (found === "over") await endClock(market, lease, signal);
   else if (found !== "unpaid") await market.stopLeases(lease.taskId, [lease.index]);
 }

@@ -36,6 +36,8 @@ export interface TreePart {
   seal(memory?: SharedBytes): Promise<Uint8Array>;
   /** A node that has the part in the output of an earlier run, and that output's tree. Other nodes can get it there. */
   readonly at?: { readonly node: Address; readonly tree: Digest };
+  /** The only worker of its lease that needs it before it starts. Default: all. */
+  readonly rank?: number | undefined;
   /** Signs a link to the file of a bucket that has the part. Nodes can get it there. */
   readonly link?: () => Promise<{ readonly url: string; readonly offset: number; readonly size: number }>;
 }

@@ -32,7 +32,14 @@ const fileSchema = z.object({
 export type TreeFile = z.output<typeof fileSchema>;
 
 /** Why a tree does not contain an entry of its folder. */
-export const skipReasons = ["too-large", "name", "special", "unreadable", "link-outside"] as const;
+export const skipReasons = [
+  "too-large",
+  "name",
+  "special",
+  "unreadable",
+  "link-outside",
+  "unfinished",
+] as const;
 
 const entriesSchema = z.object({
   files: z.array(fileSchema),

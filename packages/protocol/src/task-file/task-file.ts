@@ -15,7 +15,7 @@ import { DESTINATIONS, destinationSchema, destinationsSchema } from "../task/des
 import { parseGpu } from "../task/gpu.ts";
 import { areApart, MAX_VOLUMES, mountProblem } from "../task/mounts.ts";
 import { isolationClasses } from "../task/resources.ts";
-import { MAX_GRACE_SECONDS, MAX_KEEP_SECONDS, MAX_RUN_SECONDS } from "../task/spec.ts";
+import { MAX_KEEP_SECONDS, MAX_LONG_GRACE_SECONDS, MAX_RUN_SECONDS } from "../task/spec.ts";
 import { templateNames } from "../task/templates.ts";
 
 export { isVariableName, MAX_TASK_FILE_BYTES, tooLargeError } from "./limits.ts";
@@ -123,6 +123,13 @@ export const taskFileSchema = z
       .meta({ examples: ["torchrun train.py", ["python3", "train.py"]] })
       .describe(
         "A string is a shell script. A list of arguments runs as it is, and a list of lines runs as a script that ends at the first failure.",
+      ),
+    onRestart: z
+      .union([z.string().min(1), z.array(z.string()).min(1)], "expected arguments such as --resume last.pt")
+      .optional()
+      .meta({ examples: ["--resume last.pt"] })
+      .describe(
+        "Arguments that the command gets only if it starts with saved files. They go to its end, or to the place of `$ON_RESTART`.",
       ),
     setup: z
       .union([z.string().min(1), z.array(z.string()).min(1)], "expected lines such as pip install peft")
@@ -232,9 +239,11 @@ export const taskFileSchema = z
       .describe(
         "Regions of which a node must name one. DE and Berlin both match `Berlin, DE`. Nothing checks a node's word.",
       ),
-    grace: time(MAX_GRACE_SECONDS, "30s")
+    grace: time(MAX_LONG_GRACE_SECONDS, "30s")
       .optional()
-      .describe("Time that the command has to end after SIGTERM, before SIGKILL. Default: 30s."),
+      .describe(
+        "Time that the command has to save and end after SIGTERM. It is killed earlier if it writes nothing for 2m. Above 2m, the copy of the save gets as long again. Default: 30s.",
+      ),
     inputs: z
       .array(input)
       .max(1024)
@@ -313,6 +322,12 @@ export const taskFileSchema = z
       .meta({ examples: ["s3://bucket/checkpoints"] })
       .describe(
         "Providers send the encrypted files of `CHECKPOINT_DIR` straight to this bucket, and not to your machine.",
+      ),
+    shards: z
+      .enum(["all", "own"])
+      .optional()
+      .describe(
+        "With own, a worker that starts again gets only its own shards of `CHECKPOINT_DIR`, and the files that only one worker has. Default: all.",
       ),
     notify: z
       .string("expected a URL, or $NAME for a variable of yours that holds one")

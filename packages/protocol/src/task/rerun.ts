@@ -6,6 +6,7 @@ const OF_THE_PODS: Readonly<Record<string, (spec: TaskSpec) => unknown>> = {
   image: ({ image }) => image,
   resources: ({ resources }) => resources,
   workers: ({ workers, providers }) => [workers, providers ?? 1],
+  grace: ({ longGrace = 0 }) => longGrace,
   network: ({ network = [] }) => network.toSorted(),
   checkpoints: ({ checkpoints = "", bucketHost = "" }) => [checkpoints, bucketHost],
   volumes: ({ mounts = [], volumes = [] }) => [mounts, volumes],

@@ -19,6 +19,8 @@ import { resourcesSchema } from "./resources.ts";
 export const MAX_SPEC_BYTES = 256 * 1024;
 /** Maximum time from SIGTERM to SIGKILL, in seconds. */
 export const MAX_GRACE_SECONDS = 120;
+/** The same at nodes with the feature `long-grace`. */
+export const MAX_LONG_GRACE_SECONDS = 6 * 3_600;
 /** Maximum time limit of a command, in seconds. */
 export const MAX_RUN_SECONDS = 30 * 86_400;
 
@@ -73,6 +75,10 @@ const openFields = {
   keep: count(MAX_KEEP_SECONDS).min(1).optional(),
   /** The host of the bucket for `checkpoints`. */
   bucketHost: z.string().min(1).max(255).optional(),
+  /** A grace period above `MAX_GRACE_SECONDS`. It takes the place of `grace`, and ends early if the commands write nothing for that long. */
+  longGrace: count(MAX_LONG_GRACE_SECONDS)
+    .min(MAX_GRACE_SECONDS + 1)
+    .optional(),
   /** Features without which the task would run wrongly. A node that lacks one declines. If missing, none. */
   needs: featuresSchema.min(1).optional(),
 };
@@ -85,6 +91,10 @@ const taskFields = keepingUnknown({
   salt: hex32,
   name: z.string().min(1).max(63),
   command: z.array(z.string().max(65_536)).min(1).max(256),
+  /** Takes the place of `command` if the workers start with saved files. */
+  restartCommand: z.array(z.string().max(65_536)).min(1).max(256).optional(),
+  /** At a restart, no worker gets the other workers' shards of the checkpoint. */
+  ownShards: z.literal(true).optional(),
   /** Names of the volumes at `mounts`, in the same order. */
   volumes: z.array(z.string().min(1).max(63)).min(1).max(MAX_VOLUMES).optional(),
   /** A shell script that runs once in each worker's pod before the command. */
@@ -164,9 +174,20 @@ export function fewestOf({
   return Math.min(workers, minWorkers);
 }
 
+/** Returns the time from SIGTERM to SIGKILL, in seconds. */
+export const graceOf = ({ grace, longGrace }: Pick<TaskSpec, "grace" | "longGrace">): number =>
+  longGrace ?? grace;
+
+/** Returns what a long grace period adds to the end of a lease, in seconds: once for the commands' save, and once for its copy. */
+export const savingSeconds = ({ longGrace = 0 }: Pick<TaskSpec, "longGrace">): number => 2 * longGrace;
+
+/** Returns the most that a node may take from SIGTERM to the result, in seconds. */
+export const handOverSeconds = (spec: Pick<TaskSpec, "longGrace">): number =>
+  HAND_OVER_SECONDS + savingSeconds(spec);
+
 /** Maximum duration of a task's leases, in seconds: the order's `duration`. */
-export function leaseSeconds({ duration, keep = 0 }: Pick<TaskSpec, "duration" | "keep">): number {
-  return duration + keep + HAND_OVER_SECONDS;
+export function leaseSeconds(spec: Pick<TaskSpec, "duration" | "keep" | "longGrace">): number {
+  return spec.duration + (spec.keep ?? 0) + handOverSeconds(spec);
 }
 
 /** Parses a spec, and checks its bytes against the digest in the order. Fields that this release does not know mean nothing to it: see `needs`. */

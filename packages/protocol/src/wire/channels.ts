@@ -10,7 +10,7 @@ import { envelopeSchema } from "../task/spec.ts";
 import { featuresSchema } from "./features.ts";
 import { heartbeatsChannel } from "./heartbeats-channel.ts";
 import { longRunChannels } from "./long-runs.ts";
-import { bytes, endReason, lease, refusal, runStatus } from "./run-status.ts";
+import { bytes, endReason, lease, onlyFor, refusal, runStatus } from "./run-status.ts";
 import { doorSchema, linksOfferSchema, measuredSchema, memberSchema } from "./sites.ts";
 import { MAX_VOLUME_IDS, volumeChannels, volumeKeysSchema } from "./volumes.ts";
 import { workerStatsSchema } from "./worker-stats.ts";
@@ -62,6 +62,8 @@ const partAccess = z.object({
   port: count(65_535).min(1),
   identity: printable(128),
   key: hex32,
+  /** The server's certificate, as DER in base64. Identity and key are then a bearer ticket. Without it, they are the TLS key of release 0.2.0. */
+  certificate: z.base64().max(1024).optional(),
 });
 
 interface ChannelDefinition {
@@ -245,9 +247,8 @@ export const channels = {
     stream: "to-client",
   },
   /**
-   * Asks for port and key of the node's part server, which moves parts over TLS instead of libp2p. The TLS
-   * handshake uses the key instead of certificates, so both ends are authenticated as reliably as on this
-   * link.
+   * Asks for a ticket for the node's part server, which moves parts over TLS instead of libp2p. The answer names the server's
+   * certificate, so both ends are authenticated as reliably as on this link.
    */
   parts: {
     caller: "consumer",
@@ -264,6 +265,7 @@ export const channels = {
     request: z.object({
       ...lease.shape,
       parts: z.array(hex32).min(1).max(64),
+      rank: onlyFor,
       from: z.object({ node: address, ...partAccess.shape }),
     }),
     answer: z.object({}),
@@ -325,7 +327,7 @@ export const channels = {
   /** Uploads a sealed part of a run's data. If the node lacks it, the bytes follow, and then a second answer. */
   put: {
     caller: "consumer",
-    request: z.object({ ...lease.shape, digest: hex32, size: count(MAX_SEALED_BYTES).min(1) }),
+    request: z.object({ ...lease.shape, digest: hex32, size: count(MAX_SEALED_BYTES).min(1), rank: onlyFor }),
     answer: z.object({ isThere: z.boolean() }),
     stream: "to-node",
   },

@@ -31,6 +31,12 @@ export const featureWords = {
   move: "moving a run",
   /** The spec's `bucketHost`, the channels `grant` and `pull`, and `status.bucket`. */
   bucket: "checkpoints in a bucket",
+  /** The spec's `ownShards`. A checkpoint has one save of all workers. */
+  shards: "workers with only their own shards",
+  /** The spec's `longGrace`. */
+  "long-grace": "a grace period of more than two minutes",
+  /** The spec's `restartCommand`. */
+  "on-restart": "arguments for a restart",
 } as const;
 export type Feature = keyof typeof featureWords;
 

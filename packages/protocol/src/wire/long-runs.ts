@@ -3,10 +3,13 @@ import { address, count, hex32 } from "../base/codecs.ts";
 import { MAX_SEALED_BYTES } from "../sealed/task-key.ts";
 import { MAX_LINK_BYTES } from "../task/remote-inputs.ts";
 import { bucketGrantSchema, bucketUrl } from "./bucket.ts";
-import { bytes, lease, runStatus } from "./run-status.ts";
+import { bytes, lease, onlyFor, runStatus } from "./run-status.ts";
 
 /** Longest time for which one request pauses a run, in seconds. */
 export const MAX_PAUSE_SECONDS = 600;
+
+/** Maximum number of parts in an answer to `saving`. So many fit into its header. */
+export const MAX_SAVING_PARTS = 80;
 
 /** The channels with which a run outlives its provider. */
 export const longRunChannels = {
@@ -18,6 +21,17 @@ export const longRunChannels = {
     caller: "consumer",
     request: z.object({ ...lease.shape, seconds: count(MAX_PAUSE_SECONDS), isFinal: z.boolean().optional() }),
     answer: runStatus,
+  },
+  /**
+   * Lists the parts that have come from a paused lease's pods, from the one at `offset` on, so that another node can get them while the
+   * rest is still being saved. `parts` gives a ticket for their `tree` until the save is complete.
+   */
+  saving: {
+    caller: "consumer",
+    request: z.object({ ...lease.shape, offset: bytes }),
+    answer: z.object({
+      parts: z.array(z.object({ name: hex32, tree: hex32, rank: onlyFor.unwrap() })).max(MAX_SAVING_PARTS),
+    }),
   },
   /** Gives the node the links with which it writes checkpoints into the consumer's bucket, or newer ones. */
   grant: {
@@ -35,6 +49,7 @@ export const longRunChannels = {
       url: bucketUrl,
       offset: bytes,
       size: count(MAX_SEALED_BYTES).min(1),
+      rank: onlyFor,
     }),
     answer: z.object({}),
   },

@@ -1,5 +1,5 @@
 /**
- * TLS settings of a node's part server, for both ends. They use the key from the `parts` channel instead of
+ * TLS settings of the part server of release 0.2.0 and older. They use the key from the `parts` channel instead of
  * certificates (RFC 8446, 2.2): the handshake fails if either end lacks the key.
  */
 export const PART_SERVER_TLS = {
@@ -14,9 +14,11 @@ export interface PartServerWay {
   readonly identity: string;
   /** The TLS key in hex. */
   readonly key: string;
+  /** The server's certificate, as DER in base64. If missing, the server is of release 0.2.0 or older. */
+  readonly certificate?: string | undefined;
 }
 
-/** TLS options for a client of a part server, in Node. */
+/** TLS options for a client of such an older part server, in Node. */
 export const partServerTls = ({ identity, key }: Pick<PartServerWay, "identity" | "key">) => ({
   ...PART_SERVER_TLS,
   pskCallback: () => ({

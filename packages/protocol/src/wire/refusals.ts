@@ -18,6 +18,8 @@ const words: Readonly<Record<string, string>> = {
   workers: "has room for {has} of your {needs} workers",
   network: "needs to reach {needs} on the Internet, the node allows {has}",
   "no-volumes": "needs volumes, and the node keeps none for this account now",
+  disk: "needs {needs} of the node's own disk for inputs and saved files, which has {has}; lower `storage`",
+  "disk-reserved": "the node's disk is reserved for other runs",
   busy: "all machines that fit are in use",
   "inputs-too-large": "has {needs} of inputs, the node takes {has}",
   "inputs-exceed-storage": "has {needs} of inputs, its storage holds {has}",
@@ -79,7 +81,15 @@ const words: Readonly<Record<string, string>> = {
 };
 
 const passing: ReadonlySet<string> = new Set([
-  ...["busy", "disk-full", "image-unchecked", "another-daemon", "chain-unreadable", "cluster-unreachable"],
+  ...[
+    "busy",
+    "disk-full",
+    "disk-reserved",
+    "image-unchecked",
+    "another-daemon",
+    "chain-unreadable",
+    "cluster-unreachable",
+  ],
   ...["busy-measuring", "no-links", "no-gas", "gas-too-dear", "no-machines"],
   ...["cluster-unauthorized", "draining", "not-registered", "untested"],
 ]);

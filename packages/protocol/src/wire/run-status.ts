@@ -13,6 +13,9 @@ export const lease = z.object({
 });
 export type LeaseRef = z.output<typeof lease>;
 
+/** The only worker of a lease that needs a part before it starts. If missing, all do. */
+export const onlyFor = count(MAX_WORKERS - 1).optional();
+
 /** Why a node refuses an order: a reason for `refusalWords`, and the values behind it. */
 export const refusal = z.object({
   reason: z.string().regex(/^[a-z][a-z0-9-]{0,63}$/),
@@ -94,6 +97,22 @@ export const runStatus = z.object({
   checkpoint: bundle.optional(),
   /** The checkpoint before `checkpoint`. */
   previousCheckpoint: bundle.optional(),
+  /**
+   * What an attempt had saved before the commands started again, and the last step in its log. The node keeps it until a later attempt has
+   * come further, because a script may start from zero and overwrite its files.
+   */
+  earlier: z
+    .object({
+      attempt: count(2 ** 32),
+      checkpoint: bundle.optional(),
+      output: bundle.optional(),
+      step: bytes.optional(),
+    })
+    .optional(),
+  /** Sealed bytes that have come from the pods since the daemon started. It grows while a copy makes progress. */
+  copiedBytes: bytes.optional(),
+  /** True while the node's disk takes no copy. The pods keep their files. */
+  isDiskFull: z.boolean().optional(),
   /** Bytes exchanged with the Internet. Missing if the task has no `network`. */
   traffic: z.object({ sent: bytes, received: bytes }).optional(),
   /** The links to the run's other providers. Missing if there are none. */

@@ -32,7 +32,8 @@ export async function stop(doing: Doing, { why, now }: StopWish): Promise<void> 
   const stopAll = async (some: typeof leases): Promise<void> => {
     const isOver = await Promise.all(some.map((lease) => isClockStopped(market, lease)));
     const running = some.filter((_, at) => !isOver[at]);
-    if (running.length > 0) await stopRun({ ...access, run: { leases: running }, now, why, signal });
+    if (running.length > 0)
+      await stopRun({ ...access, run: { leases: running, spec: run?.spec }, now, why, signal });
   };
   const isNew = (lease: (typeof leases)[number]) => lease.taskId === pending?.lease.taskId;
   await Promise.all([

@@ -2,14 +2,14 @@ import { DekuperError } from "@dekuper/protocol/thread";
 
 type ErrorCode = DekuperError["code"];
 
-/** Functions that a thread offers to another one. Arguments and results are copied. */
-export type ThreadWork = {
+/** Functions that a thread or a process offers to another one. Arguments and results are copied. */
+export type Work = {
   // biome-ignore lint/suspicious/noExplicitAny: each piece of work has a request of its own
   readonly [Name in string]: (request: any, signal: AbortSignal) => Promise<unknown>;
 };
 
-/** A `Worker`, or its `parentPort`. */
-interface ThreadPort {
+/** A `Worker`, its `parentPort`, or the pipes of a process. */
+export interface CallPort {
   on(event: "message", listener: (message: Message) => void): unknown;
   postMessage(message: Message): void;
 }
@@ -26,10 +26,10 @@ interface Asked {
 }
 
 /**
- * Lets two threads call each other. Offers the functions in `own`, and returns those of the other side. A
- * `DekuperError` keeps its code.
+ * Lets two sides call each other. Offers the functions in `own`, and returns those of the other side. A
+ * `DekuperError` keeps its code. Once `gone` fires, all calls throw its reason.
  */
-export function connectThreads<Other extends ThreadWork>(port: ThreadPort, own: ThreadWork): Other {
+export function connectCalls<Other extends Work>(port: CallPort, own: Work, gone?: AbortSignal): Other {
   const asked = new Map<number, Asked>();
   const doing = new Map<number, AbortController>();
   const send = (message: Message) => port.postMessage(message);
@@ -54,9 +54,14 @@ export function connectThreads<Other extends ThreadWork>(port: ThreadPort, own: 
     else asked.get(id)?.reject(errorOf(message));
   });
 
+  gone?.addEventListener("abort", () => {
+    for (const { reject } of asked.values()) reject(gone.reason);
+  });
+
   let last = 0;
   const ask = async (name: string, request: unknown, signal?: AbortSignal): Promise<unknown> => {
     signal?.throwIfAborted();
+    gone?.throwIfAborted();
     const id = ++last;
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     const stop = () => {

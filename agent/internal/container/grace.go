@@ -1,0 +1,131 @@
+package container
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+const (
+	// Before 2.12, torchrun kills its workers this long after its own SIGTERM, whatever the task's grace period is.
+	launcherPatience = 30 * time.Second
+	// Bytes that a program must send for that to count as saving. A log has fewer.
+	leastSent = 1 << 20
+)
+
+// stalledAfter is how long a command that was told to end may write nothing, however long its grace period is.
+var stalledAfter = 2 * time.Minute
+
+var launcher = regexp.MustCompile(`(^|[/\x00])(torchrun|torch\.distributed\.(run|launch)|accelerate\x00launch)\x00`)
+
+// end sends SIGTERM to a process group, and returns when that has ended, its grace period is over, or it has stopped saving.
+func end(group int, grace time.Duration) {
+	deadline, saving := time.Now().Add(grace), progress{}
+	goesOn := func() bool { return time.Now().Before(deadline) && !saving.hasStalled() }
+	if grace > launcherPatience {
+		workers := workersOf(processes(), group)
+		for _, worker := range workers {
+			syscall.Kill(-worker, syscall.SIGTERM)
+		}
+		for slices.ContainsFunc(workers, isRunning) && goesOn() {
+			time.Sleep(groupCheck)
+		}
+	}
+	syscall.Kill(-group, syscall.SIGTERM)
+	for syscall.Kill(-group, 0) == nil && goesOn() {
+		time.Sleep(groupCheck)
+	}
+}
+
+// process is a line of /proc/*/stat.
+type process struct {
+	id, parent, group int
+	isZombie          bool
+}
+
+func readProcess(id int) (found process, exists bool) {
+	text, _ := os.ReadFile("/proc/" + strconv.Itoa(id) + "/stat")
+	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
+	if len(fields) < 3 {
+		return found, false
+	}
+	parent, _ := strconv.Atoi(fields[1])
+	group, _ := strconv.Atoi(fields[2])
+	return process{id, parent, group, fields[0] == "Z"}, true
+}
+
+func isRunning(id int) bool {
+	found, exists := readProcess(id)
+	return exists && !found.isZombie
+}
+
+func processes() (all []process) {
+	folders, _ := filepath.Glob("/proc/[0-9]*")
+	for _, folder := range folders {
+		id, _ := strconv.Atoi(filepath.Base(folder))
+		if found, exists := readProcess(id); exists {
+			all = append(all, found)
+		}
+	}
+	return all
+}
+
+// workersOf returns the processes that a torchrun of the group has started. Each leads a group of its own.
+func workersOf(all []process, group int) (workers []int) {
+	for _, parent := range all {
+		words, _ := os.ReadFile("/proc/" + strconv.Itoa(parent.id) + "/cmdline")
+		if parent.group != group || !launcher.Match(words) {
+			continue
+		}
+		for _, child := range all {
+			if child.parent == parent.id && child.group == child.id {
+				workers = append(workers, child.id)
+			}
+		}
+	}
+	return workers
+}
+
+// progress follows what the container's processes write, by /proc/*/io.
+type progress struct {
+	lookedAt, movedAt time.Time
+	stored, sent      int64 // At `movedAt`.
+}
+
+func (p *progress) hasStalled() bool {
+	if time.Since(p.lookedAt) > stalledAfter/100 {
+		p.lookedAt = time.Now()
+		stored, sent, isKnown := written()
+		if p.movedAt.IsZero() || !isKnown || stored != p.stored || max(sent-p.sent, p.sent-sent) >= leastSent {
+			p.movedAt, p.stored, p.sent = p.lookedAt, stored, sent
+		}
+	}
+	return time.Since(p.movedAt) > stalledAfter
+}
+
+// written adds up the bytes that have gone to disks, and to anywhere. Those of a process that has ended count for its parent.
+func written() (stored, sent int64, isKnown bool) {
+	for _, one := range processes() {
+		text, err := os.ReadFile("/proc/" + strconv.Itoa(one.id) + "/io")
+		if err != nil || one.id == os.Getpid() {
+			continue
+		}
+		for line := range strings.Lines(string(text)) {
+			name, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
+			count, _ := strconv.ParseInt(value, 10, 64)
+			switch name {
+			case "write_bytes":
+				stored, isKnown = stored+count, true
+			case "wchar":
+				sent += count
+			}
+		}
+	}
+	return stored, sent, isKnown
+}

@@ -1,0 +1,54 @@
+import { type AnswerOf, type LeaseRef, MAX_SAVING_PARTS } from "@dekuper/protocol";
+import type { Clock } from "../chain/clock.ts";
+import { leaseName } from "../chain/leases.ts";
+import type { LeaseRecord } from "../journal/leases.ts";
+import type { StoredPart } from "../store/store-process.ts";
+
+type Arrival = AnswerOf<"saving">["parts"][number];
+
+interface Progress {
+  bytes: number;
+  /** Unix milliseconds. */
+  movedAt: number;
+  /** What has come since the commands were paused for a move. */
+  arrivals: Arrival[];
+}
+
+/** Follows the parts that come from each lease's pods, so that clients see a copy go on, and can pass it on while it does. */
+export class CopyProgress {
+  private readonly clock: Pick<Clock, "now">;
+  private readonly leases = new Map<string, Progress>();
+
+  constructor(clock: Pick<Clock, "now">) {
+    this.clock = clock;
+  }
+
+  /** `from`: the worker, and the name of the pin that has the parts. */
+  note(lease: LeaseRecord, parts: readonly StoredPart[], from?: Omit<Arrival, "name">): void {
+    const progress = this.leases.get(leaseName(lease)) ?? { bytes: 0, movedAt: 0, arrivals: [] };
+    this.leases.set(leaseName(lease), progress);
+    progress.movedAt = this.clock.now();
+    if (lease.pause?.sentAt === undefined) progress.arrivals = [];
+    for (const { name, size } of parts) {
+      progress.bytes += size;
+      if (from !== undefined && lease.pause?.sentAt !== undefined) progress.arrivals.push({ ...from, name });
+    }
+  }
+
+  /** Returns the bytes that have come, and the seconds since the last of them. */
+  of(lease: LeaseRef): { readonly bytes: number; readonly idleFor: number } | undefined {
+    const progress = this.leases.get(leaseName(lease));
+    return progress && { bytes: progress.bytes, idleFor: (this.clock.now() - progress.movedAt) / 1000 };
+  }
+
+  /** Answers `saving`. */
+  arrivals(lease: LeaseRef, offset: number): AnswerOf<"saving"> {
+    return {
+      parts: this.leases.get(leaseName(lease))?.arrivals.slice(offset, offset + MAX_SAVING_PARTS) ?? [],
+    };
+  }
+
+  forget(lease: LeaseRef): void {
+    this.leases.delete(leaseName(lease));
+  }
+}

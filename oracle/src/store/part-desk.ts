@@ -1,0 +1,92 @@
+import { createHmac } from "node:crypto";
+import {
+  type AnswerOf,
+  checkRequest,
+  DekuperError,
+  type Digest,
+  type LeaseRef,
+  type RequestOf,
+} from "@dekuper/protocol";
+import { type Address, bytesToHex, zeroHash } from "viem";
+import type { CountPeer } from "../peer/options.ts";
+import type { ReadPolicy } from "../peer/peer.ts";
+import type { BlobStore } from "./blob-store.ts";
+import { readableBy } from "./pins.ts";
+import type { Grant } from "./store-process.ts";
+
+/** The lease for which parts come. `rank`: the only worker that needs them. */
+type Sent = LeaseRef & { readonly rank?: number | undefined };
+
+/** Returns a consumer who has money here. Throws `INSUFFICIENT_FUNDS` for others. */
+export async function requireCustomer(policy: ReadPolicy, consumer: Address | undefined): Promise<Address> {
+  if (consumer !== undefined && (await policy.isCustomer(consumer))) return consumer;
+  throw new DekuperError(
+    "INSUFFICIENT_FUNDS",
+    `The node stores nothing for ${consumer}: it has no free balance.`,
+  );
+}
+
+export interface PartDeskOptions {
+  /** Default: every address of this machine. */
+  readonly host?: string | undefined;
+  /** 0: any free one. */
+  readonly port: number;
+  readonly store: BlobStore;
+  readonly policy: ReadPolicy;
+  readonly count: CountPeer;
+}
+
+/** Gives out the tickets of the store's HTTPS server. */
+export interface PartDesk {
+  readonly port: number;
+  /**
+   * Returns a ticket for a consumer, or one with which another node may read one tree of the consumer's. Throws `INSUFFICIENT_FUNDS`
+   * if the consumer has no money in the market.
+   */
+  access(consumer: Address | undefined, tree?: Digest): Promise<AnswerOf<"parts">>;
+  /** Gets parts for a lease from another node, unless they are here. Throws `PEER_UNREACHABLE` or `BLOB_NOT_FOUND`. */
+  copy(
+    consumer: Address | undefined,
+    request: RequestOf<"copy">,
+    hostOf: (node: Address) => Promise<string>,
+    signal?: AbortSignal,
+  ): Promise<void>;
+}
+
+/** Lets the store serve parts. The daemon only decides what is stored and who may read it. Throws `PORT_TAKEN`. */
+export async function openPartDesk(options: PartDeskOptions): Promise<PartDesk> {
+  const { host = "", store, policy, count } = options;
+  const grant = async (consumer: Address | undefined, sent: Sent, size: number): Promise<Grant> =>
+    policy.grant(await requireCustomer(policy, consumer), sent, size);
+  const { port, certificate } = await store.listen({
+    host,
+    port: options.port,
+    grant: async ({ upload: { consumer, rank, ...lease }, size }) => {
+      const sent = checkRequest("put", { ...lease, ...(rank >= 0 && { rank }), digest: zeroHash, size: 1 });
+      return grant(consumer as Address, sent, size);
+    },
+    counted: async ({ received, sent }) => {
+      count("blob_bytes_in", received);
+      count("blob_bytes_out", sent);
+    },
+  });
+  return {
+    port,
+    access: async (consumer, tree) => {
+      const customer = await requireCustomer(policy, consumer);
+      if (tree !== undefined && (await store.pins(readableBy(customer), tree)).length === 0)
+        throw new DekuperError("BLOB_NOT_FOUND", `This node has no part ${tree} of this consumer's.`);
+      const identity = tree === undefined ? customer : `${customer}:${tree}`;
+      const key = createHmac("sha256", store.secret).update(`dekuper part server 2 ticket ${identity}`);
+      return { port, identity, key: bytesToHex(key.digest()), certificate };
+    },
+    copy: async (consumer, { parts, from: { node, ...ticket }, ...sent }, hostOf, signal) => {
+      const names = await store.add((await grant(consumer, sent, 0)).pin, parts);
+      if (names.length === 0) return;
+      if (ticket.certificate === undefined)
+        throw new DekuperError("PEER_UNREACHABLE", "The other node's part server is of an older release.");
+      const upload = { ...sent, consumer: consumer as Address, rank: sent.rank ?? -1 };
+      await store.copy({ upload, names, from: { ...ticket, host: await hostOf(node) } }, signal);
+    },
+  };
+}

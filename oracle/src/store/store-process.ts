@@ -1,0 +1,129 @@
+import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+import { DekuperError, type Digest } from "@dekuper/protocol";
+import type { PodWay } from "../cluster/driver.ts";
+import { type CallPort, connectCalls } from "../service/calls.ts";
+
+/** A named set of parts. Times in Unix milliseconds; `readAt` is 0 if nobody has read it since the store started. */
+export interface Pin {
+  readonly name: string;
+  readonly parts: number;
+  readonly bytes: number;
+  readonly changedAt: number;
+  readonly readAt: number;
+}
+
+export interface StoredPart {
+  readonly name: Digest;
+  /** Sealed bytes. */
+  readonly size: number;
+}
+
+/** Selects pins by the beginning and the end of their names. */
+export interface Scope {
+  readonly prefix?: string;
+  readonly suffix?: string;
+}
+
+/** The lease for which a consumer sends parts. `rank`: the only worker that needs them, or -1. */
+export interface Upload {
+  readonly consumer: string;
+  readonly taskId: string;
+  readonly index: number;
+  readonly rank: number;
+}
+
+/** Lets an upload store so many bytes in a pin. */
+export interface Grant {
+  readonly pin: string;
+  readonly bytes: number;
+}
+
+type Call<Request, Answer = undefined> = (request: Request, signal?: AbortSignal) => Promise<Answer>;
+type Names = readonly Digest[];
+
+/** The program's functions: see agent/internal/store/README.md. */
+export type StoreWork = {
+  adopt: Call<{ pin: string; name: Digest; file: string }>;
+  find: Call<Scope & { name: Digest }, string>;
+  lacks: Call<{ names: Names }, Digest[]>;
+  add: Call<{ pin: string; names: Names; from: readonly string[] }, Digest[]>;
+  remove: Call<{ pin: string; names: Names }>;
+  drop: Call<readonly string[]>;
+  pins: Call<Scope, Pin[]>;
+  page: Call<{ pin: string; offset: number; limit: number }, StoredPart[]>;
+  bytes: Call<{ from: readonly string[]; isAlone: boolean }, number>;
+  sync: Call<Scope>;
+  listen: Call<{ host: string; port: number; secret: string }, { port: number; certificate: string }>;
+  send: Call<{ transfer: number; pod: PodWay; names: Names }>;
+  receive: Call<
+    {
+      transfer: number;
+      pod: PodWay;
+      wish: object;
+      known: readonly string[];
+      arriving: string;
+      trees: string;
+    },
+    { root: Digest; size: number } | undefined
+  >;
+  copy: Call<{ upload: Upload; names: Names; from: object }>;
+};
+
+/** The daemon's functions. */
+export type StoreRequests = {
+  grant(request: { readonly upload: Upload; readonly size: number }): Promise<Grant>;
+  moved(request: { readonly transfer: number; readonly parts: readonly StoredPart[] }): Promise<void>;
+  counted(request: { readonly received: number; readonly sent: number }): Promise<void>;
+  failed(words: string): Promise<void>;
+};
+
+/** Maximum length of the program's last error output, in characters. */
+const MOST_WORDS = 500;
+
+/** One run of `internet store`. It ends with the daemon, even if that is killed, because its stdin closes. */
+export class StoreProcess {
+  readonly work: StoreWork;
+  /** Resolves with the error that its calls get from then on. */
+  readonly ended: Promise<DekuperError>;
+  private readonly child: ChildProcessWithoutNullStreams;
+
+  constructor(program: string, dir: string, minFreeBytes: number, own: StoreRequests) {
+    // The daemon's own environment may hold secrets.
+    const child = spawn(program, ["store", dir, `${minFreeBytes}`], { env: {} });
+    this.child = child;
+    let words = "";
+    child.stdin.on("error", () => undefined); // it has ended
+    child.stderr.setEncoding("utf8").on("data", (text: string) => {
+      words = (words + text).slice(0, MOST_WORDS);
+    });
+    const gone = new AbortController();
+    this.ended = once(child, "close")
+      .then(([code, signal]) => words.trim() || `${signal ?? `exit code ${code}`}`)
+      .catch((error: Error) => error.message)
+      .then((why) => {
+        const error = new DekuperError("COMPONENT_FAILED", `The chunk store ${program} has ended: ${why}`, {
+          retryable: true,
+          hint: "It needs Linux, and the program of this release. `links.program` names it.",
+        });
+        gone.abort(error);
+        return error;
+      });
+    const lines = createInterface({ input: child.stdout });
+    const port: CallPort = {
+      on: (_, listener) => lines.on("line", (line) => listener(JSON.parse(line))),
+      postMessage: (message) => void child.stdin.write(`${JSON.stringify(message)}\n`),
+    };
+    this.work = connectCalls<StoreWork>(port, own, gone.signal);
+  }
+
+  get pid(): number | undefined {
+    return this.child.pid;
+  }
+
+  async stop(): Promise<void> {
+    this.child.stdin.end();
+    await this.ended;
+  }
+}

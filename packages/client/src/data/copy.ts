@@ -1,0 +1,86 @@
+import { type AnswerOf, type Digest, inParallel, type LeaseRef, type TreePart } from "@dekuper/protocol";
+import type { Address } from "viem";
+import type { Links } from "../peer/links.ts";
+import { AT_ONCE } from "./parallel.ts";
+
+/** A part that lies at another node. */
+export type FarPart = Pick<TreePart, "name" | "rank"> & { readonly at: NonNullable<TreePart["at"]> };
+
+/** Numbers of parts in one request. It grows while requests are quick, so that no answer takes long on a slow line. */
+const GROUP = { first: 2, most: 64 } as const;
+const QUICK_MS = 2_000;
+
+/** Makes a node get the parts of a lease from other nodes, with tickets that open only their trees. */
+export class NodeCopy {
+  readonly #links: Pick<Links, "ask">;
+  readonly #node: Address;
+  readonly #lease: LeaseRef;
+  readonly #tickets = new Map<Digest, Promise<AnswerOf<"parts">>>();
+  /** Trees that the node could not get. */
+  readonly #failed = new Set<Digest>();
+  #size: number = GROUP.first;
+
+  constructor(links: Pick<Links, "ask">, node: Address, { taskId, index }: LeaseRef) {
+    this.#links = links;
+    this.#node = node;
+    this.#lease = { taskId, index };
+  }
+
+  /** Calls `onCopied` for those that have arrived. It leaves the others to the caller, and throws only the signal's reason. */
+  async copy<Part extends FarPart>(
+    parts: readonly Part[],
+    onCopied: (parts: readonly Part[]) => void,
+    signal?: AbortSignal,
+  ): Promise<void> {
+    const trees = [...Map.groupBy(parts, ({ at, rank }) => `${at.tree} ${rank}`).values()].map((all) => ({
+      all,
+      next: 0,
+    }));
+    // The trees take turns, so that all workers get their parts side by side.
+    const take = (): readonly Part[] | undefined => {
+      const tree = trees.shift();
+      if (tree === undefined) return undefined;
+      const group = tree.all.slice(tree.next, tree.next + this.#size);
+      tree.next += group.length;
+      if (tree.next < tree.all.length) trees.push(tree);
+      return group;
+    };
+    await inParallel(Array.from({ length: AT_ONCE }), AT_ONCE, async () => {
+      for (let group = take(); group !== undefined; group = take())
+        if (await this.#request(group, signal)) onCopied(group);
+    });
+  }
+
+  async #request(group: readonly FarPart[], signal: AbortSignal | undefined): Promise<boolean> {
+    const [{ at, rank }] = group as [FarPart];
+    if (this.#failed.has(at.tree)) return false;
+    const began = Date.now();
+    try {
+      const ticket =
+        this.#tickets.get(at.tree) ?? this.#links.ask(at.node, "parts", { tree: at.tree }, signal);
+      this.#tickets.set(at.tree, ticket);
+      const request = {
+        ...this.#lease,
+        parts: group.map(({ name }) => name),
+        ...(rank !== undefined && { rank }),
+      };
+      await this.#links.ask(
+        this.#node,
+        "copy",
+        { ...request, from: { node: at.node, ...(await ticket) } },
+        signal,
+      );
+      const isQuick = Date.now() - began < QUICK_MS;
+      if (!isQuick) this.#size = Math.max(1, Math.floor(this.#size / 2));
+      else if (group.length === this.#size) this.#size = Math.min(GROUP.most, 2 * this.#size);
+      return true;
+    } catch {
+      signal?.throwIfAborted();
+      // One break may pass, and the other node may have restarted. A second in a row means that there is no way.
+      if (this.#size === 1) this.#failed.add(at.tree);
+      this.#size = 1;
+      this.#tickets.delete(at.tree);
+      return false;
+    }
+  }
+}
