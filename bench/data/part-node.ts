@@ -1,26 +1,28 @@
-/** A node's part server and part store for the data bench: `part-node.ts FOLDER CONSUMER`. Sends the way to the server to its parent. */
+/** A node's part store for the data bench: `part-node.ts FOLDER CONSUMER`. Sends the way to its server to its parent. */
+import { readFileSync } from "node:fs";
 import type { Address } from "viem";
-import { startPartServer } from "../../oracle/src/part-server/server.ts";
-import { createBlobStore } from "../../oracle/src/store/blob-store.ts";
+import { openPartDesk } from "../../oracle/src/store/part-desk.ts";
+import { readableBy } from "../../oracle/src/store/pins.ts";
+import { openStore } from "../../oracle/test/stores.ts";
 
-const [dir = "", consumer] = process.argv.slice(2);
+const [dir = "", consumer] = process.argv.slice(2) as [string, Address];
 const silent = () => undefined;
-const store = await createBlobStore({ dir });
-const server = await startPartServer({
+const store = await openStore(dir);
+const desk = await openPartDesk({
   host: "127.0.0.1",
   port: 0,
   store,
   policy: {
     consumerOf: silent,
-    readerOf: () => consumer as Address,
-    isOutput: () => false,
     isCustomer: async () => true,
-    onPart: silent,
+    // The bench reads its own uploads back.
+    grant: async () => ({ pin: `${readableBy(consumer)}bench`, bytes: 256 * 2 ** 20 }),
   },
   count: silent,
-  log: { debug: silent, info: silent, warn: silent },
 });
-process.send?.(await server.access(consumer as Address));
-// A question is answered with the most memory that this process ever had, KiB.
-process.on("message", () => process.send?.(process.resourceUsage().maxRSS));
+process.send?.(await desk.access(consumer));
+// A question is answered with the most memory that the store's process ever had, KiB.
+process.on("message", () =>
+  process.send?.(Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${store.pid}/status`, "utf8"))?.[1])),
+);
 process.on("disconnect", () => process.exit());

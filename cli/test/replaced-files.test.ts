@@ -82,7 +82,7 @@ describe("the files of a lost provider", () => {
     const { code, stdout, stderr } = await market.run(["fetch", "lost", "--to", place("one")]);
     assert.equal(code, 0, stderr);
     assert.match(stdout, /without a result.*No provider has signed/s);
-    broken.forget();
+    await broken.forget();
     const again = await market.run(["fetch", "lost", "--to", place("two"), "--json"]);
     assert.equal(again.json().isLastCopy, true);
     assert.deepEqual([await read("one/output/step"), await read("two/output/step")], ["1\n", "1\n"]);

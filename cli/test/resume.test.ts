@@ -47,7 +47,7 @@ describe("dekuper run --resume", () => {
 
   it("lists a changed input in the plan and lets it win, with this machine's copies if the node has none", async () => {
     await market.write("rate", "second\n");
-    market.node.forget();
+    await market.node.forget();
     const plan = await market.run(["run", await task("2m"), "--resume", "--dry-run"]);
     assert.match(plan.stdout, /^changed +rate\b/m);
     assert.match((await resume("b")).stdout, /^3 3 3 second$/m);

@@ -43,7 +43,7 @@ export async function filesOf(
 export interface PartStore {
   readonly key: TaskKey;
   readonly blobs: BlobStore;
-  onPart(name: Digest): void;
+  put(name: Digest, bytes: Uint8Array): Promise<void>;
 }
 
 const listed = (folder: string) => readInputs({ inputs: [{ from: "." }] } as never, folder);
@@ -82,14 +82,10 @@ export async function storeCheckpoint(worker: SimulatedWorker | undefined, store
 
 async function storeFolder(
   folder: Awaited<ReturnType<typeof listed>>,
-  { key, blobs, onPart }: PartStore,
+  { key, blobs, put }: PartStore,
   skipped: { path: string; reason: string }[],
 ) {
   const tree = await sealTree(key, folder);
-  const put = async (name: Digest, bytes: Uint8Array) => {
-    await blobs.put(name, bytes);
-    onPart(name);
-  };
   for (const part of tree.parts) await put(part.name, await part.seal());
   const read = (name: Digest) => blobs.read(name);
   const index = { ...(await openIndex(key, await openRoot(key, tree.root, read), read)), skipped };

@@ -22,13 +22,14 @@ import {
   taskIdOf,
 } from "@dekuper/protocol";
 import { type Address, bytesToHex, type Hex, hexToBytes, zeroHash } from "viem";
-import { startPartServer } from "../../oracle/src/part-server/server.ts";
 import type { Answers, ReadPolicy } from "../../oracle/src/peer/peer.ts";
 import { createPeerNode } from "../../oracle/src/peer/peer-node.ts";
 import { sealDelivery } from "../../oracle/src/result/delivery.ts";
 import { signResult } from "../../oracle/src/result/statement.ts";
-import { createBlobStore } from "../../oracle/src/store/blob-store.ts";
 import { createLogStore } from "../../oracle/src/store/log-store.ts";
+import { openPartDesk } from "../../oracle/src/store/part-desk.ts";
+import { readableBy } from "../../oracle/src/store/pins.ts";
+import { openStore } from "../../oracle/test/stores.ts";
 import type { TestChain } from "../../packages/client/test/chain.ts";
 import { anOffer, registerNode } from "../../packages/client/test/operator.ts";
 import { filesOf, type StartData, storeCheckpoint, storeOutput } from "./simulated-data.ts";
@@ -85,10 +86,9 @@ export async function startSimulatedNode(
   const { market, complete } = operator;
   const { account } = operator.key;
   const operatorKey = bytesToHex(operator.key.reveal());
-  const blobStore = await createBlobStore({ dir: join(dir, "blobs") });
+  const blobStore = await openStore(join(dir, "blobs"));
   const logStore = createLogStore({ dir: join(dir, "logs"), secret: new Uint8Array(32) });
   const leases = new Map<Hex, Lease>();
-  const readers = new Map<Digest, Address>();
   const stopped = new AbortController();
   const running = new Set<Promise<void>>();
   const leaseOf = (taskId: Hex, consumer: Address | undefined): Lease => {
@@ -180,6 +180,7 @@ export async function startSimulatedNode(
       copy: lacking,
       link: lacking,
       pause: lacking,
+      saving: lacking,
       grant: lacking,
       pull: lacking,
       probe: lacking,
@@ -229,16 +230,22 @@ export async function startSimulatedNode(
       workers: ranks.map(() => "running"),
       links,
     };
-    const store = { key, blobs: blobStore, onPart: (name: Digest) => readers.set(name, lease.consumer) };
+    const put = (name: Digest, bytes: Uint8Array) =>
+      blobStore.put(readableBy(lease.consumer) + taskId, name, bytes);
+    const store = { key, blobs: blobStore, put };
     const seal = async (what: "checkpoint" | "output" | "delivery") => {
       const limits = { maxBytes: spec.output.maxBytes, marksWork: !isReleased };
-      const resultOf = async (rank: number) => ({
-        tree: await (what === "checkpoint" ? storeCheckpoint : storeOutput)(workers[rank], store, limits),
-        log: what === "delivery" ? logStore.whole({ taskId, index, rank }) : [],
-      });
-      const sealed = await sealDelivery(key, ranks.length, resultOf, blobStore);
-      for (const name of [sealed.digest, ...sealed.logs]) store.onPart(name);
-      return sealed;
+      let hasFiles = false;
+      const resultOf = async (rank: number) => {
+        const tree = await (what === "checkpoint" ? storeCheckpoint : storeOutput)(
+          workers[rank],
+          store,
+          limits,
+        );
+        hasFiles ||= tree !== null;
+        return { tree, log: what === "delivery" ? logStore.whole({ taskId, index, rank }) : [] };
+      };
+      return { ...(await sealDelivery(key, ranks.length, resultOf, put)), hasFiles };
     };
     let sealedFiles = "";
     const snapshot = async () => {
@@ -248,7 +255,7 @@ export async function startSimulatedNode(
       for (const what of ["checkpoint", "output"] as const) {
         const sealed = await seal(what).catch(() => undefined); // a file changed under it
         const last = lease.status[what];
-        if (sealed === undefined || sealed.trees.length === 0 || sealed.digest === last?.digest) continue;
+        if (sealed === undefined || !sealed.hasFiles || sealed.digest === last?.digest) continue;
         const bundle = { digest: sealed.digest, size: sealed.size, takenAt: await now(market) };
         const previous = what === "checkpoint" && !isReleased && last && { previousCheckpoint: last };
         lease.status = { ...lease.status, [what]: bundle, ...previous };
@@ -302,14 +309,12 @@ export async function startSimulatedNode(
   };
   const readPolicy: ReadPolicy = {
     consumerOf: ({ taskId }) => leases.get(taskId)?.consumer,
-    readerOf: (part) => readers.get(part),
-    isOutput: () => false,
     isCustomer: async () => true,
-    onPart: () => undefined,
+    grant: async (_, __, bytes) => ({ pin: "given/all", bytes }),
   };
   const log = { debug: () => undefined, info: () => undefined, warn: () => undefined };
   let received = 0;
-  const parts = await startPartServer({
+  const parts = await openPartDesk({
     host: "127.0.0.1",
     port: 0,
     store: blobStore,
@@ -317,7 +322,6 @@ export async function startSimulatedNode(
     count: (event, by = 1) => {
       if (event === "blob_bytes_in") received += by;
     },
-    log,
   });
   const peer = createPeerNode({
     operatorPrivateKey: operatorKey,
@@ -361,7 +365,7 @@ export async function startSimulatedNode(
     /** The status of the newest run. */
     lastStatus: () => [...leases.values()].at(-1)?.status,
     /** Deletes the data of all runs, as a node does some days after their end. */
-    forget: () => readers.clear(),
+    forget: async () => blobStore.drop(await blobStore.pins("saved/")),
     /** Says of the newest run that a worker is lost, and after `noticed` that all have begun again. The commands go on. */
     loseWorker: async (rank: number, noticed: Promise<void>) => {
       const lease = [...leases.values()].at(-1);
@@ -376,7 +380,7 @@ export async function startSimulatedNode(
       stopped.abort();
       clearInterval(beat);
       await Promise.all(running);
-      await Promise.all([peer.stop(), parts.stop()]);
+      await peer.stop();
       await blobStore.close();
       logStore.close();
       await rm(dir, { recursive: true, force: true });

@@ -95,7 +95,7 @@ func setOf(names []Name) map[Name]bool {
 func (p *program) count(counter *atomic.Int64, bytes int64) {
 	counter.Add(bytes)
 	if p.counting.CompareAndSwap(false, true) {
-		time.AfterFunc(10*reportEvery, func() {
+		time.AfterFunc(reportEvery, func() {
 			p.counting.Store(false)
 			p.daemon.tell("counted", map[string]int64{"received": p.in.Swap(0), "sent": p.out.Swap(0)})
 		})

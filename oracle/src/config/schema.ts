@@ -194,7 +194,7 @@ export const oracleConfigSchema = z.strictObject({
   maxDownloadedBytes: bytes
     .default(256 * 1024 ** 3)
     .describe(
-      "Maximum size of models, datasets and files from the Internet on the node's disk, in bytes. All tasks share them.",
+      "Maximum size of models, datasets and files from the Internet that the node keeps for later tasks, and of one task's, in bytes.",
     ),
   volumes: z
     .strictObject({

@@ -109,6 +109,11 @@ export class WaitingPods {
     this.entryOf(lease).askedAt = 0;
   }
 
+  /** Refuses an order whose data is no longer here. */
+  evict(lease: LeaseRef): void {
+    this.entryOf(lease).refused = { reason: "disk-full" };
+  }
+
   isDismissed(lease: LeaseRef): boolean {
     return this.lastAsked(lease) === 0;
   }

@@ -40,10 +40,11 @@ export function openMarket(
     journal,
     settings: config.volumes,
   });
-  const room = new DiskRoom({
+  const room: DiskRoom = new DiskRoom({
     blobs,
     journal,
     freeCaches: (bytes) => volumeService.free(bytes, Math.floor(clock.now() / 1000)),
+    onEvicted: (lease) => waiting.evict(lease),
     overcommit: () => config.diskOvercommit,
     now: clock.now,
   });
@@ -58,7 +59,7 @@ export function openMarket(
     log,
   });
   life.onStop(() => downloads.stop());
-  const waiting = new WaitingPods({
+  const waiting: WaitingPods = new WaitingPods({
     ...shared,
     blobs,
     downloads,

@@ -63,7 +63,7 @@ export async function openState(
   const dir = join(stateDir, "blobs");
   const blobs = await createBlobStore({
     dir,
-    program: programOf(config),
+    program: await programOf(config),
     onProblem: (words) => log.warn({ words }, "store-problem"),
   });
   life.onStop(() => blobs.close());

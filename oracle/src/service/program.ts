@@ -1,5 +1,8 @@
+import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import { DekuperError } from "@dekuper/protocol";
 import type { OracleConfig } from "../config/schema.ts";
 
@@ -8,15 +11,26 @@ export const PACKED_PROGRAM: string = fileURLToPath(
   new URL(`../../agent/${process.arch === "x64" ? "amd64" : process.arch}/internet`, import.meta.url),
 );
 
-/** Returns the program of the chunk store. It must be of this release, so the package's own comes first. Throws `PART_MISSING`. */
-export function programOf({ links }: Pick<OracleConfig, "links">): string {
-  const program = [PACKED_PROGRAM, links.program].find((path) => path !== undefined && existsSync(path));
-  if (program !== undefined) return program;
-  throw new DekuperError(
-    "PART_MISSING",
-    `The daemon's chunk store is missing: ${links.program ?? PACKED_PROGRAM}.`,
-    {
-      hint: "In a checkout, build it with `go -C agent build -o ../oracle/agent/amd64/internet ./cmd/internet`.",
-    },
-  );
+const SOURCES = fileURLToPath(new URL("../../../agent", import.meta.url));
+
+/**
+ * Returns the program of the chunk store. It must be of this release, so the package's own comes first. In a checkout, Go builds it.
+ * Throws `PART_MISSING`.
+ */
+export async function programOf({
+  links,
+  stateDir,
+}: Pick<OracleConfig, "links" | "stateDir">): Promise<string> {
+  const found = [PACKED_PROGRAM, links.program].find((path) => path !== undefined && existsSync(path));
+  if (found !== undefined) return found;
+  const built = join(stateDir, "internet");
+  try {
+    await promisify(execFile)("go", ["build", "-o", built, "./cmd/internet"], { cwd: SOURCES });
+    return built;
+  } catch (cause) {
+    throw new DekuperError("PART_MISSING", `The daemon's chunk store is missing: ${PACKED_PROGRAM}.`, {
+      cause,
+      hint: "Install @dekuper/node, which has it. A checkout needs Go to build it.",
+    });
+  }
 }

@@ -11,6 +11,8 @@ export interface DiskRoomDeps {
   readonly journal: Pick<LeaseJournal, "live" | "find" | "recordSuperseded">;
   /** Deletes caches and kept inputs of so many bytes. */
   readonly freeCaches: (bytes: number) => Promise<void>;
+  /** Called for an order whose uploads were deleted for room. */
+  readonly onEvicted: (lease: LeaseRef) => void;
   /** How many times the node sells each byte of its disk. */
   readonly overcommit: () => number;
   readonly now: () => number;
@@ -54,8 +56,8 @@ export class DiskRoom {
     const unhired = (await blobs.pins("given/")).filter((pin) => !this.isOfHired(pin));
     const room = free + (await blobs.bytesOf([SPARE, CACHE, ...unhired.map(({ name }) => name)], true));
     if (needs <= room - owed) return undefined;
-    const inputs = await blobs.bytesOf(journal.live().filter(isHired).map(givenTo), true);
-    if (needs <= room + inputs) return { reason: "disk-reserved" };
+    const held = await blobs.bytesOf(journal.live().filter(isHired).map(givenTo), true);
+    if (needs <= room + held) return { reason: "disk-reserved" };
     const [wanted, has] = [needs, Math.max(0, room)].map((bytes) =>
       formatBytes(Math.floor(bytes * overcommit())),
     );
@@ -141,7 +143,7 @@ export class DiskRoom {
     return record !== undefined && isHired(record);
   }
 
-  /** Deletes the uploads of the consumer who holds most for orders that have no price yet. Its client sends them again. */
+  /** Deletes the uploads of the consumer who holds most for orders that have no price yet. */
   private async dropGreediestOrders(orderer: Address | undefined): Promise<void> {
     const { blobs } = this.deps;
     const unpaid = (await blobs.pins("given/")).filter((pin) => this.recordOf(pin)?.quote === undefined);
@@ -149,8 +151,10 @@ export class DiskRoom {
     const [greediest] = [...Map.groupBy(unpaid, ({ name }) => holderOf(name).consumer)].sort(
       ([, one], [, other]) => bytesOf(other) - bytesOf(one),
     );
-    if (greediest !== undefined && greediest[0] !== orderer)
-      await blobs.drop(greediest[1].filter(({ name }) => !name.endsWith("/fetched")));
+    if (greediest === undefined || greediest[0] === orderer) return;
+    for (const { lease } of greediest[1].map(({ name }) => holderOf(name)))
+      if (lease) this.deps.onEvicted(lease);
+    await blobs.drop(greediest[1]);
   }
 
   private async dropPreviousCheckpoints(): Promise<void> {

@@ -91,7 +91,7 @@ export class StoreProcess {
 
   constructor(program: string, dir: string, minFreeBytes: number, own: StoreRequests) {
     // The daemon's own environment may hold secrets.
-    const child = spawn(program, ["store", dir, `${minFreeBytes}`], { env: {} });
+    const child = spawn(program, ["store", dir, `${minFreeBytes}`], { env: {} as NodeJS.ProcessEnv });
     this.child = child;
     let words = "";
     child.stdin.on("error", () => undefined); // it has ended

@@ -3,12 +3,23 @@ import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import { text } from "node:stream/consumers";
 import { after, before, describe, it } from "node:test";
+import type { AgentCaller } from "../../src/cluster/agents/agent-request.ts";
 import { AGENT_PORT, DirectWay } from "../../src/cluster/agents/direct-way.ts";
+import { aPart } from "../peer/network.ts";
+import { aStore } from "../stores.ts";
 
 /** Loopback addresses that only this test uses: the port is fixed. */
 const [POD, NOBODY, AILING] = ["127.41.7.1", "127.41.7.2", "127.41.7.3"];
-const { signal } = new AbortController();
-const part = { method: "PUT", path: "/parts/0x00", body: Buffer.from("sealed") } as const;
+/** Puts a part into the pod with a real store. Returns whether it took the direct way. */
+const store = await aStore({ after });
+async function send(way: DirectWay, link: AgentCaller, text = "sealed"): Promise<boolean> {
+  const { name, bytes } = aPart(text);
+  await store.put("given/all", name, bytes);
+  const { plane = assert.fail() } = store.forPods({ onMoved: () => undefined });
+  return (
+    (await way.transfer(link, (pod) => plane.send(pod, [name], new AbortController().signal))) !== undefined
+  );
+}
 
 describe("the direct way to a pod's agent", () => {
   let agent: Server;
@@ -38,22 +49,18 @@ describe("the direct way to a pod's agent", () => {
     agent.closeAllConnections();
   });
 
-  it("takes parts with a token that the link brought, and leaves other requests to the link", async () => {
+  it("takes parts with a token that the link brought", async () => {
     const way = new DirectWay(POD, {});
-    assert.equal(await way.request(link, { method: "POST", path: "/start" }, signal), undefined);
-    assert.equal(link.asked, 0);
-    for (const _ of [1, 2]) (await way.request(link, part, signal))?.bytes.resume();
+    for (const _ of [1, 2]) await send(way, link);
     assert.deepEqual([link.asked, taken.slice(-2)], [1, ["sealed", "sealed"]]);
-    await assert.rejects(way.request(link, { ...part, body: Buffer.from("bad") }, signal), { status: 422 });
-    way.stop();
+    await assert.rejects(send(way, link, "bad"), { code: "BLOB_CORRUPT" });
   });
 
   it("falls back to the link if the agent has forgotten the token", async () => {
     const way = new DirectWay(POD, {});
-    (await way.request(link, part, signal))?.bytes.resume();
+    await send(way, link);
     token = "another";
-    assert.equal(await way.request(link, part, signal), undefined);
-    way.stop();
+    assert.equal(await send(way, link), false);
   });
 
   it("tells an agent that lives from one that is only silent, and from one that is gone", async () => {
@@ -62,13 +69,12 @@ describe("the direct way to a pod's agent", () => {
     await once(ailing.listen(AGENT_PORT, AILING), "listening");
     const way = new DirectWay(AILING, {});
     const seen = [await way.reach()];
-    (await way.request(link, part, signal))?.bytes.resume();
+    await send(way, link);
     seen.push(await way.reach());
     isSilent = true;
     seen.push(await way.reach());
     ailing.close().closeAllConnections();
     seen.push(await way.reach());
-    way.stop();
     assert.deepEqual(seen, ["unknown", "reached", "unknown", "not reached"]);
   });
 
@@ -79,15 +85,14 @@ describe("the direct way to a pod's agent", () => {
     await once(busy.listen(AGENT_PORT, AILING), "listening");
     t.after(() => busy.close().closeAllConnections());
     const way = new DirectWay(AILING, {});
-    assert.notEqual(await way.request(link, part, signal), undefined);
-    way.stop();
+    assert.equal(await send(way, link), true);
   });
 
   it("pauses after a pod could not be reached", async () => {
     const network = {};
     const before = link.asked;
-    assert.equal(await new DirectWay(NOBODY, network).request(link, part, signal), undefined);
-    assert.equal(await new DirectWay(POD, network).request(link, part, signal), undefined);
+    assert.equal(await send(new DirectWay(NOBODY, network), link), false);
+    assert.equal(await send(new DirectWay(POD, network), link), false);
     assert.equal(link.asked, before);
   });
 
@@ -95,8 +100,7 @@ describe("the direct way to a pod's agent", () => {
     const network = {};
     for (const address of [POD, NOBODY, POD]) {
       const way = new DirectWay(address, network);
-      assert.equal((await way.request(link, part, signal)) !== undefined, address === POD);
-      way.stop();
+      assert.equal(await send(way, link), address === POD);
     }
   });
 });

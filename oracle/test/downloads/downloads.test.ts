@@ -50,8 +50,8 @@ describe("a node's downloads", () => {
     assert.match(found.refusals[1] ?? "", /10\.0\.0\.1.*which tasks may not reach/);
   });
 
-  it("take no more of the disk than the setting allows, and drop the oldest first", () => {
-    const [tooLarge, besideTask] = ["inputs-unfit", "inputs-unfit"];
+  it("stay within the setting, the oldest go first, and a task keeps its own", () => {
+    const [tooLarge, besideTask] = ["inputs-unfit", "whole"];
     assert.deepEqual(found.full, { isOldHere: false, isNewHere: true, tooLarge, besideTask });
   });
 });

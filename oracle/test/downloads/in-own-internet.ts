@@ -8,7 +8,7 @@ import { type InputLinks, type RemoteInput, TaskKey } from "@dekuper/protocol";
 import { type Address, hexToBytes } from "viem";
 import { type DownloadStanding, Downloads } from "../../src/downloads/downloads.ts";
 import { Limited, publicGet } from "../../src/downloads/get.ts";
-import { createBlobStore } from "../../src/store/blob-store.ts";
+import { openStore } from "../stores.ts";
 import { readTree } from "../trees.ts";
 
 export interface Findings {
@@ -69,9 +69,10 @@ server.listen(80);
 await once(server, "listening");
 
 let now = 1_000_000;
-const blobs = await createBlobStore({ dir, clock: { now: () => now * 1000 }, quotas: { minFreeBytes: 0 } });
+const blobs = await openStore(dir);
 const downloads = new Downloads({
   blobs,
+  requireSpare: async () => undefined,
   dir,
   secret: new Uint8Array(32),
   maxBytes: 16 * MIB,
@@ -117,7 +118,8 @@ async function pass(): Promise<void> {
 
 async function passHoursAfterFirstPart(): Promise<void> {
   while (readdirSync(`${dir}/parts`).length === 0) await sleep(5);
-  for (const end = now + 6 * 3600; now < end; now += 3600) await Promise.all([blobs.sweep(now), sleep(20)]);
+  for (const end = now + 6 * 3600; now < end; now += 3600)
+    await Promise.all([downloads.files.tidy(now), sleep(20)]);
 }
 
 const slowBytes = (await fetched(file("/slow-9MiB"))).texts?.x?.length;
@@ -163,9 +165,10 @@ const isOldHere = requests.get("/old-6MiB") === 1;
 await pass();
 const tooLarge = (await fetched(file("/large-18MiB"))).refused?.reason;
 const { parts = [] } = await fetched(file("/task-10MiB"));
-await blobs.retain(parts, now + 1_000);
+await blobs.add("given/task", parts);
 await pass();
-const besideTask = (await fetched(file("/next-10MiB"))).refused?.reason;
+await fetched(file("/next-10MiB"));
+const besideTask = (await blobs.lacks(parts)).length === 0 ? "whole" : "lost";
 const full = { isOldHere, isNewHere, tooLarge, besideTask };
 const findings: Findings = { slowBytes, shared, buckets, renewed, archived, waits, refusals, full };
 process.stdout.write(JSON.stringify(findings));

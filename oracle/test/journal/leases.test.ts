@@ -7,7 +7,6 @@ import { address, aLease, aResult, aRun, bytes32 } from "./builders.ts";
 import { openDatabase, reopenAfterCrash } from "./crash.ts";
 
 const SECRET = new Uint8Array(32).fill(7);
-const DAY = 86_400_000;
 const LEASE = { taskId: bytes32(2), index: 0 };
 const KEY = { seed: bytes32(0x5e), salt: bytes32(0x5a), spec: bytes32(0x5c) };
 
@@ -20,14 +19,12 @@ function open(t: TestContext) {
   return { journal, clock, dir, afterCrash };
 }
 
-const NOTHING = { trees: [], logs: [] };
-
-/** A bundle of one tree, which has two parts. */
-function aBundle(fill: number) {
-  const [digest, root, part] = [bytes32(fill), bytes32(fill + 0x10), bytes32(fill + 0x20)];
-  const bundle = { digest, size: 9, takenAt: 1, trees: [{ root, size: 8 }] };
-  return { bundle, parts: new Map([[root, [root, part]]]), all: [digest, root, part] };
-}
+const aBundle = (fill: number) => ({
+  digest: bytes32(fill),
+  size: 9,
+  takenAt: 1,
+  trees: [{ root: bytes32(fill + 0x10), size: 8 }],
+});
 
 describe("the journal of leases", () => {
   it("has everything on disk when a method returns", (t) => {
@@ -38,7 +35,7 @@ describe("the journal of leases", () => {
     journal.recordKey(LEASE, KEY);
     journal.recordStart(LEASE, 55);
     journal.recordRun(LEASE, aRun);
-    journal.recordResult(LEASE, aResult(), NOTHING);
+    journal.recordResult(LEASE, aResult());
     const record = afterCrash().find(LEASE);
     const { quote: found, key, hiredAt, startedAt, run, result } = record ?? {};
     assert.deepEqual({ quote: found, key }, { quote, key: KEY });
@@ -54,7 +51,7 @@ describe("the journal of leases", () => {
     journal.prepare({ ...aLease(), consumer: address(9) });
     for (const seed of [KEY.seed, bytes32(1)]) journal.recordKey(LEASE, { ...KEY, seed });
     for (const cause of ["consumer", "time"] as const) journal.recordStop(LEASE, cause);
-    for (const delivery of [bytes32(7), bytes32(8)]) journal.recordResult(LEASE, aResult(delivery), NOTHING);
+    for (const delivery of [bytes32(7), bytes32(8)]) journal.recordResult(LEASE, aResult(delivery));
     const { consumer, key, stopCause, result } = journal.find(LEASE) ?? {};
     assert.deepEqual([consumer, key, stopCause], [address(3), KEY, "consumer"]);
     assert.equal(result?.statement.delivery, bytes32(7));
@@ -81,9 +78,9 @@ describe("the journal of leases", () => {
 
   it("counts attempts, each of which goes on from the newest checkpoint", (t) => {
     const { journal } = open(t);
-    const { bundle, parts } = aBundle(1);
+    const bundle = aBundle(1);
     journal.recordStart(LEASE, 55);
-    journal.recordBundle(LEASE, "checkpoint", bundle, parts);
+    journal.recordBundle(LEASE, "checkpoint", bundle);
     journal.recordRestart(LEASE, 199, "command-failed");
     const { steps, startedAt, attempt, strikes, resume } = journal.find(LEASE) ?? {};
     assert.equal(steps?.has("started"), false);
@@ -92,7 +89,7 @@ describe("the journal of leases", () => {
 
   it("counts a strike for an attempt that made no new checkpoint, or whose command failed soon", (t) => {
     const { journal } = open(t);
-    const { bundle } = aBundle(1);
+    const bundle = aBundle(1);
     const attempts = [
       [59, "command-failed", 1],
       [60, "command-failed", 2],
@@ -103,7 +100,7 @@ describe("the journal of leases", () => {
     ] as const;
     const strikes = attempts.map(([seconds, cause, saved], index) => {
       journal.recordStart(LEASE, index * 1_000);
-      journal.recordBundle(LEASE, "checkpoint", { ...bundle, digest: bytes32(saved) }, new Map());
+      journal.recordBundle(LEASE, "checkpoint", { ...bundle, digest: bytes32(saved) });
       journal.recordRestart(LEASE, index * 1_000 + seconds, cause);
       return journal.find(LEASE)?.strikes;
     });
@@ -111,65 +108,12 @@ describe("the journal of leases", () => {
   });
 });
 
-describe("a lease's parts", () => {
-  it("can be read by its consumer, except inputs, which could name the parts of others", (t) => {
-    const { journal } = open(t);
-    journal.parts.add(LEASE, "input", bytes32(0x12), [bytes32(0x12)]);
-    journal.recordKey(LEASE, KEY);
-    journal.recordResult(LEASE, aResult(), { trees: [], logs: [bytes32(0x13)] });
-    for (const part of [KEY.spec, bytes32(7), bytes32(0x13)])
-      assert.equal(journal.parts.readerOf(part), address(3));
-    for (const part of [bytes32(0x12), bytes32(0x14)]) assert.equal(journal.parts.readerOf(part), undefined);
-    assert.deepEqual(journal.parts.inputsOf(LEASE), [bytes32(0x12)]);
-  });
-
-  it("are kept while the lease lives: of the checkpoints, those of the two newest", (t) => {
-    const { journal, clock } = open(t);
-    journal.recordKey(LEASE, KEY);
-    assert.deepEqual(journal.parts.wanted(clock.now), [], "nothing is paid before the hire");
-    assert.deepEqual(journal.parts.prepared(), [KEY.spec]);
-    journal.recordHire(LEASE, 5);
-    const bundles = [1, 2, 3].map(aBundle);
-    for (const { bundle, parts } of bundles) journal.recordBundle(LEASE, "checkpoint", bundle, parts);
-    const kept = [KEY.spec, ...bundles.slice(1).flatMap(({ all }) => all)];
-    assert.deepEqual([...journal.parts.wanted(clock.now + 99 * DAY)].sort(), kept.sort());
-  });
-
-  it("are kept for 7 days after the end, and for one day after the consumer first confirmed its download", (t) => {
-    const { journal, clock } = open(t);
-    const { bundle, parts, all } = aBundle(1);
-    const [, root, part] = all;
-    journal.recordBundle(LEASE, "output", bundle, parts);
-    journal.recordResult(LEASE, aResult(), { trees: root === undefined ? [] : [root], logs: [] });
-    journal.close(LEASE);
-    assert.deepEqual(
-      [...journal.parts.wanted(clock.now + 7 * DAY - 1)].sort(),
-      [root, part, bytes32(7)].sort(),
-    );
-    assert.equal(journal.parts.wanted(clock.now + 7 * DAY).length, 0);
-    const savedAt = clock.now;
-    journal.recordResultSaved(LEASE);
-    clock.now += DAY / 2;
-    journal.recordResultSaved(LEASE);
-    assert.equal(journal.parts.wanted(savedAt + DAY - 1).length, 3);
-    assert.equal(journal.parts.wanted(savedAt + DAY).length, 0);
-  });
-});
-
 describe("the end of a run in the journal", () => {
-  it("has the checkpoint before the last, whose parts its consumer may still read", (t) => {
-    const { journal, clock } = open(t);
-    const [first, second, third] = [aBundle(0x31), aBundle(0x32), aBundle(0x33)];
-    for (const { bundle, parts } of [first, second, third])
-      journal.recordBundle(LEASE, "checkpoint", bundle, parts);
-    journal.recordResult(LEASE, aResult(), NOTHING);
+  it("has the checkpoint before the last", (t) => {
+    const { journal } = open(t);
+    for (const fill of [1, 2, 3]) journal.recordBundle(LEASE, "checkpoint", aBundle(fill));
     journal.close(LEASE);
-    assert.deepEqual(journal.find(LEASE)?.previousCheckpoint, second.bundle);
-    const wanted = journal.parts.wanted(clock.now);
-    assert.ok(
-      second.all.every((name) => wanted.includes(name) && journal.parts.readerOf(name) === address(3)),
-    );
-    assert.ok(first.all.every((name) => !wanted.includes(name)));
+    assert.deepEqual(journal.find(LEASE)?.previousCheckpoint, aBundle(2));
   });
 
   it("has the consumer's first reason, unless the node had stopped the run before", (t) => {
@@ -188,9 +132,9 @@ describe("the end of a run in the journal", () => {
   it("is not brought nearer by a lost pod whose command has worked for a while and saved output", (t) => {
     const { journal } = open(t);
     const strikesAfter = (seconds: number, fill: number) => {
-      const { bundle, parts } = aBundle(fill);
+      const bundle = aBundle(fill);
       journal.recordStart(LEASE, 100);
-      journal.recordBundle(LEASE, "output", bundle, parts);
+      journal.recordBundle(LEASE, "output", bundle);
       journal.recordRestart(LEASE, 100 + seconds, "worker-lost");
       return journal.find(LEASE)?.strikes;
     };

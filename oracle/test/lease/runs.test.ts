@@ -3,12 +3,12 @@ import { describe, it, type TestContext } from "node:test";
 import { encodeSpec, envelopeOf, specDigest, TaskKey, type TaskSpec } from "@dekuper/protocol";
 import { bytesToHex } from "viem";
 import type { LeaseObservation } from "../../src/cluster/driver.ts";
-import { MemoryParts } from "../../src/doctor/memory-parts.ts";
 import { LeaseJournal } from "../../src/journal/leases.ts";
 import { Material } from "../../src/lease/material.ts";
 import { Runs } from "../../src/lease/runs.ts";
 import { address, aLease, aResult, bytes32 } from "../journal/builders.ts";
 import { openDatabase } from "../journal/crash.ts";
+import { aStore } from "../stores.ts";
 import { aTaskSpec } from "../task-spec.ts";
 
 const TASK = bytes32(2);
@@ -21,13 +21,9 @@ async function start(t: TestContext, spec: TaskSpec = aTaskSpec(), announced: Ta
   const order = { ...aLease().order, specDigest: specDigest(spec) };
   journal.prepare({ ...aLease(), order, envelope: envelopeOf(announced) });
   const sealed = await new TaskKey(seed, spec.salt).seal(encodeSpec(spec));
-  const retained: string[] = [];
-  const blobs = Object.assign(new MemoryParts(), {
-    touch: async (names: readonly `0x${string}`[]) => names.filter((name) => name === sealed.name),
-    retain: async (names: readonly string[]) => void retained.push(...names),
-  });
-  await blobs.put(sealed.name, sealed.bytes);
-  const material = new Material(blobs, journal.parts);
+  const blobs = await aStore(t);
+  await blobs.put("given/all", sealed.name, sealed.bytes);
+  const material = new Material(blobs);
   const cluster: { seen?: LeaseObservation } = {};
   const hurry = t.mock.fn();
   const runs = new Runs({
@@ -36,7 +32,7 @@ async function start(t: TestContext, spec: TaskSpec = aTaskSpec(), announced: Ta
     journal,
     material,
     logs: { lastWrite: async () => 7 },
-    clock: { now: Date.now },
+    blobs,
     termsOf: () => undefined,
     seen: () => cluster.seen,
     linksOf: () => [],
@@ -44,7 +40,7 @@ async function start(t: TestContext, spec: TaskSpec = aTaskSpec(), announced: Ta
   });
   const caller = { consumer: address(3), signal: t.signal };
   const request = { ...lease, key: bytesToHex(seed), salt: spec.salt, spec: sealed.name };
-  return { journal, runs, caller, request, cluster, retained, hurry };
+  return { journal, runs, caller, request, cluster, hurry };
 }
 
 describe("a consumer who hands over the task's key", () => {
@@ -73,20 +69,10 @@ describe("a consumer who hands over the task's key", () => {
     assert.deepEqual(journal.find(lease)?.key?.masked, ["HF_TOKEN"]);
   });
 
-  it("is told if the node has lost a part that the client had sent", async (t) => {
-    const { journal, runs, caller, request } = await start(t);
-    journal.parts.add(lease, "input", bytes32(9), [bytes32(9)]);
-    await assert.rejects(runs.start(request, caller), { code: "BLOB_NOT_FOUND" });
-  });
-
-  it("has the data kept only after hiring the node", async (t) => {
-    const before = await start(t);
-    await before.runs.start(before.request, before.caller);
-    assert.deepEqual(before.retained, []);
-    const after = await start(t);
-    after.journal.recordHire(lease, 1);
-    await after.runs.start(after.request, after.caller);
-    assert.deepEqual(after.retained, [after.request.spec]);
+  it("can read its spec afterwards", async (t) => {
+    const { runs, caller, request } = await start(t);
+    await runs.start(request, caller);
+    assert.deepEqual(await runs.spec(lease, caller), { digests: [request.spec] });
   });
 
   it("is told that a key opens nothing", async (t) => {
@@ -116,7 +102,7 @@ describe("a run's status", () => {
     assert.equal(await phase(), "starting");
     journal.recordStart(lease, 5);
     assert.equal(await phase(), "running");
-    journal.recordResult(lease, aResult(), { trees: [], logs: [] });
+    journal.recordResult(lease, aResult());
     assert.deepEqual((await runs.status(lease, caller)).result, aResult());
     assert.equal(await phase(), "over");
   });

@@ -1,163 +1,238 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
-import { type Digest, openBundle, TaskKey } from "@dekuper/protocol";
+import { DekuperError, type Digest, openBundle, TaskKey } from "@dekuper/protocol";
 import { hexToBytes } from "viem";
-import type { ClusterDriver, Snapshot } from "../../src/cluster/driver.ts";
+import type { ClusterDriver, Moment } from "../../src/cluster/driver.ts";
 import { LeaseJournal } from "../../src/journal/leases.ts";
 import { SilenceLimit } from "../../src/lease/silence.ts";
 import { Snapshots } from "../../src/lease/snapshots.ts";
-import type { BlobStore } from "../../src/store/blob-store.ts";
+import { readableBy, savedAs, uploadsOf } from "../../src/store/pins.ts";
 import { aLease, bytes32 } from "../journal/builders.ts";
 import { openDatabase } from "../journal/crash.ts";
+import { aPart } from "../peer/network.ts";
+import { aMoment } from "../plan/builders.ts";
+import { aStore } from "../stores.ts";
 
 const signal = new AbortController().signal;
 const secrets = { seed: bytes32(0x5e), salt: bytes32(0x5a), spec: bytes32(0x5c) };
 const key = new TaskKey(hexToBytes(secrets.seed), secrets.salt);
-const aTree = (fill: number): Snapshot => ({ root: bytes32(fill), parts: [bytes32(fill)], size: 100 });
+/** A folder is a text here, and its tree is one part of that text. */
+const rootOf = (text: string) => aPart(text).name;
 
 /** A running lease of two workers, and what their folders hold, by rank. */
-function running(t: TestContext, given: { checkpoint?: Digest } = {}) {
+async function running(t: TestContext, given: { checkpoint?: Digest } = {}) {
   const journal = new LeaseJournal(openDatabase(t).db, new Uint8Array(32), Date.now);
   const { envelope, ...lease } = aLease();
   journal.prepare({ ...lease, envelope: { ...envelope, workers: 2 } });
   journal.recordKey(lease, { ...secrets, ...given });
-  const clock = { now: 1_000_000, takesMs: 1_000 };
-  const folders: { output: (Snapshot | undefined)[]; checkpoint: (Snapshot | undefined)[] } = {
-    output: [],
-    checkpoint: [],
+  journal.recordStart(lease, 1);
+  const clock = { now: Date.now(), takesMs: 1_000 };
+  const folders: Record<"output" | "checkpoint", (string | undefined)[]> = { output: [], checkpoint: [] };
+  const state = {
+    takes: 0,
+    step: undefined as number | undefined,
+    moments: [] as Partial<Moment>[],
+    isTorn: false,
   };
-  let takes = 0;
-  const held: (readonly Digest[] | undefined)[] = [];
-  const faults: boolean[] = [];
-  const driver: Pick<ClusterDriver, "snapshot"> = {
-    snapshot: async (_, rank, { folder, have }, parts) => {
-      takes++;
-      held.push(have);
-      await parts.put(bytes32(0x70 + rank), new Uint8Array());
-      if (faults.shift()) throw new Error("the connection broke");
+  const known: (readonly Digest[] | undefined)[] = [];
+  const faults: Error[] = [];
+  const driver: Pick<ClusterDriver, "snapshot" | "freeze" | "thaw"> = {
+    freeze: async (_, rank) => {
+      const text = folders.checkpoint[rank];
+      const empty = text === undefined && { isEmpty: true, saves: {} };
+      return aMoment({ hasEnded: true, state: `${text} ${clock.now}`, ...empty, ...state.moments[rank] });
+    },
+    thaw: async (_, __, isTorn) => {
+      state.isTorn ||= isTorn;
+    },
+    snapshot: async (_, rank, { folder }, parts) => {
+      state.takes++;
+      known.push(await parts.plane?.known());
+      const text = folders[folder as keyof typeof folders][rank];
+      if (text !== undefined) await parts.put(rootOf(text), Buffer.from(text));
+      if (faults.length > 0) throw faults.shift();
       clock.now += clock.takesMs;
-      return folders[folder as keyof typeof folders][rank];
+      return text === undefined || text === "spoiled"
+        ? undefined
+        : { root: rootOf(text), parts: [rootOf(text)], size: 100 };
     },
   };
-  const stored = new Map<Digest, Uint8Array>();
-  const blobs = {
-    put: async (name: Digest, bytes: Uint8Array) => void stored.set(name, bytes),
-    retain: async () => undefined,
-  };
+  const blobs = await aStore(t);
   const snapshots = new Snapshots({
-    driver,
-    blobs: blobs as Partial<BlobStore> as BlobStore,
-    journal,
+    ...{ driver, blobs, journal, intervalMs: 3_000, stepOf: () => state.step },
+    ...{ progress: { note: () => undefined }, health: { note: () => undefined } },
     clock: { now: () => clock.now },
-    log: { info: () => undefined, warn: (fields) => assert.fail(JSON.stringify(fields)) },
-    intervalMs: 3_000,
+    log: { info: () => undefined, warn: () => undefined },
   });
   const record = () => journal.find(lease) ?? assert.fail();
   const consider = async () => {
     snapshots.consider(record(), [0, 1], signal);
     await snapshots.settled();
   };
-  const treesIn = async (folder: "output" | "checkpoint") => {
-    const bundle = stored.get(record()[folder]?.digest ?? "0x");
-    return bundle && (await openBundle(key, bundle)).workers.map(({ tree }) => tree);
+  const save = (checkpoint: (string | undefined)[], places: (number | undefined)[] = [0, 1]) => {
+    folders.checkpoint = checkpoint;
+    return snapshots.save(record(), places, signal);
   };
-  return { journal, clock, folders, snapshots, record, consider, treesIn, takes: () => takes, held, faults };
+  const textsIn = async (folder: "output" | "checkpoint") => {
+    const { workers } = await openBundle(key, await blobs.read(record()[folder]?.digest ?? "0x"));
+    return Promise.all(workers.map(async ({ tree }) => tree && `${Buffer.from(await blobs.read(tree))}`));
+  };
+  /** Returns those of the texts that are on the node's disk. */
+  const onDisk = async (...texts: string[]) => {
+    const lacking = await blobs.lacks(texts.map(rootOf));
+    return texts.filter((text) => !lacking.includes(rootOf(text)));
+  };
+  return {
+    journal,
+    blobs,
+    clock,
+    folders,
+    snapshots,
+    record,
+    consider,
+    save,
+    textsIn,
+    onDisk,
+    state,
+    known,
+    faults,
+  };
 }
 
 describe("snapshots of running workers", () => {
   it("name the folders of all workers in one bundle, and leave out those without files", async (t) => {
-    const { clock, folders, record, consider, treesIn } = running(t);
-    folders.output = [undefined, aTree(1)];
+    const { clock, folders, record, consider, textsIn } = await running(t);
+    folders.output = [undefined, "b"];
     await consider();
     clock.now += 3_000;
     await consider();
-    assert.deepEqual(await treesIn("output"), [undefined, bytes32(1)]);
+    assert.deepEqual(await textsIn("output"), [undefined, "b"]);
     assert.ok((record().output?.size ?? 0) > 100);
     assert.equal(record().checkpoint, undefined);
   });
 
-  it("do not send again what the node stored before, though it was started again since", async (t) => {
-    const { folders, snapshots, record, held } = running(t);
-    folders.checkpoint = [{ root: bytes32(1), parts: [bytes32(7), bytes32(1)], size: 100 }, undefined];
-    await snapshots.save(record(), [0, 1], signal);
-    await snapshots.save(record(), [0, 1], signal);
-    assert.deepEqual(held[4]?.toSorted(), [bytes32(1), bytes32(7)]);
-  });
-
-  it("may use the parts of the consumer's checkpoint until the worker has saved one", async (t) => {
-    const { journal, folders, snapshots, record, held } = running(t, { checkpoint: bytes32(8) });
-    journal.parts.add(record(), "input", bytes32(9), [bytes32(9)]);
-    folders.checkpoint = [aTree(1)];
-    for (let round = 0; round < 2; round++) await snapshots.save(record(), [0], signal);
-    assert.deepEqual(held, [[bytes32(9)], [], [bytes32(1)], []]);
+  it("need not bring the consumer's checkpoint again, and later not the last one", async (t) => {
+    const { blobs, record, save, known } = await running(t, { checkpoint: bytes32(8) });
+    await blobs.put(uploadsOf(record(), 0), rootOf("given"), Buffer.from("given"));
+    for (const text of ["a", "b"]) await save([text], [0]);
+    assert.deepEqual(known, [[rootOf("given")], [], [rootOf("a")], []]);
   });
 
   it("go on where the last one broke off", async (t) => {
-    const { folders, snapshots, record, held, faults } = running(t);
-    folders.output = [aTree(1), aTree(2)];
-    faults.push(true);
+    const { folders, snapshots, record, known, faults } = await running(t);
+    folders.output = ["a"];
+    faults.push(new Error("the connection broke"));
     const take = async () => {
       const limit = new SilenceLimit(signal, 60_000);
-      await snapshots.lastOutput(record(), [0, 1], limit).finally(() => limit.end());
+      await snapshots.lastOutput(record(), [0], limit).finally(() => limit.end());
     };
     await assert.rejects(take(), /the connection broke/);
     await take();
-    assert.ok(held.at(-1)?.includes(bytes32(0x70)));
+    assert.deepEqual(known.at(-1), [rootOf("a")]);
   });
 
   it("fill at most a fifth of the time", async (t) => {
-    const { clock, consider, takes } = running(t);
+    const { clock, consider, state } = await running(t);
     await consider();
     clock.now += 3_000;
     const began = clock.now;
     for (; clock.now < began + 200_000; clock.now += 500) await consider();
-    assert.ok(takes() >= 40 && takes() <= 2 * 40 + 4, `${takes()} s of 200 s, for two folders`);
+    assert.ok(state.takes >= 40 && state.takes <= 2 * 40 + 4, `${state.takes} s of 200 s, for two folders`);
   });
 
   it("pause for half a minute at most, however long they take", async (t) => {
-    const { clock, consider, takes } = running(t);
+    const { clock, consider, state } = await running(t);
     clock.takesMs = 60_000;
     for (let round = 0; round < 3; round++, clock.now += 30_000) await consider();
-    assert.equal(takes(), 8);
-  });
-
-  it("keep a worker's last checkpoint while it writes the next one", async (t) => {
-    const { folders, snapshots, record, treesIn } = running(t);
-    for (const now of [
-      [aTree(1), aTree(2)],
-      [aTree(3), undefined],
-    ]) {
-      folders.checkpoint = now;
-      await snapshots.save(record(), [0, 1], signal);
-    }
-    assert.deepEqual(await treesIn("checkpoint"), [bytes32(3), bytes32(2)]);
-  });
-
-  it("keep the last that was taken from a worker that is lost", async (t) => {
-    const { folders, snapshots, record, treesIn } = running(t);
-    folders.checkpoint = [aTree(1), aTree(2)];
-    await snapshots.save(record(), [0, 1], signal);
-    folders.checkpoint = [undefined, aTree(4)];
-    await snapshots.save(record(), [undefined, 1], signal);
-    assert.deepEqual(await treesIn("checkpoint"), [bytes32(1), bytes32(4)]);
+    assert.equal(state.takes, 8);
   });
 
   it("are in the order of the commands' ranks, if some workers are missing", async (t) => {
-    const { folders, snapshots, record, treesIn } = running(t);
-    folders.checkpoint = folders.output = [aTree(1), aTree(2)];
-    await snapshots.save(record(), [0, 1], signal);
-    folders.output = [undefined, aTree(3)];
-    await snapshots.save(record(), [1], signal);
-    assert.deepEqual(await treesIn("checkpoint"), [bytes32(2), undefined]);
-    assert.deepEqual(await treesIn("output"), [bytes32(3), bytes32(2)], "the missing rank's output stays");
+    const { folders, save, textsIn } = await running(t);
+    folders.output = ["a", "b"];
+    await save(["a", "b"]);
+    folders.output = [undefined, "c"];
+    await save(["a", "b"], [1]);
+    assert.deepEqual(await textsIn("checkpoint"), ["b", undefined]);
+    assert.deepEqual(await textsIn("output"), ["c", "b"], "the missing rank's output stays");
   });
 
   it("are the same bundle as long as nothing changes", async (t) => {
-    const { folders, snapshots, record } = running(t);
-    folders.checkpoint = [aTree(1)];
-    await snapshots.save(record(), [0, 1], signal);
+    const { save, record } = await running(t);
+    await save(["a"]);
     const { checkpoint } = record();
-    await snapshots.save(record(), [0, 1], signal);
+    await save(["a"]);
     assert.deepEqual(record().checkpoint, checkpoint);
+  });
+});
+
+describe("a checkpoint stays as it is", () => {
+  it("if a worker's files change under the copy, or are of another save", async (t) => {
+    const { save, textsIn, state, onDisk } = await running(t);
+    await save(["a1", "b1"]);
+    await save(["a2", "spoiled"]);
+    assert.deepEqual(
+      [await textsIn("checkpoint"), await onDisk("a2"), state.isTorn],
+      [["a1", "b1"], [], false],
+    );
+    state.moments = [{ saves: { "shard-N": 2 } }];
+    await save(["a2", "b1"]);
+    assert.deepEqual([await textsIn("checkpoint"), state.isTorn], [["a1", "b1"], true]);
+  });
+
+  it("if a lost worker had a part in it, and only then", async (t) => {
+    const { save, textsIn } = await running(t);
+    await save(["a1", "b1"]);
+    await save(["a2"], [0, undefined]);
+    assert.deepEqual(await textsIn("checkpoint"), ["a1", "b1"]);
+    await save(["a3"]);
+    await save(["a4"], [0, undefined]);
+    assert.deepEqual(await textsIn("checkpoint"), ["a4", undefined]);
+  });
+
+  it("and no restart may follow, if the node's disk is full", async (t) => {
+    const { save, faults } = await running(t);
+    faults.push(new DekuperError("DISK_FULL", "The node's disk is full."));
+    await assert.rejects(save(["a"], [0]), { code: "DISK_FULL" });
+  });
+});
+
+describe("a superseded checkpoint", () => {
+  it("leaves the disk at once, except for the one before the last", async (t) => {
+    const { save, onDisk, blobs, record } = await running(t);
+    for (const text of ["1", "2", "3", "4"]) await save([text]);
+    assert.deepEqual(await onDisk("1", "2", "3", "4"), ["3", "4"]);
+    assert.equal((await blobs.pins(savedAs(record(), "checkpoint"))).length, 4);
+  });
+
+  it("stays while a slow client reads it", async (t) => {
+    const { save, onDisk, blobs, record, clock } = await running(t);
+    await save(["1"]);
+    await blobs.read(rootOf("1"), { prefix: readableBy(record().consumer) });
+    for (const text of ["2", "3", "4", "5"]) await save([text]);
+    assert.deepEqual(await onDisk("1", "2", "3", "4", "5"), ["1", "4", "5"]);
+    clock.now += 600_000;
+    await save(["5"]);
+    assert.deepEqual(await onDisk("1"), []);
+  });
+
+  it("stays after a restart, until the steps have come further", async (t) => {
+    const { save, onDisk, journal, record, state } = await running(t);
+    const restart = (last: number) => {
+      const steps = { first: 1, firstAt: 1, last, lastAt: 2, stalled: 0 };
+      journal.recordAttempts(record(), [{ attempt: record().attempt, from: 1, steps }]);
+      journal.recordRestart(record(), 9, "worker-lost");
+      journal.recordStart(record(), 10);
+    };
+    await save(["epoch 52"]);
+    for (const last of [52, 3]) {
+      restart(last);
+      state.step = 3;
+      for (const text of ["epoch 1", "epoch 2", "epoch 3"]) await save([text]);
+      assert.deepEqual([await onDisk("epoch 52"), record().earlier?.step], [["epoch 52"], 52]);
+    }
+    state.step = 53;
+    await save(["epoch 53"]);
+    assert.deepEqual([await onDisk("epoch 52"), record().earlier], [[], undefined]);
   });
 });

@@ -175,8 +175,8 @@ export class MemoryCluster implements ClusterDriver {
     this.hint();
   }
 
-  async preload(_: LeaseRef, { names }: EarlyInputs, parts: Parts): Promise<void> {
-    for (const name of names) {
+  async preload(_: LeaseRef, { names, trees = [] }: EarlyInputs, parts: Parts): Promise<void> {
+    for (const name of [...names, ...trees.map(({ root }) => root)]) {
       await parts.read(name);
       this.preloaded.add(name);
     }

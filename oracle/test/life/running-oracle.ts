@@ -14,6 +14,7 @@ import type { ClusterDriver } from "../../src/cluster/driver.ts";
 import { type OracleConfigInput, oracleConfigSchema } from "../../src/config/schema.ts";
 import { type OracleHandle, runOracle } from "../../src/oracle.ts";
 import { RpcServer } from "../chain/rpc-server.ts";
+import { storeProgram } from "../stores.ts";
 import { chain } from "./chain.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
 
@@ -62,6 +63,7 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
     await encryptKeystore(new Secret(operator), new Secret(PASSWORD), LIGHT_SCRYPT),
   );
 
+  const program = await storeProgram();
   const cluster = new MemoryCluster(Object.values(chain.network.images));
   cluster.gpus = change.gpus ?? 0;
   const listen = [`/ip4/127.0.0.1/tcp/${await freePort()}`];
@@ -80,7 +82,7 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
     /** What kill -9 leaves: the folder as it is at this moment, and a process that reaches nothing any more. */
     const kill = () => {
       life++;
-      cpSync(stateDir, join(dir, `state-${life}`), { recursive: true });
+      copyState(stateDir, join(dir, `state-${life}`));
       for (const one of rpcs) one.mood = "down";
       killed.abort();
     };
@@ -98,6 +100,8 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
         listen,
         httpPort: 0,
         partsPort: 0,
+        links: { host: "127.0.0.1", port: 0, program },
+        diskOvercommit: 1_000,
         pollInterval: 200,
         snapshotInterval: 3,
         gas: { replaceAfter: 2 },
@@ -148,6 +152,18 @@ export async function startOracle(t: Pick<TestContext, "after">, change: OracleC
 }
 
 export type RunningOracle = Awaited<ReturnType<typeof startOracle>>;
+
+/** The store's process goes on meanwhile, and may delete a file under the copy. */
+function copyState(from: string, to: string): void {
+  for (;;) {
+    try {
+      cpSync(from, to, { recursive: true });
+      return;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+    }
+  }
+}
 
 /** A driver that reaches its cluster only while the daemon lives. */
 function severable(cluster: ClusterDriver, isDead: () => boolean): ClusterDriver {

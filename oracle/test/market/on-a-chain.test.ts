@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, beforeEach, describe, it } from "node:test";
 import { inspect } from "node:util";
+import type { LeaseRef } from "@dekuper/protocol";
 import {
   type Envelope,
   FEATURES,
@@ -25,9 +26,12 @@ import { ImageChecker } from "../../src/market/images.ts";
 import { Presence } from "../../src/market/presence.ts";
 import { Slots } from "../../src/market/slots.ts";
 import { WaitingPods } from "../../src/market/waiting-pods.ts";
+import { uploadsOf } from "../../src/store/pins.ts";
 import { openDatabase } from "../journal/crash.ts";
 import { chain } from "../life/chain.ts";
 import { MemoryCluster } from "../life/memory-cluster.ts";
+import { aPart } from "../peer/network.ts";
+import { aStore } from "../stores.ts";
 import { tiny } from "../task-spec.ts";
 
 const account = privateKeyToAccount(generatePrivateKey());
@@ -40,7 +44,12 @@ const { deployment, images } = chain.network;
 const reader = new ChainReader({ rpcUrls: [chain.rpcUrl], clock: systemClock });
 await chain.deployer.market.deposit(0n, { to: account.address, coin: parseEther("1") });
 await reader.look();
-const base = { deployment, account, reader, journal, clock: systemClock, log, signal };
+const blobs = await aStore({ after });
+const room = { refusalOf: async () => undefined, grant: () => assert.fail("nothing is uploaded") };
+/** Stands for a consumer's upload. */
+const give = (lease: LeaseRef) =>
+  blobs.put(uploadsOf(journal.find(lease) ?? assert.fail()), aPart("spec").name, Buffer.from("spec"));
+const base = { room, deployment, account, reader, journal, clock: systemClock, log, signal };
 
 /** A node with one machine of 8 vCPUs that asks one token an hour for each. */
 function aNode() {
@@ -50,7 +59,7 @@ function aNode() {
   const capacity = new Capacity(shared);
   const waiting = new WaitingPods({
     ...shared,
-    parts: { has: async () => true, read: async () => new Uint8Array(), put: async () => undefined },
+    blobs,
     downloads: { of: () => assert.fail("nothing is downloaded"), placed: () => [], tidy: () => undefined },
     room: () => capacity.read(signal),
     now: () => reader.now(),
@@ -173,7 +182,7 @@ describe("an order that comes", () => {
   const prepare = async (who: TestAccount, envelope: Envelope, order = anOrder(envelope)) => {
     const ask = () => node.desk.prepare({ order, index: 0, envelope }, callerOf(who));
     const first = await ask();
-    journal.parts.add(leaseOf(who, order), "input", order.specDigest, [order.specDigest]);
+    if (journal.find(leaseOf(who, order))) await give(leaseOf(who, order));
     await node.look();
     return { order, first, answer: "refused" in first ? first : await ask() };
   };
@@ -265,7 +274,7 @@ describe("an order that comes", () => {
       return "doing" in answer && answer.doing;
     };
     for (const order of [slow, quick]) await doing(order);
-    journal.parts.add(leaseOf(alice, quick), "input", quick.specDigest, [quick.specDigest]);
+    await give(leaseOf(alice, quick));
     assert.equal(await doing(quick), "ready");
     await alice.market.createTask(quick, [await quote(alice, quick)]);
     assert.deepEqual([await doing(slow), node.cluster.size], ["waiting for the task's data", 2]);
@@ -292,7 +301,7 @@ describe("an order that comes", () => {
     await ask();
     await node.look();
     assert.deepEqual(await doing(), [false, "waiting for the task's data"]);
-    journal.parts.add(leaseOf(alice, order), "input", order.specDigest, [order.specDigest]);
+    await give(leaseOf(alice, order));
     assert.deepEqual(await doing(), [false, "putting the task's data into the pods"]);
     await node.look();
     assert.deepEqual(await doing(), [true, "ready"]);
@@ -306,18 +315,8 @@ describe("an order that comes", () => {
     assert.deepEqual(await node.desk.quote({ taskId, index: 1 }, callerOf(alice)), refused);
   });
 
-  it("is given parts only by its consumer", async () => {
-    const { order } = await prepare(alice, envelopeOf(1));
-    const { taskId } = leaseOf(alice, order);
-    const policy = readPolicyOf(journal, node.accounts);
-    const part = `0x${"77".repeat(32)}` as const;
-    assert.throws(() => policy.onPart({ taskId, index: 0 }, part, bob.address), { code: "NOT_FOUND" });
-    policy.onPart({ taskId, index: 0 }, part, alice.address);
-    assert.ok(journal.parts.inputsOf({ taskId, index: 0 }).includes(part));
-  });
-
   it("makes its consumer a customer only if that has money or a lease", async () => {
-    const policy = readPolicyOf(journal, node.accounts);
+    const policy = readPolicyOf(journal, node.accounts, room);
     assert.equal(await policy.isCustomer(alice.address), true);
     assert.equal(await policy.isCustomer(account.address), false);
   });

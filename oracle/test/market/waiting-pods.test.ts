@@ -6,14 +6,23 @@ import type { LeaseObservation } from "../../src/cluster/driver.ts";
 import type { DownloadStanding } from "../../src/downloads/downloads.ts";
 import { LeaseJournal, type LeaseRecord } from "../../src/journal/leases.ts";
 import { WaitingPods } from "../../src/market/waiting-pods.ts";
+import { fetchedFor, uploadsOf } from "../../src/store/pins.ts";
 import { bytes32, aLease as prepared } from "../journal/builders.ts";
 import { openDatabase } from "../journal/crash.ts";
 import { MemoryCluster } from "../life/memory-cluster.ts";
+import { aPart } from "../peer/network.ts";
+import { aStore } from "../stores.ts";
 import { aMachine, aTaskSpec, tiny } from "../task-spec.ts";
 
 const signal = new AbortController().signal;
 const journal = new LeaseJournal(openDatabase({ after }).db, new Uint8Array(32), Date.now);
-const parts = { has: async () => true, read: async () => new Uint8Array(), put: async () => undefined };
+const blobs = await aStore({ after });
+
+async function stored(pin: string, text: string): Promise<Hex> {
+  const { name, bytes } = aPart(text);
+  await blobs.put(pin, name, bytes);
+  return name;
+}
 
 let tasks = 0;
 function aLease(gpus: number, workers = 1, remoteInputs?: RemoteInput[]): LeaseRecord {
@@ -36,8 +45,12 @@ describe("pods that wait for a hire", () => {
     pods = new WaitingPods({
       driver: cluster,
       seen: () => seen,
-      parts,
-      downloads: { of: () => download, placed: () => [], tidy: () => undefined },
+      blobs,
+      downloads: {
+        of: () => download,
+        placed: (_, roots) => roots.map((root) => ({ root, to: "data", seed: root, salt: root })),
+        tidy: () => undefined,
+      },
       journal,
       room: async () => ({ free: [aMachine()], owed: [] }),
       now: () => now,
@@ -57,22 +70,25 @@ describe("pods that wait for a hire", () => {
     const lease = aLease(1, 1, [{ from, to: "data" }]);
     const wantsLinks = { from, first: 0 };
     download = { kind: "coming", doing: "downloading", wantsLinks };
-    pods.ask(lease);
+    await pods.ask(lease);
     await look();
     assert.deepEqual(pods.standingOf(lease), download);
-    const [root, content] = [`0x${"0a".repeat(32)}`, `0x${"0b".repeat(32)}`] as const;
+    const [root, content] = [await stored("spare/job", "root"), await stored("spare/job", "content")];
     download = { kind: "ready", trees: [{ root, parts: [root, content], size: 1 }] };
-    pods.ask(lease);
+    await pods.ask(lease);
     assert.deepEqual(pods.standingOf(lease), { kind: "ready", hasInputs: false });
     await look();
     assert.deepEqual(pods.standingOf(lease), { kind: "ready", hasInputs: true });
-    assert.deepEqual(cluster.preloaded, new Set([root, content]));
+    assert.deepEqual(
+      [cluster.preloaded, (await blobs.partsOf([fetchedFor(lease)])).size],
+      [new Set([root]), 2],
+    );
     assert.deepEqual(journal.find(lease)?.fetched, [root]);
   });
 
   it("are deleted, and forgotten, a minute after their client fell silent", async () => {
     const lease = aLease(1);
-    pods.ask(lease);
+    await pods.ask(lease);
     await look();
     assert.equal(pods.standingOf(lease).kind, "ready");
     now += 61;
@@ -84,10 +100,10 @@ describe("pods that wait for a hire", () => {
 
   it("get the inputs as they arrive, and a new pod gets them all", async () => {
     const lease = aLease(1, 2);
-    const inputs = [1, 2].map((fill) => `0x${`0${fill}`.repeat(32)}` as const);
-    pods.ask(lease);
+    const inputs = [await stored("spare/all", "1"), await stored("spare/all", "2")];
+    await pods.ask(lease);
     const arrive = async (name: Hex | undefined) => {
-      if (name !== undefined) journal.parts.add(lease, "input", name, [name]);
+      if (name !== undefined) await blobs.add(uploadsOf(lease), [name]);
       await look();
       await act();
       assert.deepEqual(pods.standingOf(lease), { kind: "ready", hasInputs: true });
@@ -107,8 +123,8 @@ describe("pods that wait for a hire", () => {
 
   it("make way for a hired lease that finds no machine, and come back afterwards", async () => {
     const [hired, waiting] = [aLease(8), aLease(8)];
-    pods.ask(waiting);
-    pods.ask(hired);
+    await pods.ask(waiting);
+    await pods.ask(hired);
     await look();
     journal.recordHire(hired, now);
     seen = seen.map((lease) =>
@@ -125,7 +141,7 @@ describe("pods that wait for a hire", () => {
     cluster.refusal = "ImagePullBackOff";
     const lease = aLease(1);
     for (const end = now + 60; now < end; now += 10) {
-      pods.ask(lease);
+      await pods.ask(lease);
       await look();
     }
     const refused = { reason: "pod-refused", has: "ImagePullBackOff" };
@@ -136,7 +152,7 @@ describe("pods that wait for a hire", () => {
   it("are given back within a minute if their container ends before anything was started", async () => {
     const lease = aLease(1);
     for (const end = now + 60; now < end; now += 10) {
-      pods.ask(lease);
+      await pods.ask(lease);
       seen = (await cluster.observe()).map((one) => ({ ...one, stage: "ended" }));
       await act();
     }
@@ -148,7 +164,7 @@ describe("pods that wait for a hire", () => {
       throw new DekuperError("CLUSTER_REFUSED", "No such runtime class.");
     };
     const lease = aLease(1);
-    pods.ask(lease);
+    await pods.ask(lease);
     await look();
     const refused = { reason: "pod-refused", has: "No such runtime class." };
     assert.deepEqual(pods.standingOf(lease), { kind: "refused", refused });
@@ -156,7 +172,7 @@ describe("pods that wait for a hire", () => {
 
   it("are deleted after a restart that has lost their lease", async () => {
     const lease = aLease(1);
-    pods.ask(lease);
+    await pods.ask(lease);
     await look();
     journal.forget(lease);
     await look();

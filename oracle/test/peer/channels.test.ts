@@ -14,6 +14,7 @@ import {
   MAX_SEALED_BYTES,
 } from "@dekuper/protocol";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
+import { readableBy, uploadsOf } from "../../src/store/pins.ts";
 import { aPart, deployment, eventually, startTestNode, type TestPart, taskIdOf, waiting } from "./network.ts";
 import { aCustomer, type Stranger, startStranger } from "./stranger.ts";
 
@@ -82,8 +83,8 @@ describe("a part", () => {
     await putTo(client, part);
     assert.deepEqual(Buffer.from(await node.blobs.read(part.name)), part.bytes);
     await putTo(client, part, () => assert.fail("the bytes were read"));
-    const given = { ...lease, name: part.name, consumer: client.consumer.address };
-    assert.deepEqual(node.given.slice(-2), [given, given]);
+    const given = await node.blobs.partsOf([uploadsOf({ ...lease, consumer: client.consumer.address })]);
+    assert.deepEqual([...given.keys()], [part.name]);
   });
 
   it("is not there if only a piece of it came, and can be put again", async () => {
@@ -91,7 +92,7 @@ describe("a part", () => {
     const client = await aCustomer(node);
     const part = aPart(randomBytes(MIB));
     await assert.rejects(putTo(client, part, async () => part.bytes.subarray(0, MIB / 2), node));
-    assert.equal(await node.blobs.has(part.name), false);
+    assert.deepEqual(await node.blobs.lacks([part.name]), [part.name]);
     await putTo(client, part, async () => part.bytes, node);
   });
 
@@ -106,8 +107,7 @@ describe("a part", () => {
   it("is given to its own consumer alone", async () => {
     const [client, other] = [await aCustomer(node), await aCustomer(node)];
     const part = aPart(randomBytes(MIB));
-    await node.blobs.put(part.name, part.bytes);
-    node.leases.push({ ...lease, consumer: client.consumer.address, parts: [part.name] });
+    await node.blobs.put(`${readableBy(client.consumer.address)}tree`, part.name, part.bytes);
     const get = async (from: Stranger) => callGet(await from.open(node, "get"), part.name);
     assert.deepEqual(Buffer.from(await get(client)), part.bytes);
     await assert.rejects(get(other), { code: "BLOB_NOT_FOUND" });
@@ -137,8 +137,7 @@ describe("a slow reader", () => {
     const node = await anImpatientNode();
     const client = await aCustomer(node);
     const part = aPart(randomBytes(MAX_SEALED_BYTES));
-    await node.blobs.put(part.name, part.bytes);
-    node.leases.push({ ...lease, consumer: client.consumer.address, parts: [part.name] });
+    await node.blobs.put(`${readableBy(client.consumer.address)}tree`, part.name, part.bytes);
     const before = node.counts.blob_bytes_out ?? 0;
     const sent = () => (node.counts.blob_bytes_out ?? 0) - before;
     const raw = await client.raw(node, "get");

@@ -94,11 +94,8 @@ describe("streams that say nothing", () => {
 });
 
 describe("eight accounts that announce as many parts as they can and send one byte of each", () => {
-  it("leave memory and disk space to others", async () => {
-    const node = await startTestNode({
-      limits: { partsInMemory: 8, streamIdleMs: PATIENT_MS },
-      quotas: { totalBytes: 64 * MIB },
-    });
+  it("leave memory to others", async () => {
+    const node = await startTestNode({ limits: { partsInMemory: 8, streamIdleMs: PATIENT_MS } });
     for (let liar = 0; liar < 8; liar++) {
       const client = await aCustomer(node);
       for (let count = 0; count < 8; count++) {
@@ -112,7 +109,7 @@ describe("eight accounts that announce as many parts as they can and send one by
     const { name, bytes } = aPart(Buffer.alloc(MIB));
     const request = { ...lease, digest: name, size: MIB };
     await callPut(await customer.open(node, "put"), request, async () => bytes);
-    assert.ok(await node.blobs.has(name));
+    assert.deepEqual(await node.blobs.lacks([name]), []);
   });
 });
 

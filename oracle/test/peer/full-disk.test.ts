@@ -6,9 +6,9 @@ import { buffer } from "node:stream/consumers";
 import { after, before, describe, it } from "node:test";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { BlobStore } from "../../src/store/blob-store.ts";
-import { createBlobStore } from "../../src/store/blob-store.ts";
 import { createLogStore } from "../../src/store/log-store.ts";
 import { closeAfter, type Ends } from "../close-after.ts";
+import { aStore as storeIn } from "../stores.ts";
 import { aPart, type TestPart, taskIdOf } from "./network.ts";
 
 // A small disk is a mount: that takes root, as the embedded cluster does.
@@ -18,21 +18,20 @@ describe("a full disk", { skip: process.getuid?.() !== 0 }, () => {
   after(() => execFileSync("umount", [disk]));
 
   async function aStore(t: Ends, folder: string, minFreeBytes = 0): Promise<BlobStore> {
-    return closeAfter(t, await createBlobStore({ dir: join(disk, folder), quotas: { minFreeBytes } }));
+    return storeIn(t, { dir: join(disk, folder), minFreeBytes });
   }
-  const put = (store: BlobStore, { name, bytes }: TestPart, owner?: string) => store.put(name, bytes, owner);
+  const put = (store: BlobStore, { name, bytes }: TestPart) => store.put("given/all", name, bytes);
 
   it("is DISK_FULL for parts and logs, and everything continues when there is room again", async (t) => {
     const store = await aStore(t, "parts");
     const logs = closeAfter(t, createLogStore({ dir: join(disk, "logs"), secret: Buffer.alloc(32) }));
     const log = { taskId: taskIdOf(1), index: 1, rank: 0 };
     const small = aPart("small");
-    await put(store, small, "alice");
+    await put(store, small);
     await logs.append(log, Buffer.from("one\n"), 0);
     await writeFile(join(disk, "ballast"), Buffer.alloc(1_300_000));
 
     const large = aPart(Buffer.alloc(1_500_000, "l"));
-    await assert.rejects(put(store, large, "alice"), { code: "DISK_FULL" });
     await assert.rejects(put(store, large), { code: "DISK_FULL" });
     await assert.rejects(logs.append(log, large.bytes, 4), { code: "DISK_FULL" });
     assert.deepEqual(Buffer.from(await store.read(small.name)), small.bytes);
@@ -43,27 +42,27 @@ describe("a full disk", { skip: process.getuid?.() !== 0 }, () => {
     assert.deepEqual(await buffer(logs.whole(log)), Buffer.concat([Buffer.from("one\n"), large.bytes]));
     logs.close();
     await rm(join(disk, "logs"), { recursive: true });
-    await put(store, aPart(Buffer.alloc(500_000, "m")), "alice");
+    await put(store, aPart(Buffer.alloc(500_000, "m")));
   });
 
   it("is DISK_FULL before the last bytes are taken that the node needs for itself", async (t) => {
     const store = await aStore(t, "careful", 1_900_000);
-    await assert.rejects(put(store, aPart("a".repeat(200_000)), "alice"), {
+    await assert.rejects(put(store, aPart("a".repeat(200_000))), {
       code: "DISK_FULL",
       message: /nearly full/,
     });
   });
 
-  it("is DISK_FULL when the index itself cannot grow", async (t) => {
+  it("is DISK_FULL for the smallest part when no byte is left", async (t) => {
     const store = await aStore(t, "index");
     await writeFile(join(disk, "ballast"), Buffer.alloc(4_000_000)).catch(() => undefined);
     let refused: unknown;
     for (let index = 0; index < 500 && refused === undefined; index++)
-      await put(store, aPart(`${index}`), "alice").catch((error: unknown) => {
+      await put(store, aPart(`${index}`)).catch((error: unknown) => {
         refused = error;
       });
     assert.equal((refused as { code?: string } | undefined)?.code, "DISK_FULL");
     await rm(join(disk, "ballast"));
-    await put(store, aPart("room again"), "alice");
+    await put(store, aPart("room again"));
   });
 });

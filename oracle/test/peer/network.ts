@@ -6,7 +6,6 @@ import {
   type Digest,
   type DirectoryNode,
   type Heartbeat,
-  type LeaseRef,
   type PeerDirectory,
   type RunStatus,
   registryPublicKey,
@@ -18,8 +17,9 @@ import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { CountPeer, PeerCounter, PeerLimits } from "../../src/peer/options.ts";
 import type { Answers, Sessions } from "../../src/peer/peer.ts";
 import { createPeerNode } from "../../src/peer/peer-node.ts";
-import { type BlobQuotas, createBlobStore } from "../../src/store/blob-store.ts";
 import { createLogStore } from "../../src/store/log-store.ts";
+import { uploadsOf } from "../../src/store/pins.ts";
+import { openStore } from "../stores.ts";
 import { until } from "../until.ts";
 
 export { deployment };
@@ -57,11 +57,10 @@ export class Registry implements PeerDirectory {
 
 export const nodeOf = (key: Hex): Address => addressOfPublicKey(privateKeyToAccount(key).publicKey);
 
-/** A lease that a node remembers, and the parts that its consumer may read. */
+/** A lease that a node remembers. */
 export interface TestLease {
   readonly taskId: Hex;
   readonly consumer: Address;
-  readonly parts?: readonly Digest[];
 }
 
 export type TestNode = Awaited<ReturnType<typeof startTestNode>>;
@@ -71,7 +70,6 @@ export interface TestNodeOptions {
   readonly registry?: Registry;
   readonly key?: Hex;
   readonly limits?: Partial<PeerLimits>;
-  readonly quotas?: Partial<BlobQuotas>;
   readonly instanceId?: string;
   /** The addresses in the registry, instead of those on which the node listens. */
   readonly registeredAt?: readonly string[];
@@ -85,12 +83,10 @@ export async function startTestNode(options: TestNodeOptions = {}) {
   const { instanceId = randomBytes(16).toString("hex") } = options;
   const dir = scratchFolder();
   const clock = { skewMs: 0, now: () => Date.now() + clock.skewMs };
-  const quotas = { minFreeBytes: 0, ...options.quotas };
-  const blobs = await createBlobStore({ dir: join(dir, "blobs"), clock, quotas });
+  const blobs = await openStore(join(dir, "blobs"));
   const logs = createLogStore({ dir: join(dir, "logs"), secret: randomBytes(32) });
   const leases: TestLease[] = [];
   const customers = new Set<Address>();
-  const given: (LeaseRef & { name: Digest; consumer: Address })[] = [];
   const counts: Partial<Record<PeerCounter, number>> = {};
   const count: CountPeer = (counter, by = 1) => {
     counts[counter] = (counts[counter] ?? 0) + by;
@@ -107,10 +103,8 @@ export async function startTestNode(options: TestNodeOptions = {}) {
     logStore: logs,
     readPolicy: {
       consumerOf: ({ taskId }) => leases.find((lease) => lease.taskId === taskId)?.consumer,
-      readerOf: (part) => leases.find((lease) => lease.parts?.includes(part))?.consumer,
-      isOutput: () => false,
       isCustomer: async (consumer) => customers.has(consumer),
-      onPart: ({ taskId, index }, name, consumer) => given.push({ taskId, index, name, consumer }),
+      grant: async (consumer, sent, bytes) => ({ pin: uploadsOf({ ...sent, consumer }), bytes }),
     },
     log: { debug: silent, info: silent, warn: silent },
     clock,
@@ -139,8 +133,6 @@ export async function startTestNode(options: TestNodeOptions = {}) {
     leases,
     /** Consumers with money in the escrow. */
     customers,
-    /** Parts that clients gave, in order. */
-    given,
     counts,
     /** `skewMs`: milliseconds that it is ahead. */
     clock,

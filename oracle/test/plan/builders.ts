@@ -1,6 +1,6 @@
 import { envelopeOf } from "@dekuper/protocol";
 import type { HiredLease } from "../../src/chain/leases.ts";
-import type { LeaseStage } from "../../src/cluster/driver.ts";
+import type { LeaseStage, Moment } from "../../src/cluster/driver.ts";
 import type { LeaseSecrets, Step, StoredBundle } from "../../src/journal/leases.ts";
 import type { ClusterFacts, LeaseFacts, NodeFacts, RecordFacts, SeenLease } from "../../src/plan/facts.ts";
 import { aTaskSpec } from "../task-spec.ts";
@@ -117,3 +117,17 @@ export function facts(change: Partial<LeaseFacts> = {}): LeaseFacts {
     ...change,
   };
 }
+
+/** A worker's checkpoint folder after its first save. */
+export const aMoment = (change: Partial<Moment> = {}): Moment => ({
+  ...{
+    isSaving: false,
+    hasEnded: false,
+    isFinished: false,
+    isEmpty: false,
+    isRepaired: false,
+    hasNews: true,
+  },
+  ...{ saves: { "shard-N": 1 }, numbered: {}, heldBack: [], state: "" },
+  ...change,
+});

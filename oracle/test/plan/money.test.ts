@@ -16,8 +16,14 @@ describe("a claim", () => {
 
   it("is due each hour at the latest, also when everything is prepaid", () => {
     const long = { prepaid: 12 * 3600, duration: 24 * 3600 };
-    assert.equal(moneyOf(hired({ fundedUntil: T0 + 12 * 3600 }), long).claimAt, T0 + 3600);
-    assert.equal(moneyOf(hired({ fundedUntil: T0 + DURATION }), order).claimAt, T0 + 3600);
+    assert.equal(
+      moneyOf(hired({ fundedUntil: T0 + 12 * 3600 }), { order: long, envelope: {} }).claimAt,
+      T0 + 3600,
+    );
+    assert.equal(
+      moneyOf(hired({ fundedUntil: T0 + DURATION }), { order: order, envelope: {} }).claimAt,
+      T0 + 3600,
+    );
   });
 
   it("is not sent twice, without a result only, and not by a daemon that may not sign", () => {
@@ -38,20 +44,32 @@ describe("a claim", () => {
 
 describe("short money", () => {
   it("causes a warning with 30 minutes left, and ends the lease with 10 minutes left", () => {
-    const { warnAt, leaveAt } = moneyOf(hired({ paidUntil: T0 + PREPAID - 600 }), order);
+    const { warnAt, leaveAt } = moneyOf(hired({ paidUntil: T0 + PREPAID - 600 }), {
+      order: order,
+      envelope: {},
+    });
     assert.deepEqual([warnAt, leaveAt], [T0 + PREPAID - 1800, T0 + PREPAID - 600]);
+  });
+
+  it("leaves a long grace period, and as long again for the copy", () => {
+    const terms = { order: { prepaid: 4 * 3600, duration: 12 * 3600 }, envelope: { longGrace: 1800 } };
+    const funds = { paidUntil: T0 + 4 * 3600, fundedUntil: T0 + 4 * 3600, endsAt: T0 + 12 * 3600 };
+    assert.equal(moneyOf(funds, terms).leaveAt, funds.fundedUntil - 600 - 2 * 1800);
   });
 
   it("has shorter limits for a lease with little prepaid time", () => {
     const { claimAt, leaveAt } = moneyOf(hired({ fundedUntil: T0 + 60 }), {
-      prepaid: 60,
-      duration: DURATION,
+      order: { prepaid: 60, duration: DURATION },
+      envelope: {},
     });
     assert.deepEqual([claimAt, leaveAt], [T0 + 30, T0 + 55]);
   });
 
   it("does not count if the money lasts to the planned end", () => {
-    const { warnAt, leaveAt } = moneyOf(hired({ fundedUntil: T0 + DURATION }), order);
+    const { warnAt, leaveAt } = moneyOf(hired({ fundedUntil: T0 + DURATION }), {
+      order: order,
+      envelope: {},
+    });
     assert.deepEqual([warnAt, leaveAt], [undefined, undefined]);
   });
 });

@@ -15,15 +15,15 @@ describe("a delivery", () => {
       { tree: { root: bytes32(1), size: 100 }, log: [log.subarray(0, 5_000_000), log.subarray(5_000_000)] },
       { tree: null, log: [] },
     ];
-    const { digest, size, trees, logs } = await sealDelivery(
+    const { digest, size } = await sealDelivery(
       key,
       2,
       async (rank) => results[rank] ?? assert.fail(),
-      { put: async (name, bytes) => void stored.set(name, bytes) },
+      async (name, bytes) => void stored.set(name, bytes),
     );
     const { workers } = await openBundle(key, stored.get(digest) ?? assert.fail());
+    const logs = [...stored.keys()].slice(0, -1);
     assert.deepEqual(workers, [{ tree: bytes32(1), log: logs }, {}]);
-    assert.deepEqual(trees, [bytes32(1)]);
     const parts = await Promise.all(logs.map((name) => key.open(stored.get(name) ?? assert.fail())));
     assert.ok(Buffer.concat(parts).equals(log));
     assert.equal(size, 100 + [...stored.values()].reduce((sum, { length }) => sum + length, 0));

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, utimesSync, writeFile
 import { join, relative } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { describe, it } from "node:test";
-import { digestOf } from "@dekuper/protocol";
+import { type Digest, digestOf } from "@dekuper/protocol";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { FileCache } from "../../src/downloads/file-cache.ts";
 import { BACKUP_KEPT_MS } from "../../src/journal/backups.ts";
@@ -14,10 +14,13 @@ import type { Row } from "../../src/journal/tables.ts";
 import { type JournalledTransaction, TransactionJournal } from "../../src/journal/transactions.ts";
 import { databasesIn } from "../../src/service/databases.ts";
 import { openStateFolder } from "../../src/service/state-folder.ts";
-import { createBlobStore } from "../../src/store/blob-store.ts";
 import { createLogStore } from "../../src/store/log-store.ts";
+import { givenTo, readableBy } from "../../src/store/pins.ts";
+import { pinReleasedParts } from "../../src/store/released-parts.ts";
+import { volumeTables } from "../../src/volumes/volume-store.ts";
 import { closeAfter } from "../close-after.ts";
 import { filesOf } from "../journal/files-of.ts";
+import { aStore } from "../stores.ts";
 
 /** A folder for each release: dumps of the databases that its code wrote, and what its readers returned for them. */
 const FIXTURES = join(import.meta.dirname, "../fixtures");
@@ -114,8 +117,37 @@ for (const release of readdirSync(FIXTURES)) {
     it("gives the same parts, downloads and logs", async (t) => {
       const { parts, leases, log } = expectedOf(release);
       const dir = stateFolderOf(release);
-      const blobs = closeAfter(t, await createBlobStore({ dir: join(dir, "blobs"), clock: { now } }));
-      const cache = closeAfter(t, new FileCache({ dir, blobs, maxBytes: 1e6, now: () => now() / 1000 }));
+      const blobs = await aStore(t, { dir: join(dir, "blobs") });
+      const [journal, volumes] = [
+        closeAfter(t, new Database(dir)),
+        closeAfter(t, new Database(dir, volumeTables)),
+      ];
+      const rows = journal.all(
+        'SELECT digest, kind, task_id AS taskId, lease_index AS "index" FROM lease_parts',
+      );
+      const records = new LeaseJournal(journal, SECRET, now);
+      for (const _ of ["first", "again"])
+        await pinReleasedParts({ blobs, dir: join(dir, "blobs"), leases: records, journal, volumes });
+      const here = rows.filter(({ digest }) => existsSync(join(dir, "blobs/parts", String(digest).slice(2))));
+      assert.notEqual(here.length, 0);
+      for (const row of here) {
+        const lease = records.find(row as never) ?? assert.fail();
+        await blobs.read(row.digest as Digest, {
+          prefix: row.kind === "input" ? givenTo(lease) : readableBy(lease.consumer),
+        });
+      }
+      const cache = closeAfter(
+        t,
+        new FileCache({
+          dir,
+          blobs,
+          maxBytes: 1e6,
+          requireSpare: async () => undefined,
+          now: () => now() / 1000,
+        }),
+      );
+      await cache.opened;
+      assert.equal((await blobs.pins("cache/downloads")).length, 1);
       const logs = closeAfter(t, createLogStore({ dir: join(dir, "logs"), secret: SECRET }));
       for (const part of parts)
         assert.equal(`${Buffer.from(await blobs.read(digestOf(Buffer.from(part))))}`, part);

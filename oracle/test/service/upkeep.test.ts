@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
+import { describe, it, type TestContext } from "node:test";
+import { LeaseJournal } from "../../src/journal/leases.ts";
 import { Lifetime } from "../../src/service/lifetime.ts";
-import { keepUp } from "../../src/service/upkeep.ts";
-import { bytes32 } from "../journal/builders.ts";
+import { keepUp, tidy } from "../../src/service/upkeep.ts";
+import { deliveryOf, savedAs, uploadsOf } from "../../src/store/pins.ts";
+import { aLease, aResult, bytes32 } from "../journal/builders.ts";
+import { openDatabase } from "../journal/crash.ts";
+import { aPart } from "../peer/network.ts";
+import { aStore } from "../stores.ts";
 
 describe("a daemon that stops", () => {
   it("ends its parts, the newest first, whatever one of them says", async () => {
@@ -19,42 +24,86 @@ describe("a daemon that stops", () => {
   });
 });
 
+const [HOUR, DAY] = [3_600_000, 86_400_000];
+
+/** A prepared lease with an input, a spec, two checkpoints and a log. Each part's text names it. */
+async function aNode(t: TestContext) {
+  const clock = { at: Date.now(), now: () => clock.at, sleep: async () => undefined };
+  const journal = new LeaseJournal(openDatabase(t).db, new Uint8Array(32), clock.now);
+  const [lease, blobs] = [journal.prepare(aLease()), await aStore(t)];
+  const pins = {
+    input: uploadsOf(lease),
+    spec: savedAs(lease, "spec") + bytes32(1),
+    previous: savedAs(lease, "checkpoint") + bytes32(2),
+    checkpoint: savedAs(lease, "checkpoint") + bytes32(3),
+    arriving: savedAs(lease, "checkpoint") + bytes32(4),
+    log: `${deliveryOf(lease)}logs`,
+  };
+  for (const [text, pin] of Object.entries(pins)) await blobs.put(pin, aPart(text).name, Buffer.from(text));
+  for (const digest of [bytes32(2), bytes32(3)])
+    journal.recordBundle(lease, "checkpoint", { digest, size: 1, takenAt: 1, trees: [] });
+  const deps = {
+    blobs,
+    journal,
+    clock,
+    holders: [],
+    logs: { sweep: async () => 0 },
+    log: { warn: () => undefined },
+  };
+  const keptAfter = async (ms: number) => {
+    clock.at += ms;
+    await tidy(deps);
+    const lacking = await blobs.lacks(Object.keys(pins).map((text) => aPart(text).name));
+    return Object.keys(pins)
+      .filter((text) => !lacking.includes(aPart(text).name))
+      .join(" ");
+  };
+  return { journal, lease, deps, keptAfter };
+}
+
 describe("upkeep", () => {
-  it("holds wanted parts before it deletes the others, and goes on after a failure", async () => {
-    const stop = new AbortController();
-    const did: string[] = [];
-    const warned: string[] = [];
-    const blobs = {
-      retain: async (names: readonly string[]) => {
-        did.push(`hold ${names.length}`);
-      },
-      touch: async (names: readonly string[]) => {
-        did.push(`touch ${names.length}`);
-        return [];
-      },
-      sweep: async () => {
-        did.push("sweep");
-        if (did.length < 5) throw new Error("the disk is full");
+  const RESULT = "spec previous checkpoint log";
+
+  it("keeps all of a live lease, and of a closed one its result for 7 days", async (t) => {
+    const { journal, lease, keptAfter } = await aNode(t);
+    assert.equal(await keptAfter(30 * DAY), "input spec previous checkpoint arriving log");
+    journal.recordResult(lease, aResult());
+    journal.close(lease);
+    assert.deepEqual(
+      [await keptAfter(0), await keptAfter(7 * DAY - 1), await keptAfter(2)],
+      [RESULT, RESULT, ""],
+    );
+  });
+
+  it("keeps a result for one day after the consumer first confirmed its download", async (t) => {
+    const { journal, lease, keptAfter } = await aNode(t);
+    journal.close(lease);
+    journal.recordResultSaved(lease);
+    assert.equal(await keptAfter(DAY / 2), RESULT);
+    journal.recordResultSaved(lease);
+    assert.equal(await keptAfter(DAY / 2 + 2_000), "");
+  });
+
+  it("keeps the uploads of an abandoned order for three hours, so that the next one need not send them", async (t) => {
+    const { journal, lease, keptAfter } = await aNode(t);
+    journal.forget(lease);
+    assert.match(await keptAfter(2 * HOUR), /^input/);
+    assert.equal(await keptAfter(2 * HOUR), "");
+  });
+
+  it("goes on after a failure", async (t) => {
+    const { deps } = await aNode(t);
+    const [stop, warned] = [new AbortController(), [] as string[]];
+    const failing = {
+      tidy: async () => {
+        if (warned.length === 0) throw new Error("the disk is full");
         stop.abort();
-        return 0;
       },
     };
     await keepUp(
-      {
-        blobs,
-        logs: { sweep: async () => 0 },
-        journal: {
-          parts: { wanted: () => [bytes32(1), bytes32(2)], prepared: () => [bytes32(3)] },
-          sweep: () => 0,
-        },
-        volumes: { tidy: async () => [bytes32(4)] },
-        clock: { now: () => 0, sleep: async () => undefined },
-        log: { warn: (_, event) => warned.push(event) },
-      },
+      { ...deps, holders: [failing], log: { warn: (_, event) => warned.push(event) } },
       stop.signal,
     );
-    const round = ["hold 2", "hold 1", "touch 1", "sweep"];
-    assert.deepEqual(did, [...round, ...round]);
     assert.deepEqual(warned, ["upkeep-failed"]);
   });
 });

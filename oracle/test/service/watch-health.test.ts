@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { DekuperError } from "@dekuper/protocol";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { Health } from "../../src/service/health.ts";
 import { watchHealth } from "../../src/service/watch-health.ts";
@@ -17,9 +16,7 @@ it("a disk without room stops the sale and no lease, with one warning that names
     [] as unknown[],
     [] as unknown[],
   ];
-  const requireDisk = async () => {
-    if (isFull.shift()) throw new DekuperError("DISK_FULL", "The node's disk is nearly full.");
-  };
+  const make = async () => (isFull.shift() ? -1 : 1);
   const sleep = async () => {
     seen.push([health.problem, health.isDiskFull]);
     if (isFull.length === 0) stop.abort();
@@ -29,7 +26,7 @@ it("a disk without room stops the sale and no lease, with one warning that names
     info: (_: object, event: string) => logged.push(event),
   };
   await watchHealth(
-    { health, stateDir: scratchFolder(), blobs: { requireDisk }, pollMs: 1, clock: { sleep }, log },
+    { health, stateDir: scratchFolder(), room: { make }, pollMs: 1, clock: { sleep }, log },
     stop.signal,
   );
   assert.deepEqual(seen, [

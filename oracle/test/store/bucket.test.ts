@@ -12,8 +12,7 @@ import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { BucketLine } from "../../src/bucket/bucket-line.ts";
 import { bytesOf, planPacks } from "../../src/bucket/packs.ts";
 import { Uploader } from "../../src/bucket/uploader.ts";
-import { createBlobStore } from "../../src/store/blob-store.ts";
-import { closeAfter } from "../close-after.ts";
+import { aStore } from "../stores.ts";
 
 describe("checkpoints in a bucket", () => {
   const PART = 8 * 2 ** 20;
@@ -42,7 +41,7 @@ describe("checkpoints in a bucket", () => {
 
   it("stay whole when the daemon dies at any request, whether or not that has arrived", async (context) => {
     const dir = scratchFolder();
-    const blobs = closeAfter(context, await createBlobStore({ dir, quotas: { minFreeBytes: 0 } }));
+    const blobs = await aStore(context, { dir });
     const [key, file, files] = [
       new TaskKey(randomBytes(32), zeroHash),
       join(dir, "state"),
@@ -61,7 +60,7 @@ describe("checkpoints in a bucket", () => {
     let confirmed = 0;
     for (let takenAt = 1; takenAt <= 40; takenAt++) {
       const { name: digest, bytes } = await key.seal(randomBytes(100));
-      await blobs.put(digest, bytes);
+      await blobs.put("saved/all", digest, bytes);
       let events = (takenAt * 3) % 7;
       const put: BucketLine["put"] = async (url, _, body) => {
         if (events-- === 0) throw new Error("dead");
@@ -70,7 +69,7 @@ describe("checkpoints in a bucket", () => {
       };
       const upload = new Uploader(file, key, blobs).upload(
         { digest, size: 1, takenAt },
-        [digest],
+        new Map([[digest, bytes.length]]),
         { put } as BucketLine,
         context.signal,
       );

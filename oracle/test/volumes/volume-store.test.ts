@@ -22,7 +22,7 @@ function aStore(t: Ends) {
         savedAt: 0,
         keptUntil: 100,
       },
-      parts: new Map(parts.map((part) => [hex(part), 10])),
+      bytes: 10 * parts.length,
       ...more,
     });
   const ids = (consumer = ann) => store.list(consumer, {}, 9).map(({ id }) => Number(id));
@@ -30,16 +30,6 @@ function aStore(t: Ends) {
 }
 
 describe("the volumes of a node", () => {
-  it("forget each part of the inputs at its own time", (t) => {
-    const { store, save } = aStore(t);
-    save(1, [1, 2], { isAdded: true });
-    save(1, [2, 3], { isAdded: true, keptUntil: 200 });
-    store.sweep(150, 1_000);
-    assert.deepEqual([store.wanted().map(Number), store.find(ann, hex(1))?.bytes], [[2, 3], 20]);
-    store.sweep(201, 1_000);
-    assert.deepEqual(store.wanted(), []);
-  });
-
   it("drop the oldest caches of the greediest consumer for room, and never a named one before its time", (t) => {
     const { store, save, ids } = aStore(t);
     save(1, [1, 2], { isNamed: true, root: hex(1), keptUntil: 50 });
@@ -50,13 +40,5 @@ describe("the volumes of a node", () => {
     assert.deepEqual([ids(), ids(bob)], [[1, 3], [4]]);
     store.sweep(0, 0);
     assert.deepEqual([ids(), ids(bob)], [[1], []]);
-  });
-
-  it("let nobody read a part by naming it as an input", (t) => {
-    const { store, save } = aStore(t);
-    save(1, [1, 2], { isNamed: true, root: hex(1) });
-    save(1, [2, 3], { consumer: bob, isAdded: true });
-    assert.deepEqual([store.readerOf(hex(2)), store.readerOf(hex(3))], [ann, undefined]);
-    assert.deepEqual([store.isOf(hex(1), hex(2)), store.isOf(hex(1), hex(3))], [true, false]);
   });
 });

@@ -43,7 +43,7 @@ export async function freeze(link: AgentLink, signal: AbortSignal): Promise<Mome
  * endian) and sealed part. Parts in `held` come without their bytes. The last frame has length 0 and the root's name, or zeros if there
  * is nothing to keep.
  */
-async function receiveSnapshot(
+export async function receiveSnapshot(
   stream: AsyncIterable<Uint8Array>,
   parts: Parts,
   held: ReadonlySet<Digest>,

@@ -8,14 +8,15 @@ import type { AddressInfo } from "node:net";
 import { after, describe, it } from "node:test";
 import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { openPartLine } from "@dekuper/client/node";
-import { type AnswerOf, MAX_SEALED_BYTES } from "@dekuper/protocol";
-import { type Address, getAddress, type Hex } from "viem";
-import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { type PartServer, startPartServer } from "../../src/part-server/server.ts";
+import { type AnswerOf, DekuperError, MAX_SEALED_BYTES } from "@dekuper/protocol";
+import { type Address, getAddress } from "viem";
 import type { ReadPolicy } from "../../src/peer/peer.ts";
-import { createBlobStore } from "../../src/store/blob-store.ts";
-import { closeAfter, type Ends } from "../close-after.ts";
+import { openPartDesk } from "../../src/store/part-desk.ts";
+import { readableBy } from "../../src/store/pins.ts";
+import type { Ends } from "../close-after.ts";
 import { aPart, type TestPart, taskIdOf } from "../peer/network.ts";
+import { aStore } from "../stores.ts";
+import { until } from "../until.ts";
 
 const owner = getAddress(`0x${"11".repeat(20)}`);
 const other = getAddress(`0x${"22".repeat(20)}`);
@@ -23,43 +24,28 @@ const poor = getAddress(`0x${"33".repeat(20)}`);
 const lease = { taskId: taskIdOf(1), index: 0 };
 const { signal } = new AbortController();
 const silent = () => undefined;
-const log = { debug: silent, info: silent, warn: silent };
-/** Every consumer has money, and nothing to read. */
+/** One consumer has no money, and the other one no room. */
 const policy: ReadPolicy = {
-  ...{ consumerOf: silent, readerOf: silent, onPart: silent },
-  ...{ isOutput: () => false, isCustomer: async () => true },
+  consumerOf: silent,
+  isCustomer: async (consumer) => consumer !== poor,
+  grant: async (consumer, { rank = "all" }, size) => {
+    if (consumer === other && size > 0) throw new DekuperError("BLOB_QUOTA", "There is no room.");
+    return { pin: `given/${consumer}/${rank}`, bytes: size };
+  },
 };
 
 const counts: Record<string, number> = {};
 const count = (event: string, by = 1) => {
   counts[event] = (counts[event] ?? 0) + by;
 };
-const servers: PartServer[] = [];
-after(() => Promise.all(servers.map((server) => server.stop())));
 
-async function aServer(t: Ends, change: Partial<ReadPolicy>, port = 0) {
-  const quotas = { minFreeBytes: 0, ownerParts: 4 };
-  const store = closeAfter(t, await createBlobStore({ dir: scratchFolder(), quotas }));
-  const options = { host: "127.0.0.1", port, store, count, log, policy: { ...policy, ...change } };
-  const server = await startPartServer(options);
-  servers.push(server);
-  return { store, server };
+async function aServer(t: Ends, port = 0) {
+  const store = await aStore(t);
+  return { store, server: await openPartDesk({ host: "127.0.0.1", port, store, count, policy }) };
 }
 
 describe("the part server", async () => {
-  const given: { taskId: Hex; name: Hex; consumer: Address | undefined }[] = [];
-  const readers = new Map<Hex, Address>();
-  /** Parts of outputs, with the root of their tree. */
-  const outputs = new Map<Hex, Hex>();
-  const { store, server } = await aServer(
-    { after },
-    {
-      isOutput: (tree, name) => outputs.get(name) === tree,
-      readerOf: (name) => readers.get(name),
-      isCustomer: async (consumer) => consumer !== poor,
-      onPart: ({ taskId }, name, consumer) => given.push({ taskId, name, consumer }),
-    },
-  );
+  const { store, server } = await aServer({ after });
 
   const lineOf = async (consumer: Address, change: Partial<AnswerOf<"parts">> = {}) =>
     openPartLine("127.0.0.1", { ...(await server.access(consumer)), ...change });
@@ -76,10 +62,10 @@ describe("the part server", async () => {
     const part = aPart(randomBytes(MAX_SEALED_BYTES));
     await put(owner, part);
     await put(owner, part, () => assert.fail("the bytes were read again"));
-    const entry = { taskId: lease.taskId, name: part.name, consumer: owner };
-    assert.deepEqual(given, [entry, entry]);
-    readers.set(part.name, owner);
+    assert.deepEqual([...(await store.partsOf([`given/${owner}/all`])).keys()], [part.name]);
     const [line, stranger] = [await lineOf(owner), await lineOf(other)];
+    await assert.rejects(line.get(part.name, signal), { code: "BLOB_NOT_FOUND" }, "a name proves nothing");
+    await store.add(`${readableBy(owner)}tree`, [part.name]);
     const memory = () => new Uint8Array(new SharedArrayBuffer(MAX_SEALED_BYTES));
     for (const into of [undefined, memory()]) {
       assert.deepEqual(Buffer.from(await line.get(part.name, signal, into)), part.bytes);
@@ -87,28 +73,40 @@ describe("the part server", async () => {
     }
     const aborted = AbortSignal.abort(new Error("given up"));
     await assert.rejects(line.get(part.name, aborted, memory()), /given up/);
-    assert.equal(counts.blob_bytes_in, part.bytes.length);
+    await until(() => counts.blob_bytes_in === part.bytes.length, "the bytes are counted");
     for (const one of [line, stranger]) one.close();
   });
 
   it("gives another node the parts of one output, and nothing else", async (t) => {
     const [root, content, secret] = [aPart("root"), aPart(randomBytes(2 ** 20)), aPart("sealed spec")];
-    for (const { name, bytes } of [root, content, secret]) {
-      await store.put(name, bytes);
-      readers.set(name, owner);
-    }
-    for (const { name } of [root, content]) outputs.set(name, root.name);
+    for (const { name, bytes } of [root, content])
+      await store.put(readableBy(owner) + root.name, name, bytes);
+    await store.put(readableBy(owner) + secret.name, secret.name, secret.bytes);
     await assert.rejects(server.access(other, root.name), { code: "BLOB_NOT_FOUND" });
     const ticket = await server.access(owner, root.name);
 
-    const taken: Hex[] = [];
-    const { store: taker, server: newNode } = await aServer(t, { onPart: (_, name) => taken.push(name) });
-    const way = async () => ({ ...ticket, host: "127.0.0.1" });
-    await newNode.copy(owner, lease, [root.name, content.name], way);
-    assert.deepEqual(taken, [root.name, content.name]);
-    assert.deepEqual(Buffer.from(await taker.read(content.name)), content.bytes);
-    await newNode.copy(owner, lease, [content.name], () => assert.fail("the part is here already"));
-    await assert.rejects(newNode.copy(owner, lease, [secret.name], way), { code: "BLOB_NOT_FOUND" });
+    const { store: taker, server: newNode } = await aServer(t);
+    const copy = (parts: TestPart[], change = {}, hostOf = async () => "127.0.0.1") =>
+      newNode.copy(
+        owner,
+        {
+          ...lease,
+          rank: 1,
+          parts: parts.map(({ name }) => name),
+          from: { node: other, ...ticket, ...change },
+        },
+        hostOf,
+      );
+    const { certificate } = await newNode.access(owner);
+    for (const change of [{ certificate }, { certificate: undefined }])
+      await assert.rejects(copy([root], change), { code: "PEER_UNREACHABLE" });
+    await copy([root, content]);
+    assert.deepEqual(
+      Buffer.from(await taker.read(content.name, { prefix: `given/${owner}/1` })),
+      content.bytes,
+    );
+    await copy([content], {}, () => assert.fail("the part is here already"));
+    await assert.rejects(copy([secret]), { code: "BLOB_NOT_FOUND" });
     const line = await openPartLine("127.0.0.1", ticket);
     const request = { ...lease, digest: secret.name, size: secret.bytes.length };
     await assert.rejects(line.put(request, async () => secret.bytes, signal, silent));
@@ -119,8 +117,7 @@ describe("the part server", async () => {
     await assert.rejects(put(owner, { name: aPart("one").name, bytes: Buffer.from("two") }), {
       code: "BLOB_CORRUPT",
     });
-    for (const text of ["a", "b", "c", "d"]) await put(other, aPart(text));
-    await assert.rejects(put(other, aPart("e")), { code: "BLOB_QUOTA" });
+    await assert.rejects(put(other, aPart(randomBytes(MAX_SEALED_BYTES))), { code: "BLOB_QUOTA" });
     assert.deepEqual(await readdir(store.inbox), []);
   });
 
@@ -154,7 +151,14 @@ describe("the part server", async () => {
     impostor.close();
   });
 
+  it("turns a client of release 0.2.0 away at once, which then uses libp2p", async () => {
+    await assert.rejects(lineOf(owner, { certificate: undefined }), {
+      code: "PEER_UNREACHABLE",
+      message: /certificate/,
+    });
+  });
+
   it("names the port that is in use", async (t) => {
-    await assert.rejects(aServer(t, {}, server.port), { code: "PORT_TAKEN", message: /partsPort/ });
+    await assert.rejects(aServer(t, server.port), { code: "PORT_TAKEN", message: /partsPort/ });
   });
 });
