@@ -17,16 +17,15 @@ const (
 	launcherPatience = 30 * time.Second
 	// Bytes that a program must send for that to count as saving. A log has fewer.
 	leastSent = 1 << 20
+	// stalledAfter is how long a command that was told to end may write nothing, however long its grace period is.
+	stalledAfter = 2 * time.Minute
 )
-
-// stalledAfter is how long a command that was told to end may write nothing, however long its grace period is.
-var stalledAfter = 2 * time.Minute
 
 var launcher = regexp.MustCompile(`(^|[/\x00])(torchrun|torch\.distributed\.(run|launch)|accelerate\x00launch)\x00`)
 
 // end sends SIGTERM to a process group, and returns when that has ended, its grace period is over, or it has stopped saving.
 func end(group int, grace time.Duration) {
-	deadline, saving := time.Now().Add(grace), progress{}
+	deadline, saving := time.Now().Add(grace), progress{written: func() counts { return writtenBy(processes()) }}
 	goesOn := func() bool { return time.Now().Before(deadline) && !saving.hasStalled() }
 	if grace > launcherPatience {
 		workers := workersOf(processes(), group)
@@ -92,26 +91,33 @@ func workersOf(all []process, group int) (workers []int) {
 	return workers
 }
 
-// progress follows what the container's processes write, by /proc/*/io.
+// counts are the bytes that have gone to disks, and to anywhere.
+type counts struct {
+	stored, sent int64
+	isKnown      bool
+}
+
+// progress follows what the container's processes write.
 type progress struct {
+	written           func() counts
 	lookedAt, movedAt time.Time
-	stored, sent      int64 // At `movedAt`.
+	last              counts // At `movedAt`.
 }
 
 func (p *progress) hasStalled() bool {
 	if time.Since(p.lookedAt) > stalledAfter/100 {
 		p.lookedAt = time.Now()
-		stored, sent, isKnown := written()
-		if p.movedAt.IsZero() || !isKnown || stored != p.stored || max(sent-p.sent, p.sent-sent) >= leastSent {
-			p.movedAt, p.stored, p.sent = p.lookedAt, stored, sent
+		now := p.written()
+		if p.movedAt.IsZero() || !now.isKnown || now.stored != p.last.stored || max(now.sent-p.last.sent, p.last.sent-now.sent) >= leastSent {
+			p.movedAt, p.last = p.lookedAt, now
 		}
 	}
 	return time.Since(p.movedAt) > stalledAfter
 }
 
-// written adds up the bytes that have gone to disks, and to anywhere. Those of a process that has ended count for its parent.
-func written() (stored, sent int64, isKnown bool) {
-	for _, one := range processes() {
+// writtenBy adds up /proc/*/io. What a process that has ended wrote counts for its parent.
+func writtenBy(all []process) (sum counts) {
+	for _, one := range all {
 		text, err := os.ReadFile("/proc/" + strconv.Itoa(one.id) + "/io")
 		if err != nil || one.id == os.Getpid() {
 			continue
@@ -121,11 +127,11 @@ func written() (stored, sent int64, isKnown bool) {
 			count, _ := strconv.ParseInt(value, 10, 64)
 			switch name {
 			case "write_bytes":
-				stored, isKnown = stored+count, true
+				sum.stored, sum.isKnown = sum.stored+count, true
 			case "wchar":
-				sent += count
+				sum.sent += count
 			}
 		}
 	}
-	return stored, sent, isKnown
+	return sum
 }

@@ -148,7 +148,7 @@ func (g *growing) Write(p []byte) (int, error) {
 	return g.Buffer.Write(p)
 }
 
-func TestAChangeVoidsASteadySnapshotAndNoOther(t *testing.T) {
+func TestALogThatGrowsVoidsNoSnapshot(t *testing.T) {
 	for _, steady := range []bool{true, false} {
 		b := newBox(t)
 		b.write("log", strings.Repeat("1", 20<<20))
@@ -162,9 +162,8 @@ func TestAChangeVoidsASteadySnapshotAndNoOther(t *testing.T) {
 		folder := NewFolder(b.dir, steady)
 		_, err := folder.Snapshot(t.Context(), b.key, out, Wish{MaxBytes: 1 << 30})
 		must(t, err)
-		got := b.receive(out)
-		if steady != (got.root == nothing) {
-			t.Errorf("steady %v: the root is %s", steady, got.root)
+		if index := b.index(b.receive(out).root); len(index.Files) != 1 {
+			t.Errorf("steady %v: the snapshot has %v", steady, index.Files)
 		}
 		if index := b.index(b.snapshot(folder, 1<<30).root); index.Files[0].Size != 20<<20+4 || len(index.Files) != 2 {
 			t.Errorf("the next snapshot has %v", index.Files)

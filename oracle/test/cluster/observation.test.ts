@@ -240,7 +240,10 @@ describe("agents of other releases", () => {
   const two = aLease([aPod(0), aPod(1)]);
   const current = {
     ...atWait,
-    features: ["restore", "mask-secrets", "extend", "volumes", "keep", "torch", "of-a-later-release"],
+    features: [
+      ..."restore mask-secrets extend volumes keep torch shards long-grace".split(" "),
+      "of-a-later-release",
+    ],
   };
 
   it("take away the features that one of them lacks", () => {

@@ -54,7 +54,7 @@ function stateFolderOf(release: string): string {
     mkdirSync(folder, { recursive: true });
     if (existsSync(dump)) inDatabase(join(folder, tables.file), (db) => db.exec(readFileSync(dump, "utf8")));
   }
-  mkdirSync(join(dir, "blobs/parts"));
+  mkdirSync(join(dir, "blobs/parts"), { recursive: true });
   for (const part of expectedOf(release).parts)
     writeFileSync(join(dir, "blobs/parts", digestOf(Buffer.from(part)).slice(2)), part);
   return dir;

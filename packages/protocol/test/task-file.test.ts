@@ -60,10 +60,10 @@ describe("task.yaml", () => {
     ],
     [
       "too long a time to end",
-      `${good}grace: 3m\n`,
+      `${good}grace: 7h\n`,
       8,
       "grace",
-      'got "3m", expected at most 2m, such as 30s',
+      'got "7h", expected at most 6h, such as 30s',
     ],
     ["an unknown field", `${good}colour: red\n`, 8, "colour", "there is no such field$"],
     [

@@ -5,9 +5,9 @@
 import { createHash } from "node:crypto";
 import { connect, type TLSSocket } from "node:tls";
 import { parentPort, workerData } from "node:worker_threads";
-import { DekuperError, type PartServerWay, partServerTls } from "@dekuper/protocol/thread";
+import { DekuperError, type PartServerWay } from "@dekuper/protocol/thread";
 import { unreachable } from "../peer/retries.ts";
-import { IDLE_MS } from "./part-server-agent.ts";
+import { IDLE_MS, ticketOf, tlsOf } from "./part-server-agent.ts";
 
 /** A part that is wanted. `memory` has room for any part. */
 export interface GetWork {
@@ -25,6 +25,9 @@ const SOCKET_BYTES = 16 * 1024;
 const MAX_HEAD_BYTES = 16 * 1024;
 
 const way = workerData as PartServerWay;
+const headers = Object.entries({ host: "node", ...ticketOf(way) }).map(
+  ([name, value]) => `${name}: ${value}\r\n`,
+);
 let socket: TLSSocket | undefined;
 /** Takes the bytes of the answer that is awaited. */
 let take: (bytes: Buffer) => void = () => undefined;
@@ -33,7 +36,7 @@ parentPort?.on("message", async (work: GetWork) => parentPort?.postMessage(await
 
 async function get({ path, memory }: GetWork): Promise<Got> {
   try {
-    const { isFine, size } = await answerTo(`GET ${path} HTTP/1.1\r\nhost: node\r\n\r\n`, memory);
+    const { isFine, size } = await answerTo(`GET ${path} HTTP/1.1\r\n${headers.join("")}\r\n`, memory);
     const name = `0x${createHash("sha256").update(memory.subarray(0, size)).digest("hex")}`;
     return { kind: "got", isFine, size, name };
   } catch (error) {
@@ -88,7 +91,7 @@ function connected(): TLSSocket {
     take(buffer.subarray(0, size));
     return true;
   };
-  const options = { ...partServerTls(way), host: way.host, port: way.port, onread: { buffer, callback } };
+  const options = { ...tlsOf(way), host: way.host, port: way.port, onread: { buffer, callback } };
   const opened = connect(options);
   opened.on("error", () => undefined); // the pending request reports the error
   return opened.setTimeout(IDLE_MS, () =>

@@ -1,7 +1,8 @@
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
-import { Agent, type AgentOptions, request } from "node:https";
+import { Agent, request } from "node:https";
 import { finished } from "node:stream/promises";
+import type { ConnectionOptions } from "node:tls";
 import { DekuperError, MAX_SEALED_BYTES, type PartServerWay, partServerTls } from "@dekuper/protocol/thread";
 import { AT_ONCE } from "../data/parallel.ts";
 import { unreachable } from "../peer/retries.ts";
@@ -24,13 +25,13 @@ export interface Asked {
 export class PartServerAgent {
   private readonly agent: Agent;
   private readonly server: { readonly host: string; readonly port: number };
-  private readonly ticket: { readonly authorization?: string };
+  private readonly ticket: Readonly<Record<string, string>>;
 
-  constructor({ host, port, identity, key, certificate }: PartServerWay) {
-    this.ticket = certificate === undefined ? {} : { authorization: `Bearer ${identity} ${key}` };
-    this.server = { host, port };
+  constructor(way: PartServerWay) {
+    this.ticket = ticketOf(way);
+    this.server = { host: way.host, port: way.port };
     this.agent = new Agent({
-      ...(certificate === undefined ? partServerTls({ identity, key }) : trusting(certificate)),
+      ...tlsOf(way),
       keepAlive: true,
       maxSockets: AT_ONCE,
       maxCachedSessions: 0, // a resumed session does not identify the client
@@ -68,12 +69,19 @@ export class PartServerAgent {
   }
 }
 
-/** TLS options that accept one certificate, under any name. */
-const trusting = (certificate: string): AgentOptions => ({
-  minVersion: "TLSv1.3",
-  ca: `-----BEGIN CERTIFICATE-----\n${certificate.replace(/.{64}(?!$)/g, "$&\n")}\n-----END CERTIFICATE-----\n`,
-  checkServerIdentity: () => undefined,
-});
+/** TLS options that accept only the server's certificate, under any name. An older server has none. */
+export function tlsOf({ certificate, ...way }: PartServerWay): ConnectionOptions {
+  if (certificate === undefined) return partServerTls(way);
+  return {
+    minVersion: "TLSv1.3",
+    ca: `-----BEGIN CERTIFICATE-----\n${certificate.replace(/.{64}(?!$)/g, "$&\n")}\n-----END CERTIFICATE-----\n`,
+    checkServerIdentity: () => undefined,
+  };
+}
+
+/** The headers of each request. An older server has checked the ticket in the handshake. */
+export const ticketOf = ({ identity, key, certificate }: PartServerWay): Record<string, string> =>
+  certificate === undefined ? {} : { authorization: `Bearer ${identity} ${key}` };
 
 /** Reads a response's body, at most the size of a part. */
 async function bytesOf(answer: IncomingMessage): Promise<Uint8Array> {

@@ -1,0 +1,63 @@
+package sealed
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// saveTwice takes a checkpoint of a large model and its step, while `next` saves again.
+func saveTwice(t *testing.T, spare string, next func(b *box)) (*box, sent) {
+	b := newBox(t)
+	b.write("model.pt", strings.Repeat("1", 100<<20)) // More than the parts that are read ahead.
+	b.write("step.pt", "1")
+	folder := NewFolder(b.dir, true)
+	folder.Spare = spare
+	out := &growing{change: func() { next(b) }}
+	_, err := folder.Snapshot(t.Context(), b.key, out, Wish{MaxBytes: 1 << 30})
+	must(t, err)
+	return b, b.receive(out)
+}
+
+func inPlace(b *box) {
+	b.rewrite("model.pt", strings.Repeat("2", 100<<20))
+	b.rewrite("step.pt", "2")
+}
+
+func TestASaveThatComesDuringACopyLeavesTheCopyWhole(t *testing.T) {
+	for way, next := range map[string]func(*box){
+		"in place": inPlace,
+		"by a rename": func(b *box) {
+			for _, name := range []string{"model.pt", "step.pt"} {
+				b.rewrite("next", "2")
+				must(b.t, os.Rename(b.path("next"), b.path(name)))
+			}
+		},
+		"after a removal": func(b *box) {
+			must(b.t, os.Remove(b.path("model.pt")))
+			must(b.t, os.Remove(b.path("step.pt")))
+		},
+	} {
+		t.Run(way, func(t *testing.T) {
+			spare := t.TempDir()
+			b, got := saveTwice(t, spare, next)
+			b.openWhole(got.root)
+			model, _ := os.ReadFile(b.to + "/model.pt")
+			step, _ := os.ReadFile(b.to + "/step.pt")
+			if ones := strings.Count(string(model), "1"); ones != 100<<20 || string(step) != "1" {
+				t.Errorf("got %d bytes of the first model, and the step %q", ones, step)
+			}
+			if left, _ := os.ReadDir(spare); len(left) > 0 {
+				t.Errorf("%d copies are left", len(left))
+			}
+		})
+	}
+}
+
+func TestWithoutRoomForACopyARewriteVoidsTheCheckpoint(t *testing.T) {
+	for _, spare := range []string{"", "/no/such/folder"} {
+		if _, got := saveTwice(t, spare, inPlace); got.root != nothing {
+			t.Errorf("spare %q: a mixed checkpoint was kept", spare)
+		}
+	}
+}
