@@ -178,6 +178,7 @@ export const consumerCommands: readonly Entry[] = [
       to,
       ["--checkpoint", "download the newest checkpoint instead"],
       ["--previous", "download the checkpoint before the newest one instead"],
+      ["--earlier", "download what was saved before a restart, a move or --resume instead"],
     ],
     load: async () => (await import("./consumer/fetch.ts")).fetch,
   },

@@ -6,6 +6,7 @@ import {
   nodeCommands,
   volumeCommands,
 } from "./commands.ts";
+import { copiesCommands } from "./consumer/copies-commands.ts";
 import type { Runtime } from "./context.ts";
 import { marketCommands } from "./market/commands.ts";
 import { type Entry, handle, REPEATED } from "./run.ts";
@@ -37,6 +38,10 @@ export function buildProgram(runtime: Runtime): Command {
   addCommands(program, consumerCommands, runtime);
   const volume = program.command("volume").description("folders that providers keep between your runs");
   addCommands(volume, volumeCommands, runtime);
+  const copies = program
+    .command("copies")
+    .description("what this machine keeps of your runs, beside their results");
+  addCommands(copies, copiesCommands, runtime);
   const account = program.command("account").description("your money and your spending key");
   addCommands(account, accountCommands, runtime);
   const market = program

@@ -76,6 +76,7 @@ func (s *Store) Serve(in io.Reader, out io.Writer) error {
 		"page":    taking(func(_ context.Context, r pinRequest) (any, error) { return s.Page(r.Pin, r.Offset, r.Limit), nil }),
 		"bytes":   taking(func(_ context.Context, r pinRequest) (any, error) { return s.Bytes(r.From, r.IsAlone), nil }),
 		"sync":    taking(func(_ context.Context, scope Scope) (any, error) { return nil, s.Sync(scope) }),
+		"salted":  taking(s.addSalted),
 		"listen":  taking(p.listen),
 		"receive": taking(p.receive),
 		"send":    taking(p.send),

@@ -3,29 +3,44 @@ import {
   type Delivery,
   endWords,
   fetchCheckpoint,
+  fetchEarlier,
   listedPaths,
   type RunHandle,
   type RunOverview,
 } from "@dekuper/client";
 import { folderSink, resultName } from "@dekuper/client/node";
-import { isDekuperError } from "@dekuper/protocol";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
-import { plural } from "../output/format.ts";
+import { formatBytes, plural } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Answer, Handler } from "../run.ts";
 import { nameOf, openRun } from "../running/find-run.ts";
 import { Reporter } from "../running/reporter.ts";
 import type { Session } from "../session.ts";
-import { leftOutProblem, printFiles, printResult, resultJson } from "./result.ts";
+import { leftOutProblem, printFiles, printResult, printSkipped, resultJson, skippedJson } from "./result.ts";
 
 /** `dekuper fetch [RUN]` */
-export const fetch: Handler<{ to?: string; checkpoint?: boolean; previous?: boolean }> = async (
-  context,
-  [text = ""],
-  { to, checkpoint, previous = false },
-) => {
+export const fetch: Handler<{
+  to?: string;
+  checkpoint?: boolean;
+  previous?: boolean;
+  earlier?: boolean;
+}> = async (context, [text = ""], { to, checkpoint, previous = false, earlier }) => {
+  if (earlier && (checkpoint || previous))
+    throw new DekuperError(
+      "USAGE",
+      "--earlier has the checkpoint too, and excludes --checkpoint and --previous.",
+    );
   const { run, session } = await openRun(context, text);
-  if (checkpoint === true || previous) return saveCheckpoint(context, session, run, to, previous);
+  if (earlier) return saveEarlier(context, session, run, to);
+  if (checkpoint === true || previous)
+    return saveCheckpoint(context, session, run, to, previous).catch((error: unknown) => {
+      if (!previous || !isDekuperError(error, "NOT_FOUND")) throw error;
+      // A script that saves into its working folder has no other previous save.
+      return saveEarlier(context, session, run, to).catch((other: unknown) =>
+        Promise.reject(isDekuperError(other, "NOT_FOUND") ? error : other),
+      );
+    });
   const handle = await session.dekuper.attach(run, {
     signal: context.signal,
     onEvent: new Reporter(context).show,
@@ -78,15 +93,55 @@ async function saveCheckpoint(
     previous,
   };
   context.progress.step("fetching the checkpoint");
-  const { files, unfinished } = await fetchCheckpoint({ ...session, ...from, sink, signal: context.signal });
+  const fetched = await fetchCheckpoint({ ...session, ...from, sink, signal: context.signal });
+  const { files, unfinished } = fetched;
   const path = join(sink.folder, "output");
   return {
-    json: { path, files, unfinished },
+    json: { path, files, unfinished, skipped: skippedJson(fetched) },
     print: (out) => {
       out.line(`${plural(files.length, "file")} in ${path}`);
+      printSkipped(out, fetched);
       if (unfinished === undefined) return;
       out.paragraph(`Still being written, so perhaps incomplete: ${listedPaths(unfinished)}.`, "yellow");
       if (!previous) out.next(`dekuper fetch ${nameOf(run)} --previous`);
+    },
+  };
+}
+
+async function saveEarlier(
+  context: CommandContext,
+  session: Session,
+  run: RunOverview,
+  to: string | undefined,
+): Promise<Answer> {
+  const { record } = run;
+  const sink = await folderSink(to ?? `${resultName(run)}-earlier`);
+  const doing = "fetching the earlier save";
+  context.progress.step(doing);
+  const { step, output, checkpoint } = await fetchEarlier({
+    ...session,
+    run: record?.run ?? run,
+    checkpoints: record?.run && session.dekuper.account.host.files.checkpoints(record),
+    sink,
+    onProgress: (done, total) =>
+      context.progress.step(doing, `${formatBytes(done)} of ${formatBytes(total)}`),
+    signal: context.signal,
+  });
+  const [path, checkpointPath] = [join(sink.folder, "output"), join(sink.folder, "checkpoint")];
+  const skipped = [...(output?.skipped ?? []), ...(checkpoint?.skipped ?? [])];
+  return {
+    json: {
+      ...{ isEarlier: true, step: step ?? null, path, files: output?.files ?? [] },
+      checkpoint: checkpoint ? { path: checkpointPath, files: checkpoint.files } : null,
+      skipped: skippedJson({ skipped }),
+    },
+    print: (out) => {
+      printFields(out, [
+        ["saved", `before a restart${step === undefined ? "" : `, when the log had reached step ${step}`}`],
+        ["output", output && `${plural(output.files.length, "file")} in ${path}`],
+        ["checkpoint", checkpoint && `${plural(checkpoint.files.length, "file")} in ${checkpointPath}`],
+      ]);
+      printSkipped(out, { skipped });
     },
   };
 }
@@ -103,7 +158,7 @@ async function saveLastOutput(
   const copy = await handle.fetchLastOutput(to);
   if (copy === undefined) return undefined;
   const outputPath = join(copy.folder ?? "", "output");
-  const { files, skipped } = copy;
+  const [{ files }, skipped] = [copy, skippedJson(copy)];
   const problem = leftOutProblem(copy);
   return {
     json: {

@@ -1,4 +1,11 @@
-import { type Delivered, type Delivery, endWords, type FetchedRun, listedPaths } from "@dekuper/client";
+import {
+  type Delivered,
+  type Delivery,
+  endWords,
+  type FetchedRun,
+  listedPaths,
+  skipWords,
+} from "@dekuper/client";
 import { DekuperError, type Network, resultTypedData } from "@dekuper/protocol";
 import { formatBytes, plural } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
@@ -20,8 +27,9 @@ export function resultJson(result: Delivery, { deployment }: Network) {
     ...(copiedTo && { copiedTo }),
     ...(result.isLogWithheld && { logWithheld: true }),
     ...(result.ended && { ended: result.ended }),
+    ...(result.earlier && { earlier: { step: result.earlier.step ?? null } }),
     files,
-    skipped,
+    skipped: skippedJson({ skipped }),
     ...(problem && { problem: problem.toJSON() }),
     ...(result.missing.length > 0 && { missing: result.missing }),
     ...(result.unconfirmed && { unconfirmed: result.unconfirmed }),
@@ -38,6 +46,13 @@ export function resultJson(result: Delivery, { deployment }: Network) {
   };
 }
 
+export const skippedJson = ({ skipped }: Pick<Delivered, "skipped">) =>
+  skipped.map((one) => ({ ...one, words: skipWords(one) }));
+
+export function printSkipped(out: Terminal, { skipped }: Pick<Delivered, "skipped">): void {
+  for (const one of skipped) out.paragraph(`Left out ${one.path}: ${skipWords(one)}.`, "yellow");
+}
+
 /** `words`: how the run has ended, if its record knows more than its provider. */
 export function printResult(out: Terminal, result: Delivery, words?: string): void {
   const { statement, results, outputPath, logPath, copiedTo, files, missing } = result;
@@ -47,6 +62,7 @@ export function printResult(out: Terminal, result: Delivery, words?: string): vo
     ["output", `${out.bold(outputPath)}`],
     ["log", logPath],
     ["earlier", result.earlierLogsPath],
+    ["restart", result.earlier && earlierWords(out, result.earlier, statement.taskId)],
     ["copy", copiedTo],
     ["missing", missing.length > 0 ? `the result of ${plural(missing.length, "provider")}` : undefined],
     [
@@ -61,6 +77,16 @@ export function printResult(out: Terminal, result: Delivery, words?: string): vo
   printFiles(out, result);
 }
 
+/** Names the save from before a restart, which stays at the provider. */
+export function earlierWords(
+  out: Terminal,
+  { step }: NonNullable<FetchedRun["earlier"]>,
+  run: string,
+): string {
+  const at = step === undefined ? "" : `, at step ${step},`;
+  return `what was saved before it${at} stays as long as the result: ${out.typed(`dekuper fetch ${run.slice(0, 10)} --earlier`)}`;
+}
+
 /** Lists the files of an output, and those that were left out. */
 export function printFiles(out: Terminal, { files, skipped }: Delivered): void {
   const width = Math.max(0, ...files.slice(0, LISTED).map(({ path }) => widthOf(path)));
@@ -68,7 +94,7 @@ export function printFiles(out: Terminal, { files, skipped }: Delivered): void {
   for (const { path, size } of files.slice(0, LISTED))
     out.line(`  ${padEnd(path, width)}  ${out.dim(formatBytes(size))}`);
   if (files.length > LISTED) out.line(out.dim(`  and ${files.length - LISTED} more`));
-  for (const { reason, path } of skipped) out.line(out.paint("yellow", `  left out: ${path} (${reason})`));
+  printSkipped(out, { skipped });
   const problem = leftOutProblem({ skipped });
   if (problem === undefined) return;
   out.line();

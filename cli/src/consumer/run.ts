@@ -7,6 +7,7 @@ import { handleOf } from "../running/find-run.ts";
 import { type ChoiceFlags, inFlags, questionsOf } from "../running/questions.ts";
 import { Reporter } from "../running/reporter.ts";
 import { taskOptionsOf } from "../running/task-flags.ts";
+import { withExpiry } from "./copies.ts";
 import { detachedAnswer, followToEnd } from "./follow.ts";
 import { plan } from "./plan.ts";
 import { findTask, runCommand, type ScriptOptions, saveTask } from "./script.ts";
@@ -24,8 +25,12 @@ export interface RunFlags extends ScriptOptions, ChoiceFlags {
 }
 
 /** `dekuper run FILE` */
-export const run: Handler<RunFlags> = async (context, args, flags) => {
-  if (flags.dryRun === true) return plan(context, args, flags);
+export const run: Handler<RunFlags> = async (context, args, flags) =>
+  flags.dryRun === true
+    ? plan(context, args, flags)
+    : withExpiry(context, await submit(context, args, flags));
+
+const submit: Handler<RunFlags> = async (context, args, flags) => {
   if (flags.detach && flags.stopOnExit)
     throw new DekuperError("USAGE", "--detach and --stop-on-exit exclude each other.");
   const session = await context.session();

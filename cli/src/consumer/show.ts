@@ -12,6 +12,7 @@ import {
   shortfallOfRunning,
   shortfallWords,
   stopWords,
+  warningsOfSites,
   wholeStatus,
 } from "@dekuper/client";
 import {
@@ -34,6 +35,7 @@ import { type Session, sessionFor } from "../session.ts";
 import { runAgain } from "./follow.ts";
 import { historyOf, type Moment } from "./history.ts";
 import { paymentsOf } from "./payments.ts";
+import { earlierWords } from "./result.ts";
 
 /** Maximum time to wait for the node's answer, in milliseconds. */
 const ASK_MS = 8_000;
@@ -82,9 +84,18 @@ export const show: Handler<{ payments?: boolean }> = async (context, [text = ""]
       ? readCommitments(market, run.consumer).then((account) => shortfallOfRunning(account, run.leases))
       : undefined,
   ]);
+  const earlier = statuses.find((one) => one?.earlier)?.earlier;
+  const undelivered = record?.isDelivered ? undefined : record?.retries.deliver?.error;
+  const warnings = [
+    ...warningsOfSites(record?.run ?? run, statuses),
+    ...(supervisor && record?.diskProblem ? [record.diskProblem] : []),
+    ...(undelivered?.code === "DISK_FULL" ? [`${undelivered.message} ${undelivered.hint}`] : []),
+  ];
   return {
     json: {
       ...runJson(run),
+      earlier: earlier ? { step: earlier.step ?? null } : null,
+      warnings,
       leases: run.leases.map((lease, site) => ({ ...lease, provider: names[site] })),
       node: run.leases[0]?.node ?? null,
       provider: names[0] ?? null,
@@ -126,6 +137,7 @@ export const show: Handler<{ payments?: boolean }> = async (context, [text = ""]
         ["time limit", timeLimitAt === undefined || warmUntil ? undefined : formatTime(timeLimitAt)],
         ["extended", extendedSeconds > 0 ? `by ${formatSeconds(extendedSeconds)}` : undefined],
         ["restarts", restarts > 0 ? `${restarts}` : undefined],
+        ["restart", earlier && earlierWords(out, earlier, run.taskId)],
         [
           run.isActive ? "cost" : "paid",
           run.leases.length === 0
@@ -147,6 +159,10 @@ export const show: Handler<{ payments?: boolean }> = async (context, [text = ""]
         ["its log", supervisor?.logFile?.replace(homedir(), "~")],
         [record?.isDelivered ? "result" : "files so far", folder && existsSync(folder) ? folder : undefined],
       ]);
+      for (const words of warnings) {
+        out.line();
+        out.paragraph(words, "yellow");
+      }
       printWorkers(out, status);
       printFigures(out, figures);
       out.line();

@@ -73,6 +73,7 @@ export async function detach(
     const holders = await Promise.all(runs.map(holderOf));
     if (holders.every(Boolean)) return holders.find((holder) => holder?.pid !== undefined) ?? {};
     if (isRunning) return undefined;
+    (await account.host.locks.take("room"))(); // on a full disk, this says what its log could not
     throw new DekuperError("COMPONENT_FAILED", "The background supervisor has ended, but the run goes on.", {
       details: { log: child?.logFile },
       hint: `\`dekuper attach ${runs[0]?.id.slice(0, 10)}\` supervises it here, and \`dekuper stop\` ends it.`,
@@ -128,7 +129,11 @@ export async function inForeground<Result>(
     progress.clear();
     out.note("");
     if (stopsOnExit) await stopAll(context, open);
-    else await detach(context, open, await started);
+    else
+      await detach(context, open, await started).catch((failure: DekuperError) => {
+        out.warn(`The run goes on, but nobody supervises it. ${failure.message} ${failure.hint}`);
+        throw failure;
+      });
     const typed = await name();
     if (stopsOnExit) {
       out.tell(`${typed} is stopped.`);

@@ -24,7 +24,14 @@ const WORDS: Readonly<Record<RunPhase, string>> = {
 };
 
 /** These appear with --json too. */
-export const WARNINGS: readonly string[] = ["money-short", "unreadable", "draining"];
+export const WARNINGS: readonly string[] = [
+  "money-short",
+  "unreadable",
+  "draining",
+  "began-again",
+  "disk-full",
+  "provider-disk-full",
+];
 
 /** Prints the logs of a run's workers on stdout, and what else happens on stderr. */
 export class Reporter {

@@ -1,4 +1,4 @@
-import { fetchCheckpoint, listedPaths } from "@dekuper/client";
+import { fetchCheckpoint, fetchEarlier, listedPaths, skipWords } from "@dekuper/client";
 import { formatBytes } from "@dekuper/protocol";
 import { useMutation } from "@tanstack/react-query";
 import { useMemo, useState } from "react";
@@ -38,10 +38,13 @@ export function FilesTab({ run, view }: Shown) {
   const output = outputOf(access, watch, onProgress);
   const checkpoint: Source = async (sink) =>
     fetchCheckpoint({ ...access, run: await watch.record(), sink, onProgress });
+  const earlier: Source = async (sink) => fetchEarlier({ ...access, run: await watch.record(), sink, onProgress });
   const asZip = (name: string, size: number) => (stream: ReadableStream<Uint8Array>) =>
     saveStream(`${name}.zip`, stream, size);
   const bytes = files.reduce((sum, { size }) => sum + size, 0);
   const checkpointBytes = sites.reduce((sum, site) => sum + (site?.checkpoint?.size ?? 0), 0);
+  const saves = sites.flatMap((site) => site?.earlier ?? []);
+  const earlierBytes = saves.reduce((sum, one) => sum + (one.output?.size ?? 0) + (one.checkpoint?.size ?? 0), 0);
   const shown = files.find(({ path }) => path === chosen);
   const where = result
     ? "This browser keeps a copy."
@@ -57,6 +60,14 @@ export function FilesTab({ run, view }: Shown) {
             : files.length > 0 && `${counted(files.length, "file")}, ${formatBytes(bytes)}. ${where}`}
         </p>
         <div className="row">
+          {saves.length > 0 && (
+            <Button
+              disabled={saving.isPending}
+              onClick={() => saving.mutate(() => allFiles(earlier, asZip(`${run.name}-earlier`, earlierBytes)))}
+            >
+              Download the save before the restart
+            </Button>
+          )}
           {checkpointBytes > 0 && (
             <Button
               disabled={saving.isPending}
@@ -82,7 +93,7 @@ export function FilesTab({ run, view }: Shown) {
       {leftOut && leftOut.skipped.length > 0 && (
         <Notice tone="warning">
           The provider has left out {counted(leftOut.skipped.length + leftOut.unnamed, "file")}:{" "}
-          {listedPaths(leftOut.skipped.map(({ path, reason }) => `${path} (${reason})`))}.
+          {listedPaths(leftOut.skipped.map((one) => `${one.path} (${skipWords(one)})`))}.
         </Notice>
       )}
       {files.length === 0 ? (

@@ -5,6 +5,7 @@ import type {
   Envelope,
   Member,
   Order,
+  Reached,
   Refusal,
   ResultStatement,
   VolumeKey,
@@ -45,6 +46,8 @@ export interface LeaseSecrets {
   readonly checkpoint?: Digest | undefined;
   /** Name of the output bundle whose files return to their places. */
   readonly output?: Digest | undefined;
+  /** How far the run had come with these two. */
+  readonly reached?: Reached | undefined;
   /** Names of the variables whose values are masked in the log. */
   readonly masked?: readonly string[] | undefined;
   readonly volumes?: readonly VolumeKey[] | undefined;
@@ -81,7 +84,7 @@ export interface StoredBundle {
   readonly trees: readonly (StoredTree | null)[];
 }
 
-/** The last copies of an attempt. */
+/** The last copies of an attempt. Attempt 0 is what the lease was started from: its bundles name no trees, and their pins have all parts. */
 export interface EarlierSave {
   readonly attempt: number;
   readonly checkpoint?: StoredBundle | undefined;

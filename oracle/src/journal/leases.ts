@@ -3,6 +3,7 @@ import { type Address, getAddress } from "viem";
 import type { Database } from "./database.ts";
 import { fromJson, toJson } from "./json.ts";
 import type {
+  EarlierSave,
   EndedRun,
   Facts,
   LeaseRecord,
@@ -174,6 +175,11 @@ export class LeaseJournal {
       [kind]: bundle,
       ...(kind === "checkpoint" && { previousCheckpoint: checkpoint }),
     }));
+  }
+
+  /** Records what the lease was started from, whose parts have their pins. */
+  recordGiven(lease: LeaseRef, given: EarlierSave): void {
+    this.change(lease, ({ earlier = given }) => ({ earlier }));
   }
 
   /** The lease no longer has these copies. */

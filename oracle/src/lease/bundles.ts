@@ -22,6 +22,7 @@ import { givenTo, heldBy, savedAs } from "../store/pins.ts";
 import type { Pin } from "../store/store-process.ts";
 import type { CopyProgress } from "./copy-progress.ts";
 import { Freezing, type Frozen } from "./freezing.ts";
+import { keepGiven } from "./given-save.ts";
 import { keyOf } from "./material.ts";
 import type { Places } from "./places.ts";
 import type { SilenceLimit } from "./silence.ts";
@@ -32,7 +33,7 @@ export type Folder = (typeof FOLDERS)[number];
 export interface BundleDeps {
   readonly driver: Pick<ClusterDriver, "snapshot" | "freeze" | "thaw">;
   readonly blobs: BlobStore;
-  readonly journal: Pick<LeaseJournal, "find" | "recordBundle" | "recordSuperseded">;
+  readonly journal: Pick<LeaseJournal, "find" | "recordBundle" | "recordGiven" | "recordSuperseded">;
   readonly progress: Pick<CopyProgress, "note">;
   /** The last step that the log of a lease's current attempt names. */
   readonly stepOf: (lease: LeaseRecord) => number | undefined;
@@ -75,6 +76,9 @@ export class Bundles {
     // Pods that are getting their files for the next attempt have nothing newer.
     const isBetween = !lease.steps.has("started") && lease.savedAttempt === lease.attempt - 1;
     if (lease.key === undefined || places.length === 0 || isBetween) return before;
+    await this.keepGiven(lease);
+    // The step is read first, so that the copy is not older than the one that it supersedes.
+    const isPassed = isPassedBy(lease, folder, this.deps.stepOf(lease));
     await this.prune(
       lease,
       folder,
@@ -91,6 +95,8 @@ export class Bundles {
       const trees = await this.treesOf(lease, folder, places, frozen, limit);
       const bundle = trees && (await this.record(lease, folder, trees));
       if (trees !== undefined) memory.states = states;
+      if (isPassed && bundle !== undefined && bundle !== before)
+        this.deps.journal.recordSuperseded(lease, "earlier");
       await this.prune(lease, folder);
       return trees?.every((tree) => tree === null) && folder === "output" ? undefined : (bundle ?? before);
     } finally {
@@ -101,10 +107,7 @@ export class Bundles {
 
   /** Deletes the trees that the lease no longer needs. `arriving`: names of pins that stay too. */
   async prune(given: LeaseRecord, folder: Folder, arriving: readonly Digest[] = []): Promise<void> {
-    const { journal, blobs, stepOf } = this.deps;
-    const found = journal.find(given) ?? given;
-    const isPassed = (stepOf(found) ?? -1) > (found.earlier?.step ?? Number.POSITIVE_INFINITY);
-    if (isPassed) journal.recordSuperseded(found, "earlier");
+    const { journal, blobs } = this.deps;
     const lease = journal.find(given) ?? given;
     const pins = await blobs.pins(savedAs(lease, folder));
     const current = [
@@ -125,6 +128,15 @@ export class Bundles {
   forget(lease: LeaseRef): void {
     this.freezing.forget(lease);
     for (const folder of FOLDERS) this.memories.delete(`${leaseName(lease)} ${folder}`);
+  }
+
+  /** Before its first own copy, a lease keeps what it was started from. */
+  private async keepGiven(lease: LeaseRecord): Promise<void> {
+    const { blobs, journal, clock } = this.deps;
+    if ((lease.earlier ?? lease.checkpoint ?? lease.output) !== undefined) return;
+    if ((lease.key?.checkpoint ?? lease.key?.output) === undefined) return;
+    const given = await keepGiven(blobs, lease, Math.floor(clock.now() / 1000));
+    if (given !== undefined) journal.recordGiven(lease, given);
   }
 
   /** Returns the one superseded bundle that a slow reader has read last, unless it has gone on to a current one. */
@@ -248,6 +260,13 @@ export class Bundles {
     this.memories.set(`${leaseName(lease)} ${folder}`, memory);
     return memory;
   }
+}
+
+/** Tells whether a new copy of a folder supersedes the save from before a restart. Where that has a checkpoint, only a checkpoint does. */
+function isPassedBy({ earlier }: LeaseRecord, folder: Folder, step = -1): boolean {
+  return (
+    step > (earlier?.step ?? Number.POSITIVE_INFINITY) && (folder === "checkpoint" || !earlier?.checkpoint)
+  );
 }
 
 /** Names the pin of a worker's new parts like a tree, so that another node can get a ticket for it during a move. */

@@ -75,8 +75,9 @@ export class Runs
     const isOver = record.isClosed || record.result !== undefined || record.left !== undefined;
     const { members = [] } = named;
     if (record.key === undefined && !isOver) {
-      const { key: seed, salt, spec, inputs, checkpoint, output, secrets: masked, volumes } = named;
-      await this.take(record, { seed, salt, spec, inputs, checkpoint, output, masked, volumes }, members);
+      const { key: seed, salt, spec, inputs, checkpoint, output, reached, secrets: masked, volumes } = named;
+      const saved = { checkpoint, output, reached };
+      await this.take(record, { seed, salt, spec, inputs, ...saved, masked, volumes }, members);
     } else if (record.site !== undefined && !isDeepStrictEqual(record.members, members))
       this.deps.journal.recordMembers(record, record.site, members);
     this.deps.hurry();

@@ -171,7 +171,12 @@ export class LeaseSteps {
     log.debug({ taskId, index, chain: facts.chain.kind, plan: describe(plan) }, "planned");
     this.attend(record, facts, signal);
     const seen = cluster.find(record);
-    this.deps.times.consider(record, seen?.stage === "ended" && seen.attempt === record.attempt);
+    // A restart needs the attempt's last step, also if a worker was lost in the middle of it.
+    const isRestart = plan.kind === "act" && plan.action.kind === "restart";
+    this.deps.times.consider(
+      record,
+      isRestart || (seen?.stage === "ended" && seen.attempt === record.attempt),
+    );
     if (plan.kind === "act") {
       this.busy.set(leaseName(record), this.take(plan.action, record, signal));
     } else if (plan.kind === "done") {

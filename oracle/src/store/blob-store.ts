@@ -110,6 +110,11 @@ export class BlobStore {
     return inPages(names, (page) => this.work.add({ pin, names: page, from }));
   }
 
+  /** Adds to a pin those parts of the pins with the prefixes `from` that are sealed under a salt. */
+  addSalted(pin: string, from: readonly string[], salt: Digest): Promise<void> {
+    return this.work.salted({ pin, from, salt });
+  }
+
   /** Takes parts out of a pin. */
   async remove(pin: string, names: readonly Digest[]): Promise<void> {
     await inPages(names, (page) => this.work.remove({ pin, names: page }).then(() => []));

@@ -49,6 +49,7 @@ export type StoreWork = {
   find: Call<Scope & { name: Digest }, string>;
   lacks: Call<{ names: Names }, Digest[]>;
   add: Call<{ pin: string; names: Names; from: readonly string[] }, Digest[]>;
+  salted: Call<{ pin: string; from: readonly string[]; salt: Digest }>;
   remove: Call<{ pin: string; names: Names }>;
   drop: Call<readonly string[]>;
   pins: Call<Scope, Pin[]>;

@@ -69,6 +69,7 @@ export {
 } from "./peer/links.ts";
 export { type FetchedRun, fetchRun, type SignedResult } from "./results/fetch.ts";
 export { fetchCheckpoint } from "./results/fetch-checkpoint.ts";
+export { type EarlierSave, fetchEarlier } from "./results/fetch-earlier.ts";
 export { fetchLastOutput } from "./results/fetch-last-output.ts";
 export { fetchSpec } from "./results/fetch-spec.ts";
 export { findSavedWork, type SavedWork, type SavedWorkOptions } from "./resume/find-saved.ts";
@@ -138,6 +139,8 @@ export type { Restore, Restoring } from "./data/restore.ts";
 /** @internal */
 export { logPath, OUTPUT } from "./data/sink.ts";
 /** @internal */
+export { skipWords } from "./data/skip-words.ts";
+/** @internal */
 export { hasSecretName, isSecret, tokensIn } from "./env/is-secret.ts";
 /** @internal */
 export type { EnvFiles } from "./env/task-variables.ts";
@@ -179,5 +182,7 @@ export { systemClock } from "./time/clock.ts";
 export { poll } from "./time/polling.ts";
 /** @internal */
 export { FOLLOWED_LOGS } from "./watch/logs.ts";
+/** @internal */
+export { warningsOfSites } from "./watch/warnings.ts";
 /** @internal */
 export { wholeStatus } from "./watch/whole-status.ts";

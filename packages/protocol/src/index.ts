@@ -339,6 +339,7 @@ export {
   isAbsent,
   MAX_ATTEMPT_TIMES,
   MAX_WITNESSES,
+  type Reached,
 } from "./wire/run-status.ts";
 /** @internal */
 export {

@@ -9,13 +9,14 @@ import signal
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+import warnings
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Literal, Union
 
 from dekuper.command import DekuperError, Json, answer, events
 
-__all__ = ["DekuperError", "Json", "LogPiece", "Run", "find", "plan", "run", "sweep"]
+__all__ = ["DekuperError", "Json", "LogPiece", "Run", "clear_copies", "copies", "find", "plan", "run", "sweep"]
 
 # Pods import this package with the Python of their image, which may be 3.8.
 Path = Union[str, "os.PathLike[str]"]
@@ -68,14 +69,23 @@ class Run:
     def fetch(self, to: Path | None = None) -> Json:
         """Waits for its end, downloads its result and checks it. `outputPath` has the files."""
         self.wait()
-        return answer(["fetch", self.id, *_flags(to=to)])
+        return _fetched(["fetch", self.id, *_flags(to=to)])
+
+    def fetch_earlier(self, to: Path | None = None) -> Json:
+        """Downloads what it had saved before a restart, a move or a resume, also while it runs. `path` has the files."""
+        return _fetched(["fetch", self.id, "--earlier", *_flags(to=to)])
 
     def _show_when(self, is_reached: Callable[[str], bool], seconds: float) -> Json:
-        while not is_reached((shown := self.show())["phase"]):
+        told: set[str] = set()
+        while True:
+            shown = self.show()
+            _warn(words for words in shown.get("warnings", ()) if words not in told)
+            told.update(shown.get("warnings", ()))
+            if is_reached(shown["phase"]):
+                return shown
             if shown["supervisor"] is None and shown["project"] is not None:  # it has died, as in a restart
                 answer(["attach", "--detach", self.id])
             time.sleep(seconds)
-        return shown
 
 
 def plan(
@@ -165,11 +175,35 @@ def find(name: str) -> Run:
     return Run(shown["id"], shown["name"])
 
 
+def copies() -> list[Json]:
+    """Returns what this machine keeps of runs beside their results, with `bytes` and `keptUntil`."""
+    found: list[Json] = answer(["copies", "list"])["copies"]
+    return found
+
+
+def clear_copies(*runs: str) -> Json:
+    """Deletes the copies of these ended runs, or of all, without a question. Their checkpoints may be the only ones."""
+    cleared: Json = answer(["copies", "clear", "--", *runs])
+    return cleared
+
+
+def _warn(texts: Iterable[str]) -> None:
+    for text in texts:
+        warnings.warn(text, stacklevel=4)
+
+
+def _fetched(words: Sequence[str]) -> Json:
+    fetched: Json = answer(words)
+    _warn(f"Left out {one['path']}: {one.get('words', one['reason'])}." for one in fetched["skipped"])
+    return fetched
+
+
 def _submit(
     file: Path, args: Sequence[str], env: Mapping[str, str] | None, if_running: str | None, flags: Sequence[str]
 ) -> Json:
     choice = [f"--{if_running}"] if if_running else []
     submitted: Json = answer(["run", "--detach", *choice, *flags, "--", os.fspath(file), *args], _own(env))
+    _warn([submitted["expiring"]] if "expiring" in submitted else [])
     return submitted
 
 

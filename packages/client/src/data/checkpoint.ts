@@ -18,6 +18,8 @@ import { AT_ONCE } from "./parallel.ts";
 export interface HeldCheckpoint extends BundleInfo {
   /** Every part: of all trees, and last the bundle itself. */
   readonly parts: readonly { readonly name: Digest; readonly size: number }[];
+  /** The last step in the run's log when it was copied. */
+  readonly step?: number | undefined;
 }
 
 /** Where a client keeps the newest checkpoint of a run, in sealed parts. */
@@ -28,6 +30,8 @@ export interface CheckpointStore {
   save(part: Digest, bytes: Uint8Array): Promise<void>;
   /** True if `save` is done with the bytes when it resolves. They may then lie in shared memory that is used again, which is faster. */
   readonly isCopying?: boolean;
+  /** Is told the parts of the next checkpoint and their bytes in all, before they come. Throws `DISK_FULL`. */
+  expect?(parts: ReadonlySet<Digest>, bytes: number): Promise<void>;
   /** Removes all parts except these and those of the checkpoints that it holds. */
   retain(parts: ReadonlySet<Digest>): Promise<void>;
   /** Makes a checkpoint the newest one. All its parts must have been stored. */
@@ -36,6 +40,8 @@ export interface CheckpointStore {
   newest(): Promise<HeldCheckpoint | undefined>;
   /** Returns the checkpoint before the newest, if the store keeps two. */
   previous?(): Promise<HeldCheckpoint | undefined>;
+  /** Returns the checkpoint from before the steps fell back, if the store keeps it until they have come further. */
+  earlier?(): Promise<HeldCheckpoint | undefined>;
 }
 
 /** Where a client keeps the checkpoints of each site of a run. */
@@ -49,9 +55,10 @@ export async function copyCheckpoint(from: {
   readonly checkpoint: BundleInfo;
   readonly store: CheckpointStore;
   readonly mostBytes: number;
+  readonly step?: number | undefined;
   readonly signal: AbortSignal;
 }): Promise<void> {
-  const { links, key, node, checkpoint, store, mostBytes, signal } = from;
+  const { links, key, node, checkpoint, store, mostBytes, step, signal } = from;
   let total = 0;
   const read = async (name: Digest, memory?: Uint8Array): Promise<Uint8Array> => {
     if ((await store.size(name)) !== undefined) return store.read(name);
@@ -70,6 +77,7 @@ export async function copyCheckpoint(from: {
     if (tree !== undefined) for (const name of await partsOf(taskKey, tree, read)) names.add(name);
   names.add(checkpoint.digest);
   await store.retain(names); // an interrupted copy may have left some
+  await store.expect?.(names, checkpoint.size);
   const memory = store.isCopying && checkpoint.size > MAX_SEALED_BYTES ? new PartMemory() : undefined;
   await inParallel(names, AT_ONCE, async (name) => {
     if ((await store.size(name)) !== undefined) return;
@@ -78,7 +86,7 @@ export async function copyCheckpoint(from: {
   const parts = await Promise.all(
     [...names].map(async (name) => ({ name, size: (await store.size(name)) ?? 0 })),
   );
-  await store.commit({ ...checkpoint, parts });
+  await store.commit({ ...checkpoint, parts, ...(step !== undefined && { step }) });
   await store.retain(names);
 }
 

@@ -17,6 +17,7 @@ import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
 import { saltOf } from "./checkpoint.ts";
 import { layoutOf, type PlacedFile, type Skipped, type WorkerData } from "./layout.ts";
 import type { OpenPart } from "./open-part.ts";
+import { isOwnDiskFull } from "./own-disk.ts";
 import { AT_ONCE, readAhead } from "./parallel.ts";
 import { OUTPUT, type ResultSink } from "./sink.ts";
 
@@ -101,6 +102,7 @@ export async function download(from: {
   const missing: PlacedFile[] = [];
   const hidden = sink.copy === undefined ? [] : shadowed;
   for (const file of [...files, ...hidden]) if (!(await sink.has(file))) missing.push(file);
+  sink.expect?.(distinctBytes(missing));
   const read: ReadPart = (name, memory) => (readers.get(name) ?? missingPart)(name, memory);
   await write(
     missing,
@@ -121,6 +123,18 @@ export async function download(from: {
     skipped,
     unnamed,
   };
+}
+
+/** `download` with its `commit`. What has come stays for the next try, unless it has filled the disk. */
+export async function commitDownload(from: Parameters<typeof download>[0]): Promise<Delivered> {
+  try {
+    const delivered = await download(from);
+    await from.sink.commit();
+    return delivered;
+  } catch (error) {
+    if (isOwnDiskFull(error)) await from.sink.abort();
+    throw error;
+  }
 }
 
 const missingPart: ReadPart = async (name) => {

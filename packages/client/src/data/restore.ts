@@ -1,5 +1,6 @@
 import {
   type Digest,
+  type Reached,
   ranksOfSite,
   siteOf,
   type TaskKey,
@@ -17,6 +18,8 @@ export interface Restore {
   readonly checkpoints: readonly SavedTrees[];
   /** For the working folder and /output, by rank. They are sent only if the spec needs `restore`. */
   readonly outputs: SavedTrees;
+  /** How far the run had come when it saved this. */
+  readonly reached?: Reached | undefined;
 }
 
 /** A task that may go on from saved data. */
@@ -28,6 +31,7 @@ export interface Restoring {
 export interface LeaseData {
   readonly checkpoint?: Digest | undefined;
   readonly output?: Digest | undefined;
+  readonly reached?: Reached | undefined;
   readonly parts: readonly TreePart[];
 }
 
@@ -37,7 +41,7 @@ export async function leaseDataOf(
   index: number,
 ): Promise<LeaseData> {
   if (restore === undefined || spec === undefined) return { parts: [] };
-  const { key, checkpoints, outputs } = restore;
+  const { key, checkpoints, outputs, reached } = restore;
   const site = siteOf(spec, index);
   // If the number of providers has changed, any of them may need any checkpoint file.
   const isSameSpread = checkpoints.length === (spec.providers ?? 1);
@@ -57,7 +61,7 @@ export async function leaseDataOf(
   const ranks = spec.needs?.includes("restore") ? ranksOfSite(spec, site) : [];
   const output = await bundleOf(key, placed(ranks.map((rank) => outputs[rank])));
   const parts = [...(checkpoint?.parts ?? []), ...(output?.parts ?? [])];
-  return { checkpoint: checkpoint?.digest, output: output?.digest, parts };
+  return { checkpoint: checkpoint?.digest, output: output?.digest, reached, parts };
 }
 
 /** Returns a spec that only nodes which restore files accept, or one that all accept. */

@@ -33,6 +33,8 @@ export interface ResultSink {
   begin(salt: Hex): Promise<void>;
   /** Tells whether the sink has the file already, from an earlier state or an interrupted download. */
   has(file: ResultFile): Promise<boolean>;
+  /** Is told how many bytes the files have that it lacks, before they come. Throws `DISK_FULL`. */
+  expect?(bytes: number): void;
   /** Writes a file that the sink lacks. */
   file(file: ResultFile): Promise<ByteSink>;
   /** Creates a link. `target` must stay inside the output. */

@@ -1,23 +1,52 @@
-import { mkdir, readdir, readFile, rm, stat } from "node:fs/promises";
+import { link, mkdir, readdir, readFile, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { type Digest, isDekuperError } from "@dekuper/protocol";
+import { type Digest, inParallel, isDekuperError } from "@dekuper/protocol";
 import type { CheckpointStore, HeldCheckpoint } from "../data/checkpoint.ts";
 import type { RecordFormat } from "../runs/record-format.ts";
+import { diskError, freeBytesAt, HEADROOM_BYTES, isFull, type Need, requireRoom } from "./disk.ts";
 import { readRecord, writeRecord } from "./record-file.ts";
 import { writeWhole } from "./write-whole.ts";
 
 const CHECKPOINT: RecordFormat<HeldCheckpoint> = {
   name: "list of a checkpoint",
   version: 1,
-  fields: { digest: "string", size: "number", takenAt: "number", parts: "array" },
+  fields: { digest: "string", size: "number", takenAt: "number", parts: "array", step: "number?" },
 };
 /** A sealed part, or the draft of one. */
 const PART = /^0x[0-9a-f]{64}/;
+/** Number of files that are looked at side by side. */
+const AT_A_TIME = 16;
 
-/** Keeps the last two checkpoints of a run in a folder: a file for each sealed part, and a list for each checkpoint. */
+/**
+ * Keeps the last two checkpoints of a run in a folder: a file for each sealed part, and a list for each checkpoint. If the steps fall
+ * back, the checkpoint from before stays too, until they have come further.
+ */
 export function checkpointFolder(folder: string): CheckpointStore {
+  return checkpointsAt(folder);
+}
+
+/** `lender` returns the folder of the run that this one goes on from. Its parts are linked instead of downloaded again. */
+export function checkpointsAt(
+  folder: string,
+  lender?: () => Promise<string | undefined>,
+): CheckpointStore & { dropPrevious(): Promise<void> } {
   const pathOf = (part: Digest) => join(folder, part);
-  const [newest, previous] = [join(folder, "newest.json"), join(folder, "previous.json")];
+  const listOf = (name: string) => join(folder, `${name}.json`);
+  const [newest, previous, earlier] = [listOf("newest"), listOf("previous"), listOf("earlier")];
+  const size = async (part: Digest) => (await stat(pathOf(part)).catch(() => undefined))?.size;
+  const need = (bytes: number): Need => ({ folder, what: "The checkpoint", bytes });
+  const namesOf = (...lists: string[]) =>
+    lists.flatMap((list) => undamaged(list)?.parts ?? []).map(({ name }) => name);
+  const retain = async (parts: ReadonlySet<Digest> = new Set()) => {
+    const kept = new Set<string>([...parts, ...namesOf(newest, previous, earlier)]);
+    for (const name of await readdir(folder).catch(() => []))
+      if (PART.test(name) && !kept.has(name)) await rm(join(folder, name), { force: true });
+  };
+  const dropPrevious = async (parts?: ReadonlySet<Digest>) => {
+    await rm(previous, { force: true });
+    await retain(parts);
+  };
+  let expected = 0;
   return {
     newest: async () => readRecord(CHECKPOINT, newest),
     previous: async () => {
@@ -25,23 +54,47 @@ export function checkpointFolder(folder: string): CheckpointStore {
       if (before === undefined || before.digest === undamaged(newest)?.digest) return undefined;
       return before;
     },
-    size: async (part) => (await stat(pathOf(part)).catch(() => undefined))?.size,
+    earlier: async () => undamaged(earlier),
+    size,
     read: (part) => readFile(pathOf(part)),
     isCopying: true,
+    retain,
+    dropPrevious,
+    expect: async (parts, bytes) => {
+      const lent = await lender?.();
+      let here = 0;
+      await inParallel(parts, AT_A_TIME, async (part) => {
+        if (lent !== undefined) await link(join(lent, part), pathOf(part)).catch(() => undefined);
+        const found = await size(part);
+        here += found ?? 0;
+      });
+      expected = Math.max(0, bytes - here);
+      const lacking = expected + HEADROOM_BYTES - freeBytesAt(folder);
+      if (lacking <= 0) return;
+      // The checkpoint before the newest gives way, if that is enough.
+      const needed = new Set([...parts, ...namesOf(newest, earlier)]);
+      const spare = (undamaged(previous)?.parts ?? []).filter(({ name }) => !needed.has(name));
+      if (spare.reduce((sum, { size }) => sum + size, 0) >= lacking) await dropPrevious(parts);
+      requireRoom(need(expected));
+    },
     save: async (part, bytes) => {
-      await mkdir(folder, { recursive: true, mode: 0o700 });
-      await writeWhole(pathOf(part), bytes);
+      try {
+        await mkdir(folder, { recursive: true, mode: 0o700 });
+        await writeWhole(pathOf(part), bytes);
+      } catch (error) {
+        if (isFull(error)) await retain(); // half a checkpoint must not keep the disk full
+        throw diskError(error, need(Math.max(expected, bytes.length)));
+      }
     },
-    retain: async (parts) => {
-      const held = [newest, previous].flatMap((list) => undamaged(list)?.parts ?? []);
-      const kept = new Set<string>([...parts, ...held.map(({ name }) => name)]);
-      for (const name of await readdir(folder))
-        if (PART.test(name) && !kept.has(name)) await rm(join(folder, name), { force: true });
-    },
-    commit: async (checkpoint) => {
-      const last = undamaged(newest);
+    commit: async (given) => {
+      const [last, kept] = [undamaged(newest), undamaged(earlier)];
+      const checkpoint = { ...(last?.step !== undefined && { step: last.step }), ...given };
+      const [{ step = 0 }, lastStep] = [checkpoint, last?.step ?? 0];
+      if (last !== undefined && step < lastStep && lastStep >= (kept?.step ?? 0))
+        writeRecord(CHECKPOINT, earlier, last);
       if (last !== undefined && last.digest !== checkpoint.digest) writeRecord(CHECKPOINT, previous, last);
       writeRecord(CHECKPOINT, newest, checkpoint);
+      if (step > (undamaged(earlier)?.step ?? step)) await rm(earlier, { force: true });
     },
   };
 }

@@ -22,6 +22,7 @@ import { FormerRecords } from "./host/former-records.ts";
 import { FileLocks } from "./host/locks.ts";
 import { recordFolder } from "./host/record-folder.ts";
 import { createNodeLinks } from "./links.ts";
+import { LocalCopies } from "./local-copies.ts";
 import { logFolder } from "./log-folder.ts";
 import { runsFolder, stateFolder } from "./state-folder.ts";
 import { loadTask, readTaskFile } from "./task-file.ts";
@@ -101,12 +102,15 @@ function textOf(path: string, kind: "network" | "key"): Promise<string> {
 export class NodeDekuper extends Dekuper implements AsyncDisposable {
   /** @internal Holds what this machine knows of the market. */
   readonly folder: string;
+  /** What this machine keeps of runs beside their results, as in `dekuper copies`. */
+  readonly copies: LocalCopies;
   readonly #env: Env;
 
   /** @internal */
   constructor(...[host, signers, folder, env]: [...ConstructorParameters<typeof Dekuper>, string, Env]) {
     super(host, signers);
     [this.folder, this.#env] = [folder, env];
+    this.copies = new LocalCopies(this.account, folder);
   }
 
   /** Returns what a task file would get and cost, like `dekuper plan`. `trials`: for a sweep of so many. */

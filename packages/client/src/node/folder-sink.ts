@@ -5,6 +5,7 @@ import { type Hex, stringToBytes } from "viem";
 import { parentsOf } from "../data/layout.ts";
 import type { Origin, OutputCopy } from "../data/output-copy.ts";
 import { type ByteSink, type NewStart, OUTPUT, type ResultFile, type ResultSink } from "../data/sink.ts";
+import { diskError, isFull, type Need, requireRoom } from "./disk.ts";
 import {
   type Entry,
   type FileEntry,
@@ -41,10 +42,12 @@ export async function folderSink(
 
 /** The user can always change and delete results, and the next state can be written. */
 const OWNER_MODE = 0o700;
+/** What an entry takes in the folder's state, at most. */
+const ENTRY_BYTES = 512;
 
 /** A sink that writes a result into a folder. */
 export class FolderSink implements ResultSink {
-  /** Absolute path. The folder contains `output/`, `log`, `logs/` if there are several workers, and `earlier-1/` after a start from nothing. */
+  /** Absolute path. The folder contains `output/`, `log`, `logs/` if there are several workers, and `earlier-1/` after a start from the beginning. */
   readonly folder: string;
   private readonly incoming: string;
   private readonly isReplaced: boolean;
@@ -52,6 +55,7 @@ export class FolderSink implements ResultSink {
   private salt: Hex = "0x";
   private next = new Map<string, Entry>();
   private files: ResultFile[] = [];
+  private expected = 0;
   private readonly starts: string[];
 
   constructor(folder: string, state: FolderState | undefined, isReplaced: boolean) {
@@ -82,7 +86,12 @@ export class FolderSink implements ResultSink {
     this.salt = salt;
     this.next = new Map();
     this.files = [];
-    await mkdir(this.incoming, { recursive: true });
+    await mkdir(this.incoming, { recursive: true }).catch(this.failed);
+  }
+
+  expect(bytes: number): void {
+    this.expected = bytes;
+    requireRoom(this.need(bytes));
   }
 
   async has(file: ResultFile): Promise<boolean> {
@@ -93,12 +102,12 @@ export class FolderSink implements ResultSink {
 
   async file(file: ResultFile): Promise<ByteSink> {
     const place = this.placeOf(file);
-    const handle = await open(`${place}.part`, "w", 0o600);
+    const handle = await open(`${place}.part`, "w", 0o600).catch(this.failed);
     let size = 0;
     return {
       write: async (bytes) => {
         for (let at = 0; at < bytes.length; )
-          at += (await handle.write(bytes, at, bytes.length - at, size + at)).bytesWritten;
+          at += (await handle.write(bytes, at, bytes.length - at, size + at).catch(this.failed)).bytesWritten;
         size += bytes.length;
       },
       hole: (length) => {
@@ -106,11 +115,11 @@ export class FolderSink implements ResultSink {
       },
       close: async () => {
         if ((await handle.stat()).size < size) await handle.truncate(size); // it ends with a hole
-        await handle.close();
-        await rename(`${place}.part`, place);
+        await handle.close().catch(this.failed);
+        await rename(`${place}.part`, place).catch(this.failed);
         this.files.push(file);
       },
-      abort: () => handle.close(),
+      abort: () => handle.close().finally(() => rm(`${place}.part`, { force: true })),
     };
   }
 
@@ -123,6 +132,13 @@ export class FolderSink implements ResultSink {
   }
 
   async commit(): Promise<void> {
+    // Files that are in place but not in the state would count as changed by hand.
+    const bytes = ENTRY_BYTES * (this.next.size + this.files.length);
+    requireRoom(this.need(bytes), 0);
+    await this.show().catch(this.failed);
+  }
+
+  private async show(): Promise<void> {
     const names = new Set([...this.next.keys(), ...this.files.map(({ path }) => path)]);
     const preserved = new Set(this.state?.preserved);
     for (const [path, entry] of Object.entries(this.state?.entries ?? {}))
@@ -175,6 +191,15 @@ export class FolderSink implements ResultSink {
     await rmdir(join(this.folder, OWN_FOLDER)).catch(() => undefined);
     await rmdir(this.folder).catch(() => undefined);
   }
+
+  private need(bytes: number): Need {
+    const hint = "Free some space there, or give a folder on another disk with --to.";
+    return { folder: this.folder, what: "The download", bytes, hint };
+  }
+
+  private readonly failed = (error: unknown): never => {
+    throw diskError(error, this.need(this.expected));
+  };
 
   /** Returns the temporary path of a file before `commit`. */
   private placeOf({ path, content }: ResultFile): string {
@@ -259,6 +284,7 @@ export class FolderSink implements ResultSink {
 const factsOf = (path: string) => lstat(path).catch(() => undefined);
 
 function inTheWay(path: string, cause?: unknown): never {
+  if (isFull(cause)) throw cause;
   throw new DekuperError("PATH_INVALID", `${path} is in the way of the run's output.`, {
     details: { path },
     hint: "Move it away, and fetch the result again.",

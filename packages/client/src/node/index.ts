@@ -5,6 +5,7 @@ export { type ConnectOptions, connect, type NodeDekuper, type TaskOptions } from
 export { type FolderSink, folderSink } from "./folder-sink.ts";
 export { type ForwardOptions, type ForwardState, forwardPort, type PortForward } from "./forward.ts";
 export { createNodeLinks } from "./links.ts";
+export type { LocalCopies, LocalCopy } from "./local-copies.ts";
 export { logFolder } from "./log-folder.ts";
 export { readOutputCopy } from "./output-copy.ts";
 export { copyResult } from "./results.ts";

@@ -9,6 +9,7 @@ import {
   isUnreadable,
   type RecordFormat,
 } from "../runs/record-format.ts";
+import { diskError } from "./disk.ts";
 
 /**
  * Reads a record from a file, and changes nothing. Returns undefined if the file is missing.
@@ -56,13 +57,18 @@ function readStored<Value>(format: RecordFormat<Value>, path: string): Buffer | 
   }
 }
 
-/** Writes a file that only this user can read, whole or not at all, and makes its folder. */
-export function replaceFile(path: string, content: string | Uint8Array): void {
-  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-  const draft = `${path}.${randomUUID()}.part`;
+/** A disk gives no file less than this. */
+const BLOCK_BYTES = 4_096;
+
+/** Writes a file that only this user can read, whole or not at all, and makes its folder. Throws `DISK_FULL`. */
+export function replaceFile(path: string, content: string | Uint8Array, isFlushed = true): void {
+  const [folder, draft] = [dirname(path), `${path}.${randomUUID()}.part`];
   try {
-    writeFileSync(draft, content, { flag: "wx", mode: 0o600, flush: true });
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    writeFileSync(draft, content, { flag: "wx", mode: 0o600, flush: isFlushed });
     renameSync(draft, path);
+  } catch (error) {
+    throw diskError(error, { folder, what: "A record", bytes: Math.max(content.length, BLOCK_BYTES) });
   } finally {
     rmSync(draft, { force: true });
   }

@@ -78,12 +78,13 @@ export async function giveKey(
 ): Promise<void> {
   const lease = run.leases[site];
   if (lease === undefined) return;
-  const { taskId, index, node, checkpoint, output } = lease;
+  const { taskId, index, node, checkpoint, output, reached } = lease;
   const members = membersFor(run, site);
   const request = {
     ...(await handOverOf(key, run, lease, otherKeys)),
     ...(checkpoint && { checkpoint }),
     ...(output && { output }),
+    ...(reached && { reached }),
     ...(members.length > 0 && { members }),
   };
   const give = async (): Promise<void> => {

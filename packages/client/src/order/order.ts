@@ -121,7 +121,7 @@ async function leaseOf(
   task: PreparedTask,
   { offer, quote }: Agreed,
   lease: { readonly taskId: Hex; readonly index: number },
-  { checkpoint, output, parts }: LeaseData,
+  { checkpoint, output, reached, parts }: LeaseData,
 ): Promise<HiredLease> {
   const { spec, sealedSpec, project } = task;
   const { node, provider, workers, features, keptBytes = 0 } = offer;
@@ -138,6 +138,7 @@ async function leaseOf(
     ...{ ...lease, node, provider, workers, duration, ratePerHour, orderBefore, sealedSpec: sealedSpec.name },
     ...(checkpoint && { checkpoint }),
     ...(output && { output }),
+    ...((checkpoint ?? output) && reached && { reached }),
     ...(restoredBytes > 0 && { restoredBytes }),
     ...(volumes && { volumes }),
     ...(inputs && { inputs }),

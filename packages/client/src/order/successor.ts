@@ -3,6 +3,7 @@ import type { Address } from "viem";
 import { mostCostOf, ordersOf, type RunSummary } from "../chain/runs.ts";
 import type { Restoring } from "../data/restore.ts";
 import type { HiredLease, Run } from "../runs/run.ts";
+import { reachedBy } from "../runs/steps.ts";
 import { limitOf, timeOf } from "../runs/time-limit.ts";
 import { withChoice } from "../task/provider-choice.ts";
 import { taskOfRun } from "../task/same-work.ts";
@@ -121,12 +122,13 @@ export async function successionOf(
 
 /** Returns the record of a run in which another lease has taken a site. */
 export function withSuccessor(run: Run, site: number, lease: HiredLease, isMoved = false): Run {
-  const { taskId, index, node, provider, progress } = leaseOf({ run, site });
+  const { taskId, index, node, provider, progress, reached: before } = leaseOf({ run, site });
+  const reached = (lease.checkpoint ?? lease.output) && reachedBy(progress, before);
   const old = { taskId, index, node, provider, site, isMoved, ...(progress && { progress }) };
   return {
     ...run,
     round: undefined,
-    leases: run.leases.with(site, lease),
+    leases: run.leases.with(site, { ...lease, ...(reached && { reached }) }),
     orders: [...run.orders, lease.taskId],
     former: [...(run.former ?? []), old],
   };

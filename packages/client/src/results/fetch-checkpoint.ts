@@ -2,7 +2,7 @@ import { type BundleInfo, DekuperError, isDekuperError } from "@dekuper/protocol
 import { taskKeyOf } from "../account/keys.ts";
 import { type CheckpointBucket, checkpointsIn } from "../data/bucket-checkpoints.ts";
 import type { Checkpoints } from "../data/checkpoint.ts";
-import { type Delivered, download, type SiteBundle } from "../data/download.ts";
+import { commitDownload, type Delivered, type SiteBundle } from "../data/download.ts";
 import type { LeaseAt } from "../runs/run.ts";
 import type { fetchRun } from "./fetch.ts";
 
@@ -34,9 +34,7 @@ export async function fetchCheckpoint(options: Options): Promise<Delivered> {
         : "The run has saved nothing in $CHECKPOINT_DIR.",
     );
   const spec = run.spec && { ...run.spec, output: { maxBytes: run.spec.resources.storageMiB * 2 ** 20 } };
-  const delivered = await download({ key, sink, bundles, spec, onProgress });
-  await sink.commit();
-  return delivered;
+  return commitDownload({ key, sink, bundles, spec, onProgress });
 }
 
 async function checkpointAt(

@@ -1,5 +1,5 @@
 import { type Digest, ranksOfSite } from "@dekuper/protocol";
-import { type Delivered, download, type SiteBundle } from "../data/download.ts";
+import { commitDownload, type Delivered, type SiteBundle } from "../data/download.ts";
 import { bundleOf } from "../data/saved-tree.ts";
 import type { ResultSink } from "../data/sink.ts";
 import { findSavedWork, type SavedWorkOptions } from "../resume/find-saved.ts";
@@ -30,7 +30,5 @@ export async function fetchLastOutput(
   }
   // The sink may have files that this copy lacks, or that a person has changed since.
   await sink.preserve?.({ id: `${run.taskId} last`, isRestored: true });
-  const delivered = await download({ key, sink, bundles, spec: run.spec, onProgress });
-  await sink.commit();
-  return delivered;
+  return commitDownload({ key, sink, bundles, spec: run.spec, onProgress });
 }

@@ -42,6 +42,8 @@ export interface FetchedRun extends Delivered, SignedResult {
   readonly keepsUntil?: number | undefined;
   /** Number of the run on a kept machine. Missing for the first. */
   readonly round?: number | undefined;
+  /** Set if a provider also keeps a save from before a restart, for as long as the result: see `fetchEarlier`. */
+  readonly earlier?: { readonly step?: number | undefined } | undefined;
 }
 
 type Result = NonNullable<RunStatus["result"]>;
@@ -110,6 +112,7 @@ export async function fetchRun(options: {
     }));
     const decides = decisive(results);
     const { ended, keepsUntil, round } = found[results.indexOf(decides)] ?? {};
+    const earlier = found.find((one) => one.earlier !== undefined)?.earlier;
     return {
       ...delivered,
       ...decides,
@@ -119,6 +122,7 @@ export async function fetchRun(options: {
       ...(ended && { ended }),
       ...(keepsUntil && { keepsUntil }),
       ...(round && { round }),
+      ...(earlier && { earlier: { step: earlier.step } }),
     };
   } catch (error) {
     failed.abort(error);
@@ -170,6 +174,7 @@ async function resultsOf(
     readonly ended: EndReason | undefined;
     readonly keepsUntil: number | undefined;
     readonly round: number | undefined;
+    readonly earlier: RunStatus["earlier"];
   }[]
 > {
   let silence: unknown;
@@ -192,8 +197,8 @@ async function resultsOf(
     states.find((each) => isMissing(each) && each.status.phase !== "over") ?? states.find(isMissing);
   if (missing !== undefined && (missing.status.phase !== "over" || states.every(isMissing)))
     throw noResult(missing.status);
-  return states.flatMap(({ site, lease, status: { result, ended, keepsUntil, round } }) =>
-    result ? { site, lease, result, ended, keepsUntil, round } : [],
+  return states.flatMap(({ site, lease, status: { result, ended, keepsUntil, round, earlier } }) =>
+    result ? { site, lease, result, ended, keepsUntil, round, earlier } : [],
   );
 }
 

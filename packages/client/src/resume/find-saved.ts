@@ -1,4 +1,4 @@
-import { type Digest, isDekuperError, type RunStatus, workersOfSite } from "@dekuper/protocol";
+import { type Digest, isDekuperError, type Reached, type RunStatus, workersOfSite } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
 import { type BucketCheckpoint, type CheckpointBucket, checkpointsIn } from "../data/bucket-checkpoints.ts";
@@ -10,6 +10,7 @@ import type { ResultSink } from "../data/sink.ts";
 import type { Links } from "../peer/links.ts";
 import { askStatus } from "../peer/status.ts";
 import { type KnownRun, type LeaseAt, leasesAt } from "../runs/run.ts";
+import { reachedBy } from "../runs/steps.ts";
 
 /** A node that is slow still has the newest state. In milliseconds. */
 const STATUS_MS = 20_000;
@@ -81,6 +82,7 @@ export async function findSavedWork(options: SavedWorkOptions): Promise<SavedWor
     checkpointAt,
     savedAt: files.reduce((newest, { mtime }) => Math.max(newest, Math.floor(mtime / 1000)), checkpointAt),
     silent: run.leases.flatMap(({ node }, site) => (sites[site]?.isSilent ? node : [])),
+    reached: sites.find((at) => at?.reached !== undefined)?.reached,
     key: taskKey,
     checkpoints,
     outputs: Array.from(outputs),
@@ -93,6 +95,7 @@ interface SavedAtSite {
   readonly checkpoint?: SavedTrees | undefined;
   readonly takenAt?: number;
   readonly isSilent: boolean;
+  readonly reached: Reached | undefined;
   readonly output: SavedTrees | undefined;
 }
 
@@ -129,6 +132,7 @@ async function savedAt(options: SavedWorkOptions, lease: LeaseAt, site: number):
     }
   };
   let isSilent = false;
+  let reached: Reached | undefined;
   const ask = async (
     one: LeaseAt | undefined,
     isExpected = true,
@@ -141,7 +145,8 @@ async function savedAt(options: SavedWorkOptions, lease: LeaseAt, site: number):
       run.spec !== undefined && one === lease && answer?.round !== run.round ? undefined : answer;
     const at = (digest?: Digest, takenAt = 0): Source | undefined =>
       one && digest && { digest, takenAt, node: one.node };
-    const { checkpoint, output, result } = status ?? {};
+    const { checkpoint, output, result, attempts } = status ?? {};
+    reached ??= attempts && reachedBy({ attempts, at: Math.floor(Date.now() / 1000) });
     return {
       checkpoint: at(checkpoint?.digest, checkpoint?.takenAt),
       output: at(result?.statement.delivery ?? output?.digest),
@@ -153,7 +158,7 @@ async function savedAt(options: SavedWorkOptions, lease: LeaseAt, site: number):
     takenAt = 0,
   ): Promise<SavedAtSite> => {
     const trees = await open(output);
-    return { salt, checkpoint, takenAt, isSilent, output: trees?.some(Boolean) ? trees : undefined };
+    return { salt, checkpoint, takenAt, isSilent, reached, output: trees?.some(Boolean) ? trees : undefined };
   };
   const own = await ask(lease);
   const atNode = await open(own.checkpoint);

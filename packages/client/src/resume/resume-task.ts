@@ -71,13 +71,14 @@ export async function resumeTask(
     ...task,
     choice: withChoice(options.saved.run.choice, task.choice),
     ...(await sealedWork(key, withRestore({ ...task.spec, after }, outputs.some(Boolean)), task.prepaid)),
-    restore: { key: saved.key, checkpoints: saved.checkpoints, outputs },
+    restore: { key: saved.key, checkpoints: saved.checkpoints, outputs, reached: saved.reached },
   });
   const [whole, partial] = [await taskWith(outputs), await taskWith([])];
   const isPartial =
     outputs.some(Boolean) && checkpoints.some(Boolean) && (await isOnlyChoice(options, whole, partial));
   const sent = isPartial ? [] : outputs;
   requireRoom(task.spec, sent, saved.checkpoints);
+  const unfinished = checkpoints.flatMap((tree) => tree?.index.skipped ?? []).filter(isUnfinished);
   const tooLarge = saved.outputs.flatMap((tree) => tree?.index.skipped ?? []).filter(isTooLarge);
   const silent = saved.run.leases.filter(({ node }) => saved.silent?.includes(node));
   const names = silent.map((lease) => ("provider" in lease ? lease.provider : lease.node));
@@ -92,6 +93,8 @@ export async function resumeTask(
       `The task has fewer workers now. The files of worker-${workers} and later ones do not come back.`,
     saved.edited.length > 0 &&
       `Left out, because they were changed on this machine: ${listedPaths(saved.edited)}.`,
+    unfinished.length > 0 &&
+      `Left out of the checkpoint, because its save was unfinished: ${listedPaths([...new Set(unfinished.map(({ path }) => path))])}.`,
     tooLarge.length > 0 &&
       `Never saved, because of output.maxSize: ${listedPaths(tooLarge.map(({ path }) => path))}.`,
   ].filter((note) => note !== false);
@@ -155,6 +158,7 @@ function requireRoom({ resources }: TaskSpec, outputs: SavedTrees, checkpoints: 
 }
 
 const filesOf = (trees: SavedTrees) => trees.flatMap((tree) => tree?.index.files ?? []);
+const isUnfinished = ({ reason }: { readonly reason: string }) => reason === "unfinished";
 const isTooLarge = ({ reason }: { readonly reason: string }) => reason === "too-large";
 
 /** Names the first few paths, and counts the others. */

@@ -4,6 +4,7 @@ import {
   type LeaseRef,
   type Member,
   type Order,
+  type Reached,
   type RunStatus,
   type SealedTree,
   type TaskSpec,
@@ -66,6 +67,8 @@ export interface HiredLease extends LeaseAt {
   readonly checkpoint?: Digest | undefined;
   /** Name of the output whose files the workers find again. */
   readonly output?: Digest | undefined;
+  /** How far the run had come when it saved these. */
+  readonly reached?: Reached | undefined;
   /** Sealed bytes of both, and of its volumes. */
   readonly restoredBytes?: number | undefined;
   readonly volumes?: LeaseVolumes | undefined;

@@ -91,6 +91,8 @@ export interface Files extends Sealing {
   /** Returns what `output` has got so far. */
   outputCopy: (record: RunRecord) => ReturnType<NonNullable<ResultSink["copy"]>>;
   checkpoints(record: RunRecord): Checkpoints;
+  /** Deletes a run's checkpoints: all, the one before the newest, or only what an interrupted copy has left. */
+  dropCheckpoints?(record: RunRecord, which: "all" | "previous" | "partial"): Promise<void>;
   /** Throws if this machine's copies cannot carry a run to another provider. */
   requireCopies?(record: RunRecord): void;
   bucket?(address: string): CheckpointBucket;

@@ -9,6 +9,7 @@ import type { SupervisorEvent } from "./events.ts";
 import { type Phase, type RunRecord, runOf, stopOf } from "./record.ts";
 import { copiesOf } from "./saved-work.ts";
 import { vacate } from "./steps/relocate.ts";
+import { dropResumed } from "./superseded.ts";
 
 /** A supervisor's eyes: keeps a watch in step with a run's record, and passes its events on. Each byte of a log passes once. */
 export class Observer {
@@ -20,6 +21,7 @@ export class Observer {
   readonly #logEnds = new Map<number, number>();
   #phase: Phase | undefined;
   #saved: RunRecord["saved"];
+  #hasDroppedResumed = false;
 
   constructor(account: Account, id: Hex, onEvent: (event: SupervisorEvent) => Promise<void>) {
     [this.#account, this.#id, this.#onEvent] = [account, id, onEvent];
@@ -56,8 +58,12 @@ export class Observer {
       });
     };
     this.#saved = record.saved;
+    if (this.watch === undefined && record.diskProblem !== undefined) await this.#noteDisk(undefined);
     await this.#sync(record, signal, { mayStop: record.run !== undefined, onStop }, true, async (event) => {
       if (event.kind === "status") await this.#noteSaved(event.sites);
+      if (event.kind === "notice" && (event.notice === "disk-full" || event.notice === "copied"))
+        await this.#noteDisk(event.notice === "copied" ? undefined : event.words);
+      if (event.kind === "checkpoint") this.#hasDroppedResumed ||= await dropResumed(account, record);
       await onWatched(event);
     });
   }
@@ -144,6 +150,11 @@ export class Observer {
     if (known >= bytes.length) return undefined;
     this.#logEnds.set(rank, offset + bytes.length);
     return { ...event, offset: offset + known, bytes: bytes.subarray(known) };
+  }
+
+  /** Nobody reads what a supervisor in the background prints. */
+  async #noteDisk(diskProblem: string | undefined): Promise<void> {
+    await this.#account.update(this.#id, (record) => ({ ...record, diskProblem })).catch(() => undefined);
   }
 
   async #noteSaved(sites: readonly (RunStatus | undefined)[]): Promise<void> {

@@ -33,6 +33,7 @@ export const RECORD: RecordFormat<StoredRecord> = {
     wishes: "array",
     retries: "object",
     saved: "object?",
+    diskProblem: "string?",
     folder: "string?",
     end: "object?",
     isDelivered: "boolean?",

@@ -1,4 +1,4 @@
-import type { EndReason, LeaseRef, Outcome, TaskSpec } from "@dekuper/protocol";
+import type { EndReason, LeaseRef, Outcome, Reached, TaskSpec } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { EndKind } from "../runs/ends.ts";
 import { type HiredLease, type KnownRun, leaseKey, type Run, type RunRef } from "../runs/run.ts";
@@ -139,6 +139,8 @@ export interface RunEnd {
   readonly ended?: EndReason | undefined;
   /** Set if only the chain tells of a result: Unix time until which its silent provider is asked for it. */
   readonly askUntil?: number | undefined;
+  /** How far it had come, for a run that goes on from its work when its provider is gone. */
+  readonly reached?: Reached | undefined;
   /** Why nothing was ordered. */
   readonly error?: StoredError | undefined;
 }
@@ -182,6 +184,8 @@ export interface RunRecord {
   readonly retries: Readonly<Record<string, Retry>>;
   /** What its providers have said that it has saved. */
   readonly saved?: { readonly hasCheckpoint: boolean; readonly hasFiles: boolean } | undefined;
+  /** Why its supervisor's copies wait for room on this machine. */
+  readonly diskProblem?: string | undefined;
   /** Where its result goes on this machine. */
   readonly folder?: string | undefined;
   readonly end?: RunEnd | undefined;

@@ -23,14 +23,15 @@ export function copiesOf(
 }
 
 /** Finds what one run has saved. */
-export function savedBy(
+export async function savedBy(
   account: Account,
   { record, ...run }: Pick<RunOverview, "taskId" | "leases" | "consumer" | "record">,
   signal?: AbortSignal,
 ): Promise<SavedWork | undefined> {
   const { links, key } = account.access(run.consumer);
   const known: KnownRun = record?.run ?? { taskId: run.taskId, leases: run.leases };
-  return findSavedWork({ links, key, run: known, ...copiesOf(account, record), signal });
+  const saved = await findSavedWork({ links, key, run: known, ...copiesOf(account, record), signal });
+  return saved && { ...saved, reached: saved.reached ?? record?.end?.reached };
 }
 
 /** `savedBy` for the id in a record's `resumes`. */

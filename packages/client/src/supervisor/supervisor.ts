@@ -1,10 +1,12 @@
 import { isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
+import { isOwnDiskFull } from "../data/own-disk.ts";
 import type { ExtendedRun } from "../runs/extend.ts";
 import type { HiredLease, Run } from "../runs/run.ts";
 import { poll, retry } from "../time/polling.ts";
 import type { Account } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
+import { stopUnrecorded, waitingForRoom } from "./full-disk.ts";
 import type { Delivery, Release } from "./host.ts";
 import { Observer } from "./observer.ts";
 import { keyOf, planRetry, planRun, planWish, type Step } from "./plan.ts";
@@ -107,11 +109,12 @@ export class Supervisor {
   async fulfil<Kind extends Wish>(wish: Kind, patienceMs: number, signal: AbortSignal): Promise<Kind> {
     const account = this.#account;
     const { clock, locks } = account.host;
-    const release = await locks.take(lockOf(wish), { signal });
+    let release: Release | undefined;
     // A run that has ended without an order leaves its id to the same task, which must not inherit the wish.
     const wishIn = ({ wishes }: RunRecord) =>
       (wishes.find(({ id }) => id === wish.id) ?? { ...wish, settledAt: account.now() }) as Kind;
     try {
+      release = await locks.take(lockOf(wish), { signal });
       await this.#update((record) =>
         record.wishes.some(({ id }) => id === wish.id)
           ? record
@@ -123,8 +126,11 @@ export class Supervisor {
       const isReached = (_: RunRecord, { kind }: Step) =>
         kind === "done" || (kind === "wait" && clock.now() >= until);
       return wishIn(await this.#drive(plan, isReached, signal));
+    } catch (error) {
+      if (wish.kind !== "stop" || !isOwnDiskFull(error)) throw error;
+      return await stopUnrecorded(this.#doing(await account.load(this.#id), signal), wish, error);
     } finally {
-      release();
+      release?.();
     }
   }
 
@@ -159,15 +165,25 @@ export class Supervisor {
     isReached: (record: RunRecord, step: Step) => boolean,
     signal: AbortSignal,
   ): Promise<RunRecord> {
-    for (;;) {
+    for (let isFull = false; ; ) {
       signal.throwIfAborted();
       const record = await this.#account.load(this.#id);
       await this.#observer.tellPhase(record);
       if (runOf(record) !== undefined || record.end !== undefined) this.#turn = void this.#turn?.();
-      const step = await plan(record, this.#account.now());
-      if (isReached(record, step)) return record;
-      if (step.kind === "wait") await this.#observer.wait(LOOK_MS, signal);
-      else await this.#take(step, record, signal);
+      try {
+        const step = await plan(record, this.#account.now());
+        if (isReached(record, step)) return record;
+        if (step.kind === "wait") await this.#observer.wait(LOOK_MS, signal);
+        else await this.#take(step, record, signal);
+        isFull &&= step.kind === "wait";
+      } catch (error) {
+        // Only the run's supervisor waits for room, and only if there is a run to look after.
+        if (!isOwnDiskFull(error) || this.#lock === undefined || !(runOf(record) ?? record.terms?.waits))
+          throw error;
+        if (!isFull) this.#emit(waitingForRoom(error));
+        isFull = true;
+        await this.#account.host.clock.sleep(5 * LOOK_MS, signal);
+      }
     }
   }
 

@@ -9,10 +9,13 @@ import {
 import type { SpendingKey } from "../account/keys.ts";
 import { type Checkpoints, copyCheckpoint } from "../data/checkpoint.ts";
 import { download, type SiteBundle } from "../data/download.ts";
+import { isOwnDiskFull } from "../data/own-disk.ts";
 import type { NewStart, ResultSink } from "../data/sink.ts";
 import type { Links } from "../peer/links.ts";
 import type { LeaseAt, Run, RunRef } from "../runs/run.ts";
+import { lastStepOf } from "../runs/steps.ts";
 import { isFinal } from "./plan-sites.ts";
+import { largeCheckpointWords, ownDiskWords } from "./warnings.ts";
 
 /** Minimum time between two copies of the output, in milliseconds. */
 const OUTPUT_MS = 3_000;
@@ -20,7 +23,11 @@ const OUTPUT_MS = 3_000;
 const LAST_TRIES = 3;
 /** Errors that trying again does not mend. */
 const OWN_ERRORS: ReadonlySet<string> = new Set(["PATH_INVALID", "STATE_DAMAGED", "VERSION_UNSUPPORTED"]);
+/** Time after which a copy that found the disk full is tried again, in milliseconds. */
+const ROOM_MS = 10_000;
 const MIB = 2 ** 20;
+/** From this size on, the user hears that checkpoints come to this machine. */
+const LARGE_BYTES = 10 * 2 ** 30;
 
 export interface CopyOptions {
   readonly links: Pick<Links, "ask" | "get">;
@@ -33,6 +40,10 @@ export interface CopyOptions {
 }
 
 type Kind = "output" | "checkpoint";
+type Notify = (
+  notice: "not-copied" | "disk-full" | "copied" | "large-checkpoint",
+  words: string,
+) => Promise<void>;
 
 /**
  * Copies output and checkpoints of a current run: one copy of the output of all sites at a time, and one of the
@@ -43,40 +54,43 @@ export class Copies {
   private readonly signal: AbortSignal;
   private readonly stopped = new AbortController();
   private readonly onCopied: (kind: Kind) => Promise<void>;
-  private readonly onFailed: (words: string) => Promise<void>;
+  private readonly notify: Notify;
   private readonly busy = new Map<string, Promise<void>>();
   private readonly have = new Map<string, string>();
   private readonly indexes = new Map<Digest, TreeIndex>();
   /** The newest output of each site. */
   private readonly outputs = new Map<number, SiteBundle>();
   private outputAt = 0;
+  /** When each copy that waits for room has last found the disk full. */
+  private readonly fullAt = new Map<string, number>();
   private hasFailed = false;
+  private isLarge = false;
 
-  /** `onFailed` is called once if this machine cannot write the copies. After a node's errors, it just tries again. */
+  /** `notify` hears once that this machine cannot write the copies. After a node's errors, it just tries again. */
   constructor(
     options: CopyOptions,
     signal: AbortSignal,
     onCopied: (kind: Kind) => Promise<void>,
-    onFailed: (words: string) => Promise<void>,
+    notify: Notify,
   ) {
     this.options = options;
     this.signal = AbortSignal.any([signal, this.stopped.signal]);
     this.onCopied = onCopied;
-    this.onFailed = onFailed;
+    this.notify = notify;
   }
 
   /** Starts copying new data of one site. */
   follow(
     site: number,
     lease: LeaseAt,
-    { output, checkpoint, result, pause, ended, bucket }: RunStatus,
+    { output, checkpoint, result, pause, ended, bucket, attempts }: RunStatus,
   ): void {
     if (pause !== undefined || ended?.reason === "moved") return; // that state goes from node to node
     const isUploaded = bucket !== undefined && bucket.problem === undefined;
     // A later run may go on from the last checkpoint, when the node has deleted it.
     if (checkpoint !== undefined && !isUploaded && result?.statement.outcome !== "Success")
       this.begin("checkpoint", `checkpoint ${site}`, checkpoint.digest, () =>
-        this.copyCheckpoint(site, lease, checkpoint),
+        this.copyCheckpoint(site, lease, checkpoint, lastStepOf(attempts)),
       );
     if (isFinal(result)) return;
     const bundle = result?.statement.delivery ?? output?.digest;
@@ -95,6 +109,7 @@ export class Copies {
     for (let tries = 0; tries < LAST_TRIES; tries++) {
       await settled();
       this.outputAt = 0;
+      for (const what of this.fullAt.keys()) this.fullAt.set(what, 0);
       this.follow(site, lease, last);
     }
     await settled();
@@ -104,7 +119,7 @@ export class Copies {
   async preserve(start?: NewStart): Promise<void> {
     while (this.busy.has("output")) await this.busy.get("output");
     const preserving = Promise.resolve(this.options.output?.preserve?.(start))
-      .catch((error: unknown) => this.fail(error))
+      .catch((error: unknown) => this.fail("output", error))
       .finally(() => this.busy.delete("output"));
     this.busy.set("output", preserving);
     await preserving;
@@ -123,21 +138,31 @@ export class Copies {
 
   private begin(kind: Kind, what: string, state: string, copy: () => Promise<boolean>): void {
     if (this.busy.has(what) || this.have.get(what) === state) return;
+    if (Date.now() - (this.fullAt.get(what) ?? 0) < ROOM_MS) return;
     const copying = copy()
       .then(async (isCopied) => {
         this.have.set(what, state);
+        if (this.fullAt.delete(what) && this.fullAt.size === 0)
+          await this.notify("copied", "The disk has room again, and this machine's copies are up to date.");
         if (isCopied) await this.onCopied(kind);
       })
-      .catch((error: unknown) => this.fail(error))
+      .catch((error: unknown) => this.fail(what, error))
       .finally(() => this.busy.delete(what));
     this.busy.set(what, copying);
   }
 
-  private async fail(error: unknown): Promise<void> {
+  private async fail(what: string, error: unknown): Promise<void> {
+    if (isOwnDiskFull(error) && !this.signal.aborted) {
+      const isNews = !this.fullAt.has(what);
+      this.fullAt.set(what, Date.now());
+      if (what === "output") await this.options.output?.abort().catch(() => undefined); // it frees what has come
+      return isNews ? this.notify("disk-full", ownDiskWords(error.message)) : undefined;
+    }
     const isNodes = isDekuperError(error) && !OWN_ERRORS.has(error.code);
     if (isNodes || this.signal.aborted || this.hasFailed) return;
     this.hasFailed = true;
-    await this.onFailed(error instanceof Error ? error.message : String(error));
+    const why = error instanceof Error ? error.message : String(error);
+    await this.notify("not-copied", `The run's output cannot be copied to this machine: ${why}`);
   }
 
   private async copyOutput(): Promise<boolean> {
@@ -150,17 +175,27 @@ export class Copies {
     return true;
   }
 
-  private async copyCheckpoint(site: number, lease: LeaseAt, checkpoint: BundleInfo): Promise<boolean> {
+  private async copyCheckpoint(
+    site: number,
+    lease: LeaseAt,
+    checkpoint: BundleInfo,
+    step: number | undefined,
+  ): Promise<boolean> {
     const { links, key, run, checkpoints } = this.options;
     const store = checkpoints?.(site);
     if (store === undefined) return false;
     const { taskId, index, node } = lease;
     const { spec } = run;
+    if (checkpoint.size >= LARGE_BYTES && store.expect !== undefined && !this.isLarge) {
+      this.isLarge = true;
+      if (spec?.checkpoints === undefined)
+        await this.notify("large-checkpoint", largeCheckpointWords(checkpoint.size));
+    }
     // Refuse more than the task can have written, so that no node fills this client's disk.
     const mostBytes = spec
       ? 2 * spec.resources.storageMiB * MIB * workersOfSite(spec)
       : Number.POSITIVE_INFINITY;
-    await copyCheckpoint({ links, key, node, checkpoint, store, mostBytes, signal: this.signal });
+    await copyCheckpoint({ links, key, node, checkpoint, store, mostBytes, step, signal: this.signal });
     await links.ask(node, "kept", { taskId, index, checkpoint: checkpoint.digest }, this.signal);
     return true;
   }

@@ -10,6 +10,7 @@ import { canBeMined } from "../order/mining.ts";
 import { askStatus } from "../peer/status.ts";
 import { ENDS, type EndKind, endKindOf } from "../runs/ends.ts";
 import type { HiredLease, LeaseAt } from "../runs/run.ts";
+import { setbackOf } from "../runs/steps.ts";
 import { Alarm } from "../time/clock.ts";
 import { isAnswer } from "./answers.ts";
 import { BucketWatch } from "./bucket-watch.ts";
@@ -20,6 +21,7 @@ import { Logs } from "./logs.ts";
 import type { LeaseEnd } from "./plan-sites.ts";
 import { restartWords } from "./restart-words.ts";
 import { endClock, isClockStopped, stopRun } from "./stop.ts";
+import { beganAgainWords, providerDiskWords } from "./warnings.ts";
 import type { Notice, RunEvent, Watching } from "./watch-options.ts";
 import { Witnesses } from "./witnesses.ts";
 
@@ -29,6 +31,8 @@ const STOP_AGAIN_MS = 30_000;
 const NEW_SECONDS = 600;
 /** Time limit for the rest of the log after the end of a run, in milliseconds. */
 const LOG_MS = 15_000;
+/** Time between two warnings of a provider's full disk, which may have room for moments. In milliseconds. */
+const DISK_MS = 3_600_000;
 
 /** The watch of a whole run, as that of one lease needs it. */
 export interface Sites {
@@ -66,6 +70,8 @@ export class LeaseWatch {
   #isNew: Promise<boolean> | undefined;
   #stopping: Promise<unknown> | undefined;
   #isGivingUp = false;
+  #warnedAttempt: number | undefined;
+  #diskWarnedAt = Number.NEGATIVE_INFINITY;
 
   constructor(sites: Sites, site: number, lease: LeaseWatch["lease"]) {
     const { options, signal } = sites;
@@ -194,6 +200,7 @@ export class LeaseWatch {
       await copies.preserve({ id: lease.taskId, isRestored: lease.output !== undefined });
     if (isRestarted && !restoresFiles(lease))
       await copies.preserve({ id: `${lease.taskId} ${lease.index} ${status.attempt}`, isRestored: false });
+    await this.#guardSavedWork(status);
     await this.#sites.onAsked(this.#site, JSON.stringify(status) !== JSON.stringify(last));
     this.#logs.follow(status.workers.length);
     if (!this.#mayMove) copies.follow(this.#site, lease, status);
@@ -201,6 +208,25 @@ export class LeaseWatch {
     // A node waits for an order that it has prepared, also if that was never sent.
     const isExpired = status.phase === "waiting" && !canBeMined(lease, options.clock.now() / 1000);
     return status.phase === "unknown" || isExpired ? this.#isOverOnChain() : status.phase === "over";
+  }
+
+  /** Comes before the copies, which may overwrite what the script has not loaded. */
+  async #guardSavedWork(status: RunStatus): Promise<void> {
+    const { options, copies, run } = this.#sites;
+    const disk = providerDiskWords(run, status);
+    if (disk !== undefined && options.clock.now() - this.#diskWarnedAt >= DISK_MS) {
+      this.#diskWarnedAt = options.clock.now();
+      await this.#notify("provider-disk-full", disk);
+    }
+    // After a move, the run has the next lease before this one has ended.
+    if (this.#warnedAttempt === status.attempt || run.leases[this.#site]?.taskId !== this.lease.taskId)
+      return;
+    const setback = setbackOf(run, this.#site, status);
+    if (setback === undefined) return;
+    this.#warnedAttempt = status.attempt;
+    const words = beganAgainWords(run, this.#site, status);
+    if (words !== undefined) await this.#notify("began-again", words);
+    await copies.preserve({ id: `before step ${setback.reached}`, isRestored: false });
   }
 
   /** Only the chain tells the end then. The exception is a node that keeps saying that it has no such lease. */

@@ -34,12 +34,11 @@ export class RunWatch implements Sites {
     this.signal = AbortSignal.any([this.#closed.signal, ...(options.signal ? [options.signal] : [])]);
     this.#alarm = new Alarm(options.clock);
     this.#money = new Money(options.market);
-    const words = "The run's output cannot be copied to this machine";
     this.copies = new Copies(
       options,
       this.signal,
       (kind) => this.emit({ kind }),
-      (why) => this.emit({ kind: "notice", notice: "not-copied", words: `${words}: ${why}` }),
+      (notice, words) => this.emit({ kind: "notice", notice, words }),
     );
     this.#watches = options.run.leases.map((lease, site) => this.#watch(lease, site));
   }

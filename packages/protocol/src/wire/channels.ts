@@ -10,7 +10,7 @@ import { envelopeSchema } from "../task/spec.ts";
 import { featuresSchema } from "./features.ts";
 import { heartbeatsChannel } from "./heartbeats-channel.ts";
 import { longRunChannels } from "./long-runs.ts";
-import { bytes, endReason, lease, onlyFor, refusal, runStatus } from "./run-status.ts";
+import { bytes, endReason, lease, onlyFor, reached, refusal, runStatus } from "./run-status.ts";
 import { doorSchema, linksOfferSchema, measuredSchema, memberSchema } from "./sites.ts";
 import { MAX_VOLUME_IDS, volumeChannels, volumeKeysSchema } from "./volumes.ts";
 import { workerStatsSchema } from "./worker-stats.ts";
@@ -172,6 +172,8 @@ export const channels = {
       checkpoint: hex32.optional(),
       /** Name of the output bundle whose files return to their places. The node already has all its parts. */
       output: hex32.optional(),
+      /** How far the run had come when it saved these: see `status.earlier`. */
+      reached: reached.optional(),
       /** The run's other sites. After one was replaced, the client sends `start` again with the new members. */
       members: z
         .array(memberSchema)

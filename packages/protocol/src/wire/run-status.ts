@@ -77,6 +77,10 @@ const attemptTime = z.object({
 });
 export type AttemptTime = z.output<typeof attemptTime>;
 
+/** How far commands had come when they saved: the last step in their log, and for how many seconds they had run. */
+export const reached = z.object({ step: bytes.optional(), seconds: unixSeconds });
+export type Reached = z.output<typeof reached>;
+
 export const runStatus = z.object({
   phase: openEnum(runPhases),
   /** When the command began, Unix time. */
@@ -99,7 +103,8 @@ export const runStatus = z.object({
   previousCheckpoint: bundle.optional(),
   /**
    * What an attempt had saved before the commands started again, and the last step in its log. The node keeps it until a later attempt has
-   * come further, because a script may start from zero and overwrite its files.
+   * come further, because a script may start from zero and overwrite its files. `attempt` is 0 for what the lease was started from. The
+   * size of its first bundle then counts both.
    */
   earlier: z
     .object({

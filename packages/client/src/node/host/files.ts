@@ -7,7 +7,7 @@ import type { Files, RecordStore } from "../../supervisor/host.ts";
 import { type RunRecord, runOf } from "../../supervisor/record.ts";
 import type { Env } from "../bucket/address.ts";
 import { checkpointBucket } from "../bucket/checkpoints.ts";
-import { checkpointFolder } from "../checkpoint-folder.ts";
+import { checkpointsAt } from "../checkpoint-folder.ts";
 import { deliverLogs, earlierLogs } from "../earlier-logs.ts";
 import { folderSink } from "../folder-sink.ts";
 import { copyInputs, readInputsCopy } from "../inputs-copy.ts";
@@ -16,6 +16,7 @@ import { partMemo } from "../part-memo.ts";
 import { copyResult } from "../results.ts";
 import { fetchedInputsOf } from "../sources/fetched-inputs.ts";
 import { loadTask, readTaskFile } from "../task-file.ts";
+import { checkpointsFolder, removeCopy } from "./copy-folders.ts";
 
 /** Returns the default name of a run's result folder: `NAME-1234abcd`. Later runs on a kept machine add their number. */
 export function resultName({
@@ -62,6 +63,11 @@ export function filesIn(state: string, store: RecordStore, env: Env): Files {
       },
     );
   };
+  const checkpointsOf = (record: RunRecord, site: number) =>
+    checkpointsAt(join(checkpointsFolder(state, record), `${site}`), async () => {
+      const before = record.resumes && (await store.load(record.resumes).catch(() => undefined));
+      return before && join(checkpointsFolder(state, before), `${site}`);
+    });
   return {
     sealer: threadSealer,
     memoOf: (key) => partMemo(memoFolder, key),
@@ -75,10 +81,13 @@ export function filesIn(state: string, store: RecordStore, env: Env): Files {
         ? undefined
         : readOutputCopy(folder);
     },
-    checkpoints: ({ id, run }) => {
-      // A resumed run shares its salt with the earlier one.
-      const name = run === undefined ? id : run.spec.after === undefined ? run.spec.salt : run.taskId;
-      return (site) => checkpointFolder(join(state, "checkpoints", name, `${site}`));
+    checkpoints: (record) => (site) => checkpointsOf(record, site),
+    dropCheckpoints: async (record, which) => {
+      if (which === "all") return removeCopy(checkpointsFolder(state, record));
+      for (const site of runOf(record)?.leases.keys() ?? []) {
+        const held = checkpointsOf(record, site);
+        await (which === "previous" ? held.dropPrevious() : held.retain(new Set()));
+      }
     },
     bucket: (address) => checkpointBucket(address, env),
     saveInputs: (id, inputs) => copyInputs(inputs, inputsAt(id)),

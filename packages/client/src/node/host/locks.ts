@@ -1,5 +1,5 @@
 import { hash, randomUUID } from "node:crypto";
-import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Hex } from "viem";
 import { encodeRecord, type RecordFormat } from "../../runs/record-format.ts";
@@ -8,7 +8,7 @@ import { type RunRecord, runOf } from "../../supervisor/record.ts";
 import { Alarm, systemClock } from "../../time/clock.ts";
 import { backoff } from "../../time/polling.ts";
 import { identify, isAlive, type ProcessIdentity } from "../processes.ts";
-import { tryReadRecord } from "../record-file.ts";
+import { replaceFile, tryReadRecord } from "../record-file.ts";
 import { type Follower, FormerRecords } from "./former-records.ts";
 
 interface Claim {
@@ -102,11 +102,7 @@ export class FileLocks implements Locks {
     const own = `${prefix}-${randomUUID()}.json`;
     const path = join(folder, own);
     self ??= identify(process.pid);
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
-    writeFileSync(`${path}.part`, encodeRecord(CLAIM, { process: self, logFile: this.#logFile }).text, {
-      mode: 0o600,
-    });
-    renameSync(`${path}.part`, path);
+    replaceFile(path, encodeRecord(CLAIM, { process: self, logFile: this.#logFile }).text, false);
     const release = (): void => rmSync(path, { force: true });
     const [other] = claimsOf(lock, own);
     if (other !== undefined) release();

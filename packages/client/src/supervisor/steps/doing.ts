@@ -60,6 +60,8 @@ export function ordering(
     const lease = run.leases.find((one) => !known.has(leaseKey(one)));
     const isOwn = run.spec.salt === task.spec.salt; // `rerun` puts the run before back after a refusal
     if (lease !== undefined && isOwn) await guard?.();
+    // A move that could not write its order must be able to go back on a full disk too.
+    if (lease === undefined && isOwn && (await doing.account.load(planned.id)).pending === undefined) return;
     await doing.update((record) => {
       if (!isOwn) return withoutOrder(record);
       // A move is called off. Its order stays pending, so that its lease is stopped whenever it is mined.

@@ -1,13 +1,16 @@
-import { DekuperError, formatBytes, isDekuperError } from "@dekuper/protocol";
+import { DekuperError, formatBytes, isDekuperError, KEPT_SECONDS } from "@dekuper/protocol";
 import { ordersOf } from "../../chain/runs.ts";
+import { isOwnDiskFull } from "../../data/own-disk.ts";
 import { fetchRun } from "../../results/fetch.ts";
 import { ENDS, endKindOf, kindOfReason, ruleOf } from "../../runs/ends.ts";
 import { type KnownRun, leaseKey } from "../../runs/run.ts";
+import { reachedBy } from "../../runs/steps.ts";
 import { callWebhook, type RunNews } from "../../task/webhook.ts";
 import { endWords, stopWords } from "../../watch/end-words.ts";
 import type { RunEvent } from "../../watch/watch-options.ts";
 import type { Delivery } from "../host.ts";
 import { type RunEnd, type RunRecord, runOf, stopOf, vacanciesOf } from "../record.ts";
+import { dropAtEnd } from "../superseded.ts";
 import { type Doing, say } from "./doing.ts";
 
 type Over = RunEvent & { readonly kind: "over" };
@@ -22,9 +25,15 @@ export async function conclude(doing: Doing): Promise<void> {
   const isUnseen =
     over !== undefined && (over.status?.result ?? over.status?.left) === undefined && !stopOf(doing.record);
   const isAwaited = isUnseen && (await isCompleted(doing));
+  const { attempts } = doing.watch?.sites[0]?.status ?? {};
   const { end } = await doing.update((record) => {
     if (record.end !== undefined) return record;
-    const end = { ...endOf(record, over, at), ...(isAwaited && { askUntil: at + SILENT_SECONDS }) };
+    const reached = reachedBy(attempts && { attempts, at }, record.run?.leases[0]?.reached);
+    const end = {
+      ...endOf(record, over, at),
+      ...(reached && { reached }),
+      ...(isAwaited && { askUntil: at + SILENT_SECONDS }),
+    };
     return { ...record, end, warmUntil: over?.status?.keepsUntil };
   });
   if (over !== undefined) doing.emit({ ...over, words: end?.words ?? over.words });
@@ -79,20 +88,22 @@ export async function deliver(doing: Doing, folder?: string): Promise<Delivery |
     doing.emit({ kind: "activity", doing: what, detail: `${formatBytes(done)} of ${formatBytes(total)}` });
   doing.emit({ kind: "activity", doing: FETCHING });
   const run = runOf(record) as KnownRun;
-  const delivery = await account.host.files.deliver?.(record, {
-    signer: access,
-    folder,
-    fetch: (sink) =>
-      fetchRun({
-        ...access,
-        run,
-        sink,
-        signal,
-        onProgress: (done, total) => onProgress(FETCHING, done, total),
-      }).catch((error: unknown) => unlessOfOtherRun(error, record)),
-    onProgress,
-    signal,
-  });
+  const delivery = await account.host.files
+    .deliver?.(record, {
+      signer: access,
+      folder,
+      fetch: (sink) =>
+        fetchRun({
+          ...access,
+          run,
+          sink,
+          signal,
+          onProgress: (done, total) => onProgress(FETCHING, done, total),
+        }).catch((error: unknown) => unlessOfOtherRun(error, record)),
+      onProgress,
+      signal,
+    })
+    .catch((error: unknown) => Promise.reject(withWayOn(error, run)));
   if (delivery === undefined) return undefined;
   const { statement, ended, keepsUntil } = delivery;
   const status = { result: { statement }, ended };
@@ -105,13 +116,29 @@ export async function deliver(doing: Doing, folder?: string): Promise<Delivery |
     if (goesOn) return { ...now, folder: delivery.folder };
     const end = now.end?.outcome
       ? now.end
-      : endOf(now, { kind: "over", status, words: endWords(status) } as Over, account.now());
+      : {
+          ...(now.end?.reached && { reached: now.end.reached }),
+          ...endOf(now, { kind: "over", status, words: endWords(status) } as Over, account.now()),
+        };
     return { ...now, end, folder: delivery.folder, isDelivered: true, warmUntil: keepsUntil };
   });
   return delivery;
 }
 
 const FETCHING = "fetching the result";
+
+/** A download that found the disk full has confirmed nothing, so the provider keeps the result for the full time. */
+function withWayOn(error: unknown, { taskId }: KnownRun): unknown {
+  if (!isOwnDiskFull(error)) return error;
+  const fetch = `dekuper fetch ${taskId.slice(0, 10)}`;
+  return new DekuperError("DISK_FULL", error.message, {
+    details: error.details,
+    hint:
+      `The provider keeps the result for ${KEPT_SECONDS / 86_400} days after the end. Free some space and type \`${fetch}\`, ` +
+      "or add `--to FOLDER` for another disk. `dekuper copies` shows and clears what this machine keeps of other runs.",
+    cause: error,
+  });
+}
 
 function unlessOfOtherRun(cause: unknown, { end }: RunRecord): never {
   const { what, got, expected } = isDekuperError(cause, "RESULT_INVALID") ? cause.details : {};
@@ -152,7 +179,8 @@ export async function close(doing: Doing): Promise<void> {
       event: problem !== undefined || ruleOf(kind).isFailure ? "failed" : "ended",
       words: problem === undefined ? words : `${words} Its result was not delivered: ${problem}`,
     });
-  await doing.update((now) => ({ ...now, isClosed: true, isPreparing: undefined }));
+  await doing.update((now) => ({ ...now, isClosed: true, isPreparing: undefined, diskProblem: undefined }));
+  if (account.host.files.dropCheckpoints !== undefined) await dropAtEnd(account, record);
   const inputs = record.task === undefined ? record.run?.taskId : record.task.inputs;
   if (inputs === undefined) return;
   const isShared =

@@ -1,0 +1,106 @@
+import { homedir } from "node:os";
+import { listedPaths } from "@dekuper/client";
+import type { LocalCopy } from "@dekuper/client/node";
+import { DekuperError } from "@dekuper/protocol";
+import type { CommandContext } from "../context.ts";
+import { formatBytes, formatTime, plural } from "../output/format.ts";
+import { printTable } from "../output/table.ts";
+import type { Answer, Handler } from "../run.ts";
+import { idOf } from "../running/find-run.ts";
+
+const bytesOf = (copies: readonly LocalCopy[]): number => copies.reduce((sum, { bytes }) => sum + bytes, 0);
+const dayOf = (time: number): string => formatTime(time).slice(0, 10);
+const namesOf = (copies: readonly LocalCopy[]): string =>
+  listedPaths(copies.map((copy) => (copy.name === null ? idOf(copy) : `${copy.name} (${idOf(copy)})`)));
+const checkpointsOf = (copies: readonly LocalCopy[]): string =>
+  `the ${copies.length === 1 ? "checkpoint" : "checkpoints"} of ${namesOf(copies)}`;
+
+/** `dekuper copies` */
+export const list: Handler = async (context) => {
+  const { copies: kept, folder } = await context.dekuper();
+  await kept.expire(() => undefined); // the table tells of it
+  const copies = await kept.list();
+  const [saved, others] = [true, false].map((has) =>
+    copies.filter(({ hasCheckpoint }) => hasCheckpoint === has),
+  ) as [LocalCopy[], LocalCopy[]];
+  return {
+    json: { folder, bytes: bytesOf(copies), copies },
+    print: (out) => {
+      if (copies.length === 0) return out.line("This machine keeps no copies of your runs.");
+      const columns = [{ title: "CHECKPOINT OF" }, { title: "ID" }, { title: "RUN", spare: 1 }];
+      const rows = saved.map((copy) => [
+        copy.name ?? "-",
+        idOf(copy),
+        copy.state.replace("-", " "),
+        formatBytes(copy.bytes),
+        copy.keptUntil === null ? (copy.state === "in-use" ? "-" : "cleared") : dayOf(copy.keptUntil),
+      ]);
+      if (rows.length > 0) {
+        printTable(out, [...columns, { title: "SIZE", right: true }, { title: "KEPT UNTIL" }], rows);
+        out.line();
+      }
+      if (others.length > 0)
+        out.paragraph(
+          `Logs and inputs of ${plural(others.length, rows.length > 0 ? "other run" : "run")} take ${formatBytes(bytesOf(others))}, until 30 days after the end.`,
+        );
+      out.paragraph(`In all ${formatBytes(bytesOf(copies))}, in ${folder.replace(homedir(), "~")}`);
+      const ended = saved.find(({ state }) => state === "done" || state === "unfinished");
+      if (ended !== undefined)
+        out.paragraph("Providers keep a run for 7 days at most. After that, these are the only copies.");
+      out.next(
+        ...(ended === undefined ? [] : [`dekuper fetch ${idOf(ended)} --checkpoint`]),
+        ...(copies.some(({ state }) => state !== "in-use") ? ["dekuper copies clear"] : []),
+      );
+    },
+  };
+};
+
+/** `dekuper copies clear [RUN...]` */
+export const clear: Handler = async (context, texts) => {
+  const { copies: kept } = await context.dekuper();
+  const copies = await kept.list();
+  const isMeant = (copy: LocalCopy, text: string) =>
+    copy.name === text || idOf(copy) === text || (/^0x[0-9a-f]{4,}/.test(text) && copy.id.startsWith(text));
+  const unknown = texts.find((text) => !copies.some((copy) => isMeant(copy, text)));
+  if (unknown !== undefined)
+    throw new DekuperError("NOT_FOUND", `This machine keeps no copies of ${unknown}.`, {
+      hint: "`dekuper copies` shows them.",
+    });
+  const meant = copies.filter((copy) => texts.length === 0 || texts.some((text) => isMeant(copy, text)));
+  const [cleared, inUse] = [
+    meant.filter(({ state }) => state !== "in-use"),
+    meant.filter(({ state }) => state === "in-use"),
+  ];
+  if (texts.length > 0 && cleared.length === 0) await kept.clear(inUse); // it says why not
+  const saved = cleared.filter(({ hasCheckpoint }) => hasCheckpoint);
+  if (saved.length > 0)
+    await context.confirm(
+      `Delete ${checkpointsOf(saved)}, with ${formatBytes(bytesOf(saved))}? There may be no other copy.`,
+    );
+  await kept.clear(cleared);
+  return {
+    json: { cleared, bytes: bytesOf(cleared), inUse },
+    print: (out) => {
+      const among = saved.length > 0 ? `, with ${checkpointsOf(saved)}` : "";
+      out.paragraph(`Deleted ${formatBytes(bytesOf(cleared))} of ${plural(cleared.length, "run")}${among}.`);
+      if (inUse.length > 0) out.paragraph(`In use, and kept: ${namesOf(inUse)}.`);
+    },
+  };
+};
+
+/** Lets old copies expire after a run, and tells of the checkpoints that are next. */
+export async function withExpiry(context: CommandContext, answer: Answer): Promise<Answer> {
+  let expiring: string | undefined;
+  const tell = (copies: readonly LocalCopy[]): void => {
+    const day = dayOf(Math.min(...copies.map(({ keptUntil }) => keptUntil ?? 0)));
+    const run = copies.length === 1 ? idOf(copies[0] as LocalCopy) : "RUN";
+    expiring =
+      `On ${day}, this machine deletes ${checkpointsOf(copies)}, with ${formatBytes(bytesOf(copies))}. No other copy is left by then. ` +
+      `\`dekuper fetch ${run} --checkpoint\` saves one, and \`dekuper copies\` lists all.`;
+    context.progress.clear();
+    context.out.tell(expiring);
+  };
+  const { copies } = await context.dekuper();
+  await copies.expire(tell).catch(() => undefined);
+  return expiring === undefined ? answer : { ...answer, json: { ...(answer.json as object), expiring } };
+}

@@ -1,0 +1,124 @@
+import { basename } from "node:path";
+import { DekuperError } from "@dekuper/protocol";
+import { addressOf } from "../account/signer.ts";
+import type { Account } from "../supervisor/account.ts";
+import { endedAtOf, expireSecrets, expiryOf } from "../supervisor/expiry.ts";
+import { type RunRecord, runOf } from "../supervisor/record.ts";
+import { bytesOf, noteTold, removeCopy, type StoredCopy, storedCopies } from "./host/copy-folders.ts";
+
+/** What this machine keeps of one run beside its result folder: checkpoints, inputs and logs. */
+export interface LocalCopy {
+  /** The run's id. Without a record, the name of the folder. */
+  readonly id: string;
+  /** Null if its record is missing or cannot be read. */
+  readonly name: string | null;
+  /** `in-use`: the run goes on, or another one goes on from it. `done`: it has succeeded, and its result is here. */
+  readonly state: "in-use" | "done" | "unfinished" | "unknown";
+  /** True if it has a checkpoint. Once the provider has deleted the run, that is the only copy. */
+  readonly hasCheckpoint: boolean;
+  readonly bytes: number;
+  /** Unix time. Null: it does not expire. */
+  readonly keptUntil: number | null;
+  readonly paths: readonly string[];
+}
+
+interface Judged extends Omit<LocalCopy, "bytes"> {
+  readonly stored: StoredCopy;
+  readonly mustTell: boolean;
+}
+
+/** The copies of runs in a deployment's folder. None of this needs room on the disk. */
+export class LocalCopies {
+  readonly #account: Account;
+  readonly #folder: string;
+
+  /** @internal */
+  constructor(account: Account, folder: string) {
+    [this.#account, this.#folder] = [account, folder];
+  }
+
+  /** Returns them, the newest run first. */
+  async list(): Promise<LocalCopy[]> {
+    return measured(await this.#judged(await this.#records()));
+  }
+
+  /**
+   * Deletes the copies that have expired, and the secrets of runs that ended a week ago. `tell` gets the checkpoints that expire next,
+   * each once, and must pass that on to the user: a checkpoint stays for at least 7 days after that, and for ever without it.
+   */
+  async expire(tell?: (copies: readonly LocalCopy[]) => unknown): Promise<void> {
+    const account = this.#account;
+    const [records, now] = [await this.#records(), account.now()];
+    const all = await this.#judged(records);
+    for (const { keptUntil, paths } of all)
+      if (keptUntil !== null && keptUntil <= now) for (const path of paths) await removeCopy(path);
+    const due = all.filter(({ mustTell }) => mustTell);
+    if (tell !== undefined && due.length > 0) {
+      await tell(await measured(due));
+      for (const { stored } of due) noteTold(stored, now);
+    }
+    const own = new Set(account.signers.map(addressOf));
+    // A full disk must not keep the user from clearing it.
+    await expireSecrets(
+      account,
+      records.filter(({ consumer }) => own.has(consumer)),
+    ).catch(() => undefined);
+  }
+
+  /** Deletes copies now, also the only ones. Throws `WRONG_STATE` and deletes nothing if one of them is in use. */
+  async clear(copies: readonly Pick<LocalCopy, "id">[]): Promise<void> {
+    const ids = new Set(copies.map(({ id }) => id));
+    const chosen = (await this.#judged(await this.#records())).filter(({ id }) => ids.has(id));
+    const used = chosen.find(({ state }) => state === "in-use");
+    if (used !== undefined)
+      throw new DekuperError(
+        "WRONG_STATE",
+        `The copies of ${used.name} are in use, so nothing was deleted.`,
+        {
+          hint: "Without them, a run could not outlive its provider. Wait for its end, or stop it.",
+        },
+      );
+    for (const { paths } of chosen) for (const path of paths) await removeCopy(path);
+  }
+
+  /** Those of all keys. Open ones come first, so that what runs share counts for one that needs it. */
+  async #records(): Promise<RunRecord[]> {
+    const records = await this.#account.host.store.all(false);
+    return records.sort(
+      (one, other) => Number(!other.isClosed) - Number(!one.isClosed) || other.createdAt - one.createdAt,
+    );
+  }
+
+  async #judged(records: readonly RunRecord[]): Promise<Judged[]> {
+    const account = this.#account;
+    const isLive = async (record: RunRecord) => (await endedAtOf(account, record)) === undefined;
+    const judge = async (stored: StoredCopy): Promise<Judged> => {
+      const { record, paths, hasCheckpoint, changedAt, toldAt } = stored;
+      const kept = { stored, paths, hasCheckpoint, keptUntil: null, mustTell: false };
+      if (record === undefined) return { ...kept, id: basename(paths[0]), name: null, state: "unknown" };
+      const { name, round, run, task, end, isDelivered } = record;
+      const taskId = runOf(record)?.taskId ?? record.id;
+      const id = round === undefined && run?.spec.keep === undefined ? taskId : `${taskId}-${round ?? 1}`;
+      const users = records.filter(
+        (other) =>
+          other.resumes === record.id ||
+          (other !== record && task?.inputs && other.task?.inputs === task.inputs),
+      );
+      const endedAt = await endedAtOf(account, record);
+      if (endedAt === undefined || (await Promise.all(users.map(isLive))).includes(true))
+        return { ...kept, id, name, state: "in-use" };
+      const isDone = end?.kind === "succeeded" && isDelivered === true;
+      const expiry = expiryOf(
+        { endedAt: endedAt || changedAt, isDone, hasCheckpoint, toldAt },
+        account.now(),
+      );
+      return { ...kept, ...expiry, id, name, state: isDone ? "done" : "unfinished" };
+    };
+    return Promise.all((await storedCopies(this.#folder, records)).map(judge));
+  }
+}
+
+const measured = (copies: readonly Judged[]): Promise<LocalCopy[]> =>
+  Promise.all(
+    copies.map(async ({ stored, mustTell: _, ...copy }) => ({ ...copy, bytes: await bytesOf(stored) })),
+  );

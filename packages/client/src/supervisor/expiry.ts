@@ -1,0 +1,68 @@
+/** For how long this machine keeps what it has of a run that has ended. */
+import { KEPT_SECONDS } from "@dekuper/protocol";
+import type { Account } from "./account.ts";
+import { type RunRecord, runOf } from "./record.ts";
+import { concealRecord, isConcealed } from "./secrets.ts";
+
+const DAY = 86_400;
+/** A checkpoint may be the only copy of the work, so it stays for this long after the user has heard of its end. */
+const NOTICE_SECONDS = 7 * DAY;
+const UNFINISHED_SECONDS = 30 * DAY;
+
+/** The copies of a run that has ended. Times are Unix times. */
+export interface Ended {
+  readonly endedAt: number;
+  /** True if it has succeeded, and its result is on this machine. */
+  readonly isDone: boolean;
+  readonly hasCheckpoint: boolean;
+  /** When the user was told that its checkpoint expires. */
+  readonly toldAt: number | undefined;
+}
+
+/** Decides until when copies stay, and whether it is time to tell the user. */
+export function expiryOf(
+  { endedAt, isDone, hasCheckpoint, toldAt }: Ended,
+  now: number,
+): { readonly keptUntil: number; readonly mustTell: boolean } {
+  if (!hasCheckpoint) return { keptUntil: endedAt + UNFINISHED_SECONDS, mustTell: false };
+  const dueAt = endedAt + (isDone ? NOTICE_SECONDS : UNFINISHED_SECONDS);
+  // A run may have gone on since, and ended again.
+  const told = toldAt !== undefined && toldAt >= dueAt - NOTICE_SECONDS ? toldAt : undefined;
+  return {
+    keptUntil: Math.max(dueAt, (told ?? now) + NOTICE_SECONDS),
+    mustTell: told === undefined && now >= dueAt - NOTICE_SECONDS,
+  };
+}
+
+/** Returns when a run has ended, or undefined while it is paid, supervised, or may hire. 0: only an earlier release knew when. */
+export async function endedAtOf(account: Account, record: RunRecord): Promise<number | undefined> {
+  if (record.isClosed) return record.end?.at ?? 0;
+  const run = await account.overview(record).catch(() => undefined);
+  if (run === undefined || run.isActive || run.supervisor !== undefined) return undefined;
+  return record.end?.at ?? run.endedAt ?? run.startedAt;
+}
+
+/**
+ * Deletes the secrets of runs that have been over for as long as providers keep results: of those that no supervisor has closed, and
+ * of those that an earlier release has stored in the clear.
+ */
+export async function expireSecrets(account: Account, records: readonly RunRecord[]): Promise<void> {
+  const before = account.now() - KEPT_SECONDS;
+  for (const record of records) {
+    if (record.createdAt > before * 1000 || !(await holdsSecrets(account, record))) continue;
+    const endedAt = await endedAtOf(account, record);
+    if (endedAt === undefined || endedAt > before) continue;
+    const kind = runOf(record) === undefined ? "cancelled" : "unknown";
+    await account.update(record.id, (now) =>
+      now.revision === record.revision
+        ? { ...now, end: now.end ?? { kind, words: "", at: endedAt }, isClosed: true }
+        : now,
+    );
+  }
+}
+
+async function holdsSecrets(account: Account, record: RunRecord): Promise<boolean> {
+  if (record.revision > 0 || record.run === undefined) return record.secrets !== undefined;
+  const { run } = await concealRecord(record, account.access(record.consumer).key);
+  return !isConcealed(record.run.spec) && isConcealed(run?.spec ?? {});
+}
