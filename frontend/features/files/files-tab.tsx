@@ -38,13 +38,17 @@ export function FilesTab({ run, view }: Shown) {
   const output = outputOf(access, watch, onProgress);
   const checkpoint: Source = async (sink) =>
     fetchCheckpoint({ ...access, run: await watch.record(), sink, onProgress });
-  const earlier: Source = async (sink) => fetchEarlier({ ...access, run: await watch.record(), sink, onProgress });
+  const earlier: Source = async (sink) =>
+    fetchEarlier({ ...access, run: await watch.record(), sink, onProgress });
   const asZip = (name: string, size: number) => (stream: ReadableStream<Uint8Array>) =>
     saveStream(`${name}.zip`, stream, size);
   const bytes = files.reduce((sum, { size }) => sum + size, 0);
   const checkpointBytes = sites.reduce((sum, site) => sum + (site?.checkpoint?.size ?? 0), 0);
   const saves = sites.flatMap((site) => site?.earlier ?? []);
-  const earlierBytes = saves.reduce((sum, one) => sum + (one.output?.size ?? 0) + (one.checkpoint?.size ?? 0), 0);
+  const earlierBytes = saves.reduce(
+    (sum, one) => sum + (one.output?.size ?? 0) + (one.checkpoint?.size ?? 0),
+    0,
+  );
   const shown = files.find(({ path }) => path === chosen);
   const where = result
     ? "This browser keeps a copy."
@@ -63,7 +67,9 @@ export function FilesTab({ run, view }: Shown) {
           {saves.length > 0 && (
             <Button
               disabled={saving.isPending}
-              onClick={() => saving.mutate(() => allFiles(earlier, asZip(`${run.name}-earlier`, earlierBytes)))}
+              onClick={() =>
+                saving.mutate(() => allFiles(earlier, asZip(`${run.name}-earlier`, earlierBytes)))
+              }
             >
               Download the save before the restart
             </Button>

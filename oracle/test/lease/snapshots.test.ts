@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
-import { DekuperError, type Digest, openBundle, TaskKey } from "@dekuper/protocol";
+import { DekuperError, type Digest, openBundle, sealBundle, TaskKey } from "@dekuper/protocol";
 import { hexToBytes } from "viem";
 import type { ClusterDriver, Moment } from "../../src/cluster/driver.ts";
-import { LeaseJournal } from "../../src/journal/leases.ts";
+import { LeaseJournal, type LeaseSecrets } from "../../src/journal/leases.ts";
 import { SilenceLimit } from "../../src/lease/silence.ts";
 import { Snapshots } from "../../src/lease/snapshots.ts";
 import { readableBy, savedAs, uploadsOf } from "../../src/store/pins.ts";
@@ -20,7 +20,7 @@ const key = new TaskKey(hexToBytes(secrets.seed), secrets.salt);
 const rootOf = (text: string) => aPart(text).name;
 
 /** A running lease of two workers, and what their folders hold, by rank. */
-async function running(t: TestContext, given: { checkpoint?: Digest } = {}) {
+async function running(t: TestContext, given: Partial<LeaseSecrets> = {}) {
   const journal = new LeaseJournal(openDatabase(t).db, new Uint8Array(32), Date.now);
   const { envelope, ...lease } = aLease();
   journal.prepare({ ...lease, envelope: { ...envelope, workers: 2 } });
@@ -232,7 +232,36 @@ describe("a superseded checkpoint", () => {
       assert.deepEqual([await onDisk("epoch 52"), record().earlier?.step], [["epoch 52"], 52]);
     }
     state.step = 53;
+    await save(["epoch 3"]);
+    assert.equal(record().earlier?.step, 52, "a later step supersedes nothing before it is saved");
     await save(["epoch 53"]);
     assert.deepEqual([await onDisk("epoch 52"), record().earlier], [[], undefined]);
+  });
+
+  it("that a lease was started from stays readable without its uploads, but no input and no stranger's part", async (t) => {
+    const stranger = new TaskKey(hexToBytes(bytes32(1)), bytes32(2));
+    const [saved, input] = [await key.seal(Buffer.from("epoch 52")), await key.seal(Buffer.from("data"))];
+    const [named, bundle] = [
+      await stranger.seal(Buffer.from("theirs")),
+      await sealBundle(key, [{ tree: saved.name }]),
+    ];
+    const given = { checkpoint: bundle.name, reached: { step: 52, seconds: 600 } };
+    const { blobs, record, save, state } = await running(t, given);
+    for (const { name, bytes } of [saved, named]) await blobs.put(uploadsOf(record(), 0), name, bytes);
+    for (const { name, bytes } of [bundle, input]) await blobs.put(uploadsOf(record()), name, bytes);
+    const scope = { prefix: readableBy(record().consumer) };
+    const readable = () =>
+      Promise.all(
+        [bundle, saved, input, named].map(({ name }) => blobs.read(name, scope).then(Boolean, () => false)),
+      );
+    state.step = 3;
+    for (const text of ["epoch 1", "epoch 2", "epoch 3"]) await save([text]);
+    assert.deepEqual([record().earlier?.attempt, record().earlier?.step], [0, 52]);
+    assert.deepEqual(await readable(), [true, true, false, false]);
+    await blobs.drop([uploadsOf(record(), 0), uploadsOf(record())]);
+    assert.deepEqual(await readable(), [true, true, false, false]);
+    state.step = 53;
+    await save(["epoch 53"]);
+    assert.deepEqual(await blobs.lacks([saved.name]), [saved.name]);
   });
 });

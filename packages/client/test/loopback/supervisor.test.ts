@@ -5,6 +5,7 @@ import { type LocalMarket, startLocalMarket } from "../../../../frontend/test/lo
 import { type SimulatedNode, startSimulatedNode } from "../../../../frontend/test/simulated-node.ts";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { connect } from "../../src/node/index.ts";
+import { asRoot, smallDisk } from "../small-disk.ts";
 
 describe("programs that share an account", () => {
   let chain: LocalMarket;
@@ -50,4 +51,36 @@ describe("programs that share an account", () => {
     assert.equal((await (await first).result()).end.kind, "stopped");
     assert.equal((await one.list()).length, 1);
   });
+
+  it(
+    "can stop a run while no record can be written, and its supervisor waits for room",
+    asRoot,
+    async (t) => {
+      const { key } = await chain.account({ balance: 5 });
+      const resources = { memory: "64Mi", storage: "64Mi", duration: "1m" };
+      const task = { name: "cramped", template: "batch", command: "echo begun; sleep 600", resources };
+      const folder = scratchFolder({ "task.yaml": JSON.stringify(task) });
+      const disk = smallDisk(t, 1);
+      await using dekuper = await connect({ network: chain.network, key, stateFolder: disk.folder });
+      const run = await dekuper.run(join(folder, "task.yaml"), { to: join(folder, "got") });
+      let stopping: Promise<void> | undefined;
+      const warnings: string[] = [];
+      for await (const event of run.events()) {
+        if (event.kind === "log" && stopping === undefined) {
+          disk.fill();
+          stopping = assert.rejects(run.stop(), { code: "DISK_FULL", message: /leases are stopped/ });
+        }
+        if (event.kind !== "message" || !event.isWarning) continue;
+        warnings.push(event.words);
+        await stopping;
+        disk.free();
+      }
+      assert.match(
+        warnings.join("\n"),
+        new RegExp(`^A record needs .* in ${disk.folder}.*until there is room.*$`),
+      );
+      const { end, delivery } = await run.result();
+      assert.deepEqual([end.kind, delivery?.folder], ["stopped", join(folder, "got")]);
+    },
+  );
 });
