@@ -6,6 +6,13 @@ import { numberIn } from "./report.ts";
 /** The kernel's clock tick, milliseconds. */
 const TICK_MS = 10;
 
+/** Returns the processor time so far of the process or thread with this folder in /proc. */
+export function cpuMsOf(folder: string): number {
+  const stat = readFileSync(`${folder}/stat`, "utf8");
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  return (Number(fields[11]) + Number(fields[12])) * TICK_MS;
+}
+
 /** Reads what the daemon of a local market's first provider spends, from the kernel and from its metrics. */
 export class DaemonMeter {
   readonly #proc: string;
@@ -22,9 +29,7 @@ export class DaemonMeter {
 
   /** Processor time of all its threads so far. */
   cpuMs(): number {
-    const stat = readFileSync(`${this.#proc}/stat`, "utf8");
-    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-    return (Number(fields[11]) + Number(fields[12])) * TICK_MS;
+    return cpuMsOf(this.#proc);
   }
 
   /** The most resident memory since its start, or since `resetPeak`. */

@@ -4,7 +4,7 @@ import type { Report } from "./report.ts";
 export interface Size {
   /** Runs of `dekuper run`. */
   readonly runs?: number | undefined;
-  /** Rounds of a training's speed, turns of the link, or syncs of `train-across`. */
+  /** Rounds of a training's speed, turns of the link, syncs of `train-across`, or saves of a checkpoint. */
   readonly rounds?: number | undefined;
 }
 
@@ -34,11 +34,17 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   "across/recovery": async () => (await import("./across/recovery.ts")).measureRecovery(),
   "long/sync": async ({ rounds }) => (await import("./long/sync.ts")).measureSync(rounds),
   "long/goodput": async ({ rounds }) => (await import("./long/goodput.ts")).measureGoodput(rounds),
-  "long/move": async () => (await import("./long/move.ts")).measureMove(),
+  "long/move": async () => ({
+    figures: (await (await import("./checkpoints/move.ts")).measureMove()).figures,
+  }),
   "long/replace": async () => (await import("./long/replace.ts")).measureReplace(),
   "long/workers": async () => (await import("./long/workers.ts")).measureWorkers(),
   "long/nodes": async () => (await import("./long/nodes.ts")).measureNodes(),
   "long/leases": async () => (await import("./long/leases.ts")).measureLeases(),
+  "checkpoints/seal": async ({ runs }) => (await import("./checkpoints/sealing.ts")).measureSealing(runs),
+  "checkpoints/stall": async () => (await import("./checkpoints/stall.ts")).measureStall(),
+  "checkpoints/disk": async ({ rounds }) => (await import("./checkpoints/disk.ts")).measureDisk(rounds),
+  "checkpoints/move": async () => (await import("./checkpoints/move.ts")).measureMove(),
 };
 const PARTS: readonly Part[] = Object.entries(MEASURES).map(([name, measure]) => ({ name, measure }));
 

@@ -15,7 +15,20 @@ test("the name of a bench selects all its parts, and that of a part only the par
 test("without a name, all benches run", () => {
   assert.deepEqual(
     namesOf(),
-    namesOf("latency", "loop", "app", "gas", "chain", "scale", "training", "data", "nat", "across", "long"),
+    namesOf(
+      "latency",
+      "loop",
+      "app",
+      "gas",
+      "chain",
+      "scale",
+      "training",
+      "data",
+      "nat",
+      "across",
+      "long",
+      "checkpoints",
+    ),
   );
 });
 

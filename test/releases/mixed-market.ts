@@ -10,6 +10,7 @@ import { podOf } from "../../devnet/market/src/demo/pod.ts";
 import { stopProcess } from "../../devnet/market/src/processes.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import type { UpOptions } from "../../devnet/market/src/up.ts";
 import { NetworkFixture } from "../lib/network-fixture.ts";
 import { buildPodPrograms } from "./install.ts";
 import { User } from "./user.ts";
@@ -41,9 +42,10 @@ export class MixedMarket implements AsyncDisposable {
     this.current = this.provider("provider2", "L40S");
   }
 
-  static async open(release: Version): Promise<MixedMarket> {
+  static async open(release: Version, options: Partial<UpOptions> = {}): Promise<MixedMarket> {
     const { agentImage, linksProgram } = await buildPodPrograms(release.folder);
     const network = await NetworkFixture.open({
+      ...options,
       providers: 2,
       adaptCluster: async (cluster) => {
         if (cluster.provider !== "provider1" || cluster.clusterDir === undefined) return cluster;

@@ -117,7 +117,6 @@ for (const release of readdirSync(FIXTURES)) {
     it("gives the same parts, downloads and logs", async (t) => {
       const { parts, leases, log } = expectedOf(release);
       const dir = stateFolderOf(release);
-      const blobs = await aStore(t, { dir: join(dir, "blobs") });
       const [journal, volumes] = [
         closeAfter(t, new Database(dir)),
         closeAfter(t, new Database(dir, volumeTables)),
@@ -125,12 +124,14 @@ for (const release of readdirSync(FIXTURES)) {
       const rows = journal.all(
         'SELECT digest, kind, task_id AS taskId, lease_index AS "index" FROM lease_parts',
       );
+      // The fixture's names are made up, and the store checks a part's bytes only when they come.
+      for (const { digest } of rows) writeFileSync(join(dir, "blobs/parts", String(digest).slice(2)), "x");
+      const blobs = await aStore(t, { dir: join(dir, "blobs") });
       const records = new LeaseJournal(journal, SECRET, now);
       for (const _ of ["first", "again"])
         await pinReleasedParts({ blobs, dir: join(dir, "blobs"), leases: records, journal, volumes });
-      const here = rows.filter(({ digest }) => existsSync(join(dir, "blobs/parts", String(digest).slice(2))));
-      assert.notEqual(here.length, 0);
-      for (const row of here) {
+      assert.notEqual(rows.length, 0);
+      for (const row of rows) {
         const lease = records.find(row as never) ?? assert.fail();
         await blobs.read(row.digest as Digest, {
           prefix: row.kind === "input" ? givenTo(lease) : readableBy(lease.consumer),

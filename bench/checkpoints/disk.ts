@@ -1,0 +1,66 @@
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
+import { FollowedRun } from "../../test/lib/followed-run.ts";
+import { until } from "../../test/lib/until.ts";
+import type { MixedMarket, Provider } from "../../test/releases/mixed-market.ts";
+import { markdownTable, type Report, rounded } from "../report.ts";
+import { BASELINE, checkpointsOf, openBesideRelease } from "./beside-release.ts";
+
+const CHECKPOINT_MIB = 32;
+
+/** Measures what a long run leaves on its provider's disk. */
+export async function measureDisk(saves = 50): Promise<Report> {
+  await using market = await openBesideRelease(false);
+  const [released, ours] = await Promise.all(
+    [market.released, market.current].map((one) => saveOften(market, one, saves)),
+  );
+  const table = markdownTable(
+    ["the node's state folder / one checkpoint", BASELINE.version, "now", "aim"],
+    [
+      [`after ${saves} saves`, released?.last ?? "", ours?.last ?? "", "at most 3"],
+      ["the most at any look", released?.most ?? "", ours?.most ?? "", ""],
+    ],
+  );
+  const method = `A task under \`dekuper run\` saves ${CHECKPOINT_MIB} MiB of new bytes every 3 seconds, until its node has copied ${saves} of these saves. \`du\` counts how much the node's folder has grown, with journal and logs, five times a second. The node keeps the last two checkpoints, and a third is on its way or being downloaded.`;
+  return {
+    figures: { diskRatio: ours?.last, disk: { ours, released } },
+    section: { title: "Superseded checkpoints", table, method },
+  };
+}
+
+async function saveOften(
+  { network }: MixedMarket,
+  provider: Provider,
+  saves: number,
+): Promise<Record<"last" | "most", number>> {
+  const command = `cd $CHECKPOINT_DIR; while :; do head -c ${CHECKPOINT_MIB * 2 ** 20} /dev/urandom > model.new; mv model.new model.pt; sleep 3; done`;
+  const resources = { cpu: 1, memory: "256Mi", storage: "256Mi", duration: "1h" };
+  const task = {
+    name: "saves",
+    template: "batch",
+    command: `echo begun; ${command}`,
+    only: [provider.operator.address],
+    resources,
+  };
+  const empty = await mibIn(provider.nodeDir);
+  await using run = await FollowedRun.start(network, { task });
+  await run.line(/^begun$/, 0);
+  const { taskId } = await run.record();
+  const ratios: number[] = [];
+  const look = async () => ratios.push(rounded(((await mibIn(provider.nodeDir)) - empty) / CHECKPOINT_MIB));
+  for (let count = 1; count <= saves; count++)
+    await until(
+      "a checkpoint",
+      async () => (await look()) && (await checkpointsOf(provider, taskId)).length >= count,
+    );
+  await until("a last look", look);
+  return { last: ratios.at(-1) ?? Number.NaN, most: Math.max(...ratios) };
+}
+
+async function mibIn(folder: string): Promise<number> {
+  // It fails if a file is deleted meanwhile, and still prints its sum.
+  const { stdout } = await promisify(execFile)("du", ["-sk", folder]).catch(
+    (error: { stdout: string }) => error,
+  );
+  return Number.parseInt(stdout, 10) / 1024;
+}

@@ -1,0 +1,118 @@
+import { readFileSync } from "node:fs";
+import { until } from "../../test/lib/until.ts";
+import type { MixedMarket, Provider } from "../../test/releases/mixed-market.ts";
+import { cpuMsOf } from "../daemon-meter.ts";
+import { markdownTable, quantile, type Report, rounded, say } from "../report.ts";
+import { podProcesses } from "../training/pod-processes.ts";
+import { UPTIME_LINE, uptimeMs } from "../uptime.ts";
+import { BASELINE, checkpointsOf, openBesideRelease } from "./beside-release.ts";
+
+const LARGE_GIB = 10;
+const SAMPLE_MS = 50;
+
+interface Cost {
+  readonly msPerGiB: number;
+  readonly mainThreadMsPerGiB: number;
+  /** Of the daemon, its programs and the pod's agents together. */
+  readonly peakMiB: number;
+}
+
+/** Measures the way of a checkpoint from its pod to the node's disk, at two sizes. */
+export async function measureSealing(runs = 3): Promise<Report> {
+  await using market = await openBesideRelease(true);
+  const [before, small]: [Cost[], Cost[]] = [[], []];
+  for (let run = 0; run < runs; run++) {
+    before.push(await seal(market, market.released, 1));
+    small.push(await seal(market, market.current, 1));
+  }
+  const [released, one, large] = [
+    medianOf(before),
+    medianOf(small),
+    await seal(market, market.current, LARGE_GIB),
+  ];
+  const speedup = rounded(released.msPerGiB / one.msPerGiB);
+  const [time, memory] = [rounded(large.msPerGiB / one.msPerGiB), rounded(large.peakMiB / one.peakMiB)];
+  const row = (name: string, key: keyof Cost, aim: string) => [
+    name,
+    released[key],
+    one[key],
+    large[key],
+    aim,
+  ];
+  const table = markdownTable(
+    ["", `${BASELINE.version}, 1 GiB`, "1 GiB", `${LARGE_GIB} GiB`, "aim"],
+    [
+      row("for each GiB, ms", "msPerGiB", ""),
+      [`speed / that of ${BASELINE.version}`, 1, speedup, "", "at least 2"],
+      row("the daemon's main thread for each GiB, ms", "mainThreadMsPerGiB", "under 50"),
+      row("peak memory of daemon, store and agents, MiB", "peakMiB", ""),
+      ["time for each GiB / that at 1 GiB", "", 1, time, "at most 1.2"],
+      ["peak memory / that at 1 GiB", "", 1, memory, "at most 1.2"],
+    ],
+  );
+  const method = `Paid runs at two providers of one market, in turns: medians of ${runs} at 1 GiB, and one run at ${LARGE_GIB} GiB. A pod with 2 vCPUs puts one file of random bytes into \`CHECKPOINT_DIR\` and ends. The time lasts until the node has synced the checkpoint. The main thread's figure is all that it does meanwhile, also for the lease's end; the key \`mainThreadMsPerGiB\` is that of the large run. Pod and node share two cores and one disk.`;
+  return {
+    figures: {
+      seal: { speedup, released, small: one, large },
+      mainThreadMsPerGiB: large.mainThreadMsPerGiB,
+      growth: Math.max(time, memory),
+    },
+    section: { title: "A checkpoint leaves its pod", table, method },
+  };
+}
+
+function medianOf(costs: readonly Cost[]): Cost {
+  const of = (key: keyof Cost): number =>
+    quantile(
+      costs.map((cost) => cost[key]),
+      0.5,
+    );
+  return { msPerGiB: of("msPerGiB"), mainThreadMsPerGiB: of("mainThreadMsPerGiB"), peakMiB: of("peakMiB") };
+}
+
+async function seal({ network }: MixedMarket, provider: Provider, gib: number): Promise<Cost> {
+  // No snapshot takes a name with a line break, so nothing is copied before the time begins.
+  const script = `cd $CHECKPOINT_DIR; echo begun
+dd if=/dev/urandom of='new\n' bs=1M count=${gib * 1024} conv=fsync 2>&-; mv new? model.pt; cat /proc/uptime`;
+  const resources = { cpu: 2, memory: "1Gi", storage: `${gib + 1}Gi` };
+  const run = await network.start({ script, resources, at: [provider] });
+  await network.untilLogged(run, "begun");
+  const { pid } = network.process(`${provider.name} daemon`).identity;
+  const agents = (await podProcesses(network)).flatMap((one) => (one.isAgent ? one.pid : []));
+  const pids = [pid, ...agents, ...textOf(`/proc/${pid}/task/${pid}/children`).split(" ").filter(Boolean)];
+  const samples: { at: number; cpuMs: number; kiB: number }[] = [];
+  const sample = () => {
+    const kiB = pids.reduce<number>(
+      (sum, one) => sum + Number(/^VmRSS:\s+(\d+)/m.exec(textOf(`/proc/${one}/status`))?.[1] ?? 0),
+      0,
+    );
+    samples.push({ at: Date.now(), cpuMs: cpuMsOf(`/proc/${pid}/task/${pid}`), kiB });
+  };
+  const sampling = setInterval(sample, SAMPLE_MS);
+  const { time: to } = await until("the checkpoint", async () =>
+    (await checkpointsOf(provider, run.taskId)).find(({ size }) => size >= gib * 2 ** 30),
+  ).finally(() => clearInterval(sampling));
+  sample();
+  const { log } = await network.result(run);
+  const from = Date.now() - uptimeMs() + uptimeMs(UPTIME_LINE.exec(log)?.[0] ?? log);
+  const during = samples.slice(
+    samples.findLastIndex(({ at }) => at <= from),
+    samples.findIndex(({ at }) => at >= to) + 1,
+  );
+  const cost = {
+    msPerGiB: Math.round((to - from) / gib),
+    mainThreadMsPerGiB: Math.round(((during.at(-1)?.cpuMs ?? Number.NaN) - (during[0]?.cpuMs ?? 0)) / gib),
+    peakMiB: Math.round(Math.max(...during.map(({ kiB }) => kiB)) / 1024),
+  };
+  say(`${provider.name}, ${gib} GiB: ${JSON.stringify(cost)}`);
+  return cost;
+}
+
+/** A process that has ended has no files. */
+function textOf(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return "";
+  }
+}

@@ -1,0 +1,174 @@
+/** Checkpoints on real pods: whatever ends a command, the next one finds one whole save. */
+import assert from "node:assert/strict";
+import { randomInt } from "node:crypto";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { after, describe, it, type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { podOf } from "../../devnet/market/src/demo/pod.ts";
+import { pythonPackages } from "../../scripts/python-programs.ts";
+import { killInPod } from "../lib/disasters.ts";
+import { FollowedRun } from "../lib/followed-run.ts";
+import { NetworkFixture } from "../lib/network-fixture.ts";
+import { root } from "../lib/run-suite.ts";
+import { until } from "../lib/until.ts";
+import { assertNoStepLost, counter } from "./moves.ts";
+
+const network = await NetworkFixture.open({ providers: 2, images: ["busybox", "torch"] });
+after(() => network[Symbol.asyncDispose]());
+
+const BEGAN = /(?:began after (\d+)|MIXED.*|PARTIAL.*)$/;
+const small = { cpu: 1, memory: "128Mi", storage: "256Mi", duration: "30m" };
+
+/** Waits for a checkpoint that is taken from now on. */
+async function nextCheckpoint(run: FollowedRun) {
+  const before = (await run.status()).checkpoint?.digest;
+  await until("a checkpoint", async () => (await run.status()).checkpoint?.digest !== before);
+}
+
+/** Kills a worker's process or its pod at ten random moments. Each start must find a whole checkpoint that is newer than the last. */
+async function killTenTimes(t: TestContext, run: FollowedRun, workers: number) {
+  let [from, killedAt, last] = [0, performance.now(), -1];
+  for (let kills = 0; ; kills++) {
+    const { text } = await run.line(BEGAN, from);
+    const step = Number(BEGAN.exec(text)?.[1]);
+    assert.ok(step > last, `after ${kills} kills and a start at ${last}: ${text}\n${run.tail()}`);
+    if (kills === 10) return;
+    // A provider gives up on a command that fails soon, and has spent most of its time starting.
+    const stepping = sleep(kills % 3 === 2 ? 1.2 * (performance.now() - killedAt) : 0);
+    await run.line(/step \d+$/);
+    await Promise.all([stepping, nextCheckpoint(run)]);
+    const [record, rank, delay] = [await run.record(), randomInt(workers), randomInt(2_000)];
+    const { podUid } = await podOf((await run.provider()).kubeconfig, record.taskId, rank);
+    await sleep(delay);
+    [from, killedAt, last] = [run.lines.length, performance.now(), step];
+    await (kills % 2 === 0
+      ? killInPod(podUid, /^[^\0]*python[^\0]*\0(-u\0)?\w+\.py\0/)
+      : network.killWorker(record, rank));
+    t.diagnostic(
+      `began after ${step}; killed the ${kills % 2 ? "pod" : "process"} of worker ${rank} after ${delay} ms`,
+    );
+  }
+}
+
+describe("a training that is killed at ten random moments always resumes from a whole checkpoint", {
+  concurrency: 2,
+}, () => {
+  const from = join(import.meta.dirname, "checkpoints");
+  const torch = { template: "pytorch", env: { OMP_NUM_THREADS: "1" } };
+  const resources = { cpu: 1, memory: "1Gi", storage: "1Gi", duration: "1h" };
+
+  it("with four workers and torch.distributed.checkpoint", async (t) => {
+    const task = {
+      ...torch,
+      name: "sharded",
+      command: "torchrun sharded.py",
+      inputs: ["sharded.py"],
+      workers: 4,
+      resources,
+    };
+    await using run = await FollowedRun.start(network, { task, from });
+    await killTenTimes(t, run, 4);
+  });
+
+  it("with Trainer", async (t) => {
+    const site = pythonPackages("trainers", join(root, "packages/python/test/requirements.txt"));
+    const command = "PYTHONPATH=$PWD/site:$PYTHONPATH exec python3 trainer.py";
+    const task = { ...torch, name: "trainer", command, inputs: ["trainer.py", site], resources };
+    await using run = await FollowedRun.start(network, { task, from });
+    await killTenTimes(t, run, 1);
+  });
+});
+
+describe("a task that saves", { concurrency: 2 }, () => {
+  it("faster than a copy takes, and over its last save, still gets whole checkpoints", async () => {
+    // Each byte of both files is the step's last digit.
+    const command = `cd $CHECKPOINT_DIR; n=0
+while :; do n=$((n+1))
+  head -c 1048576 /dev/zero | tr '\\0' $((n % 10)) > /tmp/piece
+  for file in model.pt optim.pt; do for i in $(seq 40); do cat /tmp/piece; echo $n $i $file; done > $file; done
+  echo step $n; sleep 1
+done`;
+    await using run = await FollowedRun.start(network, {
+      task: { name: "fast", template: "batch", command, resources: small },
+    });
+    await run.line(/^step 1$/, 0);
+    for (const round of [1, 2, 3]) {
+      await nextCheckpoint(run);
+      const to = join(run.folder, `fetched-${round}`);
+      await run.ask("fetch", ["--checkpoint", "--to", to]);
+      const texts = await Promise.all(
+        ["model.pt", "optim.pt"].map((name) => readFile(join(to, "checkpoint", name), "latin1")),
+      );
+      const steps = texts
+        .flatMap((text) => text.trim().split("\n"))
+        .map((line) => line.slice(2 ** 20).split(" ")[0]);
+      assert.deepEqual([steps.length, new Set(steps).size], [80, 1]);
+    }
+  });
+
+  it("gets `onRestart` only with saved files, and with `shards: own` only its own shard, also after a move", async () => {
+    const files = {
+      "train.sh": `cd $CHECKPOINT_DIR; echo "start of $NODE_RANK: [$*] [$(echo $(ls))]"
+echo 1 > shard$NODE_RANK.pt; test $NODE_RANK = 1 || echo 1 > meta.json; exec sleep 900`,
+    };
+    const task = {
+      name: "own",
+      template: "batch",
+      command: "sh train.sh",
+      onRestart: "--resume last.pt",
+      shards: "own",
+    };
+    await using run = await FollowedRun.start(network, {
+      task: { ...task, workers: 2, inputs: ["train.sh"], resources: small },
+      files,
+    });
+    await run.line(/start of 0: \[\] \[\]$/, 0);
+    await until("a checkpoint", async () => (await run.status()).checkpoint);
+    await run.ask("move");
+    const logs = () => run.ask<{ logs: { log: string }[] }>("logs");
+    await until("both starts", async () => JSON.stringify(await logs()).match(/--resume/g)?.length === 2);
+    for (const [rank, { log }] of (await logs()).logs.entries())
+      assert.ok(log.includes(`start of ${rank}: [--resume last.pt] [meta.json shard${rank}.pt]`), log);
+  });
+
+  it("for longer than two minutes under torchrun is waited for by `stop`, if its `grace` allows that", async () => {
+    const files = {
+      "slow.py": `import os, signal, sys, time
+def save(*_):
+    with open(os.environ["CHECKPOINT_DIR"] + "/model.pt", "wb") as file:
+        for _ in range(130):
+            file.write(os.urandom(65536)); file.flush(); os.fsync(file.fileno()); time.sleep(1)
+    sys.exit()
+signal.signal(signal.SIGTERM, save)
+print("ready", flush=True)
+time.sleep(900)`,
+    };
+    const task = {
+      name: "slow",
+      template: "pytorch",
+      command: "torchrun slow.py",
+      inputs: ["slow.py"],
+      grace: "10m",
+    };
+    await using run = await FollowedRun.start(network, {
+      task: { ...task, resources: { ...small, memory: "1Gi" } },
+      files,
+    });
+    await run.line(/^ready$/, 0);
+    await run.ask("stop");
+    const to = join(run.folder, "fetched");
+    await run.ask("fetch", ["--checkpoint", "--to", to]);
+    assert.equal((await readFile(join(to, "checkpoint/model.pt"))).length, 130 * 65_536);
+  });
+
+  it("moves twice without a lost step", async () => {
+    await using run = await FollowedRun.start(network, { task: counter("twice", {}, { savesAlways: true }) });
+    for (const _ of ["there", "back"]) {
+      await run.line(/^step \d+$/);
+      await run.ask("move");
+    }
+    await run.line(/^step \d+$/);
+    await assertNoStepLost(run);
+  });
+});

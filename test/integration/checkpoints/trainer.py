@@ -1,0 +1,37 @@
+"""Plain Trainer, which saves after each step and resumes from its newest folder."""
+
+import os
+import time
+
+import torch
+from transformers import GPT2Config, GPT2LMHeadModel, Trainer, TrainerCallback, TrainingArguments
+from transformers.trainer_utils import get_last_checkpoint
+
+FOLDER = os.environ["CHECKPOINT_DIR"]
+model = GPT2LMHeadModel(GPT2Config(8000, 8, 256, 1, 2))
+model.register_buffer("saved_at", torch.zeros(1))
+
+
+class Check(TrainerCallback):
+    """Trainer goes on without a word if optimizer or scheduler are missing."""
+
+    def on_train_begin(self, args, state, control, optimizer, lr_scheduler, **_):
+        steps = {int(moments["step"]) for moments in optimizer.state.values()} or {0}
+        found = steps | {state.global_step, lr_scheduler.last_epoch, int(model.saved_at)}
+        print(f"began after {state.global_step}" if len(found) == 1 else f"MIXED: {found}", flush=True)
+
+    def on_step_end(self, args, state, control, **_):
+        model.saved_at.fill_(state.global_step)
+        print(f"step {state.global_step}", flush=True)
+        time.sleep(0.5)
+
+
+args = TrainingArguments(
+    FOLDER, max_steps=100_000, save_steps=1, save_total_limit=2, use_cpu=True, report_to=[], disable_tqdm=True
+)
+rows = [{"input_ids": row, "labels": row} for row in torch.randint(8000, (64, 8))]
+try:
+    Trainer(model, args, train_dataset=rows, callbacks=[Check()]).train(get_last_checkpoint(FOLDER))
+except Exception as error:
+    print(f"PARTIAL: {error!r}", flush=True)
+    raise
