@@ -17,7 +17,9 @@ settings: {}
 
 # The volume with the node's key, its journal, and the tasks' sealed inputs and results. It outlasts `helm uninstall`.
 storage:
-  size: 100Gi
+  # Each order reserves twice the `storage` of its workers, which is usually 100Gi for each GPU.
+  # Default: 2Ti, or the size of the volume that is there.
+  size: ""
   # Default: the cluster's.
   className: ""
 

@@ -37,7 +37,7 @@ After a lost pod, at a replacement provider and with \`--resume\`, each worker f
 
 ## Half-written files
 
-If a program is rewriting a file when the node takes a copy, or when the command is killed, the last whole copy of that file stays. The log says so at the end.
+A checkpoint [counts only as a whole](training.md#checkpoints-and-restarts). For other files: if a program is rewriting one when the node takes a copy, or when the command is killed, the last whole copy of that file stays. The log says so at the end.
 
 | A file that is open for writing | What the copy has |
 | --- | --- |
@@ -53,7 +53,7 @@ A program that catches an error in the middle of a save, and closes the file, le
 
 \`df\` shows the machine's disk, and no write fails at the limit. When the task's files exceed \`storage\`, the command gets SIGTERM, and the run fails with its files and a line in the log.
 To save its work, the command may then write as much again as \`storage\`: at least ${graceMiBOf({ storageMiB: 0 })} MiB, at most ${graceMiBOf({ storageMiB: Number.MAX_SAFE_INTEGER }) / 1024} GiB. Beyond that it is killed.
-Kubernetes deletes a pod whose files get more than ${STORAGE_HEADROOM_MIB / 1024} GiB beyond \`storage\` before they are counted, as by one huge \`fallocate\`. Then only earlier copies come back, if there are any.
+Kubernetes deletes a pod whose files get more than ${STORAGE_HEADROOM_MIB / 1024} GiB beyond the \`storage\` of all workers before they are counted, as by one huge \`fallocate\`. Then only earlier copies come back, if there are any.
 Downloads, caches and installed packages count too.
 
 ## Secrets in the log
@@ -114,7 +114,12 @@ const places: readonly (readonly string[])[] = [
   ["everything else", "writable, and deleted with the pod. All files together must fit into `storage`."],
 ];
 
-const example = { workers: 2, command: ["torchrun"], resources: { gpus: 8, vCpus: 64 } } as TaskSpec;
+const example = {
+  workers: 2,
+  command: ["torchrun"],
+  grace: 30,
+  resources: { gpus: 8, vCpus: 64 },
+} as TaskSpec;
 const place = { taskId: "0x...", attempt: 1, rank: 0, addresses: ["10.0.0.1", "10.0.0.2"] } as const;
 
 const row = ({ name, text, value }: Variable): string[] => [

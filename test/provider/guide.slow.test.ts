@@ -94,7 +94,7 @@ async function addStorage(): Promise<void> {
     {
       ...{ apiVersion: "v1", kind: "PersistentVolume", metadata: { name: "local" } },
       spec: {
-        ...{ storageClassName: "local-path", accessModes: ["ReadWriteOnce"], capacity: { storage: "100Gi" } },
+        ...{ storageClassName: "local-path", accessModes: ["ReadWriteOnce"], capacity: { storage: "2Ti" } },
         ...{ hostPath: { path }, nodeAffinity: { required: { nodeSelectorTerms: [onServer] } } },
       },
     },
@@ -219,7 +219,7 @@ describe("a provider who follows docs/running-a-node.md", { timeout: 1_800_000 }
     assert.match(status, /^isolation +user-namespace$/m);
     assert.match(earnings, /^H100 +0\.02 +0\.03 dUSD/m);
     assert.match(why, /Took 2 of 2 requests\./);
-    for (const check of ["limits", "GPU pod", "gateway", "ports", "RPC", "gas"])
+    for (const check of ["limits", "GPU pod", "gateway", "ports", "disk", "RPC", "gas"])
       assert.match(doctor, new RegExp(`^✓ +${check} `, "m"));
   });
 

@@ -16,6 +16,8 @@ const WORDS: Readonly<Record<string, string>> = {
   vcpus: "needed more vCPUs",
   memory: "needed more memory",
   storage: "needed more disk",
+  disk: "needed a larger disk for the node's state folder",
+  "disk-reserved": "came while the node's disk was reserved",
   workers: "needed more machines",
   cuda: "needed a newer CUDA",
   interconnect: "needed RDMA",

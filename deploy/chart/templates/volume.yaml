@@ -12,4 +12,5 @@ spec:
   storageClassName: {{ . | quote }}
   {{- end }}
   resources:
-    requests: {storage: {{ .Values.storage.size }}}
+    {{- $there := lookup "v1" "PersistentVolumeClaim" .Release.Namespace .Release.Name }}
+    requests: {storage: {{ .Values.storage.size | default (dig "spec" "resources" "requests" "storage" "2Ti" $there) }}}

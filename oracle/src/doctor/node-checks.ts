@@ -1,5 +1,9 @@
 import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { statfs } from "node:fs/promises";
 import { connect, createServer } from "node:net";
+import { dirname, resolve } from "node:path";
+import { formatBytes } from "@dekuper/protocol";
 import { formatEther } from "viem";
 import { checkNetwork } from "../chain/checks.ts";
 import { systemClock } from "../chain/clock.ts";
@@ -11,10 +15,26 @@ import { nodeAddressOf, statusUrlOf } from "../service/start.ts";
 import { type DoctorCheck, failed, passed, reasonOf } from "./report.ts";
 
 const ANSWER_MS = 5_000;
+/** What a task gets that names no `storage`. */
+const LEAST_STORAGE = 2 * 2 ** 30;
 
-/** Checks what a node needs beside its cluster: its ports, an RPC, and gas. */
+/** Checks what a node needs beside its cluster: its ports, its disk, an RPC, and gas. */
 export async function checkNode(config: OracleConfig): Promise<DoctorCheck[]> {
-  return [await checkPorts(config), ...(await checkChain(config))];
+  return [await checkPorts(config), await checkDisk(config), ...(await checkChain(config))];
+}
+
+/** Says how much the node can sell, because it reserves its disk for each order: see `diskNeedOf`. */
+export async function checkDisk(
+  config: Pick<OracleConfig, "stateDir" | "diskOvercommit">,
+): Promise<DoctorCheck> {
+  let folder = resolve(config.stateDir);
+  while (!existsSync(folder)) folder = dirname(folder);
+  const { bavail, bsize } = await statfs(folder);
+  const storage = Math.floor((bavail * bsize * config.diskOvercommit) / 2);
+  const detail = `${formatBytes(bavail * bsize)} are free: running orders can have ${formatBytes(storage)} of \`storage\` together`;
+  return storage >= LEAST_STORAGE
+    ? passed("disk", detail)
+    : failed("disk", detail, "Enlarge the disk of the state folder.");
 }
 
 async function checkChain(config: OracleConfig): Promise<DoctorCheck[]> {

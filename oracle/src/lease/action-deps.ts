@@ -8,6 +8,7 @@ import type { Downloads } from "../downloads/downloads.ts";
 import type { LeaseJournal } from "../journal/leases.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import type { LeaseVolumes } from "../volumes/lease-volumes.ts";
+import type { CopyProgress } from "./copy-progress.ts";
 import type { LogCapture } from "./log-capture.ts";
 import type { Material } from "./material.ts";
 import type { Snapshots } from "./snapshots.ts";
@@ -25,6 +26,7 @@ export interface LeaseActionDeps {
   readonly material: Material;
   readonly downloads: Pick<Downloads, "of" | "placed">;
   readonly snapshots: Snapshots;
+  readonly progress: Pick<CopyProgress, "note">;
   readonly volumes: LeaseVolumes;
   /** Fires when the daemon stops. It ends the background work of actions. */
   readonly signal: AbortSignal;

@@ -150,7 +150,13 @@ export class LeaseActions {
           site: record.site,
         };
         if (round?.extendedBefore) await this.extend({ record, terms, seen }, limit.signal, 0);
-        await driver.run(record, run, blobs.forPods({ onMoved: () => limit.touch() }), limit.signal);
+        const parts = blobs.forPods({
+          onMoved: (moved) => {
+            limit.touch();
+            this.deps.progress.note(record, moved);
+          },
+        });
+        await driver.run(record, run, parts, limit.signal);
       } catch (error) {
         if (!isUnusable(error)) throw error;
         const left = { reason: "data-unusable", has: printable(error.message) };

@@ -75,7 +75,8 @@ function planStart(facts: LeaseFacts, now: Seconds): Plan {
   if (terms !== undefined && now >= terms.endsAt) return leave("stopped");
   if (terms !== undefined && now >= terms.fundedUntil) return leave("out-of-money");
   const loading = record.key === undefined ? 0 : Math.floor(loadingSeconds(bytesAtStart(record)));
-  if (now >= since + START_SECONDS + loading)
+  const { copiedAgo = Number.POSITIVE_INFINITY } = facts.node; // saved files may take hours to come back
+  if (now >= Math.max(since, now - copiedAgo) + START_SECONDS + loading)
     return leave(record.key === undefined ? "no-key" : "not-started");
   if (chain.kind !== "hired") return wait(chain.kind === "absent" ? "hire" : "chain-unreadable");
   return cluster.isReachable

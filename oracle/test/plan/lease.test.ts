@@ -77,6 +77,12 @@ describe("a hired lease whose commands have not begun", () => {
     leaves({ cluster: workers("pending") }, "not-started", T0 + START_SECONDS);
   });
 
+  it("goes on bringing saved files back for as long as they move", () => {
+    const cluster = workers("ready");
+    acts({ cluster, node: aNode({ copiedAgo: 5 }) }, "run", T0 + START_SECONDS);
+    leaves({ cluster, node: aNode({ copiedAgo: START_SECONDS }) }, "not-started", T0 + START_SECONDS);
+  });
+
   it("is ended if the consumer has stopped it, over the link or on the chain", () => {
     leaves({ record: aRecord({ stopCause: "consumer" }), cluster: workers("ready") }, "stopped");
     leaves({ chain: hired({ fundedUntil: T0 + 60, endsAt: T0 + 60 }) }, "stopped", T0 + 60);
