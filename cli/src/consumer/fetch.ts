@@ -14,7 +14,7 @@ import type { CommandContext } from "../context.ts";
 import { formatBytes, plural } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Answer, Handler } from "../run.ts";
-import { nameOf, openRun } from "../running/find-run.ts";
+import { idOf, nameOf, openRun } from "../running/find-run.ts";
 import { Reporter } from "../running/reporter.ts";
 import type { Session } from "../session.ts";
 import { leftOutProblem, printFiles, printResult, printSkipped, resultJson, skippedJson } from "./result.ts";
@@ -51,7 +51,7 @@ export const fetch: Handler<{
       json: { ...namesOf(run), ...resultJson(result, session.market.network) },
       exitCode: leftOutProblem(result) === undefined ? 0 : 1,
       print: (out) => {
-        printResult(out, result);
+        printResult(out, result, idOf(run));
         out.next(`dekuper show ${nameOf(run)}`);
       },
     };

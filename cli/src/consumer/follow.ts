@@ -7,7 +7,7 @@ import { formatCost, formatTime } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Answer } from "../run.ts";
 import { detach } from "../running/background.ts";
-import { handleOf, typedPath } from "../running/find-run.ts";
+import { handleOf, idOf, typedPath } from "../running/find-run.ts";
 import type { Reporter } from "../running/reporter.ts";
 import { withResume } from "../running/resume-words.ts";
 import { warmWords } from "../running/run-view.ts";
@@ -100,7 +100,7 @@ export async function followToEnd(
     print: (out) => {
       const isWarm = warmUntil !== undefined;
       out.line();
-      printResult(out, delivery, end.words);
+      printResult(out, delivery, idOf(run), end.words);
       out.line();
       const reuse = `run://${name} is an input for other runs until ${formatTime(keptUntil)}`;
       printFields(out, [

@@ -27,7 +27,7 @@ export function resultJson(result: Delivery, { deployment }: Network) {
     ...(copiedTo && { copiedTo }),
     ...(result.isLogWithheld && { logWithheld: true }),
     ...(result.ended && { ended: result.ended }),
-    ...(result.earlier && { earlier: { step: result.earlier.step ?? null } }),
+    ...(result.earlier && { earlierSave: { step: result.earlier.step ?? null } }),
     files,
     skipped: skippedJson({ skipped }),
     ...(problem && { problem: problem.toJSON() }),
@@ -54,7 +54,7 @@ export function printSkipped(out: Terminal, { skipped }: Pick<Delivered, "skippe
 }
 
 /** `words`: how the run has ended, if its record knows more than its provider. */
-export function printResult(out: Terminal, result: Delivery, words?: string): void {
+export function printResult(out: Terminal, result: Delivery, id: string, words?: string): void {
   const { statement, results, outputPath, logPath, copiedTo, files, missing } = result;
   const ended = words || endWords({ result: { statement }, ended: result.ended });
   printFields(out, [
@@ -62,7 +62,7 @@ export function printResult(out: Terminal, result: Delivery, words?: string): vo
     ["output", `${out.bold(outputPath)}`],
     ["log", logPath],
     ["earlier", result.earlierLogsPath],
-    ["restart", result.earlier && earlierWords(out, result.earlier, statement.taskId)],
+    ["old save", result.earlier && earlierWords(out, result.earlier, id)],
     ["copy", copiedTo],
     ["missing", missing.length > 0 ? `the result of ${plural(missing.length, "provider")}` : undefined],
     [
@@ -83,8 +83,8 @@ export function earlierWords(
   { step }: NonNullable<FetchedRun["earlier"]>,
   run: string,
 ): string {
-  const at = step === undefined ? "" : `, at step ${step},`;
-  return `what was saved before it${at} stays as long as the result: ${out.typed(`dekuper fetch ${run.slice(0, 10)} --earlier`)}`;
+  const at = step === undefined ? "" : `, at step ${step}`;
+  return `from before the restart${at}; it stays as long as the result\n${out.typed(`dekuper fetch ${run} --earlier`)}`;
 }
 
 /** Lists the files of an output, and those that were left out. */

@@ -86,15 +86,18 @@ export const show: Handler<{ payments?: boolean }> = async (context, [text = ""]
   ]);
   const earlier = statuses.find((one) => one?.earlier)?.earlier;
   const undelivered = record?.isDelivered ? undefined : record?.retries.deliver?.error;
+  const diskProblem =
+    undelivered?.code === "DISK_FULL"
+      ? `${undelivered.message} ${undelivered.hint}`
+      : supervisor && record?.diskProblem;
   const warnings = [
     ...warningsOfSites(record?.run ?? run, statuses),
-    ...(supervisor && record?.diskProblem ? [record.diskProblem] : []),
-    ...(undelivered?.code === "DISK_FULL" ? [`${undelivered.message} ${undelivered.hint}`] : []),
+    ...(diskProblem ? [{ kind: "disk-full", message: diskProblem }] : []),
   ];
   return {
     json: {
       ...runJson(run),
-      earlier: earlier ? { step: earlier.step ?? null } : null,
+      earlierSave: earlier ? { step: earlier.step ?? null } : null,
       warnings,
       leases: run.leases.map((lease, site) => ({ ...lease, provider: names[site] })),
       node: run.leases[0]?.node ?? null,
@@ -137,7 +140,7 @@ export const show: Handler<{ payments?: boolean }> = async (context, [text = ""]
         ["time limit", timeLimitAt === undefined || warmUntil ? undefined : formatTime(timeLimitAt)],
         ["extended", extendedSeconds > 0 ? `by ${formatSeconds(extendedSeconds)}` : undefined],
         ["restarts", restarts > 0 ? `${restarts}` : undefined],
-        ["restart", earlier && earlierWords(out, earlier, run.taskId)],
+        ["old save", earlier && earlierWords(out, earlier, idOf(run))],
         [
           run.isActive ? "cost" : "paid",
           run.leases.length === 0
@@ -159,9 +162,9 @@ export const show: Handler<{ payments?: boolean }> = async (context, [text = ""]
         ["its log", supervisor?.logFile?.replace(homedir(), "~")],
         [record?.isDelivered ? "result" : "files so far", folder && existsSync(folder) ? folder : undefined],
       ]);
-      for (const words of warnings) {
+      for (const { message } of warnings) {
         out.line();
-        out.paragraph(words, "yellow");
+        out.paragraph(message, "yellow");
       }
       printWorkers(out, status);
       printFigures(out, figures);

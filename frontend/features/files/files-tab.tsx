@@ -1,4 +1,4 @@
-import { fetchCheckpoint, fetchEarlier, listedPaths, skipWords } from "@dekuper/client";
+import { fetchCheckpoint, fetchEarlier, listedPaths, type Skipped, skipWords } from "@dekuper/client";
 import { formatBytes } from "@dekuper/protocol";
 import { useMutation } from "@tanstack/react-query";
 import { useMemo, useState } from "react";
@@ -18,6 +18,9 @@ import { Preview } from "./preview.tsx";
 import { allFiles, downloadAll, oneFile, outputOf, type Source } from "./transfer.ts";
 import { rowsOf } from "./tree.ts";
 
+const listed = (skipped: readonly Skipped[]): string =>
+  listedPaths(skipped.map((one) => `${one.path} (${skipWords(one)})`));
+
 /** A run's files as a tree, also while it runs. */
 export function FilesTab({ run, view }: Shown) {
   const access = useAccess(run);
@@ -26,6 +29,7 @@ export function FilesTab({ run, view }: Shown) {
   const [open, setOpen] = useState<ReadonlySet<string>>(new Set());
   const [chosen, choose] = useState("metrics.json");
   const [percent, setPercent] = useState(0);
+  const [heldBack, setHeldBack] = useState<readonly Skipped[]>([]);
   const rows = useMemo(() => rowsOf(files, open), [files, open]);
   const saving = useMutation({
     mutationFn: (save: () => Promise<void>) => save(),
@@ -37,9 +41,11 @@ export function FilesTab({ run, view }: Shown) {
     setPercent(Math.floor((100 * done) / Math.max(1, total)));
   const output = outputOf(access, watch, onProgress);
   const checkpoint: Source = async (sink) =>
-    fetchCheckpoint({ ...access, run: await watch.record(), sink, onProgress });
-  const earlier: Source = async (sink) =>
-    fetchEarlier({ ...access, run: await watch.record(), sink, onProgress });
+    setHeldBack((await fetchCheckpoint({ ...access, run: await watch.record(), sink, onProgress })).skipped);
+  const earlier: Source = async (sink) => {
+    const saved = await fetchEarlier({ ...access, run: await watch.record(), sink, onProgress });
+    setHeldBack(saved.checkpoint?.skipped ?? []);
+  };
   const asZip = (name: string, size: number) => (stream: ReadableStream<Uint8Array>) =>
     saveStream(`${name}.zip`, stream, size);
   const bytes = files.reduce((sum, { size }) => sum + size, 0);
@@ -99,9 +105,10 @@ export function FilesTab({ run, view }: Shown) {
       {leftOut && leftOut.skipped.length > 0 && (
         <Notice tone="warning">
           The provider has left out {counted(leftOut.skipped.length + leftOut.unnamed, "file")}:{" "}
-          {listedPaths(leftOut.skipped.map((one) => `${one.path} (${skipWords(one)})`))}.
+          {listed(leftOut.skipped)}.
         </Notice>
       )}
+      {heldBack.length > 0 && <Notice tone="warning">The checkpoint lacks {listed(heldBack)}.</Notice>}
       {files.length === 0 ? (
         <Empty title={isSettled ? "No files" : "No files yet"}>
           What the script writes beside itself, or to /output, appears here.

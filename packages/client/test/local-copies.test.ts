@@ -118,6 +118,16 @@ describe("a superseded checkpoint", () => {
     ]);
   });
 
+  it("is not that of a resumed run which had come further before it began again", async (t) => {
+    const { account, add, save } = await machine(t);
+    const before = await add(1, "stopped");
+    for (const step of [52, 20]) await save(before, step);
+    const next = await add(2, undefined, { resumes: idOf(1) });
+    await save(next, 21);
+    await dropResumed(account, next);
+    equal((await account.host.files.checkpoints(before)(0).earlier?.())?.step, 52);
+  });
+
   it("is that of a resumed run, once its successor of the same name has come further", async (t) => {
     const { account, add, save, expire } = await machine(t);
     await add(1, "stopped");

@@ -71,6 +71,10 @@ class Run:
         self.wait()
         return _fetched(["fetch", self.id, *_flags(to=to)])
 
+    def fetch_checkpoint(self, to: Path | None = None) -> Json:
+        """Downloads its newest checkpoint, also while it runs. `path` has the files."""
+        return _fetched(["fetch", self.id, "--checkpoint", *_flags(to=to)])
+
     def fetch_earlier(self, to: Path | None = None) -> Json:
         """Downloads what it had saved before a restart, a move or a resume, also while it runs. `path` has the files."""
         return _fetched(["fetch", self.id, "--earlier", *_flags(to=to)])
@@ -79,8 +83,9 @@ class Run:
         told: set[str] = set()
         while True:
             shown = self.show()
-            _warn(words for words in shown.get("warnings", ()) if words not in told)
-            told.update(shown.get("warnings", ()))
+            messages = [warning["message"] for warning in shown.get("warnings", ())]
+            _warn(message for message in messages if message not in told)
+            told.update(messages)
             if is_reached(shown["phase"]):
                 return shown
             if shown["supervisor"] is None and shown["project"] is not None:  # it has died, as in a restart
@@ -194,7 +199,7 @@ def _warn(texts: Iterable[str]) -> None:
 
 def _fetched(words: Sequence[str]) -> Json:
     fetched: Json = answer(words)
-    _warn(f"Left out {one['path']}: {one.get('words', one['reason'])}." for one in fetched["skipped"])
+    _warn(f"Left out {one['path']}: {one.get('words', one['reason'])}." for one in fetched.get("skipped", ()))
     return fetched
 
 

@@ -47,7 +47,7 @@ export function setbackOf(
   const isFresh = run.spec !== undefined && run.spec.after === undefined;
   const isFirst =
     isFresh && oldest?.attempt === 1 && (former.length === 0 || former[0]?.progress !== undefined);
-  const beginning = Math.max(reached * BEGINNING, (isFirst && oldest.steps?.first) || 0);
+  const beginning = Math.max(1, reached * BEGINNING, (isFirst && oldest.steps?.first) || 0);
   const { first, last } = steps;
   return first <= beginning && first < reached && last <= reached ? { first, reached } : undefined;
 }

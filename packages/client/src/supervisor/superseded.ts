@@ -26,8 +26,11 @@ export async function dropResumed(account: Account, record: RunRecord): Promise<
     const before = await store.load(resumes);
     if (!before?.isClosed || before.name !== name) return true;
     const { step: reached = Number.POSITIVE_INFINITY } = before.end?.reached ?? {};
-    const isPassed = async (site: number) =>
-      ((await files.checkpoints(record)(site).newest())?.step ?? 0) > reached;
+    const isPassed = async (site: number): Promise<boolean> => {
+      const { step = 0 } = (await files.checkpoints(record)(site).newest()) ?? {};
+      // The run before may itself have begun again.
+      return step > reached && step > ((await files.checkpoints(before)(site).earlier?.())?.step ?? 0);
+    };
     if (!hasSucceeded(record) && !(await Promise.all([...run.leases.keys()].map(isPassed))).every(Boolean))
       return false;
     const others = await account.records();

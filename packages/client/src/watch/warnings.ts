@@ -31,12 +31,18 @@ export function providerDiskWords(run: KnownRun, { isDiskFull }: RunStatus): str
   );
 }
 
-/** Returns the warnings that hold for a run now. `statuses` are by site. */
-export function warningsOfSites(run: KnownRun, statuses: readonly (RunStatus | undefined)[]): string[] {
-  const all = statuses.flatMap((status, site) =>
-    status === undefined ? [] : [beganAgainWords(run, site, status), providerDiskWords(run, status)],
-  );
-  return [...new Set(all.filter((words) => words !== undefined))];
+/** Returns the warnings that hold for a run now, each with the name of its notice. `statuses` are by site. */
+export function warningsOfSites(
+  run: KnownRun,
+  statuses: readonly (RunStatus | undefined)[],
+): { readonly kind: string; readonly message: string }[] {
+  const kinds = new Map<string | undefined, string>();
+  for (const [site, status] of statuses.entries()) {
+    if (status === undefined) continue;
+    kinds.set(beganAgainWords(run, site, status), "began-again");
+    kinds.set(providerDiskWords(run, status), "provider-disk-full");
+  }
+  return [...kinds].flatMap(([message, kind]) => (message === undefined ? [] : { kind, message }));
 }
 
 export const largeCheckpointWords = (bytes: number): string =>
