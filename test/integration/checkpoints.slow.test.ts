@@ -26,6 +26,11 @@ async function nextCheckpoint(run: FollowedRun) {
   await until("a checkpoint", async () => (await run.status()).checkpoint?.digest !== before);
 }
 
+/** Fetches the checkpoint, and returns its folder. */
+async function fetched(run: FollowedRun, to: string) {
+  return (await run.ask<{ path: string }>("fetch", ["--checkpoint", "--to", join(run.folder, to)])).path;
+}
+
 /** Kills a worker's process or its pod at ten random moments. Each start must find a whole checkpoint that is newer than the last. */
 async function killTenTimes(t: TestContext, run: FollowedRun, workers: number) {
   let [from, killedAt, last] = [0, performance.now(), -1];
@@ -95,10 +100,9 @@ done`;
     await run.line(/^step 1$/, 0);
     for (const round of [1, 2, 3]) {
       await nextCheckpoint(run);
-      const to = join(run.folder, `fetched-${round}`);
-      await run.ask("fetch", ["--checkpoint", "--to", to]);
+      const folder = await fetched(run, `fetched-${round}`);
       const texts = await Promise.all(
-        ["model.pt", "optim.pt"].map((name) => readFile(join(to, "checkpoint", name), "latin1")),
+        ["model.pt", "optim.pt"].map((name) => readFile(join(folder, name), "latin1")),
       );
       const steps = texts
         .flatMap((text) => text.trim().split("\n"))
@@ -157,9 +161,7 @@ time.sleep(900)`,
     });
     await run.line(/^ready$/, 0);
     await run.ask("stop");
-    const to = join(run.folder, "fetched");
-    await run.ask("fetch", ["--checkpoint", "--to", to]);
-    assert.equal((await readFile(join(to, "checkpoint/model.pt"))).length, 130 * 65_536);
+    assert.equal((await readFile(join(await fetched(run, "fetched"), "model.pt"))).length, 130 * 65_536);
   });
 
   it("moves twice without a lost step", async () => {
