@@ -145,7 +145,7 @@ describe("this machine's checkpoints", () => {
       downloads++;
       return outputs.get(...asked);
     };
-    const store = checkpointsAt(after, async () => before);
+    const store = checkpointsAt(after, { lender: async () => before });
     await copy(store, "weights", 7, { get });
     equal(downloads, ((await store.newest())?.parts.length ?? 0) - 1);
   });

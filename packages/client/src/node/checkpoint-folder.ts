@@ -25,16 +25,22 @@ export function checkpointFolder(folder: string): CheckpointStore {
   return checkpointsAt(folder);
 }
 
-/** `lender` returns the folder of the run that this one goes on from. Its parts are linked instead of downloaded again. */
+interface Place {
+  /** The folder that errors name, if the user knows it better. */
+  readonly within?: string;
+  /** Returns the folder of the run that this one goes on from. Its parts are linked instead of downloaded again. */
+  lender?(): Promise<string | undefined>;
+}
+
 export function checkpointsAt(
   folder: string,
-  lender?: () => Promise<string | undefined>,
+  { within = folder, lender }: Place = {},
 ): CheckpointStore & { dropPrevious(): Promise<void> } {
   const pathOf = (part: Digest) => join(folder, part);
   const listOf = (name: string) => join(folder, `${name}.json`);
   const [newest, previous, earlier] = [listOf("newest"), listOf("previous"), listOf("earlier")];
   const size = async (part: Digest) => (await stat(pathOf(part)).catch(() => undefined))?.size;
-  const need = (bytes: number): Need => ({ folder, what: "The checkpoint", bytes });
+  const need = (bytes: number): Need => ({ folder: within, what: "The checkpoint", bytes });
   const namesOf = (...lists: string[]) =>
     lists.flatMap((list) => undamaged(list)?.parts ?? []).map(({ name }) => name);
   const retain = async (parts: ReadonlySet<Digest> = new Set()) => {

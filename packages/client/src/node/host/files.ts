@@ -64,9 +64,12 @@ export function filesIn(state: string, store: RecordStore, env: Env): Files {
     );
   };
   const checkpointsOf = (record: RunRecord, site: number) =>
-    checkpointsAt(join(checkpointsFolder(state, record), `${site}`), async () => {
-      const before = record.resumes && (await store.load(record.resumes).catch(() => undefined));
-      return before && join(checkpointsFolder(state, before), `${site}`);
+    checkpointsAt(join(checkpointsFolder(state, record), `${site}`), {
+      within: join(state, "checkpoints"),
+      lender: async () => {
+        const before = record.resumes && (await store.load(record.resumes).catch(() => undefined));
+        return before && join(checkpointsFolder(state, before), `${site}`);
+      },
     });
   return {
     sealer: threadSealer,

@@ -1,0 +1,69 @@
+/** A script that saves but never loads, on real pods: no kind of restart destroys what it had saved. */
+import assert from "node:assert/strict";
+import { readFile, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { after, describe, it } from "node:test";
+import { runJson } from "../lib/command-line.ts";
+import { FollowedRun } from "../lib/followed-run.ts";
+import { NetworkFixture } from "../lib/network-fixture.ts";
+import { until } from "../lib/until.ts";
+
+const network = await NetworkFixture.open({ providers: 2, images: ["busybox"] });
+after(() => network[Symbol.asyncDispose]());
+
+/** Each start saves up to its last epoch and then rests. Only the first one comes far. */
+const command = `[ -e last.pt ] && last=2 || last=52
+for epoch in $(seq $last); do
+  for folder in . $CHECKPOINT_DIR; do echo "epoch $epoch" > $folder/new && mv $folder/new $folder/last.pt; done
+  echo "step $epoch"; sleep 0.05
+done; sleep 900`;
+
+const textAt = (...path: string[]) => readFile(join(...path), "utf8").catch(() => "");
+
+/** Returns a run whose follower has copied epoch 52. */
+async function atEpoch52(name: string): Promise<FollowedRun> {
+  const resources = { cpu: 1, memory: "128Mi", storage: "128Mi", duration: "20m" };
+  const run = await FollowedRun.start(network, { task: { name, template: "batch", command, resources } });
+  await untilSaved(run, 52);
+  return run;
+}
+
+async function untilSaved(run: FollowedRun, epoch: number): Promise<void> {
+  const [to, text] = [join(run.folder, "checkpoint"), `epoch ${epoch}\n`];
+  await until(text, async () => (await textAt(run.folder, "got/output/last.pt")) === text);
+  await until(`the checkpoint of ${text}`, async () => {
+    await run.ask("fetch", ["--checkpoint", "--to", to]).catch(() => undefined);
+    return (await textAt(to, "output/last.pt")) === text;
+  });
+}
+
+/** Lets the script overwrite its save, ends the run, deletes this machine's copies, and fetches the save from before. */
+async function assertKept(run: FollowedRun, beforeFetch?: () => Promise<void>): Promise<void> {
+  await untilSaved(run, 2);
+  assert.match(run.command.stderr(), /steps began again at \d, but the run had reached step 52\./);
+  await run.ask("stop");
+  await run.command.ended;
+  assert.equal(await textAt(run.folder, "got/earlier-1/output/last.pt"), "epoch 52\n");
+  await rm(join(run.folder, "got"), { recursive: true });
+  await runJson(["copies", "clear", "--yes", "--json"], { env: run.env });
+  await beforeFetch?.();
+  const to = join(run.folder, "earlier");
+  assert.equal((await run.ask("fetch", ["--earlier", "--to", to])).step, 52);
+  for (const folder of ["output", "checkpoint"])
+    assert.equal(await textAt(to, folder, "last.pt"), "epoch 52\n");
+}
+
+describe("what a script that starts from zero had saved can be fetched", () => {
+  it("after a lost pod", async () => {
+    await using run = await atEpoch52("lost-pod");
+    await network.killWorker(await run.record(), 0);
+    await assertKept(run);
+  });
+
+  it("after a move, when the old node is gone", async () => {
+    await using run = await atEpoch52("moved");
+    const old = await run.provider();
+    await run.ask("move");
+    await assertKept(run, () => network.killDaemon(old));
+  });
+});
