@@ -21,7 +21,7 @@ const (
 	mostPaths  = 1 << 16
 )
 
-const watched = syscall.IN_OPEN | syscall.IN_CLOSE_WRITE | syscall.IN_MOVED_TO | syscall.IN_CREATE | syscall.IN_DONT_FOLLOW | syscall.IN_ONLYDIR
+const watched = syscall.IN_OPEN | syscall.IN_CLOSE_WRITE | syscall.IN_MOVE | syscall.IN_CREATE | syscall.IN_DONT_FOLLOW | syscall.IN_ONLYDIR
 
 // write is the time in which a file was open for writing, or the moment in which it got its name.
 type write struct {
@@ -40,12 +40,13 @@ type activity struct {
 	dir    string
 	events *os.File
 
-	lock    sync.Mutex // Guards the fields below.
-	folders map[int32]string
-	opened  map[string]opening
-	found   map[string]stamp // Files that were whole when their folder appeared. Their events may still come.
-	counts  map[string]int   // Writes by series.
-	writes  []write          // The newest, by their ends.
+	lock     sync.Mutex // Guards the fields below.
+	folders  map[int32]string
+	opened   map[string]opening
+	found    map[string]stamp // Files that were whole when their folder appeared. Their events may still come.
+	counts   map[string]int   // Writes by series.
+	versions map[string]int   // Writes by path, since a file last left it by a rename.
+	writes   []write          // The newest, by their ends.
 }
 
 // follow returns nil if the kernel cannot report the writes.
@@ -57,6 +58,7 @@ func follow(dir string) *activity {
 	a := &activity{
 		dir: dir, events: os.NewFile(uintptr(number), "inotify"),
 		folders: map[int32]string{}, opened: map[string]opening{}, found: map[string]stamp{}, counts: map[string]int{},
+		versions: map[string]int{},
 	}
 	a.watch(number, ".", false)
 	raw, _ := a.events.SyscallConn()
@@ -108,6 +110,8 @@ func (a *activity) note(number int, name string, mask uint32) {
 			a.watch(number, name, true)
 		}
 	case isRecord(name):
+	case mask&syscall.IN_MOVED_FROM != 0:
+		delete(a.versions, name)
 	case mask&(syscall.IN_CREATE|syscall.IN_OPEN) != 0:
 		if len(a.opened) == mostPaths {
 			clear(a.opened)
@@ -135,6 +139,10 @@ func (a *activity) add(done write) {
 	if _, isKnown := a.counts[seriesOf(done.path)]; isKnown || len(a.counts) < mostPaths {
 		a.counts[seriesOf(done.path)]++
 	}
+	if len(a.versions) == mostPaths {
+		clear(a.versions)
+	}
+	a.versions[done.path]++
 	a.writes = append(a.writes[max(0, len(a.writes)-mostWrites):], done)
 }
 
@@ -178,9 +186,23 @@ type history struct {
 	writes []write
 	// halfSince is when the first of the half-written files was opened. Zero: there are none.
 	halfSince time.Time
+	// isRewriting: one of them was whole before.
+	isRewriting bool
 }
 
-func (a *activity) history(half map[string]bool) (h history) {
+// hasWritten tells whether the command has finished a file at this path.
+func (a *activity) hasWritten(name string) bool {
+	if a == nil {
+		return false
+	}
+	a.catchUp()
+	a.lock.Lock()
+	defer a.lock.Unlock()
+	return a.versions[name] > 0
+}
+
+// history takes the half-written files, each with whether the last checkpoint lacks it.
+func (a *activity) history(half map[string]bool, hasEnded bool) (h history) {
 	h.counts = map[string]int{}
 	if a == nil {
 		return h
@@ -190,15 +212,17 @@ func (a *activity) history(half map[string]bool) (h history) {
 	defer a.lock.Unlock()
 	maps.Copy(h.counts, a.counts)
 	h.writes = slices.Clone(a.writes)
-	for name := range half {
-		since := a.opened[name].since
-		for at := len(h.writes) - 1; at >= 0 && !a.opened[name].isNew; at-- {
+	for name, isUncopied := range half {
+		since, versions := a.opened[name].since, a.versions[name]
+		for at := len(h.writes) - 1; at >= 0 && hasEnded && !a.opened[name].isNew; at-- {
 			if h.writes[at].path == name { // The death of its writer has closed it.
 				since, h.writes = h.writes[at].began, slices.Delete(h.writes, at, at+1)
 				h.counts[seriesOf(name)]--
+				versions--
 				break
 			}
 		}
+		h.isRewriting = h.isRewriting || isUncopied && versions > 0
 		if !since.IsZero() && (h.halfSince.IsZero() || since.Before(h.halfSince)) {
 			h.halfSince = since
 		}

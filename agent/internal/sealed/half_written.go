@@ -16,6 +16,9 @@ const (
 	// The same for a file that is still shorter than its last whole copy.
 	longestShortSave = time.Hour
 
+	// A file that stays empty for longer is meant to be.
+	longestEmptying = time.Minute
+
 	// Files that changed this shortly before a command failed may have been cut off, even if nobody saw them open.
 	lastMoments = 2 * time.Second
 	// That is assumed only for files that had this many bytes. A status file often becomes shorter at the end.
@@ -137,7 +140,7 @@ func (f *Folder) settle(files []*treeFile, wish Wish, has map[string]bool) (rewr
 		openFor := f.now().Sub(f.openSince[id])
 		isLong := open[id] && openFor > longestSave
 		switch {
-		case !open[id] && !wish.Ended && isEmptied(file.listed, wholeSize):
+		case !open[id] && !wish.Ended && f.isBeingEmptied(file, wholeSize):
 			f.setAside(file, whole)
 		case !open[id] && !cut.breaks(file.listed, wholeSize):
 			last := f.unfinished[file.location()]
@@ -152,6 +155,21 @@ func (f *Folder) settle(files []*treeFile, wish Wish, has map[string]bool) (rewr
 		}
 	}
 	return rewritten, cut
+}
+
+// isBeingEmptied is isEmptied for a running command, whose earlier save may not have been copied.
+func (f *Folder) isBeingEmptied(file *treeFile, wholeSize int64) bool {
+	if !isEmptied(file.listed, wholeSize) && (!isHalfOfASave(file) || !f.activity.Load().hasWritten(file.Path)) {
+		delete(f.emptySince, file.location())
+		return false
+	}
+	if f.emptySince == nil {
+		f.emptySince = map[location]time.Time{}
+	}
+	if f.emptySince[file.location()].IsZero() {
+		f.emptySince[file.location()] = f.now()
+	}
+	return f.now().Sub(f.emptySince[file.location()]) < longestEmptying
 }
 
 // setAside handles a file that a program has not finished. Its whole copy takes its place, unless the file only continues that.

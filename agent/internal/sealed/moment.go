@@ -58,7 +58,7 @@ func (f *Folder) Freeze(wish Wish) (Moment, error) {
 		return Moment{}, err
 	}
 	moment := Moment{
-		HasEnded: wish.Ended, IsEmpty: found.isEmpty(), Saves: map[string]int{}, Numbered: map[string][]string{},
+		HasEnded: wish.Ended, Saves: map[string]int{}, Numbered: map[string][]string{},
 		HeldBack: append([]HeldBack{}, found.heldBack...),
 	}
 	half, whole := map[string]bool{}, []string{}
@@ -67,7 +67,7 @@ func (f *Folder) Freeze(wish Wish) (Moment, error) {
 			continue
 		}
 		if last := f.copies[file.location()]; file.isHalf() {
-			half[file.Path], moment.IsRepaired = true, moment.IsRepaired || file.earlier != nil
+			half[file.Path], moment.IsRepaired = last == nil, moment.IsRepaired || file.earlier != nil
 			continue
 		} else if last == nil || !last.matches(file) {
 			moment.HasNews = true
@@ -76,7 +76,7 @@ func (f *Folder) Freeze(wish Wish) (Moment, error) {
 			whole = append(whole, file.Path)
 		}
 	}
-	past := f.activity.Load().history(half)
+	past := f.activity.Load().history(half, wish.Ended)
 	for _, name := range whole {
 		if series := seriesOf(name); len(moment.Saves) < mostSeries {
 			moment.Saves[series] = past.counts[series]
@@ -92,13 +92,28 @@ func (f *Folder) Freeze(wish Wish) (Moment, error) {
 	moment.IsFinished = wish.HasSucceeded || hasSavedOnTerm
 	isAlone := slices.ContainsFunc(found.heldBack, func(folder HeldBack) bool { return folder.isOnly && (len(whole) == 0 || f.hadSibling(folder)) })
 	isInSave := !wish.HasSucceeded && moment.HasNews && past.isInSave(whole, wish.Ended, found.cut, f.now())
-	if moment.IsSaving = isChanging || isInSave || isAlone; moment.IsSaving {
+	isFirst := found.leaveOutHalfSaves() && len(whole)+len(moment.Numbered) == 0
+	moment.IsEmpty = found.isEmpty()
+	if moment.IsSaving = isChanging || isInSave || isAlone || isFirst || past.isRewriting && !wish.HasSucceeded; moment.IsSaving {
 		found.close()
 		return moment, nil
 	}
 	state := sha256.Sum256(found.state(nil))
 	moment.State, f.frozen = hex.EncodeToString(state[:]), found
 	return moment, nil
+}
+
+// leaveOutHalfSaves removes the files that no script can load yet, and tells whether there were any.
+func (l *listing) leaveOutHalfSaves() bool {
+	count := len(l.Files)
+	l.Files = slices.DeleteFunc(l.Files, func(file *treeFile) bool {
+		isHalf := file.Unfinished && isHalfOfASave(file)
+		if isHalf {
+			l.skip(file.Path, unfinished)
+		}
+		return isHalf
+	})
+	return len(l.Files) < count
 }
 
 // hadSibling tells whether the last snapshot has another folder of the same series, which would be lost for this one.

@@ -2,6 +2,7 @@ package sealed
 
 import (
 	"maps"
+	"os"
 	"testing"
 	"time"
 )
@@ -100,5 +101,66 @@ func TestAFolderThatAnotherWorkerHasNotFinishedIsLeftOut(t *testing.T) {
 	got, _ := b.snapshotWith(folder, Wish{IsFrozen: true, HeldBack: []string{"step_2"}})
 	if files := b.index(got.root).Files; len(files) != 2 || files[1].Path != "step_1/optim.pt" {
 		t.Errorf("got %v", files)
+	}
+}
+
+func TestASaveThatNobodyHasCopiedDoesNotCountOnceItIsRewritten(t *testing.T) {
+	for name, one := range map[string]struct {
+		opened             string
+		hasEnded, isSaving bool
+	}{
+		"in place":                     {opened: "model.pt", isSaving: true},
+		"in place, until it is killed": {opened: "model.pt", hasEnded: true, isSaving: true},
+		"under another name":           {opened: "next.pt"},
+		"so, until it is killed":       {opened: "next.pt", hasEnded: true},
+	} {
+		b := newBox(t)
+		folder := NewFolder(b.dir, true)
+		folder.Follow()
+		defer folder.activity.Load().stop()
+		b.rewrite("optim.pt", "1")
+		b.rewrite("next.pt", "1")
+		must(t, os.Rename(b.path("next.pt"), b.path("model.pt")))
+		past := folder.activity.Load()
+		past.catchUp()
+		past.lock.Lock()
+		for at := range past.writes {
+			past.writes[at].began, past.writes[at].ended = day, day
+		}
+		past.lock.Unlock()
+		file, err := os.Create(b.path(one.opened))
+		must(t, err)
+		defer file.Close()
+		file.WriteString("half")
+		info, _ := file.Stat()
+		open, cut := map[FileID]bool{IDOf(info): true}, Cut{}
+		if one.hasEnded {
+			file.Close()
+			open, cut = nil, Cut{Broken: open, IsKilled: true, FailedAt: time.Now()}
+		}
+		moment, err := folder.Freeze(Wish{Ended: one.hasEnded, Writing: func() (map[FileID]bool, Cut) { return open, cut }})
+		if must(t, err); moment.IsSaving != one.isSaving {
+			t.Errorf("%s: got %+v", name, moment)
+		} else if got, _ := b.snapshotWith(folder, Wish{IsFrozen: true}); !one.isSaving {
+			if index := b.index(got.root); len(index.Files) != 2 || reasons(index)["next.pt"] != unfinished {
+				t.Errorf("%s: got %+v", name, index)
+			}
+		}
+	}
+}
+
+func TestAFileThatStaysEmptyHoldsUpNoCheckpointForLong(t *testing.T) {
+	b := newBox(t)
+	b.write("status", "busy")
+	folder, now := NewFolder(b.dir, true), time.Now()
+	folder.now = func() time.Time { return now }
+	b.snapshot(folder, 100)
+	b.rewrite("status", "")
+	for _, isRepaired := range []bool{true, false} {
+		moment, err := folder.Freeze(Wish{})
+		if must(t, err); moment.IsRepaired != isRepaired {
+			t.Errorf("got %+v", moment)
+		}
+		now = now.Add(longestEmptying)
 	}
 }
