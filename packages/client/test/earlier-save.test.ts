@@ -1,4 +1,4 @@
-import { deepEqual, equal, match, rejects } from "node:assert/strict";
+import { deepEqual, equal, match, partialDeepStrictEqual, rejects } from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
@@ -205,4 +205,12 @@ it("warns once of a provider's full disk, which may have room for moments", asyn
   const words = events.flatMap((event) => (event.kind === "notice" ? event.words : []));
   equal(words.length, 1);
   match(`${words}`, /provider's disk is full.*dekuper cp .*dekuper move /);
+});
+
+it("does not wait for a provider with a full disk once the user has stopped its clock", async () => {
+  const stuck = { ...running, isDiskFull: true, ended: { reason: "requested" } };
+  const market = marketOf();
+  market.complete();
+  const events = await watch({ market, links: linksOf([stuck]), run: aRun() });
+  partialDeepStrictEqual(events.at(-1), { kind: "over", isLost: false });
 });

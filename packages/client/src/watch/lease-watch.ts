@@ -207,7 +207,11 @@ export class LeaseWatch {
     await this.#bucket.follow(lease, status);
     // A node waits for an order that it has prepared, also if that was never sent.
     const isExpired = status.phase === "waiting" && !canBeMined(lease, options.clock.now() / 1000);
-    return status.phase === "unknown" || isExpired ? this.#isOverOnChain() : status.phase === "over";
+    // A node with a full disk waits for room, also after a stop at once. If it gets some, `fetchRun` brings the result.
+    const isStuck = status.isDiskFull === true && status.ended !== undefined;
+    return status.phase === "unknown" || isExpired || isStuck
+      ? this.#isOverOnChain()
+      : status.phase === "over";
   }
 
   /** Comes before the copies, which may overwrite what the script has not loaded. */
