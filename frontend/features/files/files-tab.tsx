@@ -77,7 +77,7 @@ export function FilesTab({ run, view }: Shown) {
                 saving.mutate(() => allFiles(earlier, asZip(`${run.name}-earlier`, earlierBytes)))
               }
             >
-              Download the save before the restart
+              Download the earlier save
             </Button>
           )}
           {checkpointBytes > 0 && (

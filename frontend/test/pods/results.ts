@@ -5,6 +5,7 @@ import { describe, it } from "node:test";
 import { promisify } from "node:util";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { until } from "../../../test/lib/until.ts";
+import { looksRight } from "../browser.ts";
 import {
   button,
   download,
@@ -153,7 +154,12 @@ printf ' at 7' > $CHECKPOINT_DIR/step; printf "$(cat data/*)" > saved.txt; sleep
       await page.getByRole("log").getByText("found forty-two at 7").waitFor();
       await until("the title", async () => (await page.title()).startsWith("mine: Done"));
       await page.getByText(/ in all, at/).waitFor();
-      await page.goto(page.url().slice(0, -56));
+      const byPrefix = page.url().slice(0, -56);
+      await openTab(page, "Files");
+      const earlier = readFileSync(await download(page, "Download the earlier save"), "latin1");
+      assert.match(earlier, /output\/saved\.txt.*forty-two.*checkpoint\/step.* at 7/s);
+      await looksRight(page, "earlier-save");
+      await page.goto(byPrefix);
       await button(page, "Change and run").click();
       await page.getByText("It goes on from 2 saved files").waitFor();
       await orderRun(page, url, { script: "cat saved.txt", inputs: ["run://mine/saved.txt"] });
