@@ -2,6 +2,8 @@ import { fromLocalMarket } from "./local-market.ts";
 import { USUAL_CONFIG } from "./node/own-node.ts";
 import { type Entry, REPEATED } from "./run.ts";
 
+export { copiesCommands } from "./consumer/copies-commands.ts";
+
 /** Options for a script instead of a task file. */
 const gpu = ["--gpu <gpus>", "for a script: which GPUs it needs, such as H100 or 8x H100"] as const;
 const env = [

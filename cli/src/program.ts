@@ -2,11 +2,11 @@ import { Command } from "commander";
 import {
   accountCommands,
   consumerCommands,
+  copiesCommands,
   networkCommands,
   nodeCommands,
   volumeCommands,
 } from "./commands.ts";
-import { copiesCommands } from "./consumer/copies-commands.ts";
 import type { Runtime } from "./context.ts";
 import { marketCommands } from "./market/commands.ts";
 import { type Entry, handle, REPEATED } from "./run.ts";
