@@ -162,6 +162,7 @@ export async function startSimulatedNode(
     // It keeps nothing between runs.
     rerun: async () => ({ refused: { reason: "not-kept" } }),
     volumes: async () => ({ volumes: [], hasMore: false }),
+    saves: async () => ({ lines: 0, saves: [], hasMore: false }),
     discard: async () => ({}),
     reuse: async () => ({ has: "" }),
     extend: async ({ taskId, index, endsAt }, { consumer }) => {

@@ -48,10 +48,12 @@ type Folder struct {
 	openSince  map[FileID]time.Time
 	leftovers  *leftovers // nil in a pod's first run.
 	numbered   map[location]*seriesSoFar
-	frozen     *listing // See Freeze.
-	isFilling  bool     // Restore has begun, and lacks parts.
-	filling    string   // What it restores.
-	noRoomFor  int64    // See Restored.
+	frozen     *listing           // See Freeze.
+	isFilling  bool               // Restore has begun, and lacks parts.
+	filling    string             // What it restores.
+	noRoomFor  int64              // See Restored.
+	root       string             // Of a volume's last tree, which was filled in or sent.
+	entries    map[string]stamped // Of that tree.
 }
 
 // NewFolder makes a Folder. A snapshot of a steady folder has all its files as they were at one moment, or there is none.
@@ -101,6 +103,8 @@ type Wish struct {
 	HeldBack []string
 	// WithLeftovers adds what earlier runs in this pod wrote into the working folder.
 	WithLeftovers bool
+	// Stamp marks the entries of a volume that have changed. "": they get no stamps.
+	Stamp string
 	// Writing returns the files that programs have open for writing now, and what the command's end has done. nil: none.
 	Writing func() (open map[FileID]bool, cut Cut)
 }
@@ -121,13 +125,14 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	s := newSnapshot(key, out, wish.Have, f.parts)
+	s.withSums = wish.Stamp != ""
 	found, isChanging, err := f.takeListing(wish, s.has)
 	if err != nil {
 		return Report{}, err
 	}
 	defer found.close()
 	if found.isEmpty() || isChanging {
-		return Report{}, writeFrame(out, nothing, 0, nil)
+		return Report{}, f.sendNothing(out)
 	}
 	report := Report{LeftOut: found.fit(wish.MaxBytes), HeldBack: found.heldBack}
 	if wish.IsWhole && report.LeftOut > 0 {
@@ -160,10 +165,11 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 	for _, file := range found.Files {
 		file.Unfinished = file.Unfinished || isHeldBack(found.heldBack, file.location())
 	}
-	root, err := s.sendIndex(found.index(s.names))
+	root, err := s.sendIndex(f.stamp(found.index(s.names), wish.Stamp))
 	if err != nil {
 		return Report{}, err
 	}
+	f.root = root
 	return report, writeFrame(out, root, 0, nil)
 }
 

@@ -33,6 +33,8 @@ type Key struct {
 	salt   []byte
 	labels []byte
 	data   cipher.AEAD
+	// Others open the parts that have their salts.
+	Others []*Key
 }
 
 // NewKey derives a task's key from its secret seed and its public salt, 32 bytes each.
@@ -86,6 +88,11 @@ func (k *Key) Open(part []byte) ([]byte, error) {
 	}
 	head := part[:headBytes]
 	if !bytes.Equal(head[1:1+keyBytes], k.salt) {
+		for _, other := range k.Others {
+			if bytes.Equal(head[1:1+keyBytes], other.salt) {
+				return other.Open(part)
+			}
+		}
 		return nil, errors.New("the part was not sealed under this task's key")
 	}
 	plain, err := k.data.Open(part[headBytes:headBytes], nonce(head), part[headBytes:], head)

@@ -91,13 +91,13 @@ func (l *listing) add(dir string, isWork bool, since time.Time) error {
 			reason = tooLarge
 		case !isNew || l.seen[at] || !isWork && l.isOutdated(name, info):
 		case kind == fs.ModeDir:
-			l.Folders = append(l.Folders, treeFolder{name, mode, isWork})
+			l.Folders = append(l.Folders, treeFolder{Path: name, Mode: mode, Work: isWork})
 		case kind != 0 && kind != fs.ModeSymlink:
 			reason = special
 		case kind == fs.ModeSymlink && !staysInside(name, target):
 			reason = linkOutside
 		case kind == fs.ModeSymlink:
-			l.Links = append(l.Links, treeLink{name, target, isWork})
+			l.Links = append(l.Links, treeLink{Path: name, Target: target, Work: isWork})
 		default:
 			file := fileOf(root, at, info)
 			file.Mode = mode

@@ -58,7 +58,7 @@ func (f *Folder) RestoreShare(ctx context.Context, key *Key, store *Store, roots
 	}
 	f.isFilling, f.filling, report.NoRoomFor = true, name, f.noRoomFor
 	unions := []*union{unionOf(pick(trees, func(at location) bool { return !f.isInWork(at) }), f.dir)}
-	unions[0].own = f.ownAmong(unions[0].files)
+	unions[0].own, unions[0].former = f.ownAmong(unions[0].files), f.formerPlaces()
 	work := unionOf(pick(trees, f.isInWork), filepath.Join(f.work, staging))
 	if len(work.places) > 0 {
 		unions = append(unions, work)

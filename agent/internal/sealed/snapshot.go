@@ -46,11 +46,12 @@ func identityOf(pieces []piece) identity {
 type sealedPart struct {
 	identity
 	name    string
-	size    int     // Sealed bytes.
-	lengths []int64 // How much of each piece was there; -1 if it cannot be read.
-	bytes   []byte  // nil: the receiver has it.
-	isHole  bool    // The bytes belong to all holes of this length.
-	isKnown bool    // It is that of the last snapshot, and was not read.
+	size    int      // Sealed bytes.
+	lengths []int64  // How much of each piece was there; -1 if it cannot be read.
+	sums    []uint64 // Of the pieces, in a volume.
+	bytes   []byte   // nil: the receiver has it.
+	isHole  bool     // The bytes belong to all holes of this length.
+	isKnown bool     // It is that of the last snapshot, and was not read.
 }
 
 // Large buffers are reused, which limits the memory.
@@ -67,6 +68,7 @@ type snapshot struct {
 	names         []string             // Of the parts that are sent, by number.
 	numbers       map[string]int64
 	sizes         map[string]int // Sealed bytes.
+	withSums      bool
 }
 
 func newSnapshot(key *Key, out io.Writer, have []string, before map[identity]sealedPart) *snapshot {
@@ -109,6 +111,7 @@ func (s *snapshot) sendContents(ctx context.Context, files []*treeFile) error {
 				piece.file.Parts = append(piece.file.Parts, [3]int64{number, offset, length})
 				offset += length
 			}
+			piece.file.content.add(part, at)
 			piece.file.unreadable = piece.file.unreadable || length < 0
 			piece.file.wasRead = piece.file.wasRead || !part.isKnown
 			if held := piece.file.held; held != nil {
@@ -208,6 +211,9 @@ func (s *snapshot) seal(pieces []piece) sealedPart {
 	plain := buffer[:headBytes]
 	for at, piece := range pieces {
 		length, err := piece.read(buffer[len(plain):][:piece.length])
+		if s.withSums {
+			part.sums = append(part.sums, sumOf(buffer[len(plain):][:length]))
+		}
 		if err != nil {
 			part.lengths[at] = -1
 			continue

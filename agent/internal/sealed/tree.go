@@ -65,6 +65,9 @@ type treeFile struct {
 	Work bool `json:"work,omitempty"`
 	// Unfinished: a program was writing it, so it is a log or half of a file.
 	Unfinished bool `json:"unfinished,omitempty"`
+	// In a volume: see stamps.go.
+	By  string `json:"by,omitempty"`
+	Sum string `json:"sum,omitempty"`
 
 	// While it is read:
 	root       *os.Root
@@ -72,6 +75,7 @@ type treeFile struct {
 	room       int64 // Size without holes.
 	unreadable bool
 	listed     stamp
+	content    contentSum
 	wasRead    bool       // False if all its parts are those of the last snapshot.
 	sample     uint32     // See savedCopy.
 	isBulk     bool       // See markBulk.
@@ -91,6 +95,7 @@ type treeLink struct {
 	Path   string `json:"path"`
 	Target string `json:"target"`
 	Work   bool   `json:"work,omitempty"`
+	By     string `json:"by,omitempty"`
 }
 
 // plainFolder is the mode of folders that follow from the files' paths.
@@ -100,6 +105,7 @@ type treeFolder struct {
 	Path string `json:"path"`
 	Mode uint32 `json:"mode"`
 	Work bool   `json:"work,omitempty"`
+	By   string `json:"by,omitempty"`
 }
 
 type treeSkip struct {

@@ -135,7 +135,7 @@ func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (mi
 			s.folders["output"].WorkIsFilled()
 		}
 	}
-	if missing, err = s.openVolumes(ctx, order.Volumes); err != nil || len(missing) > 0 {
+	if missing, err = s.openVolumes(ctx, order.Volumes, order.Place); err != nil || len(missing) > 0 {
 		return missing, err
 	}
 	// Opening deletes the parts, so do it once for an order: the output may need the same ones.

@@ -57,7 +57,7 @@ func (s *server) tellHeldBack(attempt int, folders []sealed.HeldBack) {
 
 func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 	var order struct {
-		Folder         string
+		Folder, Stamp  string
 		MaxBytes       int64
 		Have, HeldBack []string
 		IsFrozen       bool
@@ -80,6 +80,7 @@ func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 	}
 	wish, state := s.wish()
 	wish.MaxBytes, wish.Have, wish.IsFrozen, wish.HeldBack = order.MaxBytes, order.Have, order.IsFrozen, order.HeldBack
+	wish.Stamp = order.Stamp
 	wish.IsWhole = isCache(order.Folder) || order.Folder == "checkpoint"
 	report, err := folder.Snapshot(r.Context(), key, w, wish)
 	if err != nil {

@@ -16,18 +16,28 @@ var volumeName = regexp.MustCompile(`^(cache/[a-z]+|volume/\d+)$`)
 type volumeOrder struct {
 	Folder     string
 	Seed, Salt hexadecimal
-	From       *keyedTree // What it begins with. nil: nothing.
+	Line       string       // Names the run whose saves these are. "": the folder is filled only once.
+	From       *volumeStart // What it begins with. nil: nothing.
+}
+
+type volumeStart struct {
+	keyedTree
+	By   string                             // The stamp of entries that have none.
+	Keys []struct{ Seed, Salt hexadecimal } // A merged tree has parts of several keys.
 }
 
 type volume struct {
 	*sealed.Folder
-	key *sealed.Key
+	key     *sealed.Key
+	line    string
+	isSaver bool // The node saves the copy of place 0.
 }
 
 func isCache(folder string) bool { return strings.HasPrefix(folder, "cache/") }
 
-// openVolumes fills each volume once, or returns the names of missing parts. Later attempts and runs find it as it is.
-func (s *server) openVolumes(ctx context.Context, orders []volumeOrder) (missing []string, err error) {
+// openVolumes fills the volumes, or returns the names of missing parts. A later attempt finds a volume as it is, unless this worker
+// now saves it in the place of another. The next run finds what other runs have saved meanwhile.
+func (s *server) openVolumes(ctx context.Context, orders []volumeOrder, place int) (missing []string, err error) {
 	for _, order := range orders {
 		s.lock.Lock()
 		open, isOpen := s.volumes[order.Folder]
@@ -43,27 +53,33 @@ func (s *server) openVolumes(ctx context.Context, orders []volumeOrder) (missing
 			}
 			open.Folder = sealed.NewVolume(dir)
 			open.Spare = s.root.Parts()
-			if missing, err = s.restore(ctx, open.Folder, order.From); err != nil || len(missing) > 0 {
+		}
+		if !isOpen || order.Line != "" && (order.Line != open.line || place == 0 && !open.isSaver) {
+			if missing, err = s.fillVolume(ctx, open.Folder, key, order.From); err != nil || len(missing) > 0 {
 				return missing, err
 			}
 		}
 		s.lock.Lock()
-		s.volumes[order.Folder] = volume{open.Folder, key}
+		s.volumes[order.Folder] = volume{open.Folder, key, order.Line, place == 0}
 		s.lock.Unlock()
 	}
 	return nil, nil
 }
 
-func (s *server) restore(ctx context.Context, folder *sealed.Folder, from *keyedTree) (missing []string, err error) {
+func (s *server) fillVolume(ctx context.Context, folder *sealed.Folder, own *sealed.Key, from *volumeStart) (missing []string, err error) {
 	if from == nil {
-		return nil, nil
+		return folder.Fill(ctx, own, s.store, "", "")
 	}
 	key, err := sealed.NewKey(from.Seed, from.Salt)
 	if err != nil {
 		return nil, refusal{http.StatusBadRequest, err}
 	}
-	if missing, err = folder.Restore(ctx, key, s.store, []string{from.Root}); err != nil || len(missing) > 0 {
-		return missing, err
+	for _, secret := range from.Keys {
+		other, err := sealed.NewKey(secret.Seed, secret.Salt)
+		if err != nil {
+			return nil, refusal{http.StatusBadRequest, err}
+		}
+		key.Others = append(key.Others, other)
 	}
-	return nil, folder.Adopt(key, s.store, from.Root)
+	return folder.Fill(ctx, key, s.store, from.Root, from.By)
 }

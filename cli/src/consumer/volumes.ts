@@ -1,4 +1,4 @@
-import { listVolumes, removeVolumes, type Volume } from "@dekuper/client";
+import { conflictWords, listVolumes, removeVolumes, type Volume } from "@dekuper/client";
 import { projectNameOf } from "@dekuper/client/node";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
@@ -11,6 +11,9 @@ type Shown = Volume & { readonly provider: string };
 
 /** How users name a volume. Named ones have no colon. */
 const nameOf = ({ kind, name }: Volume): string => (kind === "named" ? name : `cache:${name}`);
+
+const markOf = ({ isOutdated, conflicts, merge }: Volume): string =>
+  isOutdated ? " (old)" : conflicts ? " (conflict)" : merge ? ` (${merge.saves} saves)` : "";
 
 async function find(context: CommandContext): Promise<{ volumes: Shown[]; silent: string[] }> {
   const session = await context.session();
@@ -58,12 +61,17 @@ export const list: Handler = async (context) => {
             )
             .map((volume) => [
               volume.project,
-              `${nameOf(volume)}${volume.isOutdated ? " (old)" : ""}`,
-              formatBytes(volume.bytes),
+              `${nameOf(volume)}${markOf(volume)}`,
+              formatBytes((volume.merge ?? volume).bytes),
               volume.provider,
               formatTime(volume.keptUntil),
             ]),
         );
+      // Each provider that has a side lists the conflicts of the whole volume.
+      const conflicts = volumes.flatMap(({ project, name, conflicts }) =>
+        conflicts ? conflictWords(`${name} of ${project}`, conflicts) : [],
+      );
+      for (const words of new Set(conflicts)) out.paragraph(words, "yellow");
       printSilent(out, silent);
     },
   };

@@ -9,8 +9,9 @@ export function projectFields(
   const fields: [string, string][] = (project?.named ?? []).map(({ name, newest }, at) => {
     const moves =
       newest && hired && newest.node !== hired.node ? "; it moves here from another provider" : "";
+    const merged = newest?.merge ? `merged from ${newest.merge.saves} runs, ` : "";
     const state = newest
-      ? `${formatBytes(newest.bytes)}, saved ${formatTime(newest.savedAt)}${moves}`
+      ? `${formatBytes((newest.merge ?? newest).bytes)}, ${merged}saved ${formatTime(newest.savedAt)}${moves}`
       : "new and empty";
     return ["volume", `${name} at ${spec.mounts?.[at]}: ${state}`];
   });
@@ -41,6 +42,6 @@ export function projectFields(
 /** Warns that a newer copy of a volume may exist. */
 export function silenceWarning({ project }: PreparedTask): string | undefined {
   const silent = project?.silent ?? [];
-  if (silent.length === 0) return undefined;
+  if (silent.length === 0 || project?.named.some(({ missed }) => missed)) return undefined;
   return `No answer from ${silent.join(", ")}, which you have hired before. If a run of another machine has left a volume there, this run lacks that.`;
 }

@@ -7,6 +7,7 @@ import type {
   RegistryLogin,
   RequestOf,
   TaskSpec,
+  VolumeKey,
   WorkerStats,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
@@ -167,8 +168,10 @@ export interface KeyedTree {
 /** A folder of the workers that outlives the run: see `VolumeKey`. */
 export interface VolumeOrder extends Pick<KeyedTree, "seed" | "salt"> {
   readonly folder: string;
+  /** Names the run that saves it. If that changes, a kept pod gets `from` too. */
+  readonly line?: string | undefined;
   /** What a new pod begins with. */
-  readonly from?: Omit<KeyedTree, "to"> | undefined;
+  readonly from?: VolumeKey["from"];
 }
 
 /** What runs in the prepared pods. */
@@ -220,6 +223,8 @@ export interface SnapshotWish {
   readonly folder: string;
   readonly maxBytes: number;
   readonly have?: readonly Digest[];
+  /** Marks the entries of a volume that have changed. */
+  readonly stamp?: string | undefined;
   /** Takes the files that `freeze` holds, without the numbered folders of `heldBack`. */
   readonly isFrozen?: boolean;
   readonly heldBack?: readonly string[];

@@ -38,17 +38,20 @@ export class Material {
 
   /** Makes a run's data survive a power cut, and lets its consumer read the spec. Throws `BLOB_NOT_FOUND` if a tree is missing. */
   async keep(lease: Owned, secrets: LeaseSecrets): Promise<void> {
-    await this.requireTrees(secrets);
+    // What a volume begins with goes after its first save, so later attempts do not ask for it.
+    await this.requireTrees(
+      secrets,
+      (secrets.volumes ?? []).flatMap(({ from }) => from?.root ?? []),
+    );
     await this.blobs.add(savedAs(lease, "spec") + secrets.spec, [secrets.spec]);
     await Promise.all([this.blobs.sync(savedAs(lease, "spec")), this.blobs.sync(givenTo(lease))]);
   }
 
   /** Throws `BLOB_NOT_FOUND` unless the roots of all that a run begins with are here. */
-  async requireTrees(secrets: LeaseSecrets): Promise<void> {
+  async requireTrees(secrets: LeaseSecrets, more: readonly Digest[] = []): Promise<void> {
     const { spec, inputs, checkpoint, output } = secrets;
-    const names = new Set([spec]);
+    const names = new Set([spec, ...more]);
     if (inputs !== undefined) names.add(inputs);
-    for (const { from } of secrets.volumes ?? []) if (from !== undefined) names.add(from.root);
     for (const bundle of [checkpoint, output])
       if (bundle !== undefined)
         for (const name of [bundle, ...(await this.treesOf(bundle, secrets))])

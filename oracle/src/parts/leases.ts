@@ -83,6 +83,7 @@ export function runLeases(
   const volumes = new LeaseVolumes({
     ...shared,
     volumes: state.volumes,
+    trees: volumeService.trees,
     settings: config.volumes,
     intervalMs: 4 * config.snapshotInterval * 1000,
   });

@@ -39,6 +39,7 @@ export function openMarket(
     blobs,
     journal,
     settings: config.volumes,
+    now: clock.now,
   });
   const room: DiskRoom = new DiskRoom({
     blobs,

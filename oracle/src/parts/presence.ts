@@ -60,6 +60,7 @@ export async function openPeer(
     start: (request, caller) => runs.start(request, caller),
     rerun: (request, caller) => reruns.rerun(request, caller),
     volumes: (request, caller) => volumeService.volumes(request, caller),
+    saves: (request, caller) => volumeService.saves(request, caller),
     discard: (request, caller) => volumeService.discard(request, caller),
     reuse: (request, caller) => volumeService.reuse(request, caller),
     status: async (request, caller) => {

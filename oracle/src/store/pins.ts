@@ -30,6 +30,11 @@ export const fetchedFor = (lease: Owned): string => `${givenTo(lease)}fetched`;
 /** Those of its uploads that stay for the project's next run. */
 export const keptInputsOf = (lease: Owned): string => `${givenTo(lease)}kept`;
 
+/** What one of its volumes begins with, until the first save. Its uploads have these parts too. */
+export const startOfVolume = (lease: Owned, id: Hex): string => `${givenTo(lease)}volume-${id}`;
+/** Prefix of a volume's copies on their way from the pod. */
+export const copiesOfVolume = (lease: Owned, id: Hex): string => `${givenTo(lease)}copy-${id.slice(2, 18)}/`;
+
 /** Tells whether a given pin has uploads, which go into the pods as they come. */
 export const isUpload = (pin: string): boolean => /\/(all|\d+)$/.test(pin);
 

@@ -1,21 +1,39 @@
-import { CACHES, cacheBytesOf, type LeaseRef, type VolumeKey } from "@dekuper/protocol";
+import {
+  CACHES,
+  cacheBytesOf,
+  DekuperError,
+  type LeaseRef,
+  stampOf,
+  type VolumeKey,
+} from "@dekuper/protocol";
 import type { Clock } from "../chain/clock.ts";
 import { leaseName } from "../chain/leases.ts";
-import type { ClusterDriver, KeyedTree, VolumeOrder } from "../cluster/driver.ts";
+import type { ClusterDriver, KeyedTree, Snapshot, SnapshotWish, VolumeOrder } from "../cluster/driver.ts";
 import type { OracleConfig } from "../config/schema.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
 import type { CopyProgress } from "../lease/copy-progress.ts";
 import { SilenceLimit } from "../lease/silence.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 import type { BlobStore } from "../store/blob-store.ts";
-import { givenTo, keptInputsOf, treesOfVolume } from "../store/pins.ts";
+import {
+  copiesOfVolume,
+  heldBy,
+  keptInputsOf,
+  startOfVolume,
+  treesOfVolume,
+  uploadsOf,
+} from "../store/pins.ts";
+import { originOf } from "./origin.ts";
+import type { Line } from "./save-store.ts";
 import type { Saving, VolumeStore } from "./volume-store.ts";
+import type { VolumeTrees } from "./volume-trees.ts";
 
 export interface LeaseVolumesDeps {
   readonly volumes: VolumeStore;
+  readonly trees: Pick<VolumeTrees, "keep">;
   readonly driver: Pick<ClusterDriver, "snapshot">;
   readonly blobs: BlobStore;
-  readonly journal: Pick<LeaseJournal, "find" | "live" | "recordVolume">;
+  readonly journal: Pick<LeaseJournal, "find" | "recordVolume">;
   readonly progress: Pick<CopyProgress, "note">;
   readonly clock: Pick<Clock, "now">;
   readonly log: Pick<OracleLog, "warn">;
@@ -28,7 +46,7 @@ export interface LeaseVolumesDeps {
 const PAUSE_FACTOR = 10;
 const SILENT_MS = 2 * 60_000;
 
-const isNamed = ({ folder }: VolumeKey): boolean => /^volume\/\d$/.test(folder);
+const isNamed = ({ folder }: Pick<VolumeKey, "folder">): boolean => /^volume\/\d$/.test(folder);
 const isCache = ({ folder }: VolumeKey): boolean => CACHES.some((name) => folder === `cache/${name}`);
 
 /** Fills the volumes of a lease's pods, and copies those of its first worker back. */
@@ -52,23 +70,29 @@ export class LeaseVolumes {
     return { root, to: "", seed: key.seed, salt: key.id };
   }
 
-  /** Returns the folders for the workers of an attempt. Leaves out caches for which the task has no room. */
-  open(lease: LeaseRecord): readonly VolumeOrder[] {
-    const { volumes, journal } = this.deps;
-    const { consumer, envelope, key, volumes: seen = {} } = lease;
+  /** Returns the folders for the workers of an attempt. Leaves out caches for which the task has no room. `features`: of their agents. */
+  async open(lease: LeaseRecord, features: readonly string[] = []): Promise<readonly VolumeOrder[]> {
+    const { volumes, journal, blobs } = this.deps;
+    const { consumer, envelope, key } = lease;
+    const orders: VolumeOrder[] = [];
     let room = cacheBytesOf(envelope.resources);
-    return (key?.volumes ?? []).flatMap((volume) => {
+    for (const volume of (features.includes("volumes") && key?.volumes) || []) {
       const { id, seed, folder } = volume;
-      if (!isCache(volume) && !(isNamed(volume) && envelope.mounts?.[Number(folder.at(-1))])) return [];
-      const { root, bytes = 0, taskId } = volumes.find(consumer, id) ?? {};
-      if (isCache(volume) && bytes > room) return [];
+      if (!isCache(volume) && !(isNamed(volume) && envelope.mounts?.[Number(folder.at(-1))])) continue;
+      const line = isNamed(volume) ? this.lineOf(lease, volume, features.includes("saves")) : undefined;
+      const { root, bytes = 0 } = line ?? volumes.find(consumer, id) ?? {};
+      if (isCache(volume) && bytes > room) continue;
       if (isCache(volume)) room -= bytes;
-      const moved = taskId === lease.taskId ? undefined : volume.from;
-      // A moved volume counts as changed, so that this node gets a copy of its own.
-      if (seen[id] === undefined) journal.recordVolume(lease, id, moved?.root ?? root ?? null);
+      if (line || journal.find(lease)?.volumes?.[id] === undefined)
+        journal.recordVolume(lease, id, root ?? null);
       volumes.keepUntil(consumer, id, this.until() + envelope.duration);
-      return { folder, seed, salt: id, from: moved ?? (root && { root, seed, salt: id }) };
-    });
+      const trees = treesOfVolume({ consumer, id, isNamed: isNamed(volume) });
+      if (root && !line?.number) await blobs.add(startOfVolume(lease, id), [], [trees + root]);
+      const by = line?.number ? stampOf(line) : line?.by;
+      const from = root === volume.from?.root ? volume.from : root && { root, seed, salt: id, by };
+      orders.push({ folder, seed, salt: id, line: line && `${line.site}.${line.line}`, from });
+    }
+    return orders;
   }
 
   /** Starts a copy in the background, if one is due. */
@@ -110,53 +134,101 @@ export class LeaseVolumes {
     await Promise.all([...this.turns.values()].map(({ done }) => done));
   }
 
+  /** Returns the line of a lease's present run, and begins it if there is none. `canRefill`: a kept pod can take another tree. */
+  private lineOf(lease: LeaseRecord, volume: VolumeKey, canRefill: boolean): Line {
+    const { volumes, journal } = this.deps;
+    const { consumer, taskId, index } = lease;
+    const { id, label } = volume;
+    const round = lease.round?.number ?? 1;
+    const lines = volumes.saves.linesOf({ consumer, id });
+    const own = lines.find((line) => line.taskId === taskId && line.index === index && line.round === round);
+    if (own !== undefined) return own;
+    const inPods = journal.find(lease)?.volumes?.[id];
+    const origin = originOf(volume, lines, { last: volumes.find(consumer, id), inPods, canRefill });
+    volumes.saves.begin(
+      { consumer, id, label, keptUntil: this.until() },
+      { taskId, index, round, ...origin },
+    );
+    return this.lineOf(lease, volume, canRefill);
+  }
+
   private async copy(lease: LeaseRecord, rank: number, limit: SilenceLimit, isLast: boolean): Promise<void> {
-    const { volumes, journal, driver, blobs, progress } = this.deps;
+    const { volumes, trees, journal, blobs, clock } = this.deps;
     const { consumer, envelope, key } = lease;
     let room = cacheBytesOf(envelope.resources);
     for (const volume of key?.volumes ?? []) {
       const { id, folder } = volume;
       const before = journal.find(lease)?.volumes?.[id];
       if (before === undefined) continue;
-      const trees = treesOfVolume({ consumer, id, isNamed: isNamed(volume) });
-      const arriving = `${trees}0x${lease.taskId.slice(2, 34)}.${lease.index}`;
-      const store = blobs.forPods({
-        ...{ known: [trees, ...(volume.from ? [givenTo(lease)] : [])], arriving, trees },
-        onMoved: (parts) => {
-          limit.touch();
-          progress.note(lease, parts);
-        },
-      });
-      const wish = { folder, maxBytes: isNamed(volume) ? Number.MAX_SAFE_INTEGER : Math.max(0, room) };
-      const taken = await driver.snapshot(lease, rank, wish, store, limit.signal).catch((error: unknown) => {
+      const line = isNamed(volume) ? this.lineOf(lease, volume, false) : undefined;
+      const next = line && { ...line, number: line.number + 1 };
+      const wish = next
+        ? { folder, maxBytes: Number.MAX_SAFE_INTEGER, stamp: stampOf(next) }
+        : { folder, maxBytes: Math.max(0, room) };
+      const taken = await this.take(lease, volume, rank, wish, limit).catch((error: unknown) => {
         if (isNamed(volume) || limit.signal.aborted) throw error;
         this.warn(lease, error);
         return "failed" as const;
       });
       if (taken === "failed") continue;
-      const { root, parts = [], size = 0 } = taken ?? {};
-      if (isCache(volume)) room -= size;
-      if (root !== undefined) await blobs.add(trees + root, parts);
+      const { root, size: bytes = 0 } = taken ?? {};
+      if (isCache(volume)) room -= bytes;
       // Only the last copy of a cache counts. It need not send again what came before.
       if (isCache(volume) && !isLast) continue;
-      const { root: former } = volumes.find(consumer, id) ?? {};
-      // A run that only reads must not undo what another one has written meanwhile.
-      if ((root ?? null) === before) volumes.keepUntil(consumer, id, this.until());
-      else {
-        await blobs.sync(trees);
-        if (isCache(volume) && root === undefined) volumes.remove(consumer, id);
-        else this.keep(lease, volume, { root, bytes: size });
-        journal.recordVolume(lease, id, root ?? null);
+      const copies = copiesOfVolume(lease, id);
+      // An unchanged copy is no save. A merge is one, and supersedes its sides.
+      const isMerge = line?.number === 0 && volume.from?.keys !== undefined;
+      if (line ? isMerge || root !== line.root : (root ?? null) !== before) {
+        await trees.keep(
+          { consumer, id, isNamed: isNamed(volume) },
+          root && { root, from: copies + root },
+          () => {
+            const savedAt = Math.floor(clock.now() / 1000);
+            if (next) volumes.saves.save({ consumer, id }, { ...next, root, bytes, savedAt });
+            else if (root === undefined) volumes.remove(consumer, id);
+            else this.keep(lease, volume, { root, bytes });
+            journal.recordVolume(lease, id, root ?? null);
+          },
+        );
+        const start = startOfVolume(lease, id);
+        await blobs.remove(uploadsOf(lease), [...(await blobs.partsOf([start])).keys()]);
+        await blobs.drop([start]);
       }
-      const needed = [
-        volumes.find(consumer, id)?.root,
-        ...journal.live().map((other) => other.volumes?.[id]),
-      ];
-      await blobs.drop([
-        arriving,
-        ...[former, before].flatMap((one) => (one && !needed.includes(one) ? trees + one : [])),
-      ]);
+      volumes.keepUntil(consumer, id, this.until());
+      await blobs.drop(await blobs.pins(copies));
     }
+  }
+
+  /** Stores a worker's folder among the lease's copies of the volume, in the place of the copy before. */
+  private async take(
+    lease: LeaseRecord,
+    { id, from, ...volume }: VolumeKey,
+    rank: number,
+    wish: SnapshotWish,
+    limit: SilenceLimit,
+  ): Promise<Snapshot | undefined> {
+    const { driver, blobs, progress } = this.deps;
+    const copies = copiesOfVolume(lease, id);
+    // A tree must not name the parts of another key.
+    const hasOneKey = from === undefined || (from.salt === id && !from.keys?.length);
+    const store = blobs.forPods({
+      known: [
+        treesOfVolume({ consumer: lease.consumer, id, isNamed: isNamed(volume) }),
+        copies,
+        ...(hasOneKey ? [startOfVolume(lease, id)] : []),
+      ],
+      ...{ arriving: `${copies}arriving`, trees: copies },
+      onMoved: (parts) => {
+        limit.touch();
+        progress.note(lease, parts);
+      },
+    });
+    const taken = await driver.snapshot(lease, rank, wish, store, limit.signal);
+    const [lost] = taken ? await blobs.add(copies + taken.root, taken.parts) : [];
+    if (lost !== undefined)
+      throw new DekuperError("OUTPUT_UNREADABLE", `The part ${lost} was deleted while the folder was read.`);
+    await blobs.drop((await blobs.pins(copies)).filter(({ name }) => heldBy(name) !== taken?.root));
+    return taken;
   }
 
   private keep(
@@ -166,7 +238,7 @@ export class LeaseVolumes {
   ): void {
     const { id, label } = volume;
     const times = { savedAt: Math.floor(this.deps.clock.now() / 1000), keptUntil: this.until() };
-    this.deps.volumes.save({ consumer, taskId, id, label, isNamed: isNamed(volume), ...times, ...state });
+    this.deps.volumes.save({ consumer, taskId, id, label, ...times, ...state });
   }
 
   private until(): number {

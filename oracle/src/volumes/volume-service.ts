@@ -1,33 +1,54 @@
-import { type AnswerOf, cacheBytesOf, DekuperError, type RequestOf } from "@dekuper/protocol";
+import {
+  type AnswerOf,
+  cacheBytesOf,
+  DekuperError,
+  MAX_HEADER_BYTES,
+  type RequestOf,
+} from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { leaseName } from "../chain/leases.ts";
 import type { OracleConfig } from "../config/schema.ts";
 import type { LeaseJournal } from "../journal/leases.ts";
 import type { Answers, Caller } from "../peer/peer.ts";
 import type { BlobStore } from "../store/blob-store.ts";
-import { CACHE, heldBy, holderOf, keptInputsOf, treesOfVolume, uploadsOf } from "../store/pins.ts";
+import {
+  CACHE,
+  heldBy,
+  holderOf,
+  keptInputsOf,
+  startOfVolume,
+  treesOfVolume,
+  uploadsOf,
+} from "../store/pins.ts";
 import type { VolumeStore } from "./volume-store.ts";
+import { VolumeTrees } from "./volume-trees.ts";
 
 export interface VolumeServiceDeps {
   readonly volumes: VolumeStore;
-  readonly blobs: Pick<BlobStore, "add" | "pins" | "drop" | "bytesOf" | "freeBytes">;
+  readonly blobs: Pick<BlobStore, "add" | "pins" | "drop" | "bytesOf" | "freeBytes" | "sync">;
   readonly journal: Pick<LeaseJournal, "find" | "live">;
   readonly settings: OracleConfig["volumes"];
+  /** In milliseconds. */
+  readonly now: () => number;
 }
 
 /** Volumes in one answer. With the longest labels they fit into a header. */
 const PAGE = 8;
+/** Room for the saves in one answer, in bytes. */
+const SAVES_BYTES = MAX_HEADER_BYTES - 1_024;
 /** One consumer's named volumes may take this share of the room. */
 const CONSUMER_SHARE = 1 / 4;
 /** Caches and inputs give way while the disk has less than this free, in bytes. */
 const SPARE_BYTES = 8 * 2 ** 30;
 
 /** Answers consumers' requests about their volumes, and keeps them within the provider's limits. */
-export class VolumeService implements Pick<Answers, "volumes" | "discard" | "reuse"> {
+export class VolumeService implements Pick<Answers, "volumes" | "saves" | "discard" | "reuse"> {
+  readonly trees: VolumeTrees;
   private readonly deps: VolumeServiceDeps;
 
   constructor(deps: VolumeServiceDeps) {
     this.deps = deps;
+    this.trees = new VolumeTrees(deps);
   }
 
   /** Returns what an offer says about volumes. Only a volume's consumer knows its id. */
@@ -46,6 +67,25 @@ export class VolumeService implements Pick<Answers, "volumes" | "discard" | "reu
   async volumes(request: RequestOf<"volumes">, { consumer = "0x" }: Caller): Promise<AnswerOf<"volumes">> {
     const found = this.deps.volumes.list(consumer, request, PAGE + 1);
     return { volumes: found.slice(0, PAGE), hasMore: found.length > PAGE };
+  }
+
+  async saves(
+    { id, after = 0 }: RequestOf<"saves">,
+    { consumer = "0x" }: Caller,
+  ): Promise<AnswerOf<"saves">> {
+    const { saves } = this.deps.volumes;
+    const rest = saves.linesOf({ consumer, id }).filter(({ line }) => line > after);
+    let room = SAVES_BYTES;
+    const page = rest
+      .map((line) => {
+        const { site: _site, index: _index, round: _round, by: _by, ...save } = line;
+        return { ...save, isOpen: this.trees.isOpen(line) };
+      })
+      .filter((save) => {
+        room -= JSON.stringify(save).length + 1;
+        return room >= 0;
+      });
+    return { lines: saves.countOf({ consumer, id }), saves: page, hasMore: page.length < rest.length };
   }
 
   async discard({ ids }: RequestOf<"discard">, { consumer = "0x" }: Caller): Promise<AnswerOf<"discard">> {
@@ -67,27 +107,29 @@ export class VolumeService implements Pick<Answers, "volumes" | "discard" | "reu
     return {};
   }
 
-  async reuse({ id, parts, ...lease }: RequestOf<"reuse">, { consumer }: Caller): Promise<AnswerOf<"reuse">> {
+  async reuse(request: RequestOf<"reuse">, { consumer }: Caller): Promise<AnswerOf<"reuse">> {
     const { volumes, journal, blobs } = this.deps;
-    const record = journal.find(lease);
+    const { id, parts, isStart } = request;
+    const record = journal.find(request);
     if (record === undefined || record.consumer !== consumer || record.isClosed)
-      throw new DekuperError("NOT_FOUND", `This node has no lease ${leaseName(lease)} of this consumer's.`);
+      throw new DekuperError("NOT_FOUND", `This node has no lease ${leaseName(request)} of this consumer's.`);
+    const start = startOfVolume(record, id);
+    if (parts !== undefined) {
+      const missing = new Set(await blobs.add(isStart ? start : keptInputsOf(record), parts));
+      await blobs.add(uploadsOf(record), parts);
+      return { has: parts.map((name) => Number(!missing.has(name))).join("") };
+    }
+    const kept = volumes.find(consumer, id);
+    const { root = kept?.root } = request;
     const { resources, mounts } = record.envelope;
     const most = mounts === undefined ? cacheBytesOf(resources) : resources.storageMiB * 2 ** 20;
-    const fits = (volumes.find(consumer, id)?.bytes ?? 0) <= most;
-    if (parts === undefined) {
-      const { root } = volumes.find(consumer, id) ?? {};
-      if (fits && root)
-        await blobs.add(
-          uploadsOf(record),
-          [],
-          prefixesOf(consumer, id).map((prefix) => prefix + root),
-        );
-      return { has: "" };
-    }
-    const missing = new Set(await blobs.add(keptInputsOf(record), parts));
-    await blobs.add(uploadsOf(record), parts);
-    return { has: parts.map((name) => Number(!missing.has(name))).join("") };
+    if (root === undefined || (!isStart && (kept?.bytes ?? 0) > most)) return { has: "" };
+    const trees = prefixesOf(consumer, id).map((prefix) => prefix + root);
+    await blobs.add(start, [], trees);
+    await blobs.add(uploadsOf(record), [], trees);
+    // A tree's pin goes as a whole. So if it is here now, it was whole before.
+    const isHere = (await blobs.pins(treesOfVolume({ consumer, id, isNamed: true }) + root)).length > 0;
+    return { has: isStart ? String(Number(isHere)) : "" };
   }
 
   /** Removes what has expired or has no room. `now` is Unix time. */
@@ -101,16 +143,21 @@ export class VolumeService implements Pick<Answers, "volumes" | "discard" | "reu
     volumes.sweep(now, Math.min(settings.maxBytes, volumes.bytes - bytes));
     const pins = [...(await blobs.pins("saved/")), ...(await blobs.pins(CACHE))];
     const inUse = new Set(journal.live().flatMap(({ key }) => key?.volumes?.map(({ id }) => id) ?? []));
+    const released = new Set<string>();
     for (const { name, changedAt } of pins) {
       const { consumer, volume: id } = holderOf(name);
-      if (consumer === undefined || id === undefined || inUse.has(id)) continue;
-      const found = volumes.find(consumer, id);
-      // The inputs of each day expire by themselves.
-      const isInputs = !heldBy(name).startsWith("0x");
-      if (found && (isInputs ? changedAt / 1000 + settings.keep > now : heldBy(name) === found.root))
+      if (consumer === undefined || id === undefined) continue;
+      const volume = { consumer, id, isNamed: !name.startsWith(CACHE) };
+      if (heldBy(name).startsWith("0x")) {
+        if (!released.has(treesOfVolume(volume))) await this.trees.release(volume);
+        released.add(treesOfVolume(volume));
         continue;
+      }
+      // The inputs of each day expire by themselves.
+      const found = volumes.find(consumer, id);
+      if (inUse.has(id) || (found && changedAt / 1000 + settings.keep > now)) continue;
       await blobs.drop([name]);
-      if (found && isInputs) volumes.resize(consumer, id, await blobs.bytesOf(prefixesOf(consumer, id)));
+      if (found) volumes.resize(consumer, id, await blobs.bytesOf(prefixesOf(consumer, id)));
     }
   }
 }

@@ -2,9 +2,10 @@ import type { Digest, KeptVolume, VolumeKey } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { Database } from "../journal/database.ts";
 import type { Row, Tables } from "../journal/tables.ts";
+import { SaveStore } from "./save-store.ts";
 
 /** Times in Unix seconds. `is_named`: the node must keep it until `kept_until`; others may go earlier. `volume_parts` has only rows of release 0.2.0, until the daemon has moved them to pins. */
-const schema = `
+const firstSchema = `
   CREATE TABLE volumes (
     number INTEGER PRIMARY KEY, consumer TEXT NOT NULL, id TEXT NOT NULL, label TEXT NOT NULL, is_named INTEGER NOT NULL,
     root TEXT, bytes INTEGER NOT NULL DEFAULT 0, task_id TEXT NOT NULL, saved_at INTEGER NOT NULL, kept_until INTEGER NOT NULL,
@@ -17,13 +18,36 @@ const schema = `
   ) STRICT, WITHOUT ROWID;
   CREATE INDEX volume_parts_by_digest ON volume_parts (digest);
 `;
-export const volumeTables: Tables = { file: "volumes.sqlite", schema, version: 1, synchronous: "FULL" };
+/**
+ * A named volume's row describes its last save, and has `saved_at` 0 before the first. `side_bytes`: what its other saves add. A volume of
+ * release 0.2.0 gets the site and the line that clients assume for it.
+ */
+const withSaves = `
+  ALTER TABLE volumes ADD COLUMN site TEXT;
+  ALTER TABLE volumes ADD COLUMN lines INTEGER NOT NULL DEFAULT 0;
+  ALTER TABLE volumes ADD COLUMN side_bytes INTEGER NOT NULL DEFAULT 0;
+  CREATE TABLE saves (
+    volume INTEGER NOT NULL REFERENCES volumes ON DELETE CASCADE, line INTEGER NOT NULL, number INTEGER NOT NULL DEFAULT 0,
+    task_id TEXT NOT NULL, lease_index INTEGER NOT NULL, round INTEGER NOT NULL, root TEXT, bytes INTEGER NOT NULL DEFAULT 0,
+    saved_at INTEGER NOT NULL DEFAULT 0, origin TEXT NOT NULL, PRIMARY KEY (volume, line)
+  ) STRICT;
+  UPDATE volumes SET site = substr(id, 3, 8) || '00000000', lines = saved_at WHERE is_named;
+  INSERT INTO saves SELECT number, lines, 1, task_id, 0, 0, root, bytes, saved_at,
+    json_object('isBlind', json('true'), 'parents', json_object(site, json_object('lines', lines - 1, 'counts', json_object())))
+    FROM volumes WHERE is_named;
+`;
+export const volumeTables: Tables = {
+  file: "volumes.sqlite",
+  schema: firstSchema + withSaves,
+  version: 2,
+  migrations: { 2: withSaves },
+  synchronous: "FULL",
+};
 
-/** A new state of a volume. */
+/** A new state of a cache, or of a project's inputs. */
 export interface Saving extends Pick<VolumeKey, "id" | "label"> {
   readonly consumer: Address;
   readonly taskId: Hex;
-  readonly isNamed: boolean;
   readonly root?: Digest | undefined;
   /** Sealed bytes. */
   readonly bytes: number;
@@ -35,19 +59,21 @@ const ONE = "(SELECT number FROM volumes WHERE consumer = ? AND id = ?)";
 
 /** Records the volumes, whose parts have pins: see `treesOfVolume`. The node has a volume's key only while a run uses it. */
 export class VolumeStore {
+  readonly saves: SaveStore;
   private readonly db: Database;
 
   constructor(db: Database) {
     this.db = db;
+    this.saves = new SaveStore(db);
   }
 
   save(saving: Saving): void {
-    const { consumer, id, label, isNamed, root = null, bytes, taskId, savedAt, keptUntil } = saving;
+    const { consumer, id, label, root = null, bytes, taskId, savedAt, keptUntil } = saving;
     this.db.run(
-      `INSERT INTO volumes (consumer, id, label, is_named, root, bytes, task_id, saved_at, kept_until) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
+      `INSERT INTO volumes (consumer, id, label, is_named, root, bytes, task_id, saved_at, kept_until) VALUES (?, ?, ?, 0, ?, ?, ?, ?, ?)
        ON CONFLICT DO UPDATE SET root = excluded.root, bytes = excluded.bytes, task_id = excluded.task_id, saved_at = excluded.saved_at,
          kept_until = max(kept_until, excluded.kept_until)`,
-      ...[consumer, id, label, Number(isNamed), root, bytes, taskId, savedAt, keptUntil],
+      ...[consumer, id, label, root, bytes, taskId, savedAt, keptUntil],
     );
   }
 
@@ -78,7 +104,7 @@ export class VolumeStore {
   ): KeptVolume[] {
     return this.db
       .all(
-        `SELECT * FROM volumes WHERE consumer = ?1 AND id > ?2 AND (?3 IS NULL OR id IN (SELECT value FROM json_each(?3)))
+        `SELECT * FROM volumes WHERE consumer = ?1 AND id > ?2 AND saved_at > 0 AND (?3 IS NULL OR id IN (SELECT value FROM json_each(?3)))
          ORDER BY id LIMIT ?4`,
         ...[consumer, after, ids === undefined ? null : JSON.stringify(ids), most],
       )
@@ -96,7 +122,8 @@ export class VolumeStore {
 
   /** Returns the bytes of the named volumes, of one consumer or of all. */
   namedBytes(consumer?: Address): number {
-    const sql = "SELECT total(bytes) AS bytes FROM volumes WHERE is_named AND (?1 IS NULL OR consumer = ?1)";
+    const sql =
+      "SELECT total(bytes + side_bytes) AS bytes FROM volumes WHERE is_named AND (?1 IS NULL OR consumer = ?1)";
     return Number(this.db.get(sql, consumer ?? null)?.bytes);
   }
 
@@ -114,7 +141,7 @@ export class VolumeStore {
 
   /** Sealed bytes of all volumes. */
   get bytes(): number {
-    return Number(this.db.get("SELECT total(bytes) AS bytes FROM volumes")?.bytes);
+    return Number(this.db.get("SELECT total(bytes + side_bytes) AS bytes FROM volumes")?.bytes);
   }
 }
 
@@ -126,4 +153,5 @@ const volumeOf = (row: Row): KeptVolume => ({
   taskId: row.task_id as Hex,
   savedAt: row.saved_at as number,
   keptUntil: row.kept_until as number,
+  ...(row.site !== null && { site: row.site as string }),
 });

@@ -18,8 +18,7 @@ function aStore(t: Ends) {
         id: hex(id),
         label: "0x01",
         taskId: hex(0),
-        isNamed: false,
-        savedAt: 0,
+        savedAt: 1,
         keptUntil: 100,
       },
       bytes: 10 * parts.length,
@@ -32,7 +31,10 @@ function aStore(t: Ends) {
 describe("the volumes of a node", () => {
   it("drop the oldest caches of the greediest consumer for room, and never a named one before its time", (t) => {
     const { store, save, ids } = aStore(t);
-    save(1, [1, 2], { isNamed: true, root: hex(1), keptUntil: 50 });
+    const named = { consumer: ann, id: hex(1), label: "0x01", keptUntil: 50 } as const;
+    store.saves.begin(named, { taskId: hex(0), index: 0, round: 1, parents: {} });
+    for (const line of store.saves.linesOf(named))
+      store.saves.save(named, { ...line, number: 1, bytes: 20, savedAt: 1 });
     save(2, [3, 4], { keptUntil: 90 });
     save(3, [5]);
     save(4, [6, 7], { consumer: bob, keptUntil: 60 });

@@ -109,6 +109,8 @@ export { isSameWork, type Work } from "./task/same-work.ts";
 export { imageOf, type PreparedTask, prepareTask } from "./task/task.ts";
 export type { TaskWarning } from "./task/warning.ts";
 export { callWebhook, type RunNews } from "./task/webhook.ts";
+/** @internal */
+export { conflictWords } from "./volumes/conflicts.ts";
 export type { LeaseVolumes, VolumeName } from "./volumes/keys.ts";
 export { type FoundVolumes, listVolumes, removeVolumes, type Volume } from "./volumes/list.ts";
 export { locateVolumes, type Project } from "./volumes/project.ts";

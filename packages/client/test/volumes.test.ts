@@ -12,9 +12,10 @@ import { partMemo } from "../src/node/part-memo.ts";
 import { fileOn } from "../src/node/source-file.ts";
 import type { FoundOffer } from "../src/order/offer.ts";
 import { ranked } from "../src/order/ranking.ts";
+import { warningsOf } from "../src/task/preview.ts";
 import { volumeKeyOf, volumeKeysOf, volumeNameOf } from "../src/volumes/keys.ts";
-import { newestFirst } from "../src/volumes/list.ts";
-import { locateVolumes, projectOf } from "../src/volumes/project.ts";
+import { lacksSaves, locateVolumes, projectOf } from "../src/volumes/project.ts";
+import { aSpec } from "./builders.ts";
 
 const key = newSpendingKey();
 const [here, there] = [pad("0xa", { size: 20 }), pad("0xb", { size: 20 })];
@@ -45,37 +46,41 @@ describe("a volume", () => {
     assert.equal(await volumeNameOf(newSpendingKey(), here, listed), undefined);
   });
 
-  it("is newest where the last run saved it, whatever a node claims", () => {
-    const runs = [there, here].map((node, at) => ({ taskId: pad(`0x${at}`), leases: [{ node }] }));
-    const copy = (node: typeof here, run: number, savedAt: number) => ({
-      ...{ ...data, node, savedAt, id: own.salt, bytes: 1, keptUntil: 9 },
-      taskId: pad(`0x${run}`),
-    });
-    const sorted = newestFirst([copy(here, 1, 8), copy(there, 0, 1), copy(here, 0, 9)], runs);
-    assert.deepEqual(
-      sorted.map(({ node, isOutdated }) => [node, isOutdated]),
-      [
-        [there, false],
-        [here, true],
-      ],
-    );
-  });
-
-  it("is not taken for empty while its last provider is silent", async () => {
+  /** Looks for a volume whose last lease has this state, at a node that does not answer. */
+  const locateAfter = (state: string, more: object = {}) => {
     const project = projectOf("llm", { volumes: { data: "/data" } }, key, undefined);
-    const leases = [
-      { node: here, provider: "Halle 4", volumes: { project: "llm", named: [{ name: "data" }] } },
-    ];
+    const volumes = { project: "llm", named: [{ name: "data" }] };
+    const leases = [{ node: here, index: 0, state, provider: "Halle 4", volumes }];
     const search = {
       key,
       market: { runs: async () => [{ leases }] },
       links: { ask: () => Promise.reject(new Error("gone")) },
       runs: { all: async () => [{ leases }] },
     };
-    await assert.rejects(locateVolumes({ project, spec: {} as never }, search as never), {
-      code: "INPUT_MISSING",
-      message: /data was last at Halle 4/,
-    });
+    return locateVolumes({ project, spec: aSpec() }, { ...search, ...more } as never);
+  };
+
+  it("is not taken for empty while its last provider is silent", async () => {
+    for (const state of ["completed", "running"])
+      await assert.rejects(locateAfter(state), {
+        code: "INPUT_MISSING",
+        message: /data was last at Halle 4/,
+      });
+  });
+
+  it("goes on without a provider that was given up, and warns", async () => {
+    for (const task of [await locateAfter("stopped"), await locateAfter("completed", { lost: here })])
+      assert.match(warningsOf(task, [])[0]?.message ?? "", /data was last at Halle 4.* begins empty/);
+  });
+
+  it("needs another machine than a kept one of release 0.2.0, if another run has saved it since", () => {
+    const lease = { taskId: pad("0x1"), features: ["volumes"], volumes: { named: [{ savedAt: 5 }] } };
+    const lacks = (taskId: string, savedAt: number, features = lease.features) =>
+      lacksSaves({ ...lease, features } as never, { named: [{ newest: { taskId, savedAt } }] } as never);
+    assert.deepEqual(
+      [lacks(pad("0x0"), 5), lacks(pad("0x1"), 9), lacks(pad("0x2"), 9), lacks(pad("0x2"), 9, ["saves"])],
+      [false, false, true, false],
+    );
   });
 });
 

@@ -321,6 +321,18 @@ export {
 /** @internal */
 export { MAX_ASKED_HEARTBEATS } from "./wire/heartbeats-channel.ts";
 /** @internal */
+export {
+  type Descent,
+  fittedLineage,
+  hasStamp,
+  joinLineages,
+  type Lineage,
+  lineageOf,
+  newestSaves,
+  siteOfVolume,
+  stampOf,
+} from "./wire/lineage.ts";
+/** @internal */
 export { linkSigner, linkTypedData } from "./wire/link.ts";
 /** @internal */
 export { MAX_PAUSE_SECONDS, MAX_SAVING_PARTS } from "./wire/long-runs.ts";
@@ -361,7 +373,9 @@ export { stopLibp2p } from "./wire/stop-libp2p.ts";
 export {
   CACHES,
   cacheBytesOf,
+  type KeptSave,
   type KeptVolume,
+  MAX_MERGED_KEYS,
   MAX_REUSED,
   type VolumeKey,
 } from "./wire/volumes.ts";

@@ -45,6 +45,7 @@ const AGENT_FEATURES: readonly Feature[] = [
   "mask-secrets",
   "extend",
   "volumes",
+  "saves",
   "keep",
   "torch",
   "shards",

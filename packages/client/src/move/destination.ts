@@ -11,7 +11,7 @@ export async function prepareDestination(
   options: SuccessorOptions & { readonly to?: Address | undefined },
   { spec, limits, members, without: partners }: Succession,
 ): Promise<Preparation & { readonly task: PreparedTask }> {
-  const { market, links, key, run, to, onProgress, signal } = options;
+  const { market, links, key, otherKeys, run, to, onProgress, signal } = options;
   const without = [...partners, leaseOf(options).node];
   if (to !== undefined && without.includes(to))
     throw new DekuperError("USAGE", "The run is at that provider already.");
@@ -29,7 +29,7 @@ export async function prepareDestination(
     const task = await fitted(key, wanted, 1, offer.workers);
     await options.fund?.({ ...task.order, ratePerHour: offer.ratePerHour });
     const lease = { taskId: taskIdOf(market.network.deployment, key.account.address, task.order), index: 0 };
-    const preparation = { links, key, offer, lease, task, onProgress, signal };
+    const preparation = { market, links, key, otherKeys, offer, lease, task, onProgress, signal };
     try {
       await prepareNode(preparation);
       return preparation;

@@ -81,7 +81,6 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
     isSaved = true;
     const task = {
       ...destination.task,
-      project: (await sameTask(options)).project,
       restore: await stateOf(options, saved),
     };
     await streaming;

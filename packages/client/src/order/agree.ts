@@ -14,6 +14,7 @@ import type { Run } from "../runs/run.ts";
 import { shapesOf } from "../task/spread.ts";
 import { fitted, type PreparedTask } from "../task/task.ts";
 import { within } from "../time/clock.ts";
+import type { LeaseVolumes } from "../volumes/keys.ts";
 import { rateOfAll, tooDear } from "./limits.ts";
 import type { FoundOffer } from "./offer.ts";
 import { keepReady, type Preparation, prepareNode, unready } from "./prepare.ts";
@@ -24,6 +25,7 @@ import { connect } from "./ways.ts";
 export interface Agreed {
   readonly offer: FoundOffer;
   readonly quote: Quote;
+  readonly volumes?: LeaseVolumes | undefined;
 }
 
 export interface AgreeOptions
@@ -32,6 +34,7 @@ export interface AgreeOptions
     | "market"
     | "links"
     | "key"
+    | "otherKeys"
     | "task"
     | "offers"
     | "onProgress"
@@ -126,14 +129,16 @@ async function quotesOf(
   for (;;) {
     const ready = new AbortController();
     let missing = offers.length;
-    await atAll(offers, signal, async (offer, index, signal) => {
+    const volumes = await atAll(offers, signal, async (offer, index, signal) => {
       const preparation = { ...options, offer, lease: { taskId, index }, signal };
-      await prepareNode(preparation);
+      const begun = await prepareNode(preparation);
       if (--missing === 0) ready.abort();
       await keepReady(preparation, AbortSignal.any([ready.signal, signal]));
+      return begun;
     });
     const agreed = await atAll(offers, signal, async (offer, index, signal) => ({
       offer,
+      volumes: volumes[index],
       quote: await quoteOf(options, offer, { taskId, index }, signal),
     }));
     const raised = agreed.find(({ offer, quote }) => quote.ratePerHour > offer.ratePerHour)?.offer;

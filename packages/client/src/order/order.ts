@@ -16,7 +16,7 @@ import { isSameSpec, isSameWork, type Work } from "../task/same-work.ts";
 import { shapesOf } from "../task/spread.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { retry } from "../time/polling.ts";
-import { volumesAt } from "../volumes/project.ts";
+import { bytesOf } from "../volumes/project.ts";
 import { type Agreed, type AgreeOptions, agree } from "./agree.ts";
 import { handOver } from "./hand-over.ts";
 import { payable, rateOfAll } from "./limits.ts";
@@ -119,15 +119,14 @@ export async function recordedInputs(
 
 async function leaseOf(
   task: PreparedTask,
-  { offer, quote }: Agreed,
+  { offer, quote, volumes }: Agreed,
   lease: { readonly taskId: Hex; readonly index: number },
   { checkpoint, output, parts }: LeaseData,
 ): Promise<HiredLease> {
   const { spec, sealedSpec, project } = task;
   const { node, provider, workers, features, keptBytes = 0 } = offer;
-  const volumes = volumesAt(project, offer);
   const inputs = project && (await inputsFor(task, { node, volumes })?.sealed())?.root;
-  const moved = project?.named.map(({ newest }) => newest?.bytes ?? 0) ?? [];
+  const moved = project?.named.map(({ newest }) => bytesOf(newest)) ?? [];
   const restoredBytes = [...parts.map(({ size }) => size), ...moved].reduce(
     (sum, size) => sum + size,
     keptBytes,

@@ -15,8 +15,9 @@ import type { Links } from "../peer/links.ts";
 import { isCut } from "../peer/retries.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { pause } from "../time/clock.ts";
+import type { LeaseVolumes } from "../volumes/keys.ts";
 import { volumesAt } from "../volumes/project.ts";
-import { sendProject } from "../volumes/send.ts";
+import { type Sending, sendProject } from "../volumes/send.ts";
 import type { FoundOffer } from "./offer.ts";
 import type { StartProgress } from "./start-options.ts";
 
@@ -34,9 +35,9 @@ const LAG_MS = 15_000;
 /** Interval between questions to a node that is ready while others are not, in milliseconds. It deletes the pods if its client is silent. */
 const KEEP_MS = 20_000;
 
-export interface Preparation {
+export interface Preparation extends Partial<Pick<Sending, "market" | "otherKeys">> {
   readonly links: Pick<Links, "ask" | "put"> & Partial<Pick<Links, "get">>;
-  /** Needed for a task with a `project`, as is `links.get`. */
+  /** Needed for a task with a `project`, as are `market` and `links.get`. */
   readonly key?: SpendingKey;
   readonly offer: FoundOffer;
   readonly lease: LeaseRef;
@@ -50,12 +51,14 @@ export interface Preparation {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Lets a node create the pods while it receives the spec and the inputs. Returns when both are done. Safe to repeat. */
-export async function prepareNode(from: Preparation): Promise<void> {
+/** Lets a node create the pods while it receives the spec and the inputs. Returns its volumes when both are done. Safe to repeat. */
+export async function prepareNode(from: Preparation): Promise<LeaseVolumes | undefined> {
   const ended = new AbortController();
   const signal = from.signal ? AbortSignal.any([from.signal, ended.signal]) : ended.signal;
   try {
-    await waitUntilReady({ ...from, signal }, new Upload({ ...from, signal }));
+    const upload = new Upload({ ...from, signal });
+    await waitUntilReady({ ...from, signal }, upload);
+    return upload.volumes;
   } finally {
     ended.abort(new DekuperError("TIMED_OUT", "The node is not being prepared any more."));
   }
@@ -83,6 +86,7 @@ class Upload {
   movedAt = Date.now();
   /** Settles when the current transfer ends. */
   running: Promise<void> | undefined;
+  volumes: LeaseVolumes | undefined;
   private failure: { readonly error: unknown } | undefined;
   private readonly from: Preparation;
 
@@ -114,7 +118,7 @@ class Upload {
 
   private async send(): Promise<void> {
     const { links, key, offer, lease, task, onProgress, signal } = this.from;
-    const { node, provider } = offer;
+    const { node, provider, features } = offer;
     const options = {
       signal,
       onProgress: (sent: number, total: number) => {
@@ -124,7 +128,7 @@ class Upload {
     };
     const volumes = volumesAt(task.project, offer);
     if (volumes === undefined || key === undefined) await sendTask(links, node, lease, task, options);
-    else await sendProject({ links: links as Links, key, node, lease, task, volumes }, options);
+    else this.volumes = await sendProject({ ...this.from, node, features, volumes } as Sending, options);
   }
 }
 

@@ -36,7 +36,7 @@ export interface ReplaceOptions extends SuccessorOptions {
 export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const { market, links, key, run, site = 0, signal } = options;
   const lost = leaseOf(options);
-  const task = await sameTask(options);
+  const task = await sameTask(options, lost.node);
   const { bucket } = task;
   // A node that still answers may not have uploaded its last checkpoint yet.
   const unasked = bucket === undefined || links.isSilent(lost.node) ? lost.node : undefined;

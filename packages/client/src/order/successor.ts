@@ -45,11 +45,13 @@ export function leaseOf({ run, site = 0 }: Pick<SuccessorOptions, "run" | "site"
   return lease;
 }
 
-/** Returns the task with the newest copies of its volumes. Throws `INPUT_CHANGED` if it is not the run's any more. */
-export async function sameTask(options: SuccessorOptions): Promise<SuccessorOptions["task"]> {
+/** Returns the task with the newest copies of its volumes. Throws `INPUT_CHANGED` if it is not the run's any more. `lost`: see `locateVolumes`. */
+export async function sameTask(options: SuccessorOptions, lost?: Address): Promise<SuccessorOptions["task"]> {
   const { run, signal } = options;
   const runs = { all: async () => [run] };
-  const task = await locateVolumes(await taskOfRun(run, options.task, signal), { ...options, runs });
+  const unasked = lost && options.links.isSilent(lost) ? [lost] : [];
+  const search = { ...options, runs, lost, unasked };
+  const task = await locateVolumes(await taskOfRun(run, options.task, signal), search);
   const tree = await task.inputs?.sealed(signal);
   const isSame = tree?.content === run.inputs?.content && placesOf(task) === placesOf(run);
   if (task.spec.salt === run.spec.salt && isSame) return task;

@@ -18,6 +18,7 @@ import { ANSWER_MS } from "../peer/status.ts";
 import { fitted, type PreparedTask } from "../task/task.ts";
 import { within } from "../time/clock.ts";
 import { poll } from "../time/polling.ts";
+import { lacksSaves } from "../volumes/project.ts";
 import { sendProject } from "../volumes/send.ts";
 import { extendRun } from "./extend.ts";
 import type { HiredLease, Run } from "./run.ts";
@@ -57,6 +58,7 @@ export function whyNotKept(run: Run, task: PreparedTask): string | undefined {
     rerunProblem(run.spec, fits ? { ...spec, workers: run.spec.workers } : spec) ??
     (secretsOf(run) === secretsOf(task) ? undefined : "secrets") ??
     (isSameProject ? undefined : "project") ??
+    (lacksSaves(lease, project) ? "volumes" : undefined) ??
     (JSON.stringify(choice) === JSON.stringify(run.choice) ? undefined : "choice of providers") ??
     (rateCap === undefined || lease.ratePerHour <= rateCap ? undefined : "rate")
   );
@@ -73,23 +75,29 @@ export async function rerun(options: RerunOptions): Promise<Run> {
   const problem = whyNotKept(run, options.task);
   if (problem !== undefined || kept === undefined) throw declined({ reason: "other-pods", has: problem });
   const task = await fitted(key, options.task, 1, run.spec.workers);
-  const { node, provider, volumes, taskId, index } = kept;
+  const { node, provider, features, taskId, index } = kept;
   const lease = { taskId, index };
   const sending = {
     signal,
     onProgress: (sent: number, total: number) =>
       onProgress?.({ step: "sending", node, provider, sent, total }),
   };
-  await (volumes
-    ? sendProject({ links, key, node, lease, task, volumes, isRerun: true }, sending)
-    : sendTask(links, node, lease, task, sending));
+  const to = { ...options, node, features, lease, task, isRerun: true };
+  const volumes = kept.volumes && (await sendProject({ ...to, volumes: kept.volumes }, sending));
+  if (volumes === undefined) await sendTask(links, node, lease, task, sending);
   const [inputs, start] = await Promise.all([
     recordedInputs(task, kept),
     requireTime({ ...options, task }, kept),
   ]);
   const { spec, sealedSpec, secrets, budget } = task;
   const { checkpoint: _checkpoint, output: _output, restoredBytes: _restored, ...same } = kept;
-  const hired = { ...same, duration: spec.duration, sealedSpec: sealedSpec.name, inputs: inputs?.root };
+  const hired = {
+    ...same,
+    ...(volumes && { volumes }),
+    duration: spec.duration,
+    sealedSpec: sealedSpec.name,
+    inputs: inputs?.root,
+  };
   const round = (run.round ?? 1) + 1;
   const next: Run = { ...run, leases: [hired], spec, inputs, secrets, budget, round, rerun: start };
   const request = {

@@ -1,12 +1,13 @@
 import { formatBytes, missingFeatures } from "@dekuper/protocol";
 import type { FoundOffer } from "../order/offer.ts";
+import { volumeWarnings } from "../volumes/warnings.ts";
 import type { PreparedTask } from "./task.ts";
 import type { TaskWarning } from "./warning.ts";
 
 /** Shorter values are too common to be hidden. */
 const LEAST_SECRET = 6;
 
-type Previewed = Pick<PreparedTask, "spec" | "commandText" | "secrets" | "warnings">;
+type Previewed = Pick<PreparedTask, "spec" | "commandText" | "secrets" | "warnings" | "project">;
 
 /** Returns the command that a task will run, for people. It holds no secret's value and no control character. */
 export function commandWords(task: Previewed): string {
@@ -22,6 +23,7 @@ export function warningsOf(
 ): TaskWarning[] {
   const own = [
     ...(task.warnings ?? []).map(({ kind, message }) => ({ kind, message: shown(task, message) })),
+    ...volumeWarnings(task.project, task.spec),
     ...hired.flatMap(slowFiles),
   ];
   const unmasked = hired.filter(({ features }) => missingFeatures(["mask-secrets"], features).length > 0);

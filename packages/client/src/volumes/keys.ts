@@ -1,6 +1,7 @@
 import {
   CACHES,
   type Digest,
+  type Lineage,
   sealedSalt,
   type TaskKey,
   tryParseJson,
@@ -18,16 +19,40 @@ export interface VolumeName {
   readonly name: string;
 }
 
+/** A volume's key, by its id at a node. `owner`: the account's key that it has, if that is another one. */
+interface KeyName {
+  readonly id: Hex;
+  readonly owner?: Address;
+}
+
+/** What a named volume begins with: see `VolumeKey`. */
+export interface VolumeStart {
+  readonly from?: KeyName & {
+    readonly root: Digest;
+    /** @internal */
+    readonly keys?: readonly KeyName[];
+    /** @internal */
+    readonly by?: string;
+  };
+  /** @internal */
+  readonly parents?: Lineage;
+  /** @internal */
+  readonly hasConflicts?: boolean;
+}
+
 /** The volumes of a project that one lease uses. */
 export interface LeaseVolumes {
   readonly project: string;
   /** True if the node keeps the inputs and the caches. */
   readonly isCached: boolean;
-  /** In the order of the spec's mounts. `from`: a newer copy that has come from another node, and its id there. `owner`: the key that it has, if that is another one. */
-  readonly named: readonly {
+  /** In the order of the spec's mounts. */
+  readonly named: readonly (VolumeStart & {
     readonly name: string;
-    readonly from?: { readonly root: Digest; readonly id: Hex; readonly owner?: Address };
-  }[];
+    /** @internal Unix time of the last save that it began with. */
+    readonly savedAt?: number;
+    /** @internal The lost provider whose saves it lacks. */
+    readonly missed?: string;
+  })[];
 }
 
 const text = new TextEncoder();
@@ -65,15 +90,21 @@ export function volumeKeysOf(
   otherKeys?: OtherKeys,
 ): Promise<VolumeKey[]> {
   const seedOf = (own: TaskKey) => bytesToHex(own.reveal());
+  const secretOf = ({ id, owner }: KeyName) => {
+    const other = otherKeys?.find((one) => one.key.account.address === owner);
+    return { salt: id, seed: seedOf(taskKeyOf(other?.key ?? key, id)) };
+  };
   return Promise.all(
     foldersOf(volumes).map(async (volume, at) => {
       const own = volumeKeyOf(key, node, volume);
-      const { from } = volumes.named[at] ?? {};
-      const owner = otherKeys?.find((other) => other.key.account.address === from?.owner)?.key ?? key;
+      const { from, parents, hasConflicts } = volumes.named[at] ?? {};
       return {
         ...{ id: own.salt, seed: seedOf(own), folder: volume.folder },
         label: bytesToHex((await own.seal(encoded(volume))).bytes),
-        ...(from && { from: { root: from.root, salt: from.id, seed: seedOf(taskKeyOf(owner, from.id)) } }),
+        ...(from && {
+          from: { root: from.root, ...secretOf(from), keys: from.keys?.map(secretOf), by: from.by },
+        }),
+        ...(parents && { parents, hasConflicts }),
       };
     }),
   );

@@ -1,21 +1,12 @@
-import {
-  DekuperError,
-  type FolderTree,
-  type TaskFile,
-  type TaskKey,
-  type TaskSpec,
-  type TreePart,
-} from "@dekuper/protocol";
+import { DekuperError, type FolderTree, type TaskFile, type TaskKey, type TaskSpec } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
+import type { SpendingKey } from "../account/keys.ts";
 import type { Signer } from "../account/signer.ts";
-import { openTree } from "../data/saved-tree.ts";
 import type { FoundOffer } from "../order/offer.ts";
-import type { Links } from "../peer/links.ts";
-import type { RunStore } from "../runs/run.ts";
+import type { HiredLease, RunStore } from "../runs/run.ts";
 import { readableRuns } from "../runs/run-record.ts";
-import { foldersOf, inputsOfProject, type LeaseVolumes, volumeKeyOf } from "./keys.ts";
-import { listVolumes, type Volume, type VolumeSearch } from "./list.ts";
+import { foldersOf, inputsOfProject, type LeaseVolumes, type VolumeName, volumeKeyOf } from "./keys.ts";
+import { surveyVolumes, type Volume, type VolumeSearch, volumesOf } from "./list.ts";
 
 /** What a task shares with the other runs of its project. */
 export interface Project {
@@ -26,8 +17,10 @@ export interface Project {
   readonly named: readonly {
     readonly name: string;
     readonly newest?: Volume | undefined;
-    /** @internal Opens `newest`, if that belongs to another key of the account. */
-    readonly owner?: Pick<VolumeSearch, "key"> & { readonly links: Pick<Links, "get"> };
+    /** @internal The nodes without which no run may begin. */
+    readonly holders?: readonly Address[];
+    /** @internal The lost provider that had it last. */
+    readonly missed?: string;
   }[];
   /** Nodes that may have a newer copy, but did not answer. */
   readonly silent?: readonly Address[] | undefined;
@@ -60,37 +53,41 @@ export function projectOf(
   };
 }
 
-/** Returns the volumes that a task uses at the node of an offer. Undefined: none. */
+export const namesOf = ({ name: project, named }: Pick<Project, "name" | "named">): VolumeName[] =>
+  named.map(({ name }) => ({ project, kind: "named", name }));
+
+/** Returns the volumes that a task uses at the node of an offer, or undefined for none. `sendProject` adds what they begin with. */
 export function volumesAt(
   project: Project | undefined,
-  { node, volumeSeconds }: Pick<FoundOffer, "node" | "volumeSeconds">,
+  { volumeSeconds }: Pick<FoundOffer, "volumeSeconds">,
 ): LeaseVolumes | undefined {
   if (project === undefined) return undefined;
   const isCached = project.isCached && volumeSeconds !== undefined;
-  const named = project.named.map(({ name, newest }) => ({
-    name,
-    ...(newest?.root &&
-      (newest.node !== node || newest.owner !== undefined) && {
-        from: { root: newest.root, id: newest.id, ...(newest.owner && { owner: newest.owner }) },
-      }),
-  }));
+  const named = project.named.map(({ name }) => ({ name }));
   return isCached || named.length > 0 ? { project: project.name, isCached, named } : undefined;
 }
 
-/** Returns the parts of a volume that lies at another node. Reads only its list of files. */
-export async function partsOfVolume(
-  links: Pick<Links, "get">,
-  key: SpendingKey,
-  { node, id, root }: Volume,
-  signal?: AbortSignal,
-): Promise<readonly TreePart[]> {
-  if (root === undefined) return [];
-  return (await openTree(taskKeyOf(key, id), root, (name) => links.get(node, name, signal), node)).parts;
+/** Tells whether a kept machine would lack a newer save. Nodes of release 0.2.0 fill a pod's volumes only once. */
+export function lacksSaves({ taskId, features, volumes }: HiredLease, project: Project | undefined): boolean {
+  const isNewer = ({ newest }: Project["named"][number], at: number) =>
+    newest?.merge !== undefined ||
+    (newest !== undefined && newest.taskId !== taskId && newest.savedAt !== volumes?.named[at]?.savedAt);
+  return !features?.includes("saves") && project?.named.some(isNewer) === true;
 }
 
+/** Returns the sealed bytes that a volume begins with. */
+export const bytesOf = (newest: Volume | undefined): number => (newest?.merge ?? newest)?.bytes ?? 0;
+
+export const silentVolume = (name: string, { node, provider }: Pick<HiredLease, "node" | "provider">) =>
+  new DekuperError("INPUT_MISSING", `volumes: ${name} was last at ${provider}, which does not answer.`, {
+    details: { field: "volumes", node },
+    hint: "Try again later. To begin with an empty volume, give it another name.",
+    retryable: true,
+  });
+
 /**
- * Finds the newest copy of each named volume of a task. Throws `INPUT_MISSING` if the node that had one last is silent, so
- * that no run goes on from an old copy, and `TASK_FILE_INVALID` if they do not fit into the task's storage.
+ * Finds the newest state of each named volume of a task. Throws `INPUT_MISSING` if the node that had one last is silent, unless its
+ * lease was given up, and `TASK_FILE_INVALID` if they do not fit into the task's storage.
  */
 export async function locateVolumes<
   Task extends { readonly spec: TaskSpec; readonly project?: Project | undefined },
@@ -100,39 +97,36 @@ export async function locateVolumes<
     readonly runs?: Pick<RunStore, "all"> | undefined;
     /** @internal */
     readonly otherKeys?: readonly Signer[] | undefined;
+    /** @internal A node that the run is leaving for good, whatever its lease's state. */
+    readonly lost?: Address | undefined;
   },
 ): Promise<Task> {
   const { project, spec } = task;
   if (project === undefined || project.named.length === 0) return task;
-  const only = project.named.map(({ name }) => ({ project: project.name, kind: "named" as const, name }));
-  const [{ volumes, silent }, records] = await Promise.all([
-    listVolumes({ ...search, only }),
+  const only = namesOf(project);
+  const [survey, records] = await Promise.all([
+    surveyVolumes({ ...search, only }),
     search.runs ? readableRuns(search.runs) : [],
   ]);
+  const { silent, runs } = survey;
+  const volumes = await volumesOf(search, survey);
   const leases = records
     .flatMap(({ leases }) => leases)
     .sort((one, other) => other.orderBefore - one.orderBefore);
   const named = only.map(({ name }) => {
+    const current = volumes.filter((volume) => volume.name === name && !volume.isOutdated);
+    const found = { name, newest: current[0], holders: current.map(({ node }) => node) };
     const last = leases.find(
       ({ volumes }) => volumes?.project === project.name && volumes.named.some((one) => one.name === name),
     );
-    if (last !== undefined && silent.includes(last.node))
-      throw new DekuperError(
-        "INPUT_MISSING",
-        `volumes: ${name} was last at ${last.provider}, which does not answer.`,
-        {
-          details: { field: "volumes", node: last.node },
-          hint: "Try again later. To begin with an empty volume, give it another name.",
-          retryable: true,
-        },
-      );
-    const newest = volumes.find((volume) => volume.name === name);
-    const owner = search.otherKeys?.find(({ key }) => key.account.address === newest?.owner);
-    return { name, newest, ...(owner && { owner }) };
+    if (last === undefined) return found;
+    const { state } = runs.find(({ taskId }) => taskId === last.taskId)?.leases[last.index] ?? {};
+    const isGivenUp = last.node === search.lost || state === "stopped" || state === "left";
+    if (!silent.includes(last.node)) return { ...found, holders: [...found.holders, last.node] };
+    if (isGivenUp) return { ...found, missed: last.provider };
+    throw silentVolume(name, last);
   });
-  const mib = Math.ceil(
-    named.reduce((sum, { newest }) => sum + (newest?.bytes ?? 0), spec.inputBytes) / 2 ** 20,
-  );
+  const mib = Math.ceil(named.reduce((sum, { newest }) => sum + bytesOf(newest), spec.inputBytes) / 2 ** 20);
   if (mib > spec.resources.storageMiB)
     throw new DekuperError(
       "TASK_FILE_INVALID",

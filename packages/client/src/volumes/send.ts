@@ -1,78 +1,89 @@
-import { type Digest, type LeaseRef, MAX_REUSED } from "@dekuper/protocol";
-import type { Address, Hex } from "viem";
+import { type Digest, isDekuperError, type LeaseRef } from "@dekuper/protocol";
+import type { Address } from "viem";
 import type { SpendingKey } from "../account/keys.ts";
+import type { Signer } from "../account/signer.ts";
 import { type SendOptions, sendParts, sendTask } from "../data/send.ts";
 import type { Links } from "../peer/links.ts";
 import type { PreparedTask } from "../task/task.ts";
+import { beginVolume, reuseParts } from "./begin.ts";
 import { foldersOf, type LeaseVolumes, volumeKeyOf } from "./keys.ts";
-import { partsOfVolume } from "./project.ts";
+import { historyIn, surveyVolumes, type VolumeSearch } from "./list.ts";
+import { namesOf, type Project, silentVolume } from "./project.ts";
 
 export interface Sending {
+  readonly market: VolumeSearch["market"];
   readonly links: Pick<Links, "ask" | "put" | "get">;
   readonly key: SpendingKey;
+  readonly otherKeys?: readonly Signer[] | undefined;
   readonly node: Address;
+  /** Of the node. */
+  readonly features?: readonly string[] | undefined;
   readonly lease: LeaseRef;
   readonly task: Pick<PreparedTask, "spec" | "sealedSpec" | "inputs" | "borrowed" | "project">;
   readonly volumes: LeaseVolumes;
-  /** True if the pods have their volumes already. */
+  /** True if the pods have had their volumes and caches. */
   readonly isRerun?: boolean;
 }
 
-/** `sendTask` for a node that keeps volumes: it sends only what the node lacks, and moves named volumes there. */
-export async function sendProject(sending: Sending, options: SendOptions = {}): Promise<void> {
-  const { links, key, node, lease, task, volumes, isRerun } = sending;
+/** How often a volume is looked up, while other runs keep superseding its saves. */
+const MOST_LOOKS = 4;
+
+/** `sendTask` for a node that keeps volumes: it sends only what the node lacks. Returns the volumes with what they begin with. */
+export async function sendProject(sending: Sending, options: SendOptions = {}): Promise<LeaseVolumes> {
+  const { links, key, node, lease, task, volumes, features, isRerun } = sending;
   const { signal } = options;
-  const moved = isRerun
-    ? []
-    : volumes.named.flatMap(({ from }, at) => (from && task.project?.named[at]) ?? []);
-  const borrowed = await Promise.all(
-    moved.map(({ newest, owner = { links, key } }) =>
-      newest ? partsOfVolume(owner.links, owner.key, newest, signal) : [],
-    ),
-  );
   const own = volumes.isCached ? task.project?.inputsAt(node) : undefined;
   const known = own?.tree.contents.flatMap(({ knownName }) => knownName ?? []) ?? [];
-  const there = own ? await reuse(sending, own.id, known, signal) : new Set<Digest>();
+  const there = own ? await reuseParts({ ...sending, id: own.id, signal }, known) : new Set<Digest>();
   const changed = own?.tree.contents.filter(
     ({ knownName }) => knownName === undefined || !there.has(knownName),
   );
-  const rest = {
-    ...task,
-    inputs: own ? undefined : task.inputs,
-    borrowed: [...(task.borrowed ?? []), ...borrowed.flat()],
-  };
+  const rest = { ...task, inputs: own ? undefined : task.inputs };
   await sendTask(links, node, lease, rest, { ...options, more: changed });
   if (own !== undefined) {
     const { ends, parts } = await own.tree.sealed(signal);
     await sendParts(links, node, lease, ends, { signal });
-    await reuse(
-      sending,
-      own.id,
+    await reuseParts(
+      { ...sending, id: own.id, signal },
       parts.flatMap(({ name }) => (there.has(name) ? [] : name)),
-      signal,
     );
   }
   // The node puts these into the pods before the hire.
-  const kept = isRerun
-    ? []
-    : foldersOf(volumes).filter(({ kind }, at) => kind !== "inputs" && !volumes.named[at]?.from);
+  const caches = isRerun ? [] : foldersOf(volumes).filter(({ kind }) => kind === "cache");
   await Promise.all(
-    kept.map((one) => links.ask(node, "reuse", { ...lease, id: volumeKeyOf(key, node, one).salt }, signal)),
+    caches.map((one) => links.ask(node, "reuse", { ...lease, id: volumeKeyOf(key, node, one).salt }, signal)),
   );
+  if (!task.project?.named.length || (isRerun && !features?.includes("saves"))) return volumes;
+  for (let look = 1; ; look++) {
+    try {
+      return { ...volumes, named: await sendNamed(sending, task.project, options) };
+    } catch (error) {
+      if (look === MOST_LOOKS || !isDekuperError(error, "BLOB_NOT_FOUND")) throw error;
+    }
+  }
 }
 
-/** Tells the node which parts belong to a volume. Returns those that it has. */
-async function reuse(
-  { links, node, lease }: Sending,
-  id: Hex,
-  names: readonly Digest[],
-  signal?: AbortSignal,
-): Promise<Set<Digest>> {
-  const there = new Set<Digest>();
-  for (let at = 0; at < names.length; at += MAX_REUSED) {
-    const parts = names.slice(at, at + MAX_REUSED);
-    const { has } = await links.ask(node, "reuse", { ...lease, id, parts }, signal);
-    for (const [number, name] of parts.entries()) if (has[number] === "1") there.add(name);
+/** Looks the volumes up only now: the run that this one replaces or moves has saved since the plan. */
+async function sendNamed(
+  sending: Sending,
+  project: Project,
+  options: SendOptions,
+): Promise<LeaseVolumes["named"]> {
+  const { key, node, features } = sending;
+  const only = namesOf(project);
+  const unasked = project.silent?.filter((silent) => silent !== node);
+  const survey = await surveyVolumes({ ...sending, only, unasked, signal: options.signal });
+  const named: LeaseVolumes["named"][number][] = [];
+  for (const [at, volume] of only.entries()) {
+    const { holders = [], missed } = project.named[at] ?? {};
+    const gone = holders.find((holder) => survey.silent.includes(holder));
+    if (gone !== undefined) throw silentVolume(volume.name, { node: gone, provider: gone });
+    const history = historyIn(survey, volume);
+    const id = volumeKeyOf(key, node, volume).salt;
+    const hasSaves = features?.includes("saves") === true;
+    const start = await beginVolume({ ...sending, ...options, id, hasSaves }, history);
+    const { savedAt } = history.sides[0] ?? {};
+    named.push({ name: volume.name, ...start, ...(savedAt && { savedAt }), ...(missed && { missed }) });
   }
-  return there;
+  return named;
 }

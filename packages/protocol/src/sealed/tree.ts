@@ -14,6 +14,8 @@ const mode = count(0o777);
 const path = z.string().refine((text) => pathProblem(text) === undefined, "expected a relative path");
 /** In an output: the entry was in the working folder, and not in /output. */
 const work = z.literal(true).optional();
+/** In a volume: the stamp of the save that changed the entry last. */
+const by = z.string().max(64).optional();
 
 /** A file of a tree. */
 const fileSchema = z.object({
@@ -28,6 +30,9 @@ const fileSchema = z.object({
   work,
   /** The file was open for writing when it was copied. */
   unfinished: z.literal(true).optional(),
+  by,
+  /** In a volume: a checksum of the content, which does not depend on the key. */
+  sum: z.string().max(64).optional(),
 });
 export type TreeFile = z.output<typeof fileSchema>;
 
@@ -43,9 +48,9 @@ export const skipReasons = [
 
 const entriesSchema = z.object({
   files: z.array(fileSchema),
-  links: z.array(z.object({ path, target: z.string().min(1).max(4096), work })),
+  links: z.array(z.object({ path, target: z.string().min(1).max(4096), work, by })),
   /** Empty folders, and those with a mode other than 0o755. The others follow from the files' paths. */
-  folders: z.array(z.object({ path, mode, work })),
+  folders: z.array(z.object({ path, mode, work, by })),
 });
 export type TreeEntries = z.output<typeof entriesSchema>;
 

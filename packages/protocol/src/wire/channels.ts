@@ -165,7 +165,7 @@ export const channels = {
   /** Hands over the task's key once the order is mined. The client repeats it until the node answers. */
   start: {
     caller: "consumer",
-    requestBytes: 4 * MAX_HEADER_BYTES,
+    requestBytes: 16 * MAX_HEADER_BYTES,
     request: z.object({
       ...handOver,
       /** Name of the checkpoint bundle to continue from. The node already has all its parts. */
@@ -186,7 +186,7 @@ export const channels = {
    */
   rerun: {
     caller: "consumer",
-    requestBytes: 4 * MAX_HEADER_BYTES,
+    requestBytes: 16 * MAX_HEADER_BYTES,
     request: z.object({
       ...handOver,
       /** One more than the lease's `round`. */

@@ -21,6 +21,8 @@ export const featureWords = {
   rdma: "RDMA between workers",
   /** The channels of `volumeChannels`, `start.volumes`, and the spec's `mounts`. */
   volumes: "volumes",
+  /** `parents` and `from.keys` of `start.volumes`, also in `rerun`, and `reuse.isStart`. */
+  saves: "merging the saves of a volume",
   /** The spec's `keep`, the channel `rerun`, `status.round` and `status.keepsUntil`. */
   keep: "keeping a machine",
   /** `remoteInputs[].select`. */

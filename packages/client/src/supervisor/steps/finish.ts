@@ -4,6 +4,8 @@ import { fetchRun } from "../../results/fetch.ts";
 import { ENDS, endKindOf, kindOfReason, ruleOf } from "../../runs/ends.ts";
 import { type KnownRun, leaseKey } from "../../runs/run.ts";
 import { callWebhook, type RunNews } from "../../task/webhook.ts";
+import { within } from "../../time/clock.ts";
+import { conflictsAfter } from "../../volumes/warnings.ts";
 import { endWords, stopWords } from "../../watch/end-words.ts";
 import type { RunEvent } from "../../watch/watch-options.ts";
 import type { Delivery } from "../host.ts";
@@ -14,6 +16,8 @@ type Over = RunEvent & { readonly kind: "over" };
 
 /** How long to wait for a silent provider that has recorded a result on the chain, in seconds. */
 const SILENT_SECONDS = 600;
+/** Time for a look at the volumes of a run that has ended, in milliseconds. */
+const CONFLICTS_MS = 10_000;
 
 /** Records how a run has ended. */
 export async function conclude(doing: Doing): Promise<void> {
@@ -141,11 +145,22 @@ export async function notify(
   if (failure) say(doing, `The webhook was not told: ${failure}.`, true);
 }
 
+/** The next run and the list of volumes tell of them too, so this may fail. */
+async function tellConflicts(doing: Doing): Promise<void> {
+  const { access, record, signal } = doing;
+  const [lease] = record.run?.leases ?? [];
+  if (!record.run || !lease?.volumes?.named.length) return;
+  const search = { ...access, signal: within(CONFLICTS_MS, signal) };
+  for (const words of await conflictsAfter(search, lease, record.run.spec).catch(() => []))
+    say(doing, words, true);
+}
+
 /** Tells of the end, and deletes what only another provider would have needed. */
 export async function close(doing: Doing): Promise<void> {
   const { account, record } = doing;
   const { kind, words } = record.end as RunEnd;
   const problem = record.isDelivered ? undefined : record.retries.deliver?.error.message;
+  await tellConflicts(doing);
   // The user has just seen a run fail that had no order yet, unless it has waited.
   if (runOf(record) !== undefined || (kind === "not-ordered" && record.terms?.waits))
     await notify(doing, {

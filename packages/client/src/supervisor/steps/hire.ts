@@ -27,9 +27,9 @@ export async function hire(doing: Doing, submitted: Submitted | undefined, isHei
   let task =
     submitted?.task ??
     (await resumed(doing, await restoreTask(account, await account.reveal(record), signal)));
-  if (record.reuses !== undefined) return reuse(doing, task, await account.load(record.reuses), isHeir);
   // A run that has just been replaced, or one that ran meanwhile, may have saved a volume.
   if (submitted?.offers === undefined) task = await locateVolumes(task, { ...access, signal });
+  if (record.reuses !== undefined) return reuse(doing, task, await account.load(record.reuses), isHeir);
   // Nobody can be asked when a run has waited, or has gone to the background, so the price that was shown is its limit.
   if (record.terms?.waits || (isHeir && doing.confirmRate === undefined)) task = withAgreedRate(task, record);
   const offers = submitted?.offers ?? (await offersFor(doing, task));

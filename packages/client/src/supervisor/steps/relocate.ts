@@ -7,6 +7,7 @@ import type { EndKind } from "../../runs/ends.ts";
 import { type HiredLease, leaseKey, type Run } from "../../runs/run.ts";
 import { timeOf } from "../../runs/time-limit.ts";
 import type { PreparedTask } from "../../task/task.ts";
+import { missedWords } from "../../volumes/warnings.ts";
 import { budgetOf, type MoveWish, type RunRecord, withWish } from "../record.ts";
 import { copiesOf } from "../saved-work.ts";
 import { restoreTask } from "../stored-task.ts";
@@ -101,6 +102,8 @@ export async function replace(doing: Doing, site: number, isFirstTry: boolean): 
   await doing.update((now) => ({ ...now, pending: undefined }));
   const lease = replaced.leases[site] as HiredLease;
   if (hasFiles) say(doing, filesWords(lease));
+  for (const { name, missed, savedAt } of lease.volumes?.named ?? [])
+    if (missed !== undefined) say(doing, missedWords(name, missed, savedAt !== undefined), true);
   if (task.bucket)
     say(
       doing,

@@ -1,0 +1,101 @@
+import { randomBytes } from "node:crypto";
+import { type Digest, type KeptSave, type LeaseRef, siteOfVolume } from "@dekuper/protocol";
+import type { Address, Hex } from "viem";
+import type { Database } from "../journal/database.ts";
+import type { Row } from "../journal/tables.ts";
+
+/** A volume among those of all consumers. */
+export interface VolumeRef {
+  readonly consumer: Address;
+  readonly id: Hex;
+}
+
+/** A run that uses a named volume, with its last save. `number` is 0 until it has one: then `root` is what the run began with. */
+export interface Line extends KeptSave, LeaseRef {
+  readonly site: string;
+  readonly round: number;
+  /** The stamp for the unstamped entries of what it began with. */
+  readonly by?: string | undefined;
+}
+
+const ONE = "(SELECT number FROM volumes WHERE consumer = ? AND id = ?)";
+
+/** Records the lines of named volumes: see `lineage.ts` of the protocol. `VolumeStore` has the volumes themselves. */
+export class SaveStore {
+  private readonly db: Database;
+
+  constructor(db: Database) {
+    this.db = db;
+  }
+
+  /** The oldest first. */
+  linesOf({ consumer, id }: VolumeRef): Line[] {
+    const sql = `SELECT saves.*, site FROM saves JOIN volumes ON volume = volumes.number WHERE volume = ${ONE} ORDER BY line`;
+    return this.db.all(sql, consumer, id).map(lineOf);
+  }
+
+  /** Returns the number of a volume's last line. */
+  countOf({ consumer, id }: VolumeRef): number {
+    return Number(this.db.get(`SELECT lines FROM volumes WHERE number = ${ONE}`, consumer, id)?.lines ?? 0);
+  }
+
+  /** Adds a line, and its volume if that is new. */
+  begin(
+    { consumer, id, label, keptUntil }: VolumeRef & { readonly label: Hex; readonly keptUntil: number },
+    line: Omit<Line, "site" | "line" | "number" | "bytes" | "savedAt">,
+  ): void {
+    const { taskId, index, round, root = null, parents, isBlind, hasConflicts, by } = line;
+    this.db.transaction(() => {
+      this.db.run(
+        `INSERT INTO volumes (consumer, id, label, is_named, task_id, saved_at, kept_until, site, lines) VALUES (?, ?, ?, 1, ?, 0, ?, ?, 1)
+         ON CONFLICT DO UPDATE SET lines = lines + 1`,
+        ...[consumer, id, label, taskId, keptUntil, siteOfVolume(id, randomBytes(4).toString("hex"))],
+      );
+      this.db.run(
+        `INSERT INTO saves (volume, line, task_id, lease_index, round, root, origin)
+         SELECT number, lines, ?, ?, ?, ?, ? FROM volumes WHERE number = ${ONE}`,
+        ...[taskId, index, round, root, JSON.stringify({ parents, isBlind, hasConflicts, by }), consumer, id],
+      );
+    });
+  }
+
+  /** Records a line's next save. Clients up to 0.2.0 see only that one. */
+  save({ consumer, id }: VolumeRef, { line, number, taskId, root, bytes, savedAt }: Line): void {
+    const state = [root ?? null, bytes, savedAt];
+    this.db.transaction(() => {
+      this.db.run(
+        `UPDATE saves SET root = ?, bytes = ?, saved_at = ?, number = ? WHERE volume = ${ONE} AND line = ?`,
+        ...[...state, number, consumer, id, line],
+      );
+      this.db.run(
+        `UPDATE volumes SET root = ?, bytes = ?, saved_at = ?, task_id = ? WHERE number = ${ONE}`,
+        ...[...state, taskId, consumer, id],
+      );
+    });
+  }
+
+  remove({ consumer, id }: VolumeRef, line: number): void {
+    this.db.run(`DELETE FROM saves WHERE volume = ${ONE} AND line = ?`, consumer, id, line);
+  }
+
+  /** Records the bytes of all of a volume's saves together. */
+  measure({ consumer, id }: VolumeRef, bytes: number): void {
+    this.db.run(
+      "UPDATE volumes SET side_bytes = max(0, ? - bytes) WHERE consumer = ? AND id = ?",
+      ...[bytes, consumer, id],
+    );
+  }
+}
+
+const lineOf = (row: Row): Line => ({
+  site: row.site as string,
+  line: row.line as number,
+  number: row.number as number,
+  taskId: row.task_id as Hex,
+  index: row.lease_index as number,
+  round: row.round as number,
+  ...(row.root !== null && { root: row.root as Digest }),
+  bytes: row.bytes as number,
+  savedAt: row.saved_at as number,
+  ...(JSON.parse(row.origin as string) as Pick<Line, "parents" | "isBlind" | "hasConflicts" | "by">),
+});
