@@ -59,9 +59,7 @@ export class Merge {
       const isShared = before.some(({ by }) => by === own?.by);
       const staying = before.filter(({ by }) => by === own?.by || !hasStamp(lineage, by));
       const isKept = staying.length === before.length;
-      // If each side has given up its version for the other's, they were equal.
-      const isAdded =
-        own && !isShared && (!hasStamp(this.#lineage, own.by) || (!isKept && staying.length === 0));
+      const isAdded = own && !isShared && !hasStamp(this.#lineage, own.by);
       if (isAdded) staying.push(own);
       if (staying.length > 0) merged.set(path, staying);
       isAsBefore &&= isKept && !isAdded;
@@ -113,16 +111,16 @@ export class Merge {
   }
 }
 
-/** Returns the versions with different contents, that which keeps the name first. The order is the same in every merge. */
+/**
+ * Returns the versions with different contents, that which keeps the name first. Of equal ones, every merge picks the same. Otherwise
+ * two merges could each give up the one that the other has kept.
+ */
 function distinct(versions: readonly Version[]): readonly Version[] {
   if (versions.length === 1) return versions;
-  const sorted = versions.toSorted(
-    (one, other) =>
-      Number(isFolder(other)) - Number(isFolder(one)) ||
-      dateOf(other) - dateOf(one) ||
-      (one.by < other.by ? 1 : -1),
-  );
-  return sorted.filter((one, at) => sorted.findIndex(({ entry }) => isSame(entry, one.entry)) === at);
+  const sorted = versions.toSorted((one, other) => (one.by < other.by ? 1 : -1));
+  return sorted
+    .filter((one, at) => sorted.findIndex(({ entry }) => isSame(entry, one.entry)) === at)
+    .sort((one, other) => Number(isFolder(other)) - Number(isFolder(one)) || dateOf(other) - dateOf(one));
 }
 
 function isSame(one: TreeEntry, other: TreeEntry): boolean {
