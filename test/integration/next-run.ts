@@ -10,10 +10,10 @@ import type { NetworkFixture } from "../lib/network-fixture.ts";
 import { root } from "../lib/run-suite.ts";
 import { until } from "../lib/until.ts";
 
-export const USUAL = { name: "loop", template: "batch", cpu: 1, memory: "64Mi", storage: "128Mi", duration: "20m" };
+const USUAL = { name: "loop", template: "batch", cpu: 1, memory: "64Mi", storage: "128Mi", duration: "20m" };
 
 /** Makes a project of a new account, in a folder that is called the same for each. */
-export async function aProject(network: NetworkFixture) {
+async function aProject(network: NetworkFixture) {
   const own = await network.consumer();
   const cwd = join(own.stateDir, "project");
   mkdirSync(cwd);
@@ -34,7 +34,7 @@ export async function aProject(network: NetworkFixture) {
   return { own, cwd, write, dekuper, json, run };
 }
 
-export const only = ({ operator }: LocalProvider) => ["--only", operator.address];
+const only = ({ operator }: LocalProvider) => ["--only", operator.address];
 
 /** The project's next run: what it need not send, what it finds, and the machine that waits for it. */
 export function testNextRun(network: NetworkFixture, first: LocalProvider, second: LocalProvider): void {

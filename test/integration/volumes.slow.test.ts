@@ -1,0 +1,128 @@
+/** Runs that meet in one volume, on real pods. `packages/client/test/volume-saves.test.ts` has the rules. */
+import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { after, describe, it } from "node:test";
+import { signalProcess } from "@dekuper/kubernetes/processes";
+import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import { NetworkFixture } from "../lib/network-fixture.ts";
+import { until } from "../lib/until.ts";
+import { foundIn, HOLD, SHOW, textOf, VolumeUser } from "../lib/volume-user.ts";
+
+const network = await NetworkFixture.open({ providers: 2, images: ["busybox"] });
+after(() => network[Symbol.asyncDispose]());
+const [first, second] = network.record.providers as [LocalProvider, LocalProvider];
+
+const aUser = async () => new VolumeUser(await network.consumer());
+const providerOf = async ({ consumer }: VolumeUser) =>
+  consumer.providerOf((await consumer.session.runs.all())[0] ?? assert.fail());
+const otherThan = ({ name }: LocalProvider) => (name === first.name ? second : first);
+const inOneLine = (text: string) => text.replace(/\s+/g, " ");
+
+describe("a volume", { concurrency: 3, timeout: 1_800_000 }, () => {
+  it("keeps a writer's last save beside readers at both providers", async () => {
+    const user = await aUser();
+    const writer = await user.hold("writer", first, "echo early > state", "echo final > state");
+    await user.untilSaved();
+    const [near, far] = await Promise.all([user.hold("near", first, SHOW), user.hold("far", second, SHOW)]);
+    await user.release("writer", writer);
+    for (const text of await Promise.all([user.release("near", near), user.release("far", far)]))
+      assert.deepEqual([foundIn(text), /Conflict/.test(text)], ["state=early", false]);
+    const current = (await user.copies()).filter(({ isOutdated }) => !isOutdated);
+    assert.deepEqual(
+      current.map(({ node }) => node),
+      [first.operator.address],
+    );
+    assert.equal(await user.look(second), "state=final");
+  });
+
+  it("merges parallel writers, keeps both sides of a conflict, and says where they are", async () => {
+    const user = await aUser();
+    await user.look(first, "echo 0 > best; echo 0 > gone; yes large | head -c 9000000 > large");
+    const [one, two] = await Promise.all([
+      user.hold("one", first, "echo 1 > one; echo same > both; rm gone", "echo 1 > best"),
+      user.hold("two", second, "echo 2 > two; echo same > both", "echo 2 > best"),
+    ]);
+    await user.release("one", one);
+    const told = /\/data\/best has the later side, and \/data\/(best\.conflict-0x\w{8}) the earlier/;
+    const [, copy] = told.exec(inOneLine(await user.release("two", two))) ?? assert.fail(two.stderr());
+    const list = await textOf(user.dekuper("volume", "list"));
+    assert.match(inOneLine(list), new RegExp(`data \\(conflict\\).* ${copy} the earlier`));
+    const next = await textOf(user.start("next", first, SHOW));
+    assert.match(inOneLine(next), told);
+    assert.equal(foundIn(next), `best=2 ${copy}=1 both=same large=large one=1 two=2`);
+    assert.deepEqual((await user.copies())[0]?.conflicts, [{ path: "best", copy }]);
+
+    await user.look(second, `mv ${copy} best`);
+    assert.equal(await user.look(second), "best=1 both=same large=large one=1 two=2");
+    const copies = await user.copies();
+    assert.deepEqual(
+      copies.map(({ isOutdated, conflicts }) => [isOutdated, conflicts]),
+      [
+        [false, undefined],
+        [true, undefined],
+      ],
+    );
+    const pins = () => readdirSync(join(second.nodeDir, "state", "blobs", "pins"));
+    await until("only the last save is left", () => {
+      return pins().filter((name) => name.includes(`volume-${copies[0]?.id}`)).length === 1;
+    });
+  });
+
+  it("is up to date on a kept machine, after a run at another provider", async () => {
+    const user = await aUser();
+    await user.look(first, "echo 1 > first; echo 1 > gone", "--keep", "20m");
+    await textOf(user.start("prepare", second, "echo 2 > added; rm gone"));
+    const again = await textOf(user.start("look", first, `${SHOW}; echo 3 > third`, "--json"));
+    assert.match(again, /"round": 2/);
+    assert.equal(await user.look(second), "added=2 first=1 third=3");
+  });
+
+  it("reaches the run that replaces its writer at another provider, with the last save", async () => {
+    const user = await aUser();
+    const old = await user.hold("train", first, "trap 'echo last > state; exit 0' TERM; echo early > state");
+    await user.untilSaved();
+    assert.equal(foundIn(await textOf(user.start("train", second, SHOW, "--replace"))), "state=last");
+    await old.ended;
+  });
+
+  it("moves with its run while it changes, and back", async () => {
+    const user = await aUser();
+    const script = `${SHOW}; trap 'echo $((n + 1)) > stops; rm -f busy; exit 0' TERM; n=$(cat stops || echo 0)`;
+    const run = user.start(
+      "train",
+      undefined,
+      `${script}; echo holding $n; while :; do date > busy; sleep 0.2; done`,
+    );
+    await run.until(/^holding 0$/m);
+    await user.untilSaved();
+    for (const stops of [1, 2]) {
+      await textOf(user.dekuper("move", "train"));
+      await run.until(new RegExp(`^holding ${stops}$`, "m"));
+      assert.equal(foundIn(run.stdout()), `stops=${stops}`);
+    }
+    await textOf(user.dekuper("stop", "train"));
+    await run.ended;
+    assert.equal(await user.look(first), "stops=3");
+  });
+});
+
+describe("a run with a volume", { timeout: 1_800_000 }, () => {
+  it("is replaced when its provider is lost, and the volume gets the files of both when that returns", async () => {
+    const user = await aUser();
+    const run = user.start("train", undefined, `${SHOW}; mktemp -p . >/dev/null; ${HOLD}`);
+    await run.until(/^holding$/m);
+    await user.untilSaved();
+    const lost = await providerOf(user);
+    const { pid } = network.process(`${lost.name} daemon`).identity;
+    signalProcess(pid, "SIGSTOP");
+    try {
+      await run.until(/^holding$.*^holding$/ms);
+      assert.match(inOneLine(await user.release("train", run)), /data was last at .* So it begins empty/);
+    } finally {
+      signalProcess(pid, "SIGCONT");
+    }
+    await until("the lost provider answers", async () => (await user.copies()).length === 2);
+    assert.match(await user.look(otherThan(lost)), /^tmp\S+ tmp\S+$/);
+  });
+});
