@@ -90,7 +90,7 @@ export class LeaseVolumes {
       if (root && !line?.number) await blobs.add(startOfVolume(lease, id), [], [trees + root]);
       const by = line?.number ? stampOf(line) : line?.by;
       const from = root === volume.from?.root ? volume.from : root && { root, seed, salt: id, by };
-      orders.push({ folder, seed, salt: id, line: line && `${line.site}.${line.line}`, from });
+      orders.push({ folder, seed, salt: id, line: line && `${line.replica}.${line.line}`, from });
     }
     return orders;
   }

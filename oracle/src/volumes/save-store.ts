@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { type Digest, type KeptSave, type LeaseRef, siteOfVolume } from "@dekuper/protocol";
+import { type Digest, type KeptSave, type LeaseRef, replicaOfVolume } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { Database } from "../journal/database.ts";
 import type { Row } from "../journal/tables.ts";
@@ -12,7 +12,7 @@ export interface VolumeRef {
 
 /** A run that uses a named volume, with its last save. `number` is 0 until it has one: then `root` is what the run began with. */
 export interface Line extends KeptSave, LeaseRef {
-  readonly site: string;
+  readonly replica: string;
   readonly round: number;
   /** The stamp for the unstamped entries of what it began with. */
   readonly by?: string | undefined;
@@ -30,7 +30,7 @@ export class SaveStore {
 
   /** The oldest first. */
   linesOf({ consumer, id }: VolumeRef): Line[] {
-    const sql = `SELECT saves.*, site FROM saves JOIN volumes ON volume = volumes.number WHERE volume = ${ONE} ORDER BY line`;
+    const sql = `SELECT saves.*, replica FROM saves JOIN volumes ON volume = volumes.number WHERE volume = ${ONE} ORDER BY line`;
     return this.db.all(sql, consumer, id).map(lineOf);
   }
 
@@ -42,14 +42,14 @@ export class SaveStore {
   /** Adds a line, and its volume if that is new. */
   begin(
     { consumer, id, label, keptUntil }: VolumeRef & { readonly label: Hex; readonly keptUntil: number },
-    line: Omit<Line, "site" | "line" | "number" | "bytes" | "savedAt">,
+    line: Omit<Line, "replica" | "line" | "number" | "bytes" | "savedAt">,
   ): void {
     const { taskId, index, round, root = null, parents, isBlind, hasConflicts, by } = line;
     this.db.transaction(() => {
       this.db.run(
-        `INSERT INTO volumes (consumer, id, label, is_named, task_id, saved_at, kept_until, site, lines) VALUES (?, ?, ?, 1, ?, 0, ?, ?, 1)
+        `INSERT INTO volumes (consumer, id, label, is_named, task_id, saved_at, kept_until, replica, lines) VALUES (?, ?, ?, 1, ?, 0, ?, ?, 1)
          ON CONFLICT DO UPDATE SET lines = lines + 1`,
-        ...[consumer, id, label, taskId, keptUntil, siteOfVolume(id, randomBytes(4).toString("hex"))],
+        ...[consumer, id, label, taskId, keptUntil, replicaOfVolume(id, randomBytes(4).toString("hex"))],
       );
       this.db.run(
         `INSERT INTO saves (volume, line, task_id, lease_index, round, root, origin)
@@ -88,7 +88,7 @@ export class SaveStore {
 }
 
 const lineOf = (row: Row): Line => ({
-  site: row.site as string,
+  replica: row.replica as string,
   line: row.line as number,
   number: row.number as number,
   taskId: row.task_id as Hex,

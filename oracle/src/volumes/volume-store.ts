@@ -20,10 +20,10 @@ const firstSchema = `
 `;
 /**
  * A named volume's row describes its last save, and has `saved_at` 0 before the first. `side_bytes`: what its other saves add. A volume of
- * release 0.2.0 gets the site and the line that clients assume for it.
+ * release 0.2.0 gets the replica and the line that clients assume for it.
  */
 const withSaves = `
-  ALTER TABLE volumes ADD COLUMN site TEXT;
+  ALTER TABLE volumes ADD COLUMN replica TEXT;
   ALTER TABLE volumes ADD COLUMN lines INTEGER NOT NULL DEFAULT 0;
   ALTER TABLE volumes ADD COLUMN side_bytes INTEGER NOT NULL DEFAULT 0;
   CREATE TABLE saves (
@@ -31,9 +31,9 @@ const withSaves = `
     task_id TEXT NOT NULL, lease_index INTEGER NOT NULL, round INTEGER NOT NULL, root TEXT, bytes INTEGER NOT NULL DEFAULT 0,
     saved_at INTEGER NOT NULL DEFAULT 0, origin TEXT NOT NULL, PRIMARY KEY (volume, line)
   ) STRICT;
-  UPDATE volumes SET site = substr(id, 3, 8) || '00000000', lines = saved_at WHERE is_named;
+  UPDATE volumes SET replica = substr(id, 3, 8) || '00000000', lines = saved_at WHERE is_named;
   INSERT INTO saves SELECT number, lines, 1, task_id, 0, 0, root, bytes, saved_at,
-    json_object('isBlind', json('true'), 'parents', json_object(site, json_object('lines', lines - 1, 'counts', json_object())))
+    json_object('isBlind', json('true'), 'parents', json_object(replica, json_object('lines', lines - 1, 'counts', json_object())))
     FROM volumes WHERE is_named;
 `;
 export const volumeTables: Tables = {
@@ -153,5 +153,5 @@ const volumeOf = (row: Row): KeptVolume => ({
   taskId: row.task_id as Hex,
   savedAt: row.saved_at as number,
   keptUntil: row.kept_until as number,
-  ...(row.site !== null && { site: row.site as string }),
+  ...(row.replica !== null && { replica: row.replica as string }),
 });

@@ -52,8 +52,8 @@ async function aNode(t: Ends, folder = scratchFolder()) {
   /** Starts a run. `from`: the text of the save that a client of this release gives it. */
   const start = async (more: Partial<VolumeKey> = {}, from?: string) => {
     const taskId = pad(`0x${records.size + 1}`);
-    const site = volumes.find(consumer, id)?.site ?? "";
-    const parents = joinLineages((await saves()).map((save) => lineageOf({ ...save, site })));
+    const replica = volumes.find(consumer, id)?.replica ?? "";
+    const parents = joinLineages((await saves()).map((save) => lineageOf({ ...save, replica })));
     const begun = from === undefined ? {} : { parents, from: { root: rootOf(from), seed, salt: id } };
     const key = { volumes: [{ id, seed, label: "0x01", folder: "volume/0", ...begun, ...more }] };
     const envelope = { mounts: ["/data"], duration: 60, resources: { storageMiB: 1 } };

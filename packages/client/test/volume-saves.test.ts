@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { fittedLineage, type TreeFile } from "@dekuper/protocol";
 import { pad } from "viem";
 import { conflictName, conflictsIn, conflictWords } from "../src/volumes/conflicts.ts";
-import type { Save, SiteSaves } from "../src/volumes/history.ts";
+import type { Replica, Save } from "../src/volumes/history.ts";
 import { Merge } from "../src/volumes/merge.ts";
 import { type Files, indexWith, VolumeWorld, type WorldRun } from "./volume-world.ts";
 
@@ -100,18 +100,21 @@ describe("the history of a volume", () => {
     for (const released of [[], [2]]) {
       const world = aWorld({ a: "0" }, released);
       world.start(2).save({ a: "1" }).end();
-      const [site, { sides }] = [world.sites.get(1) as SiteSaves, world.history()];
-      const parents = { [sides[0]?.site ?? ""]: { lines: 2 ** 40, counts: {}, over: 2 ** 31 } };
-      const forged = site.saves.map((save) => ({ ...save, line: 9, savedAt: 2 ** 31, parents }));
-      world.sites.set(1, { ...site, saves: forged });
+      const [replica, { sides }] = [world.replicas.get(1) as Replica, world.history()];
+      const parents = { [sides[0]?.replica ?? ""]: { lines: 2 ** 40, counts: {}, over: 2 ** 31 } };
+      const forged = replica.saves.map((save) => ({ ...save, line: 9, savedAt: 2 ** 31, parents }));
+      world.replicas.set(1, { ...replica, saves: forged });
       deepEqual(world.files(), { a: "1" });
     }
   });
 
   it("does not claim a save whose order the chain does not show yet", () => {
     const world = aWorld({ a: "0" });
-    const site = world.sites.get(1) as SiteSaves;
-    world.sites.set(1, { ...site, saves: site.saves.map((save) => ({ ...save, taskId: pad("0xff") })) });
+    const replica = world.replicas.get(1) as Replica;
+    world.replicas.set(1, {
+      ...replica,
+      saves: replica.saves.map((save) => ({ ...save, taskId: pad("0xff") })),
+    });
     deepEqual(world.history(), { sides: [], saves: [], parents: {} });
   });
 
@@ -135,11 +138,11 @@ describe("the history of a volume", () => {
         .end();
     const { parents, saves } = world.history();
     deepEqual([JSON.stringify(parents).length < 300, saves.length, world.files()], [true, 3, { a: "999" }]);
-    const sites = Array.from({ length: 500 }, (_, over) => [
+    const replicas = Array.from({ length: 500 }, (_, over) => [
       `${over}`.padStart(16, "a"),
       { lines: 1, counts: {}, over },
     ]);
-    const kept = Object.values(fittedLineage(Object.fromEntries(sites))).map(({ over = 0 }) => over);
+    const kept = Object.values(fittedLineage(Object.fromEntries(replicas))).map(({ over = 0 }) => over);
     deepEqual([kept.length > 100, Math.min(...kept)], [true, 500 - kept.length]);
   });
 
@@ -183,7 +186,7 @@ describe("the history of a volume", () => {
 describe("a merged tree", () => {
   const side = (line: number) =>
     ({
-      site: "0".repeat(16),
+      replica: "0".repeat(16),
       line,
       number: 1,
       parents: {},

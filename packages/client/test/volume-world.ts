@@ -1,7 +1,7 @@
 /** Nodes and runs of one volume in memory. They save as agent and daemon do; the client's rules are the real ones. */
 import { type KeptSave, newestSaves, stampOf, type TreeFile, type TreeIndex } from "@dekuper/protocol";
 import { type Hex, pad, sha256, toHex } from "viem";
-import { type History, historyOf, releasedSite, type SiteSaves } from "../src/volumes/history.ts";
+import { type History, historyOf, type Replica, releasedReplica } from "../src/volumes/history.ts";
 import { Merge } from "../src/volumes/merge.ts";
 import { address } from "./builders.ts";
 
@@ -21,7 +21,7 @@ export interface WorldRun {
 export class VolumeWorld {
   readonly silent: Set<number> = new Set();
   /** By node. */
-  readonly sites: Map<number, SiteSaves> = new Map();
+  readonly replicas: Map<number, Replica> = new Map();
   readonly #released: readonly number[];
   readonly #trees = new Map<string | undefined, readonly TreeFile[]>();
   readonly #runs: {
@@ -38,7 +38,7 @@ export class VolumeWorld {
 
   history(): History {
     return historyOf(
-      [...this.sites].flatMap(([node, site]) => (this.silent.has(node) ? [] : site)),
+      [...this.replicas].flatMap(([node, replica]) => (this.silent.has(node) ? [] : replica)),
       this.#runs,
     );
   }
@@ -68,17 +68,20 @@ export class VolumeWorld {
     ];
     this.#runs.unshift({ taskId, orderedAt: ++this.#now, leases });
     const isReleased = this.#released.includes(at);
-    const { site = `${place.id.slice(2, 10)}0000abcd`, lines = 0 } = this.sites.get(at) ?? {};
+    const { replica = `${place.id.slice(2, 10)}0000abcd`, lines = 0 } = this.replicas.get(at) ?? {};
     let own: KeptSave = { line: lines + 1, number: 0, taskId, parents, bytes: 0, savedAt: 0, isOpen: true };
     const record = (change: Partial<KeptSave>) => {
       own = { ...own, ...change };
       if (isReleased)
-        return void (own.number > 0 && change.root && this.sites.set(at, releasedSite(place, own)));
-      const { saves = [], lines: count = 0 } = this.sites.get(at) ?? {};
-      const all = [...saves.filter(({ line }) => line !== own.line), own].map((save) => ({ ...save, site }));
+        return void (own.number > 0 && change.root && this.replicas.set(at, releasedReplica(place, own)));
+      const { saves = [], lines: count = 0 } = this.replicas.get(at) ?? {};
+      const all = [...saves.filter(({ line }) => line !== own.line), own].map((save) => ({
+        ...save,
+        replica,
+      }));
       const newest = newestSaves(all.filter(({ number }) => number > 0));
       const staying = all.filter((save) => save.isOpen || newest.includes(save));
-      this.sites.set(at, { ...place, site, lines: Math.max(count, own.line), saves: staying });
+      this.replicas.set(at, { ...place, replica, lines: Math.max(count, own.line), saves: staying });
     };
     record({});
     const run: WorldRun = {
@@ -92,7 +95,7 @@ export class VolumeWorld {
         for (const [path, file] of files)
           files.set(path, {
             ...file,
-            by: isReleased ? undefined : (file.by ?? stampOf({ ...own, site, number })),
+            by: isReleased ? undefined : (file.by ?? stampOf({ ...own, replica, number })),
           });
         const root = sha256(toHex(savedAt));
         this.#trees.set(root, [...files.values()]);

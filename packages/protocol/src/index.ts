@@ -329,7 +329,7 @@ export {
   type Lineage,
   lineageOf,
   newestSaves,
-  siteOfVolume,
+  replicaOfVolume,
   stampOf,
 } from "./wire/lineage.ts";
 /** @internal */

@@ -7,7 +7,7 @@ import {
   type Lineage,
   lineageOf,
   newestSaves,
-  siteOfVolume,
+  replicaOfVolume,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { LeaseSummary, RunSummary } from "../chain/runs.ts";
@@ -20,8 +20,8 @@ export interface VolumePlace {
 }
 
 /** What one node knows of a volume: see the channel `saves`. */
-export interface SiteSaves extends VolumePlace {
-  readonly site: string;
+export interface Replica extends VolumePlace {
+  readonly replica: string;
   readonly lines: number;
   readonly saves: readonly KeptSave[];
 }
@@ -51,21 +51,21 @@ interface Dated {
 }
 
 /** Describes the one tree that a node up to 0.2.0 has of a volume. */
-export function releasedSite(
+export function releasedReplica(
   place: VolumePlace,
   { root, bytes, taskId, savedAt }: Pick<KeptSave, "root" | "bytes" | "taskId" | "savedAt">,
-): SiteSaves {
-  const site = siteOfVolume(place.id);
-  const parents = { [site]: { lines: savedAt - 1, counts: {} } };
+): Replica {
+  const replica = replicaOfVolume(place.id);
+  const parents = { [replica]: { lines: savedAt - 1, counts: {} } };
   const save = { root, bytes, taskId, savedAt, line: savedAt, number: 1, parents, isBlind: true };
-  return { ...place, site, lines: savedAt, saves: [save] };
+  return { ...place, replica, lines: savedAt, saves: [save] };
 }
 
 /** `runs`: the account's orders, the last first, as they were before the nodes were asked. */
-export function historyOf(sites: readonly SiteSaves[], runs: readonly Ordered[]): History {
+export function historyOf(replicas: readonly Replica[], runs: readonly Ordered[]): History {
   const ages = new Map(runs.map(({ taskId }, age) => [taskId, age]));
   const seen: Lineage[] = [];
-  const dated = sites.flatMap(({ saves, lines, ...place }) => {
+  const dated = replicas.flatMap(({ saves, lines, ...place }) => {
     const saved = saves.filter(({ number }) => number > 0);
     const known = saved.flatMap((save): Dated[] => {
       const age = ages.get(save.taskId) ?? -1;
@@ -78,7 +78,7 @@ export function historyOf(sites: readonly SiteSaves[], runs: readonly Ordered[])
     // A save whose order the chain does not show yet is not merged, so the run must not claim it.
     if (known.length === saved.length)
       seen.push({
-        [place.site]: { lines, counts: Object.fromEntries(open), over: overAt(place.node, runs) },
+        [place.replica]: { lines, counts: Object.fromEntries(open), over: overAt(place.node, runs) },
       });
     return known;
   });
@@ -112,11 +112,11 @@ function overAt(node: Address, runs: readonly Ordered[]): number {
 
 /** Tells whether a save's run had seen the other's node after that one's lease. So a node cannot add saves once it is not hired any more. */
 function knowsAllOf({ save, endedAt }: Dated, old: Dated): boolean {
-  const isThere = (site: string) => site.startsWith(siteOfVolume(old.save.id, ""));
+  const isThere = (replica: string) => replica.startsWith(replicaOfVolume(old.save.id, ""));
   return (
     save.id !== old.save.id &&
     old.orderedAt < endedAt &&
-    Object.entries(save.parents).some(([site, { over = 0 }]) => isThere(site) && old.orderedAt <= over)
+    Object.entries(save.parents).some(([replica, { over = 0 }]) => isThere(replica) && old.orderedAt <= over)
   );
 }
 

@@ -6,12 +6,12 @@ import { contentsOf } from "../data/saved-tree.ts";
 import type { Links } from "../peer/links.ts";
 import { within } from "../time/clock.ts";
 import { conflictsIn, type VolumeConflict } from "./conflicts.ts";
-import { type History, historyOf, type Ordered, releasedSite, type SiteSaves } from "./history.ts";
+import { type History, historyOf, type Ordered, type Replica, releasedReplica } from "./history.ts";
 import { type VolumeName, volumeKeyOf, volumeNameOf } from "./keys.ts";
 import { mergeOf, type Readers } from "./sides.ts";
 
 /** A volume as one node keeps it. */
-export interface Volume extends VolumeName, Omit<KeptVolume, "label" | "site"> {
+export interface Volume extends VolumeName, Omit<KeptVolume, "label" | "replica"> {
   readonly node: Address;
   /** Set if it belongs to another key of the account than the one that searches. */
   readonly owner?: Address | undefined;
@@ -47,7 +47,7 @@ export interface VolumeSearch {
 /** `saves`: only for a named volume. */
 interface Copy {
   readonly volume: Omit<Volume, "isOutdated">;
-  readonly saves?: SiteSaves | undefined;
+  readonly saves?: Replica | undefined;
 }
 
 /** What the nodes have answered, and the account's orders before that, the last first. */
@@ -156,7 +156,7 @@ async function copiesAt(search: VolumeSearch, at: Pick<Volume, "node" | "owner">
   for (let page = 0; page < MOST_PAGES; page++) {
     const request = { ...(ids && { ids }), ...(after && { after }) };
     const { volumes, hasMore } = await links.ask(at.node, "volumes", request, within(PAGE_MS, signal));
-    for (const { label, site, ...kept } of volumes) {
+    for (const { label, replica, ...kept } of volumes) {
       const name = await volumeNameOf(key, at.node, { ...kept, label });
       if (name === undefined) continue;
       const [volume, place] = [
@@ -167,7 +167,7 @@ async function copiesAt(search: VolumeSearch, at: Pick<Volume, "node" | "owner">
       else
         found.push({
           volume,
-          saves: site ? await savesAt(search, { ...place, site }) : releasedSite(place, kept),
+          saves: replica ? await savesAt(search, { ...place, replica }) : releasedReplica(place, kept),
         });
     }
     after = volumes.at(-1)?.id;
@@ -179,8 +179,8 @@ async function copiesAt(search: VolumeSearch, at: Pick<Volume, "node" | "owner">
 /** Only a later line can supersede a save, so none is missed between two pages. */
 async function savesAt(
   { links, signal }: VolumeSearch,
-  place: Omit<SiteSaves, "lines" | "saves">,
-): Promise<SiteSaves> {
+  place: Omit<Replica, "lines" | "saves">,
+): Promise<Replica> {
   const saves: KeptSave[] = [];
   let lines: number | undefined;
   for (let page = 0; page < MOST_PAGES; page++) {

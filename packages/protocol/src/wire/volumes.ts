@@ -2,7 +2,7 @@ import { z } from "zod";
 import { count, hex32, unixSeconds } from "../base/codecs.ts";
 import { MAX_VOLUMES } from "../task/mounts.ts";
 import type { Resources } from "../task/resources.ts";
-import { lineageSchema, siteSchema, stampSchema } from "./lineage.ts";
+import { lineageSchema, replicaSchema, stampSchema } from "./lineage.ts";
 import { bytes, lease } from "./run-status.ts";
 
 /** The caches that nodes keep for a project, in the order in which they get room. */
@@ -68,7 +68,7 @@ const keptVolume = z.object({
   savedAt: unixSeconds,
   keptUntil: unixSeconds,
   /** Set if the channel `saves` tells more. */
-  site: siteSchema.optional(),
+  replica: replicaSchema.optional(),
 });
 export type KeptVolume = z.output<typeof keptVolume>;
 
