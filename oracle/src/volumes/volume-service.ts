@@ -78,7 +78,7 @@ export class VolumeService implements Pick<Answers, "volumes" | "saves" | "disca
     let room = SAVES_BYTES;
     const page = rest
       .map((line) => {
-        const { replica: _site, index: _index, round: _round, by: _by, ...save } = line;
+        const { replica: _replica, index: _index, round: _round, by: _by, ...save } = line;
         return { ...save, isOpen: this.trees.isOpen(line) };
       })
       .filter((save) => {
