@@ -86,6 +86,17 @@ describe("a volume", { concurrency: 3, timeout: 1_800_000 }, () => {
     await old.ended;
   });
 
+  it("comes back with its last save in a new pod, after the tree that the run began with has gone", async () => {
+    const user = await aUser();
+    await user.look(first, "echo 0 > far");
+    const run = await user.hold("train", second, `${SHOW}; echo 1 > near`);
+    await until("a save at the second provider", async () => (await user.copies()).length === 2);
+    const runs = await user.consumer.session.runs.all();
+    await network.killWorker(runs.find(({ spec }) => spec.name === "train") ?? assert.fail(), 0);
+    await run.until(/^holding$.*^holding$/ms);
+    assert.equal(foundIn(await user.release("train", run)), "far=0 near=1");
+  });
+
   it("moves with its run while it changes, and back", async () => {
     const user = await aUser();
     const script = `${SHOW}; trap 'echo $((n + 1)) > stops; rm -f busy; exit 0' TERM; n=$(cat stops || echo 0)`;
