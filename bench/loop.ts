@@ -6,14 +6,12 @@ import { type CommandLine, startProgram } from "../test/lib/command-line.ts";
 import { root } from "../test/lib/run-suite.ts";
 import { FirstLines } from "./first-lines.ts";
 import { type LocalMarket, openLocalMarket } from "./local-market.ts";
-import { startOpenSsh } from "./open-ssh.ts";
 import { markdownTable, numberIn, quantile, type Report, rounded, say } from "./report.ts";
 import { UPTIME_COMMAND, UPTIME_LINE, uptimeMs } from "./uptime.ts";
 
 const MIB = 2 ** 20;
-const RSYNC_RUNS = 3;
 
-/** Measures a researcher's loop: the first run, the next one after an edit, and rsync. */
+/** Measures a researcher's loop: the first run, and the next one after an edit. */
 export async function measureLoop(runs = 9): Promise<Report> {
   await using market = await openLocalMarket({ providers: 1, images: ["busybox", "torch"] });
   await using lines = await FirstLines.open(market);
@@ -35,7 +33,6 @@ export async function measureLoop(runs = 9): Promise<Report> {
     sent.push((await receivedBy(market)) - before);
   }
   const largeMs = await large.editAndRun("--keep", "15m");
-  const ssh = await timeRsync(large);
   await succeeded(large.dekuper("stop"));
 
   // The first of each fills caches.
@@ -54,7 +51,6 @@ export async function measureLoop(runs = 9): Promise<Report> {
       sentBytes,
       sentShare: Number((sentBytes / whole).toPrecision(2)),
     },
-    ssh: { ...ssh, ratio: rounded(ssh.bareMs / ssh.oursMs) },
   };
   const table = markdownTable(
     ["", "ours", "baseline", "ratio", "aim"],
@@ -75,16 +71,9 @@ export async function measureLoop(runs = 9): Promise<Report> {
         figures.again.sentShare,
         "under 0.01",
       ],
-      [
-        "`rsync` of 1 GiB, beside OpenSSH on loopback, ms; the ratio is of speeds",
-        ssh.oursMs,
-        ssh.bareMs,
-        figures.ssh.ratio,
-        "at least 0.5",
-      ],
     ],
   );
-  const method = `Medians of ${runs} runs of the real commands, of ${RSYNC_RUNS} for \`rsync\`, and one run in the large project. That has 2,048 files of 128 KiB and 3 of 256 MiB; its second run hires anew, and the daemon counts the bytes of chunks. Blocks come each second, the image is there, and client, daemon and pod share one machine.`;
+  const method = `Medians of ${runs} runs of the real commands, and one run in the large project. That has 2,048 files of 128 KiB and 3 of 256 MiB; its second run hires anew, and the daemon counts the bytes of chunks. Blocks come each second, the image is there, and client, daemon and pod share one machine.`;
   return { figures, section: { title: "The next run", table, method } };
 }
 
@@ -124,11 +113,8 @@ class Project {
   }
 
   dekuper(...args: string[]): CommandLine {
-    return this.start(process.execPath, join(root, "cli/bin/dekuper.mjs"), "--yes", ...args);
-  }
-
-  start(program: string, ...args: string[]): CommandLine {
-    return startProgram(program, args, { cwd: this.folder, env: this.env });
+    const words = [join(root, "cli/bin/dekuper.mjs"), "--yes", ...args];
+    return startProgram(process.execPath, words, { cwd: this.folder, env: this.env });
   }
 
   /** Returns the milliseconds from Enter until the terminal shows the task's first line. */
@@ -156,28 +142,4 @@ async function succeeded(command: CommandLine): Promise<void> {
 async function receivedBy({ record }: LocalMarket): Promise<number> {
   const metrics = await (await fetch(`${record.providers[0]?.statusUrl}/metrics`)).text();
   return numberIn(metrics, /event="blob_bytes_in"\} (\d+)/);
-}
-
-/** Copies the project's data to its kept machine and to OpenSSH, in turns. */
-async function timeRsync(project: Project): Promise<{ readonly oursMs: number; readonly bareMs: number }> {
-  await succeeded(project.dekuper("ssh-config"));
-  await using server = await startOpenSsh(`${project.folder}-sshd`);
-  const ways = [
-    {
-      ssh: ["ssh", "-F", `${project.env.HOME}/.ssh/config`],
-      host: "large.dekuper",
-      to: "/tmp/copy",
-      times: [] as number[],
-    },
-    { ...server, to: `${project.folder}-copy`, times: [] as number[] },
-  ];
-  for (let run = 0; run < RSYNC_RUNS; run++)
-    for (const { ssh, host, to, times } of ways) {
-      const began = performance.now();
-      await succeeded(project.start("rsync", "-a", "-e", ssh.join(" "), "data/", `${host}:${to}`));
-      times.push(performance.now() - began);
-      await succeeded(project.start("ssh", ...ssh.slice(1), host, "rm", "-r", to));
-    }
-  const [oursMs = 0, bareMs = 0] = ways.map(({ times }) => quantile(times, 0.5));
-  return { oursMs, bareMs };
 }

@@ -22,9 +22,9 @@ test("latency times the real dekuper run and kubectl create job", async () => {
   for (const side of [ours, bare]) assertMeasured(side, ["p50Ms", "p95Ms"]);
 });
 
-test("loop times a run on a kept machine and rsync, and counts what one changed line sends", async () => {
-  const { first, again, ssh } = await bench("loop", "--runs", "1");
-  for (const figures of [first, again, ssh]) assertMeasured(figures, ["oursMs", "ratio"]);
+test("loop times a run on a kept machine, and counts what one changed line sends", async () => {
+  const { first, again } = await bench("loop", "--runs", "1");
+  for (const figures of [first, again]) assertMeasured(figures, ["oursMs", "ratio"]);
   assert.ok((again?.sentShare ?? 1) < 0.01);
 });
 

@@ -181,6 +181,7 @@ export async function startSimulatedNode(
       link: lacking,
       pause: lacking,
       saving: lacking,
+      ssh: lacking,
       grant: lacking,
       pull: lacking,
       probe: lacking,

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { it } from "node:test";
@@ -13,6 +13,10 @@ import { start, startProgram } from "../lib/command-line.ts";
 import { root } from "../lib/run-suite.ts";
 import { until } from "../lib/until.ts";
 import { consumerAt, logOf, type testByCommand } from "./by-command.ts";
+
+/** Returns a script that leads all TLS connections of a Node.js process to this port. */
+const divertingTls = (port: number) => `const tls = require("node:tls"), { connect } = tls;
+  tls.connect = (options) => connect({ ...options, port: ${port} });`;
 
 /** What a researcher brings: a project, other tools' files, ssh, and a chat. */
 export const testResearcher: typeof testByCommand = (network, servers) => {
@@ -130,6 +134,10 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
       [3, "in\n/input yes\n", "oh\n"],
     );
     assert.match(await logOf(sh("ssh $F -tt 0.box.dekuper tty")), /^\/dev\/pts\/\d/);
+    // On the direct way, the sshd's input is a socket.
+    const way = "ssh $F box.dekuper 'readlink /proc/$PPID/fd/0'";
+    assert.match(await logOf(sh(way)), /^socket:/);
+    await logOf(sh("ssh $F box.dekuper 'sleep 600 >/dev/null 2>&1 & echo $! > /tmp/left'"));
     await logOf(
       sh(`mkdir -p "a b/c"; head -c 20M /dev/urandom > "a b/c/data"; echo page > page
         scp $F page box.dekuper:
@@ -139,6 +147,17 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
         dekuper cp box:/output/copied/c/data data
         cmp data "a b/c/data"`),
     );
+    const firewall = createTcpServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
+    t.after(() => firewall.close());
+    await once(firewall, "listening");
+    writeFileSync(join(cwd, "firewall.cjs"), divertingTls((firewall.address() as AddressInfo).port));
+    const behindFirewall = `export NODE_OPTIONS="--require $PWD/firewall.cjs"; ${way}
+      rsync -a -e "ssh $F" box.dekuper:synced/c/data again; cmp again data`;
+    assert.match(await logOf(sh(behindFirewall)), /^pipe:/);
+    // The settings of release 0.2.0 name no ciphers.
+    const former = `grep -v Ciphers .ssh/dekuper.conf > former; F="-F former"; ${way}`;
+    assert.match(await logOf(sh(former)), /^socket:/);
+    await logOf(sh("ssh $F box.dekuper 'kill -0 $(cat /tmp/left)'"));
     const [port, mine] = [await freePort(), createServer((_, response) => response.end("from home"))];
     await once(mine.listen(0, "127.0.0.1"), "listening");
     t.after(() => mine.close().closeAllConnections());
@@ -152,5 +171,8 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
     const lost = sh("ssh $F nothing.dekuper true");
     assert.equal(await lost.ended, 255);
     assert.match(lost.stderr(), /NOT_FOUND/);
+    await logOf(sh("dekuper stop box --now"));
+    assert.equal(await tunnel.ended, 255);
+    assert.equal(await sh("ssh $F box.dekuper true").ended, 255);
   });
 };

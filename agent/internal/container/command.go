@@ -62,19 +62,23 @@ func (f *first) run(order Order, standard [3]*os.File, told <-chan struct{}) (ex
 	}
 }
 
-// start starts a process with its own process group and session. It closes the files, except for the log.
+// start starts a process with its own process group and session. It closes the files, except for the log and an unframed
+// command's socket: the helper must not see its end before `run` has returned, or it would stop what the command has left running.
 func (f *first) start(order Order, standard [3]*os.File) (process int, ended <-chan syscall.WaitStatus, err error) {
 	defer func() {
 		for _, file := range standard {
-			if file != f.log {
+			if file != f.log && !order.IsUnframed {
 				file.Close()
 			}
 		}
 	}()
 	words := append([]string{"-root", string(f.root), "limit", strconv.Itoa(order.Processes)}, order.Command...)
 	command := exec.Command("/proc/self/exe", words...)
-	if command.Stdout, command.Stderr = standard[1], standard[2]; standard[0] != nil {
+	if command.Stdout = standard[1]; standard[0] != nil {
 		command.Stdin = standard[0]
+	}
+	if standard[2] != nil {
+		command.Stderr = standard[2]
 	}
 	command.Env = os.Environ()
 	for name, value := range order.Env {

@@ -37,6 +37,8 @@ type Order struct {
 	Redirect bool
 	// Terminal gives the command a terminal of this size.
 	Terminal *frames.Size
+	// IsUnframed makes the socket itself the command's stdin and stdout, so that no other process copies its bytes. Stderr and the exit code are lost.
+	IsUnframed bool
 	// Question asks the first process instead of starting a command. The answer is JSON.
 	Question string
 }
@@ -109,6 +111,13 @@ func (c *Container) Start(order Order) (*Command, error) {
 
 // End sends SIGTERM to the command's process group, and SIGKILL after the grace period.
 func (c *Command) End() { c.order.Close() }
+
+// CloseWrite ends the input of an unframed command.
+func (c *Command) CloseWrite() {
+	if socket, err := c.SyscallConn(); err == nil {
+		socket.Control(func(number uintptr) { syscall.Shutdown(int(number), syscall.SHUT_WR) })
+	}
+}
 
 // Close ends the command and closes its socket.
 func (c *Command) Close() error {

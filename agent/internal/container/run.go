@@ -135,6 +135,10 @@ func (f *first) serve(c command) {
 		io.Copy(io.Discard, c.orders) // Returns when the pipe closes.
 		close(told)
 	}()
+	if c.IsUnframed {
+		f.run(c.Order, [3]*os.File{c.streams, c.streams, nil}, told)
+		return
+	}
 	answer := &frames.Writer{Out: c.streams}
 	var exitCode int
 	if c.IsTask {

@@ -37,6 +37,7 @@ type server struct {
 	folders map[string]*sealed.Folder
 	inputs  sealed.Inputs
 	callers sessions.Set
+	tunnel  tunnel
 
 	lock      sync.Mutex  // Guards the fields below.
 	key       *sealed.Key // nil before the first `POST /open`.
@@ -86,14 +87,15 @@ func Serve(root paths.Root, peers string) error {
 		folder.Spare = root.Parts()
 	}
 	s.Borrowed, s.OnStart = s.folders["checkpoint"].BorrowedBytes, s.folders["checkpoint"].Follow
-	way := &tunnel{socket: root.DaemonSocket()}
+	s.tunnel.socket = root.DaemonSocket()
 	routes := http.NewServeMux()
 	for pattern, answer := range map[string]handler{
 		"GET /events":       s.events,
 		"PUT /parts/{name}": s.put,
 		"PUT /direct":       s.openDirect,
-		"GET /keys":         way.describe,
-		"POST /tunnel":      way.open,
+		"GET /keys":         s.tunnel.describe,
+		"POST /tunnel":      s.tunnel.open,
+		"POST /ssh":         s.admitSSH,
 		"POST /open":        s.open,
 		"POST /snapshot":    s.snapshot,
 		"POST /freeze":      s.freeze,

@@ -13,17 +13,25 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"dekuper.io/agent/internal/net/tickets"
 )
 
 const handshakeWithin = 10 * time.Second
 
-// tunnel is a way to the daemon's socket over the pod's network, with TLS. Its keys are made on first use.
+// tunnel is a way into the pod over its network, with TLS: to the daemon's socket, or to a consumer's sshd. Its keys are made on first use.
 type tunnel struct {
 	socket   string
 	once     sync.Once
 	token    string
 	identity tls.Certificate
 	err      error
+	guests   tickets.Set[func(*tls.Conn)]
+}
+
+type keys struct {
+	Certificate []byte `json:"certificate"`
+	Token       string `json:"token"`
 }
 
 func (t *tunnel) prepare() error {
@@ -42,10 +50,18 @@ func (t *tunnel) describe(w http.ResponseWriter, _ *http.Request) error {
 	if err := t.prepare(); err != nil {
 		return err
 	}
-	return json.NewEncoder(w).Encode(map[string]any{"certificate": t.identity.Certificate[0], "token": t.token})
+	return json.NewEncoder(w).Encode(keys{t.identity.Certificate[0], t.token})
 }
 
-// open upgrades a connection to TLS, and joins it to the socket if its first bytes are the token.
+// describeOnce does the same with a new token, whose one connection goes to `serve`.
+func (t *tunnel) describeOnce(w http.ResponseWriter, serve func(*tls.Conn)) error {
+	if err := t.prepare(); err != nil {
+		return err
+	}
+	return json.NewEncoder(w).Encode(keys{t.identity.Certificate[0], t.guests.Issue(serve)})
+}
+
+// open upgrades a connection to TLS, whose first bytes must be a token.
 func (t *tunnel) open(w http.ResponseWriter, _ *http.Request) error {
 	if err := t.prepare(); err != nil {
 		return err
@@ -59,18 +75,26 @@ func (t *tunnel) open(w http.ResponseWriter, _ *http.Request) error {
 	_, _ = io.WriteString(plain, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: TLS\r\n\r\n")
 	far := tls.Server(plain, &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{t.identity}})
 	given := make([]byte, len(t.token))
-	if _, err := io.ReadFull(far, given); err != nil || !hmac.Equal(given, []byte(t.token)) {
+	if _, err := io.ReadFull(far, given); err != nil {
 		return nil
 	}
 	_ = plain.SetDeadline(time.Time{})
+	if hmac.Equal(given, []byte(t.token)) {
+		t.joinSocket(far)
+	} else if serve, isValid := t.guests.Use(string(given)); isValid {
+		serve(far)
+	}
+	return nil
+}
+
+func (t *tunnel) joinSocket(far *tls.Conn) {
 	near, err := net.Dial("unix", t.socket)
 	if err != nil {
-		return nil
+		return
 	}
 	go func() {
 		defer near.Close()
 		_, _ = io.Copy(near, far)
 	}()
 	_, _ = io.Copy(far, near)
-	return nil
 }

@@ -46,6 +46,29 @@ type Set struct {
 	lock   sync.Mutex
 	byName map[string]*Session
 	had    map[string]bool
+	direct int // Sessions that end with their connection. They only count towards the limit.
+}
+
+// Reserve counts a session that is not kept here, until `leave` is called.
+func (s *Set) Reserve() (leave func(), err error) {
+	s.lock.Lock()
+	defer s.lock.Unlock()
+	if err := s.requireRoom(); err != nil {
+		return nil, err
+	}
+	s.direct++
+	return func() {
+		s.lock.Lock()
+		defer s.lock.Unlock()
+		s.direct--
+	}, nil
+}
+
+func (s *Set) requireRoom() error {
+	if len(s.byName)+s.direct >= most {
+		return fmt.Errorf("this worker has %d sessions; there can be no more", most)
+	}
+	return nil
 }
 
 // Had tells whether a session of this name ever began in this pod.
@@ -66,9 +89,9 @@ func (s *Set) Find(name string) *Session {
 func (s *Set) Add(name string, streams io.ReadWriteCloser) (*Session, error) {
 	s.lock.Lock()
 	defer s.lock.Unlock()
-	if len(s.byName) >= most {
+	if err := s.requireRoom(); err != nil {
 		streams.Close()
-		return nil, fmt.Errorf("this worker has %d sessions; there can be no more", most)
+		return nil, err
 	}
 	added := &Session{streams: streams, end: func() { s.end(name) }}
 	added.news = sync.NewCond(&added.lock)

@@ -19,7 +19,9 @@ type program struct {
 	daemon   *calls
 	uploads  uploads
 	nodes    nodes
+	relay    relay
 	in, out  atomic.Int64 // Bytes from and to consumers and other nodes that the daemon has not heard of.
+	relayed  atomic.Int64 // The same for ssh, both ways.
 	counting atomic.Bool
 }
 
@@ -80,6 +82,7 @@ func (s *Store) Serve(in io.Reader, out io.Writer) error {
 		"receive": taking(p.receive),
 		"send":    taking(p.send),
 		"copy":    taking(p.copy),
+		"route":   taking(p.relay.issue),
 	})
 }
 
@@ -97,7 +100,7 @@ func (p *program) count(counter *atomic.Int64, bytes int64) {
 	if p.counting.CompareAndSwap(false, true) {
 		time.AfterFunc(reportEvery, func() {
 			p.counting.Store(false)
-			p.daemon.tell("counted", map[string]int64{"received": p.in.Swap(0), "sent": p.out.Swap(0)})
+			p.daemon.tell("counted", map[string]int64{"received": p.in.Swap(0), "sent": p.out.Swap(0), "relayed": p.relayed.Swap(0)})
 		})
 	}
 }

@@ -36,7 +36,7 @@ type listenRequest struct {
 	Secret []byte
 }
 
-// listen serves chunks over HTTPS.
+// listen serves chunks over HTTPS, and relays ssh on the same port.
 func (p *program) listen(_ context.Context, r listenRequest) (any, error) {
 	identity, err := certificateOf(r.Secret)
 	if err != nil {
@@ -63,7 +63,8 @@ func (p *program) listen(_ context.Context, r listenRequest) (any, error) {
 			}
 		},
 	}
-	go server.Serve(tls.NewListener(listener, &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{identity}}))
+	config := &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{identity}, GetConfigForClient: p.divert}
+	go server.Serve(tls.NewListener(recording{listener.(*net.TCPListener)}, config))
 	return map[string]any{"port": listener.Addr().(*net.TCPAddr).Port, "certificate": identity.Certificate[0]}, nil
 }
 

@@ -187,16 +187,23 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 func (a *Attempts) StartBeside(
 	ctx context.Context, attempt int, command []string, terminal *frames.Size, env map[string]string,
 ) (*container.Command, error) {
+	return a.startBeside(ctx, attempt, container.Order{Command: command, Env: env, Terminal: terminal})
+}
+
+// StartUnframed does the same in the newest attempt, for a command whose stdin and stdout are its socket.
+func (a *Attempts) StartUnframed(command []string) (*container.Command, error) {
+	return a.startBeside(context.Background(), 0, container.Order{Command: command, IsUnframed: true})
+}
+
+func (a *Attempts) startBeside(ctx context.Context, attempt int, beside container.Order) (*container.Command, error) {
 	order, err := a.orderOf(ctx, attempt)
 	if err != nil {
 		return nil, err
 	}
 	variables := maps.Clone(order.Env)
-	maps.Copy(variables, env)
-	return a.container.Start(container.Order{
-		Command: command, Env: variables, Processes: order.Processes, GraceSeconds: callerGoneGrace, Terminal: terminal,
-		Redirect: order.Redirect,
-	})
+	maps.Copy(variables, beside.Env)
+	beside.Env, beside.Processes, beside.GraceSeconds, beside.Redirect = variables, order.Processes, callerGoneGrace, order.Redirect
+	return a.container.Start(beside)
 }
 
 // orderOf returns the order of an attempt, or of the newest for 0. It waits if the attempt has not begun at this worker yet.

@@ -1,24 +1,25 @@
 import { once } from "node:events";
-import { placeOf } from "@dekuper/client";
 import type { TerminalSize, WorkerSession } from "@dekuper/protocol";
+import type { CommandContext } from "../context.ts";
 import type { Streams } from "../output/terminal.ts";
-import type { Handler } from "../run.ts";
-import { openRun } from "../running/find-run.ts";
-import { countWorkers, readRank, untilStarted } from "./worker.ts";
+import type { Answer, Handler } from "../run.ts";
+import { reachWorker, type Worker } from "./worker.ts";
 
 interface Options {
   readonly worker?: string;
 }
 
 /** `dekuper shell RUN [-- COMMAND...]` */
-export const shell: Handler<Options> = async (context, [text = "", ...command], { worker = "0" }) => {
+export const shell: Handler<Options> = async (context, [text = "", ...command], { worker = "0" }) =>
+  runIn(context, await reachWorker(context, text, worker), command);
+
+/** Runs a command in a worker, with this command's streams. */
+export async function runIn(
+  context: CommandContext,
+  { run, session, rank, node, place }: Worker,
+  command: string[],
+): Promise<Answer> {
   const { out, progress, signal } = context;
-  const { run, session } = await openRun(context, text, { waits: true });
-  progress.step("connecting to the provider");
-  const workers = await countWorkers(session, run, signal);
-  const rank = readRank(worker, workers);
-  const { node, ...place } = placeOf(run, rank, workers);
-  await untilStarted(context, session, { node, ...place });
   const { stdin, stdout, stderr } = out.streams;
   const hasTerminal = !out.json && stdin.isTTY === true && stdout.isTTY === true;
   const terminal = hasTerminal ? { ...sizeOf(stdout), type: context.env.TERM ?? "xterm" } : undefined;
@@ -53,7 +54,7 @@ export const shell: Handler<Options> = async (context, [text = "", ...command], 
     print: () => undefined,
     exitCode,
   };
-};
+}
 
 /** Connects this command's streams to a session until the worker's command has ended. Returns its exit code. */
 async function converse(

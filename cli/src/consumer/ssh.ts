@@ -1,9 +1,12 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
+import type { Socket } from "node:net";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
+import { finished } from "node:stream/promises";
 import { fileURLToPath } from "node:url";
+import { connectSsh } from "@dekuper/client/node";
 import { DekuperError, nodeTooOld } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
@@ -11,7 +14,8 @@ import { createProgress } from "../output/progress.ts";
 import { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 import { findRun } from "../running/find-run.ts";
-import { shell } from "./shell.ts";
+import { runIn } from "./shell.ts";
+import { reachWorker } from "./worker.ts";
 
 const entry = fileURLToPath(new URL("../../bin/dekuper.mjs", import.meta.url));
 const SERVER = ["/dekuper/bin/agent", "sshd"];
@@ -29,11 +33,28 @@ export const proxy: Handler = async (context, [host = ""]) => {
   const silent: CommandContext = Object.assign(Object.create(context), {
     progress: createProgress(new Terminal(context.out.streams, true)),
   });
-  const answer = await shell(silent, [run, ...SERVER], { worker });
+  const reached = await reachWorker(silent, run, worker);
+  const way = await reached.session.links.askWay(reached.node, "ssh", reached.place).catch(() => undefined);
+  const socket = way && (await connectSsh(way.host, way.access, context.signal).catch(() => undefined));
+  if (socket !== undefined) {
+    await passOn(socket, context);
+    return { json: {}, print: () => undefined };
+  }
+  // This way exists at every node, and says why if the worker cannot be reached at all.
+  const answer = await runIn(silent, reached, SERVER);
   // The server itself never fails, but an older agent does not know the word.
   if (answer.exitCode === 1) throw nodeTooOld("serve ssh");
   return answer;
 };
+
+/** Connects this command's streams to a socket until it closes. ssh itself reports an early end. */
+async function passOn(socket: Socket, { out, signal }: CommandContext): Promise<void> {
+  const { stdin, stdout } = out.streams;
+  stdin.pipe(socket).pipe(stdout, { end: false });
+  await finished(socket, { signal, writable: false }).catch(() => undefined);
+  socket.destroy();
+  stdin.destroy(); // or the process would wait for more bytes
+}
 
 /** `dekuper ssh-config` */
 export const configure: Handler = async (context) => {
@@ -91,7 +112,7 @@ export const copy: Handler<{ worker?: string }> = async (context, [from = "", to
   return { json: { from, to, isCopied: code === 0 }, exitCode: code === 0 ? 0 : 1, print: () => undefined };
 };
 
-/** The node's key has been checked before ssh begins, so the server's own key is a new one each time. */
+/** On both ways, the proxy has checked the other end and encrypts before ssh begins. So the server's own key is a new one each time. */
 function settingsOf({ env, options }: CommandContext): string[] {
   const variables = KEPT_VARIABLES.flatMap((name) => (env[name] ? `${name}=${resolve(env[name])}` : []));
   const given = (["network", "key"] as const).flatMap((name) => {
@@ -104,6 +125,8 @@ function settingsOf({ env, options }: CommandContext): string[] {
     "StrictHostKeyChecking no",
     "UserKnownHostsFile /dev/null",
     "LogLevel ERROR",
+    // With AES in the processor, the default takes several times as long.
+    "Ciphers aes128-gcm@openssh.com,aes256-gcm@openssh.com,aes128-ctr",
     // A provider can read all in its pods, and must not use the consumer's keys or screen.
     "ForwardAgent no",
     "ForwardX11 no",

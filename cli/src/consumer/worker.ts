@@ -1,10 +1,31 @@
-import { type LeaseAt, poll, type RunOverview, workersOf } from "@dekuper/client";
-import { DekuperError, MAX_WORKERS } from "@dekuper/protocol";
+import { type LeaseAt, placeOf, poll, type RunOverview, workersOf } from "@dekuper/client";
+import { DekuperError, MAX_WORKERS, type RequestOf } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
+import { openRun } from "../running/find-run.ts";
 import { type Session, sessionFor } from "../session.ts";
 
 /** Interval between questions to a node whose workers are starting, in milliseconds. */
 const LOOK_MS = 500;
+
+/** A worker of a run. `rank` counts over all providers, that of `place` at this one. */
+export interface Worker {
+  readonly run: RunOverview;
+  readonly session: Session;
+  readonly rank: number;
+  readonly node: LeaseAt["node"];
+  readonly place: RequestOf<"stats">;
+}
+
+/** Finds a worker by a run's name and `--worker`, and waits until its command has started. */
+export async function reachWorker(context: CommandContext, text: string, worker: string): Promise<Worker> {
+  const { run, session } = await openRun(context, text, { waits: true });
+  context.progress.step("connecting to the provider");
+  const workers = await countWorkers(session, run, context.signal);
+  const rank = readRank(worker, workers);
+  const { node, ...place } = placeOf(run, rank, workers);
+  await untilStarted(context, session, { node, ...place });
+  return { run, session, rank, node, place };
+}
 
 /** Reads `--worker`: a worker's number, from 0. */
 export function readRank(text: string, workers: number = MAX_WORKERS): number {

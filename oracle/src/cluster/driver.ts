@@ -129,6 +129,9 @@ export interface PodWay {
   readonly token: string;
 }
 
+/** An agent's `HOST:PORT`, its certificate as DER in base64, and a token for one ssh connection. */
+export type SshWay = Readonly<Record<"address" | "certificate" | "token", string>>;
+
 /** The store's own connections to pods. They throw `PEER_UNREACHABLE` if a pod does not answer. */
 export interface DataPlane {
   /** The parts that a snapshot need not bring. */
@@ -330,6 +333,8 @@ export interface ClusterDriver {
    * the port.
    */
   join(key: LeaseRef, rank: number, target: SessionTarget, signal: AbortSignal): Promise<Duplex>;
+  /** @internal Makes a worker expect an ssh connection. Returns undefined if its address cannot be reached, or its agent is too old. */
+  admitSsh?(key: LeaseRef, rank: number, signal: AbortSignal): Promise<SshWay | undefined>;
   /** Returns the current resource usage of a worker's container. */
   stats(key: LeaseRef, rank: number, signal: AbortSignal): Promise<WorkerStats>;
   /** Ends the agents, so that the pods complete and free their machines. Their data is lost. */

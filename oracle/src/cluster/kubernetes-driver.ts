@@ -43,6 +43,7 @@ import type {
   SessionTarget,
   Snapshot,
   SnapshotWish,
+  SshWay,
 } from "./driver.ts";
 import type { KubernetesDriverOptions } from "./driver-options.ts";
 import { readGpuLoads } from "./gpu-loads.ts";
@@ -248,6 +249,11 @@ class KubernetesDriver implements ClusterDriver {
         throw replacement(pod, this.agents.stateOf) ?? error;
       }
     });
+  }
+
+  async admitSsh(key: LeaseRef, rank: number, signal: AbortSignal): Promise<SshWay | undefined> {
+    const link = await this.guard("open the session", () => this.worker(key, rank, signal));
+    return link.direct?.admitSsh(link, signal);
   }
 
   stats(key: LeaseRef, rank: number, signal: AbortSignal): Promise<WorkerStats> {

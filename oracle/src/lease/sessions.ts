@@ -1,5 +1,6 @@
 import type { Duplex } from "node:stream";
 import {
+  type AnswerOf,
   DekuperError,
   type ErrorCode,
   type LeaseRef,
@@ -8,14 +9,19 @@ import {
 } from "@dekuper/protocol";
 import type { ClusterDriver } from "../cluster/driver.ts";
 import type { Answers, Caller, Sessions } from "../peer/peer.ts";
+import type { PartDesk } from "../store/part-desk.ts";
 import { phaseOf, type Runs } from "./runs.ts";
 
-/** Opens sessions with running tasks for their consumers. */
-export class WorkerSessions implements Sessions, Pick<Answers, "stats"> {
-  private readonly driver: Pick<ClusterDriver, "join" | "stats">;
-  private readonly runs: Pick<Runs, "find">;
+type Driver = Pick<ClusterDriver, "join" | "stats" | "admitSsh">;
 
-  constructor(driver: Pick<ClusterDriver, "join" | "stats">, runs: Pick<Runs, "find">) {
+/** Opens sessions with running tasks for their consumers. */
+export class WorkerSessions implements Sessions, Pick<Answers, "stats" | "ssh"> {
+  private readonly driver: Driver;
+  private readonly runs: Pick<Runs, "find">;
+  private readonly desk: Pick<PartDesk, "route">;
+
+  constructor(driver: Driver, runs: Pick<Runs, "find">, desk: Pick<PartDesk, "route">) {
+    this.desk = desk;
     this.driver = driver;
     this.runs = runs;
   }
@@ -29,6 +35,15 @@ export class WorkerSessions implements Sessions, Pick<Answers, "stats"> {
   async dial({ rank, port, ...lease }: RequestOf<"dial">, caller: Caller): Promise<Duplex> {
     const key = this.running(lease, rank, caller, "PORT_CLOSED");
     return this.driver.join(key, rank, { port }, caller.signal);
+  }
+
+  async ssh({ rank, ...lease }: RequestOf<"ssh">, caller: Caller): Promise<AnswerOf<"ssh">> {
+    const key = this.running(lease, rank, caller, "WRONG_STATE");
+    const way = await this.driver.admitSsh?.(key, rank, caller.signal);
+    if (way === undefined)
+      throw new DekuperError("PORT_CLOSED", "The node has no direct way to this worker.");
+    const { address, ...keys } = way;
+    return { ...keys, ...(await this.desk.route(this.runs.find(lease, caller).consumer, address)) };
   }
 
   async stats({ rank, ...lease }: RequestOf<"stats">, caller: Caller): Promise<WorkerStats> {

@@ -40,7 +40,7 @@ export async function openPeer(
   const count: CountPeer = (event, by = 1) => metrics.peer.inc({ event }, by);
   const { partsHost: host, partsPort: port } = config;
   const parts = await openPartDesk({ host, port, store: blobs, policy: readPolicy, count });
-  const sessions = new WorkerSessions(driver, runs);
+  const sessions = new WorkerSessions(driver, runs, parts);
   const tags = new TagResolver({ clock, imageHosts: config.imageHosts });
   const witness: Witness = new Witness(() => peer);
   const answers: Answers = {
@@ -84,6 +84,7 @@ export async function openPeer(
       return {};
     },
     stats: (request, caller) => sessions.stats(request, caller),
+    ssh: (request, caller) => sessions.ssh(request, caller),
     measure: async ({ node }, { consumer }) => {
       if (consumer === undefined || !(await readPolicy.isCustomer(consumer)))
         throw new DekuperError(

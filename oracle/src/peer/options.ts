@@ -27,7 +27,7 @@ export const peerCounters = {
   blob_bytes_in: "Bytes of sealed parts received from clients",
   blob_bytes_out: "Bytes of sealed parts sent to clients",
   log_bytes_out: "Bytes of logs sent to clients",
-  session_bytes: "Bytes of shells and forwarded ports, both ways",
+  session_bytes: "Bytes of shells, ssh and forwarded ports, both ways",
   relayed_bytes: "Bytes relayed between consumers and nodes without an open port",
   circuits_cut: "Relayed connections closed because their allowance was used up",
   dials_failed: "Dials of registered nodes that failed",

@@ -172,6 +172,11 @@ export class BlobStore {
     return this.work.copy(...order);
   }
 
+  /** Returns a TLS server name that leads one connection of a consumer from the HTTPS port to an agent's `HOST:PORT`. */
+  route(consumer: string, address: string): Promise<string> {
+    return this.work.route({ consumer, address });
+  }
+
   /** Returns the store as a driver uses it. */
   forPods({ known = [], arriving = "", trees = "", onMoved }: Traffic): Parts {
     const reported = async <Result>(move: (transfer: number) => Promise<Result>): Promise<Result> => {

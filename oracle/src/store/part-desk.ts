@@ -44,6 +44,8 @@ export interface PartDesk {
    * if the consumer has no money in the market.
    */
   access(consumer: Address | undefined, tree?: Digest): Promise<AnswerOf<"parts">>;
+  /** Lets one connection of a consumer through to an agent's `HOST:PORT`. */
+  route(consumer: Address, address: string): Promise<Pick<AnswerOf<"ssh">, "port" | "serverName">>;
   /** Gets parts for a lease from another node, unless they are here. Throws `PEER_UNREACHABLE` or `BLOB_NOT_FOUND`. */
   copy(
     consumer: Address | undefined,
@@ -65,9 +67,10 @@ export async function openPartDesk(options: PartDeskOptions): Promise<PartDesk> 
       const sent = checkRequest("put", { ...lease, ...(rank >= 0 && { rank }), digest: zeroHash, size: 1 });
       return grant(consumer as Address, sent, size);
     },
-    counted: async ({ received, sent }) => {
+    counted: async ({ received, sent, relayed }) => {
       count("blob_bytes_in", received);
       count("blob_bytes_out", sent);
+      count("session_bytes", relayed);
     },
   });
   return {
@@ -80,6 +83,7 @@ export async function openPartDesk(options: PartDeskOptions): Promise<PartDesk> 
       const key = createHmac("sha256", store.secret).update(`dekuper part server 2 ticket ${identity}`);
       return { port, identity, key: bytesToHex(key.digest()), certificate };
     },
+    route: async (consumer, address) => ({ port, serverName: await store.route(consumer, address) }),
     copy: async (consumer, { parts, from: { node, ...ticket }, ...sent }, hostOf, signal) => {
       const names = await store.add((await grant(consumer, sent, 0)).pin, parts);
       if (names.length === 0) return;

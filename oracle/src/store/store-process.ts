@@ -69,13 +69,14 @@ export type StoreWork = {
     { root: Digest; size: number } | undefined
   >;
   copy: Call<{ upload: Upload; names: Names; from: object }>;
+  route: Call<{ consumer: string; address: string }, string>;
 };
 
 /** The daemon's functions. */
 export type StoreRequests = {
   grant(request: { readonly upload: Upload; readonly size: number }): Promise<Grant>;
   moved(request: { readonly transfer: number; readonly parts: readonly StoredPart[] }): Promise<void>;
-  counted(request: { readonly received: number; readonly sent: number }): Promise<void>;
+  counted(request: Readonly<Record<"received" | "sent" | "relayed", number>>): Promise<void>;
   failed(words: string): Promise<void>;
 };
 

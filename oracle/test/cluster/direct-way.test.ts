@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import { text } from "node:stream/consumers";
 import { after, before, describe, it } from "node:test";
-import type { AgentCaller } from "../../src/cluster/agents/agent-request.ts";
+import { type AgentCaller, AgentRefusal } from "../../src/cluster/agents/agent-request.ts";
 import { AGENT_PORT, DirectWay } from "../../src/cluster/agents/direct-way.ts";
 import { aPart } from "../peer/network.ts";
 import { aStore } from "../stores.ts";
@@ -54,6 +54,17 @@ describe("the direct way to a pod's agent", () => {
     for (const _ of [1, 2]) await send(way, link);
     assert.deepEqual([link.asked, taken.slice(-2)], [1, ["sealed", "sealed"]]);
     await assert.rejects(send(way, link, "bad"), { code: "BLOB_CORRUPT" });
+  });
+
+  it("offers ssh only if the agent knows that request", async (t) => {
+    const keys = { certificate: "AAAA", token: "once" };
+    const admit = (answer: () => Promise<unknown>) =>
+      new DirectWay(POD, {}).admitSsh({ ask: async ({ path }) => path === "/ssh" && answer() }, t.signal);
+    assert.deepEqual(await admit(async () => keys), { ...keys, address: `${POD}:${AGENT_PORT}` });
+    assert.equal(
+      await admit(() => Promise.reject(new AgentRefusal(404, "the agent answered 404"))),
+      undefined,
+    );
   });
 
   it("falls back to the link if the agent has forgotten the token", async () => {

@@ -1,5 +1,5 @@
 // Package sshd speaks SSH on a pair of pipes, so that OpenSSH's clients work in any image. It asks for no login: only the task's
-// consumer can start it, over a connection that is encrypted already.
+// consumer can start it, over a connection that is encrypted already, and whose ends have proved who they are.
 package sshd
 
 import (

@@ -4,9 +4,9 @@ import { get } from "node:http";
 import { connect, isIPv6 } from "node:net";
 import type { Duplex } from "node:stream";
 import { isDekuperError } from "@dekuper/protocol";
-import type { PodWay } from "../driver.ts";
+import type { PodWay, SshWay } from "../driver.ts";
 import type { AgentCaller } from "./agent-request.ts";
-import { openTunnel } from "./tunnel.ts";
+import { keysSchema, openTunnel } from "./tunnel.ts";
 
 /** TCP port of the agents. */
 export const AGENT_PORT = 29_399;
@@ -59,13 +59,11 @@ export class DirectWay {
     link: AgentCaller,
     move: (pod: PodWay) => Promise<Result>,
   ): Promise<{ readonly result: Result } | undefined> {
-    const address = `${isIPv6(this.address) ? `[${this.address}]` : this.address}:${AGENT_PORT}`;
     for (let tries = 0; tries < TRIES; tries++) {
-      this.token ??= this.open(link).catch(() => undefined);
-      const token = await this.token;
+      const token = await this.opened(link);
       if (token === undefined) break;
       try {
-        return { result: await move({ address, token }) };
+        return { result: await move({ address: this.hostAndPort, token }) };
       } catch (error) {
         if (!isDekuperError(error, "PEER_UNREACHABLE")) throw error;
       }
@@ -76,10 +74,17 @@ export class DirectWay {
 
   /** Opens a connection that is as good as the link's own. Returns undefined if there can be none. */
   async tunnel(link: AgentCaller, signal: AbortSignal): Promise<Duplex | undefined> {
-    this.token ??= this.open(link).catch(() => undefined);
-    if ((await this.token) === undefined) return undefined;
+    if ((await this.opened(link)) === undefined) return undefined;
     const until = AbortSignal.any([signal, AbortSignal.timeout(REACH_MS)]);
     return openTunnel(link, { host: this.address, port: AGENT_PORT }, until).catch(() => undefined);
+  }
+
+  /** Makes the agent expect one ssh connection. Returns undefined if there can be none, as with an agent up to 0.2.0. */
+  async admitSsh(link: AgentCaller, signal: AbortSignal): Promise<SshWay | undefined> {
+    if ((await this.opened(link)) === undefined) return undefined;
+    const answer = await link.ask({ method: "POST", path: "/ssh" }, signal).catch(() => undefined);
+    const keys = keysSchema.safeParse(answer).data;
+    return keys && { ...keys, address: this.hostAndPort };
   }
 
   /**
@@ -103,6 +108,15 @@ export class DirectWay {
     } finally {
       socket.destroy();
     }
+  }
+
+  private get hostAndPort(): string {
+    return `${isIPv6(this.address) ? `[${this.address}]` : this.address}:${AGENT_PORT}`;
+  }
+
+  private opened(link: AgentCaller): Promise<string | undefined> {
+    this.token ??= this.open(link).catch(() => undefined);
+    return this.token;
   }
 
   private async open(link: AgentCaller): Promise<string | undefined> {

@@ -5,7 +5,8 @@ import { connect } from "node:tls";
 import { z } from "zod";
 import type { AgentCaller } from "./agent-request.ts";
 
-const keysSchema = z.object({ certificate: z.base64(), token: z.string().min(1) });
+/** What opens an agent's tunnel. */
+export const keysSchema = z.object({ certificate: z.base64(), token: z.string().min(1) });
 
 /**
  * Connects to an agent's socket with TLS at the pod's address, which spares the API server. The agent names its

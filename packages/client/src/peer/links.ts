@@ -109,7 +109,8 @@ class ClientLinks {
     this.options = options;
     this.openPart = options.openPart;
     const { openPartLine } = options;
-    if (openPartLine !== undefined) this.lines = new PartLines(openPartLine, (node) => this.wayToParts(node));
+    const toParts = (node: Address) => this.askWay(node, "parts", {});
+    if (openPartLine !== undefined) this.lines = new PartLines(openPartLine, toParts);
   }
 
   /** Sends a request once. The caller's signal sets the deadline. */
@@ -228,6 +229,13 @@ class ClientLinks {
     return this.files.routeTo(node, await this.connect(node, this.until(AbortSignal.timeout(DIAL_MS))));
   }
 
+  /** @internal Asks for a way through the node's part server, and adds its host. Behind a relay there is none. */
+  async askWay<Kind extends "parts" | "ssh">(node: Address, kind: Kind, request: RequestOf<Kind>) {
+    const until = this.until(AbortSignal.timeout(DIAL_MS));
+    const host = directHost((await this.connect(node, until)).remoteAddr.getComponents());
+    return host === undefined ? undefined : { host, access: await this.ask(node, kind, request, until) };
+  }
+
   /** Tells whether the node could not be reached recently. */
   isSilent(node: Address): boolean {
     return Date.now() - (this.failedAt.get(node) ?? Number.NEGATIVE_INFINITY) < SILENT_MS;
@@ -274,13 +282,6 @@ class ClientLinks {
         await retries.pause(error, this.until(signal));
       }
     }
-  }
-
-  /** Returns host, port and key of the node's part server, which cannot be reached through a relay. */
-  private async wayToParts(node: Address) {
-    const until = this.until(AbortSignal.timeout(DIAL_MS));
-    const host = directHost((await this.connect(node, until)).remoteAddr.getComponents());
-    return host === undefined ? undefined : { host, access: await this.ask(node, "parts", {}, until) };
   }
 
   private async withStream<T>(

@@ -294,6 +294,23 @@ export const channels = {
     answer: z.object({}),
     stream: "session",
   },
+  /**
+   * Asks for one TLS connection to an sshd in a worker, which the node's part server passes on unread. It must begin within 30
+   * seconds. `PORT_CLOSED` if there is no such way; `shell` can start the same sshd.
+   */
+  ssh: {
+    caller: "consumer",
+    request: worker,
+    answer: z.object({
+      port: partAccess.shape.port,
+      /** The server name in the TLS hello, by which the part server finds the pod. It is not secret, and opens nothing there. */
+      serverName: z.string().regex(/^[A-Za-z0-9]{1,63}$/),
+      /** The pod's certificate, as DER in base64. The client accepts no other. */
+      certificate: z.base64().max(1024),
+      /** The client's first bytes within TLS. SSH follows. */
+      token: printable(128),
+    }),
+  },
   /** Reports how much processor time, memory, disk and GPU one worker uses now. */
   stats: { caller: "consumer", request: worker, answer: workerStatsSchema },
   /**

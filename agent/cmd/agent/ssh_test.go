@@ -1,0 +1,104 @@
+package main
+
+import (
+	"bufio"
+	"crypto/tls"
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/crypto/ssh"
+)
+
+// sshToken asks for a token, as the daemon does.
+func (p *pod) sshToken() string {
+	p.t.Helper()
+	var keys struct{ Token string }
+	_, text := p.call("POST", "/ssh", nil)
+	must(p.t, json.Unmarshal([]byte(text), &keys))
+	return keys.Token
+}
+
+// ssh returns nil if no sshd answers to the token.
+func (p *pod) ssh(token string) *ssh.Client {
+	p.t.Helper()
+	plain, err := net.Dial("tcp", p.address+":29399")
+	must(p.t, err)
+	p.t.Cleanup(func() { plain.Close() })
+	io.WriteString(plain, "POST /tunnel HTTP/1.1\r\nHost: agent\r\n\r\n")
+	_, err = http.ReadResponse(bufio.NewReader(plain), nil)
+	must(p.t, err)
+	secure := tls.Client(plain, &tls.Config{InsecureSkipVerify: true})
+	_, err = io.WriteString(secure, token)
+	must(p.t, err)
+	conn, channels, requests, err := ssh.NewClientConn(secure, "", &ssh.ClientConfig{HostKeyCallback: ssh.InsecureIgnoreHostKey()})
+	if err != nil {
+		return nil
+	}
+	return ssh.NewClient(conn, channels, requests)
+}
+
+func (p *pod) overSSH(client *ssh.Client, script, input string) string {
+	p.t.Helper()
+	if client == nil {
+		p.t.Fatal("no sshd answers")
+	}
+	session, err := client.NewSession()
+	must(p.t, err)
+	session.Stdin = strings.NewReader(input)
+	output, err := session.Output(script)
+	must(p.t, err)
+	return string(output)
+}
+
+func TestSSHTokenOpensItsOwnWorkerOnce(t *testing.T) {
+	p := startPod(t)
+	other := startWorker(t)
+	p.start(1, "sleep 600", nil)
+	other.start(1, "sleep 600", nil)
+	refused, err := http.Post("http://"+p.address+":29399/ssh", "", nil)
+	must(t, err)
+	refused.Body.Close()
+	equal(t, "asking for a token over TCP", refused.StatusCode, http.StatusForbidden)
+
+	token := p.sshToken()
+	equal(t, "a changed token", p.ssh("x"+token[1:]), nil)
+	equal(t, "another worker", other.ssh(token), nil)
+	much := strings.Repeat("0123456789", 500_000)
+	equal(t, "the bytes are whole", p.overSSH(p.ssh(token), "echo $ATTEMPT; cat", much) == "1\n"+much, true)
+	equal(t, "a used token", p.ssh(token), nil)
+}
+
+func TestSSHAndItsTokensEndWithTheRun(t *testing.T) {
+	p := startPod(t)
+	p.start(1, "sleep 600", nil)
+	open, unused, former := p.ssh(p.sshToken()), p.sshToken(), p.sshToken()
+	p.overSSH(open, "true", "")
+	p.stop()
+	p.end()
+	open.Wait()
+	equal(t, "a token from before the stop", p.ssh(unused), nil)
+
+	p.start(2, "sleep 600", nil)
+	equal(t, "a token of the attempt before", p.ssh(former), nil)
+	open = p.ssh(p.sshToken())
+	equal(t, "the attempt", p.overSSH(open, "echo $ATTEMPT", ""), "2\n")
+	p.run.Process.Kill()
+	open.Wait()
+}
+
+func TestSSHLeavesBackgroundProgramsRunning(t *testing.T) {
+	p := startPod(t)
+	p.start(1, "sleep 600", nil)
+	client := p.ssh(p.sshToken())
+	sshd := p.overSSH(client, "(until [ -e go ]; do sleep 0.05; done; echo yes > output/alive) >/dev/null 2>&1 & printf $PPID", "")
+	client.Close()
+	p.overSSH(p.ssh(p.sshToken()), "while kill -0 "+sshd+"; do sleep 0.05; done", "")
+	must(t, os.WriteFile(filepath.Join(string(p.root), "go"), nil, 0o644))
+	p.waitForFile("alive")
+}

@@ -1,0 +1,115 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { randomBytes, X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
+import { buffer } from "node:stream/consumers";
+import { after, describe, it, type TestContext } from "node:test";
+import { createSecureContext, TLSSocket } from "node:tls";
+import { connectSsh } from "@dekuper/client/node";
+import type { AnswerOf } from "@dekuper/protocol";
+import type { ReadPolicy } from "../../src/peer/peer.ts";
+import { openPartDesk } from "../../src/store/part-desk.ts";
+import { address } from "../journal/builders.ts";
+import { aStore } from "../stores.ts";
+import { until } from "../until.ts";
+
+const request = "req -x509 -newkey ed25519 -nodes -subj /CN=agent -keyout - -out -".split(" ");
+const pem = execFileSync("openssl", request, { encoding: "utf8", stdio: "pipe" });
+const keys = { certificate: new X509Certificate(pem).raw.toString("base64"), token: "secret" };
+const GREETING = "SSH-2.0-echo\r\n";
+
+/** An agent whose sshd echoes. `tokens` has an entry for each connection. */
+async function aPod(t: TestContext) {
+  const tokens: Promise<string>[] = [];
+  const sessions: TLSSocket[] = [];
+  const secureContext = createSecureContext({ key: pem, cert: pem });
+  const server = createServer({ allowHalfOpen: true }, (socket) =>
+    socket.once("data", () => {
+      socket.write("HTTP/1.1 101 Switching Protocols\r\n\r\n");
+      const secure = new TLSSocket(socket, { isServer: true, secureContext }).on("error", () => undefined);
+      const { promise, resolve } = Promise.withResolvers<string>();
+      tokens.push(promise);
+      sessions.push(secure);
+      secure.once("end", () => secure.end()).once("close", () => resolve(""));
+      secure.once("data", (token) => {
+        resolve(`${token}`);
+        if (`${token}` !== keys.token) return void secure.end();
+        secure.write(GREETING);
+        secure.pipe(secure);
+      });
+    }),
+  ).listen(0, "127.0.0.1");
+  const end = () => {
+    server.close();
+    for (const session of sessions) session.destroy();
+  };
+  t.after(end);
+  await once(server, "listening");
+  return { at: `127.0.0.1:${(server.address() as AddressInfo).port}`, tokens, end };
+}
+
+describe("ssh through the part server", async () => {
+  let counted = 0;
+  const desk = await openPartDesk({
+    host: "127.0.0.1",
+    port: 0,
+    store: await aStore({ after }),
+    policy: {} as ReadPolicy,
+    count: (event, by = 1) => {
+      if (event === "session_bytes") counted += by;
+    },
+  });
+  const wayTo = async (pod: { at: string }, consumer = address(1)) => ({
+    ...keys,
+    ...(await desk.route(consumer, pod.at)),
+  });
+  const connect = async (t: TestContext, way: AnswerOf<"ssh">) => {
+    const socket = await connectSsh("127.0.0.1", way, t.signal);
+    t.after(() => socket.destroy());
+    return socket;
+  };
+
+  it("carries all bytes both ways, and counts them", async (t) => {
+    const socket = await connect(t, await wayTo(await aPod(t)));
+    const bytes = randomBytes(8 * 2 ** 20);
+    const echoed = await buffer(socket.end(bytes));
+    assert.ok(echoed.equals(Buffer.concat([Buffer.from(GREETING), bytes])));
+    await until(() => counted > 2 * bytes.length);
+  });
+
+  it("reaches only the ticket's pod, and only once", async (t) => {
+    const [pod, other] = [await aPod(t), await aPod(t)];
+    await wayTo(other, address(2));
+    const way = await wayTo(pod);
+    await assert.rejects(connect(t, { ...way, serverName: `x${way.serverName}` }), /Another program/);
+    await connect(t, way);
+    await assert.rejects(connect(t, way), /Another program/);
+    assert.deepEqual([pod.tokens.length, other.tokens.length], [1, 0]);
+  });
+
+  it("gives the token to no pod with another certificate, and fails if the pod refuses it", async (t) => {
+    const pod = await aPod(t);
+    await assert.rejects(connect(t, { ...(await wayTo(pod)), certificate: "AAAA" }), /Another program/);
+    await assert.rejects(connect(t, { ...(await wayTo(pod)), token: "wrong" }), /starts no sshd/);
+    assert.deepEqual(await Promise.all(pod.tokens), ["", "wrong"]);
+  });
+
+  it("ends with the pod", async (t) => {
+    const pod = await aPod(t);
+    const [socket, unused] = [await connect(t, await wayTo(pod)), await wayTo(pod)];
+    pod.end();
+    await new Promise((resolve) => socket.resume().once("close", resolve));
+    await assert.rejects(connect(t, unused), { code: "ECONNRESET" });
+  });
+
+  it("lets one consumer have 64 connections at a time", async (t) => {
+    const pod = await aPod(t);
+    const open = async (consumer: number) => connect(t, await wayTo(pod, address(consumer)));
+    const [first] = await Promise.all(Array.from({ length: 64 }, () => open(3)));
+    await assert.rejects(open(3), { code: "ECONNRESET" });
+    await open(4);
+    first?.destroy();
+    await until(() => open(3).then(Boolean, () => false));
+  });
+});
