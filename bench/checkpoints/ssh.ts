@@ -39,7 +39,8 @@ export async function measureSsh({ state }: LocalMarket, runs = 3): Promise<SshF
 
   await using ends = new AsyncDisposableStack();
   mkdirSync(join(cwd, "data"), { recursive: true });
-  ends.defer(() => rmSync(cwd, { recursive: true }));
+  for (const name of ["data", "copy"])
+    ends.defer(() => rmSync(join(cwd, name), { recursive: true, force: true }));
   writeFileSync(join(cwd, "task.yaml"), JSON.stringify(TASK));
   await dekuper("run", "task.yaml", "--detach");
   ends.defer(() => dekuper("stop", TASK.name, "--now"));

@@ -278,7 +278,9 @@ export const oracleConfigSchema = z.strictObject({
     .describe("Host of the part server. Default: all addresses of the machine."),
   partsPort: port
     .default(4_003)
-    .describe("TCP port of the part server, over which consumers send and fetch files. 0: any free port."),
+    .describe(
+      "TCP port of the part server, over which consumers send and fetch files, and use ssh. 0: any free port.",
+    ),
   links: z
     .strictObject({
       host: z.string().optional().describe("Host to listen on. Default: all addresses of the machine."),
