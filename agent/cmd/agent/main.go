@@ -62,9 +62,9 @@ func run(root paths.Root, peers string, words []string) (exitCode int, err error
 	case command == "shell": // `serve` calls it where no program is named.
 		userland.TakeExports(root.SetupDone())
 		return userland.StartShell()
-	case command == "sshd": // The consumer's command starts it like a shell.
+	case command == "sshd": // `serve` starts it for ssh's direct way, or the consumer's command like a shell.
 		userland.TakeExports(root.SetupDone())
-		return 0, sshd.Serve(os.Stdin, os.Stdout)
+		return 0, sshd.Serve()
 	case command == "stats": // `serve` calls it where the task's devices are.
 		return 0, stats.Write(os.Stdout)
 	case command == "gpus" && len(words) == 1: // The same.

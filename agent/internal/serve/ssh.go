@@ -33,15 +33,16 @@ func (s *server) serveSSH(client *tls.Conn) {
 		return
 	}
 	defer sshd.Close()
-	go func() {
-		_, _ = io.Copy(sshd, client)
+	end := func() {
 		sshd.CloseWrite()
-		_ = sshd.SetDeadline(time.Now().Add(sshdEndsWithin))
-		_ = client.SetDeadline(time.Now().Add(sshdEndsWithin))
-	}()
-	if _, err := io.Copy(client, sshd); err != nil {
-		sshd.CloseWrite()
-		_ = sshd.SetDeadline(time.Now().Add(sshdEndsWithin))
-		_, _ = io.Copy(io.Discard, sshd)
+		by := time.Now().Add(sshdEndsWithin)
+		_, _ = sshd.SetDeadline(by), client.SetDeadline(by)
 	}
+	go func() {
+		copyIn(sshd, client)
+		end()
+	}()
+	copyOut(client, sshd)
+	end()
+	_, _ = io.Copy(io.Discard, sshd)
 }

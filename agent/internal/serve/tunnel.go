@@ -73,7 +73,7 @@ func (t *tunnel) open(w http.ResponseWriter, _ *http.Request) error {
 	defer plain.Close()
 	_ = plain.SetDeadline(time.Now().Add(handshakeWithin))
 	_, _ = io.WriteString(plain, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: TLS\r\n\r\n")
-	far := tls.Server(plain, &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{t.identity}})
+	far := tls.Server(&batched{Conn: plain}, &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{t.identity}})
 	given := make([]byte, len(t.token))
 	if _, err := io.ReadFull(far, given); err != nil {
 		return nil
@@ -94,7 +94,7 @@ func (t *tunnel) joinSocket(far *tls.Conn) {
 	}
 	go func() {
 		defer near.Close()
-		_, _ = io.Copy(near, far)
+		copyIn(near, far)
 	}()
-	_, _ = io.Copy(far, near)
+	copyOut(far, near)
 }

@@ -1,12 +1,12 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { fstatSync } from "node:fs";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
-import type { Socket } from "node:net";
+import { Socket } from "node:net";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
-import { finished } from "node:stream/promises";
 import { fileURLToPath } from "node:url";
-import { connectSsh } from "@dekuper/client/node";
+import { connectSsh, type SshStreams } from "@dekuper/client/node";
 import { DekuperError, nodeTooOld } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
@@ -15,7 +15,7 @@ import { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 import { findRun } from "../running/find-run.ts";
 import { runIn } from "./shell.ts";
-import { reachWorker } from "./worker.ts";
+import { reachWorker, type Worker } from "./worker.ts";
 
 const entry = fileURLToPath(new URL("../../bin/dekuper.mjs", import.meta.url));
 const SERVER = ["/dekuper/bin/agent", "sshd"];
@@ -34,12 +34,12 @@ export const proxy: Handler = async (context, [host = ""]) => {
     progress: createProgress(new Terminal(context.out.streams, true)),
   });
   const reached = await reachWorker(silent, run, worker);
-  const way = await reached.session.links.askWay(reached.node, "ssh", reached.place).catch(() => undefined);
-  const socket = way && (await connectSsh(way.host, way.access, context.signal).catch(() => undefined));
-  if (socket !== undefined) {
-    await passOn(socket, context);
+  const direct = await joinDirectly(context, reached);
+  if (direct !== undefined) {
+    await direct.ended;
     return { json: {}, print: () => undefined };
   }
+  context.signal.throwIfAborted();
   // This way exists at every node, and says why if the worker cannot be reached at all.
   const answer = await runIn(silent, reached, SERVER);
   // The server itself never fails, but an older agent does not know the word.
@@ -47,13 +47,17 @@ export const proxy: Handler = async (context, [host = ""]) => {
   return answer;
 };
 
-/** Connects this command's streams to a socket until it closes. ssh itself reports an early end. */
-async function passOn(socket: Socket, { out, signal }: CommandContext): Promise<void> {
-  const { stdin, stdout } = out.streams;
-  stdin.pipe(socket).pipe(stdout, { end: false });
-  await finished(socket, { signal, writable: false }).catch(() => undefined);
-  socket.destroy();
-  stdin.destroy(); // or the process would wait for more bytes
+/** Returns undefined if the direct way does not work. */
+async function joinDirectly({ out, signal }: CommandContext, { session, node, place }: Worker) {
+  const stdin = fstatSync(0);
+  const isCalledBySsh = out.streams === process && !out.json && (stdin.isFIFO() || stdin.isSocket());
+  if (!isCalledBySsh) return undefined;
+  const streams: SshStreams = {
+    input: (options) => new Socket({ ...options, fd: 0, writable: false }),
+    output: out.streams.stdout,
+  };
+  const way = await session.links.askWay(node, "ssh", place).catch(() => undefined);
+  return way && connectSsh(way.host, way.access, streams, signal).catch(() => undefined);
 }
 
 /** `dekuper ssh-config` */

@@ -2,11 +2,12 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { randomBytes, X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { type AddressInfo, createServer } from "node:net";
-import { buffer } from "node:stream/consumers";
+import { type AddressInfo, createConnection, createServer, type Socket } from "node:net";
+import { Writable } from "node:stream";
+import { finished } from "node:stream/promises";
 import { after, describe, it, type TestContext } from "node:test";
 import { createSecureContext, TLSSocket } from "node:tls";
-import { connectSsh } from "@dekuper/client/node";
+import { connectSsh, type SshStreams } from "@dekuper/client/node";
 import type { AnswerOf } from "@dekuper/protocol";
 import type { ReadPolicy } from "../../src/peer/peer.ts";
 import { openPartDesk } from "../../src/store/part-desk.ts";
@@ -64,17 +65,31 @@ describe("ssh through the part server", async () => {
     ...keys,
     ...(await desk.route(consumer, pod.at)),
   });
-  const connect = async (t: TestContext, way: AnswerOf<"ssh">) => {
-    const socket = await connectSsh("127.0.0.1", way, t.signal);
-    t.after(() => socket.destroy());
-    return socket;
+  /** Connects a client whose bytes come over a socket, and which reads slowly. */
+  const connect = async (t: TestContext, way: AnswerOf<"ssh">, bytes?: Buffer) => {
+    const client = createServer((socket) => bytes && socket.end(bytes)).listen(0, "127.0.0.1");
+    t.after(() => client.close());
+    await once(client, "listening");
+    const [heard, leave] = [[] as Buffer[], new AbortController()];
+    const write = (piece: Buffer, _: unknown, done: () => void) =>
+      setTimeout(() => {
+        heard.push(Buffer.from(piece));
+        done();
+      });
+    const streams: SshStreams = {
+      input: (options) =>
+        createConnection({ ...options, host: "127.0.0.1", port: (client.address() as AddressInfo).port }),
+      output: new Writable({ write }),
+    };
+    const { ended } = await connectSsh("127.0.0.1", way, streams, AbortSignal.any([t.signal, leave.signal]));
+    const all = ended.then(() => finished(streams.output.end())).then(() => Buffer.concat(heard));
+    return { all, leave: () => leave.abort() };
   };
 
   it("carries all bytes both ways, and counts them", async (t) => {
-    const socket = await connect(t, await wayTo(await aPod(t)));
-    const bytes = randomBytes(8 * 2 ** 20);
-    const echoed = await buffer(socket.end(bytes));
-    assert.ok(echoed.equals(Buffer.concat([Buffer.from(GREETING), bytes])));
+    const bytes = randomBytes(32 * 2 ** 20);
+    const { all } = await connect(t, await wayTo(await aPod(t)), bytes);
+    assert.ok((await all).equals(Buffer.concat([Buffer.from(GREETING), bytes])));
     await until(() => counted > 2 * bytes.length);
   });
 
@@ -95,21 +110,36 @@ describe("ssh through the part server", async () => {
     assert.deepEqual(await Promise.all(pod.tokens), ["", "wrong"]);
   });
 
+  it("gives up on a port that closes the connection, or that does not answer", async (t) => {
+    const way = await wayTo(await aPod(t));
+    const server = createServer().listen(0, "127.0.0.1");
+    t.after(() => server.close());
+    await once(server, "listening");
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    const fails = async (then: (socket: Socket) => void) => {
+      const { port } = server.address() as AddressInfo;
+      server.once("connection", (socket) => socket.once("data", () => then(socket)));
+      await assert.rejects(connect(t, { ...way, port }), /leads to no worker/);
+    };
+    await fails((socket) => socket.destroy());
+    await fails(() => t.mock.timers.tick(15_000));
+  });
+
   it("ends with the pod", async (t) => {
     const pod = await aPod(t);
-    const [socket, unused] = [await connect(t, await wayTo(pod)), await wayTo(pod)];
+    const [{ all }, unused] = [await connect(t, await wayTo(pod)), await wayTo(pod)];
     pod.end();
-    await new Promise((resolve) => socket.resume().once("close", resolve));
-    await assert.rejects(connect(t, unused), { code: "ECONNRESET" });
+    assert.equal(`${await all}`, GREETING);
+    await assert.rejects(connect(t, unused), /leads to no worker/);
   });
 
   it("lets one consumer have 64 connections at a time", async (t) => {
     const pod = await aPod(t);
     const open = async (consumer: number) => connect(t, await wayTo(pod, address(consumer)));
     const [first] = await Promise.all(Array.from({ length: 64 }, () => open(3)));
-    await assert.rejects(open(3), { code: "ECONNRESET" });
+    await assert.rejects(open(3), /leads to no worker/);
     await open(4);
-    first?.destroy();
+    first?.leave();
     await until(() => open(3).then(Boolean, () => false));
   });
 });

@@ -1,8 +1,9 @@
-// Package sshd speaks SSH on a pair of pipes, so that OpenSSH's clients work in any image. It asks for no login: only the task's
+// Package sshd speaks SSH on its standard streams, so that OpenSSH's clients work in any image. It asks for no login: only the task's
 // consumer can start it, over a connection that is encrypted already, and whose ends have proved who they are.
 package sshd
 
 import (
+	"bufio"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"runtime"
+	"runtime/debug"
 	"syscall"
 	"time"
 
@@ -19,8 +22,15 @@ import (
 	gossh "golang.org/x/crypto/ssh"
 )
 
-// Serve answers one client until it leaves.
-func Serve(in io.ReadCloser, out io.Writer) error {
+// pieceBytes move with one system call.
+const pieceBytes = 128 << 10
+
+// Serve answers the client on stdin and stdout until it leaves. It needs a process of its own.
+func Serve() error {
+	// Each packet is allocated anew, and passes four goroutines. Collecting them and waking threads would cost more than the cipher.
+	runtime.GOMAXPROCS(1)
+	debug.SetGCPercent(200)
+	in, out := polled(syscall.Stdin), polled(syscall.Stdout)
 	_, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return err
@@ -42,8 +52,14 @@ func Serve(in io.ReadCloser, out io.Writer) error {
 		LocalPortForwardingCallback:   func(ssh.Context, string, uint32) bool { return true },
 		ReversePortForwardingCallback: func(ssh.Context, string, uint32) bool { return true },
 	}
-	server.HandleConn(pipes{in, out})
+	server.HandleConn(pipes{bufio.NewReaderSize(in, pieceBytes), out, in})
 	return nil
+}
+
+// polled returns a standard stream that does not hold the only thread while it waits.
+func polled(number int) *os.File {
+	_ = syscall.SetNonblock(number, true)
+	return os.NewFile(uintptr(number), "ssh")
 }
 
 func serveFiles(session ssh.Session) {
@@ -125,8 +141,9 @@ func end(session ssh.Session, err error) {
 
 // pipes is a connection without addresses and deadlines.
 type pipes struct {
-	io.ReadCloser
+	io.Reader
 	io.Writer
+	io.Closer
 }
 
 func (pipes) LocalAddr() net.Addr              { return &net.UnixAddr{Net: "unix"} }

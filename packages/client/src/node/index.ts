@@ -32,6 +32,6 @@ export { readRecord, tryReadRecord, writeRecord } from "./record-file.ts";
 /** @internal */
 export { readSettingsFile } from "./settings-file.ts";
 /** @internal */
-export { connectSsh } from "./ssh-connection.ts";
+export { connectSsh, type SshStreams } from "./ssh-connection.ts";
 /** @internal */
 export { projectNameOf } from "./task-file.ts";
