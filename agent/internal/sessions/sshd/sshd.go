@@ -30,7 +30,7 @@ func Serve() error {
 	// Each packet is allocated anew, and passes four goroutines. Collecting them and waking threads would cost more than the cipher.
 	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(200)
-	in, out := polled(syscall.Stdin), polled(syscall.Stdout)
+	in, out := polled(os.Stdin), polled(os.Stdout)
 	_, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return err
@@ -57,9 +57,13 @@ func Serve() error {
 }
 
 // polled returns a standard stream that does not hold the only thread while it waits.
-func polled(number int) *os.File {
-	_ = syscall.SetNonblock(number, true)
-	return os.NewFile(uintptr(number), "ssh")
+func polled(standard *os.File) *os.File {
+	if standard.SetDeadline(time.Time{}) == nil { // Only a polled file has deadlines.
+		return standard
+	}
+	number := standard.Fd()
+	_ = syscall.SetNonblock(int(number), true)
+	return os.NewFile(number, standard.Name())
 }
 
 func serveFiles(session ssh.Session) {
