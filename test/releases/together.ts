@@ -68,6 +68,17 @@ export async function describeTogether(release: Release): Promise<void> {
       });
     }
 
+    async function copyOverSsh(version: Version, { gpu }: Provider): Promise<void> {
+      const user = await market.user(version);
+      const text = "a line\n".repeat(500_000);
+      user.write({ sent: text });
+      await user.json("run --detach", user.task("box", "sleep 900", { gpu }));
+      await user.json("cp", "sent", "box:/tmp/file");
+      await user.json("cp", "box:/tmp/file", "back");
+      assert.ok(user.read("back") === text);
+      await user.json("stop", "box", "--now");
+    }
+
     async function untilHeard({ name, statusUrl }: Provider): Promise<void> {
       await until(`a heartbeat at ${name}`, async () => {
         const status = (await readJson(`${statusUrl}/status`)) as
@@ -100,6 +111,11 @@ export async function describeTogether(release: Release): Promise<void> {
 
       it("the new SDK works with the released daemon, and hears both nodes", () =>
         runProgram(checkout, market.released));
+
+      if (release !== firstRelease)
+        it("each command copies files over ssh at the other's provider", async () => {
+          await Promise.all([copyOverSsh(released, market.current), copyOverSsh(checkout, market.released)]);
+        });
 
       it("each daemon hears the other's heartbeats", async () => {
         await Promise.all([market.released, market.current].map(untilHeard));
