@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"dekuper.io/agent/internal/net/mesh"
 	"dekuper.io/agent/internal/net/rawio"
 	"dekuper.io/agent/internal/net/tickets"
 )
@@ -83,7 +84,7 @@ func (r *relay) leave(consumer string) {
 
 // openTunnel makes an agent expect TLS, and sends it the client's hello.
 func openTunnel(address string, hello []byte) (*net.TCPConn, error) {
-	pod, err := net.DialTimeout("tcp", address, handshakeWithin)
+	pod, err := (&net.Dialer{Timeout: handshakeWithin, Control: mesh.Unpace}).Dial("tcp", address)
 	if err != nil {
 		return nil, err
 	}

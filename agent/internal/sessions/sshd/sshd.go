@@ -23,7 +23,7 @@ import (
 )
 
 // pieceBytes move with one system call.
-const pieceBytes = 128 << 10
+const pieceBytes = 256 << 10
 
 // Serve answers the client on stdin and stdout until it leaves. It needs a process of its own.
 func Serve() error {
@@ -101,10 +101,20 @@ func runOnPipes(command *exec.Cmd, session ssh.Session) error {
 		return err
 	}
 	go func() {
-		_, _ = io.Copy(input, session)
+		widen(input)
+		_, _ = io.CopyBuffer(struct{ io.Writer }{input}, session, make([]byte, pieceBytes))
 		input.Close()
 	}()
 	return command.Run()
+}
+
+// widen lets a pipe hold several pieces. A narrow one is only slower.
+func widen(pipe any) {
+	if file, ok := pipe.(syscall.Conn); ok {
+		if raw, err := file.SyscallConn(); err == nil {
+			_ = raw.Control(func(number uintptr) { syscall.Syscall(syscall.SYS_FCNTL, number, syscall.F_SETPIPE_SZ, 2*pieceBytes) })
+		}
+	}
 }
 
 func runOnTerminal(command *exec.Cmd, session ssh.Session, terminal ssh.Pty, resizes <-chan ssh.Window) error {

@@ -2,10 +2,13 @@ import type { OnReadOpts, Socket } from "node:net";
 import type { Writable } from "node:stream";
 
 const READ_BYTES = 64 * 1024;
-const BATCH_BYTES = 256 * 1024;
+const BATCH_BYTES = 512 * 1024;
+/** After a read of this size, more will come. Then the batch waits for it, so that the programs down the line wake less often. */
+const BULK_BYTES = 16 * 1024;
+const BULK_WAITS_MS = 2;
 
 /**
- * Passes on what a socket reads, with one write for each turn of the event loop, and in memory that is used again. `pipe` allocates
+ * Passes on what a socket reads, in batches, and in memory that is used again. `pipe` allocates
  * for each read, and collecting that takes as long as all else. The target must not keep bytes that it has called written.
  */
 export class BatchedPipe {
@@ -20,6 +23,7 @@ export class BatchedPipe {
   private batch: Buffer = Buffer.allocUnsafe(BATCH_BYTES);
   private length = 0;
   private writing = 0;
+  private timer: NodeJS.Timeout | undefined;
 
   constructor(from: () => Socket, to: Writable) {
     this.from = from;
@@ -30,6 +34,7 @@ export class BatchedPipe {
   readonly flush = (): void => {
     const { batch, length } = this;
     if (length === 0) return;
+    clearTimeout(this.timer);
     this.batch = this.spare.pop() ?? Buffer.allocUnsafe(BATCH_BYTES);
     this.length = 0;
     this.writing++;
@@ -42,7 +47,8 @@ export class BatchedPipe {
   /** Returns false to pause the socket. TLS may still deliver what it has read. */
   private add(bytes: Uint8Array): boolean {
     if (this.length + bytes.length > BATCH_BYTES) this.flush();
-    if (this.length === 0) setImmediate(this.flush);
+    if (bytes.length < BULK_BYTES) setImmediate(this.flush);
+    else if (this.length === 0) this.timer = setTimeout(this.flush, BULK_WAITS_MS);
     this.batch.set(bytes, this.length);
     this.length += bytes.length;
     return this.writing < 2;
