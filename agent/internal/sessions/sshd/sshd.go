@@ -108,11 +108,11 @@ func runOnPipes(command *exec.Cmd, session ssh.Session) error {
 	return command.Run()
 }
 
-// widen lets a pipe hold several pieces. A narrow one is only slower.
+// widen lets a pipe hold a whole piece. A narrow one is only slower.
 func widen(pipe any) {
 	if file, ok := pipe.(syscall.Conn); ok {
 		if raw, err := file.SyscallConn(); err == nil {
-			_ = raw.Control(func(number uintptr) { syscall.Syscall(syscall.SYS_FCNTL, number, syscall.F_SETPIPE_SZ, 2*pieceBytes) })
+			_ = raw.Control(func(number uintptr) { syscall.Syscall(syscall.SYS_FCNTL, number, syscall.F_SETPIPE_SZ, pieceBytes) })
 		}
 	}
 }
