@@ -8,8 +8,8 @@ const BULK_BYTES = 16 * 1024;
 const BULK_WAITS_MS = 2;
 
 /**
- * Passes on what a socket reads, in batches, and in memory that is used again. `pipe` allocates
- * for each read, and collecting that takes as long as all else. The target must not keep bytes that it has called written.
+ * Passes on what a socket reads, in batches, and in memory that is used again. `pipe` allocates for each read, which costs more
+ * than TLS. The target must not keep bytes that it has called written.
  */
 export class BatchedPipe {
   /** The socket's option `onread`. */
