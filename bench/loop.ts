@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type CommandLine, startProgram } from "../test/lib/command-line.ts";
 import { root } from "../test/lib/run-suite.ts";
+import { measureSsh } from "./checkpoints/ssh.ts";
 import { FirstLines } from "./first-lines.ts";
 import { type LocalMarket, openLocalMarket } from "./local-market.ts";
 import { markdownTable, numberIn, quantile, type Report, rounded, say } from "./report.ts";
@@ -51,6 +52,7 @@ export async function measureLoop(runs = 9): Promise<Report> {
       sentBytes,
       sentShare: Number((sentBytes / whole).toPrecision(2)),
     },
+    ssh: await measureSsh(market),
   };
   const table = markdownTable(
     ["", "ours", "baseline", "ratio", "aim"],

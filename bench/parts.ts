@@ -44,6 +44,7 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   "checkpoints/seal": async ({ runs }) => (await import("./checkpoints/sealing.ts")).measureSealing(runs),
   "checkpoints/stall": async () => (await import("./checkpoints/stall.ts")).measureStall(),
   "checkpoints/disk": async ({ rounds }) => (await import("./checkpoints/disk.ts")).measureDisk(rounds),
+  "checkpoints/ssh": async ({ runs }) => (await import("./checkpoints/ssh.ts")).measureRsync(runs),
   "checkpoints/move": async () => (await import("./checkpoints/move.ts")).measureMove(),
 };
 const PARTS: readonly Part[] = Object.entries(MEASURES).map(([name, measure]) => ({ name, measure }));

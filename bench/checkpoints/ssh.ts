@@ -3,9 +3,9 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { startProgram } from "../../test/lib/command-line.ts";
 import { root } from "../../test/lib/run-suite.ts";
-import type { LocalMarket } from "../local-market.ts";
+import { type LocalMarket, openLocalMarket } from "../local-market.ts";
 import { startOpenSsh } from "../open-ssh.ts";
-import { quantile, rounded, say } from "../report.ts";
+import { markdownTable, quantile, type Report, rounded, say } from "../report.ts";
 
 const MIB = 2 ** 20;
 const TASK = {
@@ -17,6 +17,18 @@ const TASK = {
 
 /** Medians of whole commands, with the start of ssh, in milliseconds. `ratio` is of speeds: ours / OpenSSH's. */
 export type SshFigures = Readonly<Record<"oursMs" | "bareMs" | "ratio", number>>;
+
+/** Measures rsync on a market of its own. */
+export async function measureRsync(runs = 5): Promise<Report> {
+  await using market = await openLocalMarket({ providers: 1, images: ["busybox", "torch"] });
+  const ssh = await measureSsh(market, runs);
+  const table = markdownTable(
+    ["", "into a pod", "OpenSSH on loopback", "ratio of speeds", "aim"],
+    [["`rsync` of 1 GiB, ms", ssh.oursMs, ssh.bareMs, ssh.ratio, "at least 0.8"]],
+  );
+  const method = `Medians of ${runs} whole commands in turns, with the start of ssh. They copy 2,048 files of 128 KiB and 3 of 256 MiB. Ours uses the file of \`dekuper ssh-config\` and the node's open port, and OpenSSH its default cipher. All programs share two cores.`;
+  return { figures: { ssh }, section: { title: "rsync", table, method } };
+}
 
 /**
  * Copies 1 GiB with `rsync` into a run and to OpenSSH on loopback, in turns: 2,048 files of 128 KiB and 3 of 256 MiB. The market

@@ -22,10 +22,16 @@ test("latency times the real dekuper run and kubectl create job", async () => {
   for (const side of [ours, bare]) assertMeasured(side, ["p50Ms", "p95Ms"]);
 });
 
-test("loop times a run on a kept machine, and counts what one changed line sends", async () => {
-  const { first, again } = await bench("loop", "--runs", "1");
-  for (const figures of [first, again]) assertMeasured(figures, ["oursMs", "ratio"]);
+test("loop times a run on a kept machine and rsync, and counts what one changed line sends", async () => {
+  const { first, again, ssh } = await bench("loop", "--runs", "1");
+  for (const figures of [first, again, ssh]) assertMeasured(figures, ["oursMs", "ratio"]);
   assert.ok((again?.sentShare ?? 1) < 0.01);
+});
+
+test("checkpoints counts what a few saves leave on the disks of both releases", async () => {
+  const figures = await bench("checkpoints/disk", "--rounds", "5");
+  assertMeasured(figures as never, ["diskRatio"]);
+  assertMeasured(figures.disk?.released as never, ["last", "most"]);
 });
 
 test("train-across runs as a paid run over the long line, and tells the model's size", async () => {
