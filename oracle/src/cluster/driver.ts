@@ -7,6 +7,7 @@ import type {
   RegistryLogin,
   RequestOf,
   TaskSpec,
+  VolumeKey,
   WorkerStats,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
@@ -129,6 +130,9 @@ export interface PodWay {
   readonly token: string;
 }
 
+/** An agent's `HOST:PORT`, its certificate as DER in base64, and a token for one ssh connection. */
+export type SshWay = Readonly<Record<"address" | "certificate" | "token", string>>;
+
 /** The store's own connections to pods. They throw `PEER_UNREACHABLE` if a pod does not answer. */
 export interface DataPlane {
   /** The parts that a snapshot need not bring. */
@@ -167,8 +171,10 @@ export interface KeyedTree {
 /** A folder of the workers that outlives the run: see `VolumeKey`. */
 export interface VolumeOrder extends Pick<KeyedTree, "seed" | "salt"> {
   readonly folder: string;
+  /** Names the run that saves it. If that changes, a kept pod gets `from` too. */
+  readonly line?: string | undefined;
   /** What a new pod begins with. */
-  readonly from?: Omit<KeyedTree, "to"> | undefined;
+  readonly from?: VolumeKey["from"];
 }
 
 /** What runs in the prepared pods. */
@@ -220,6 +226,8 @@ export interface SnapshotWish {
   readonly folder: string;
   readonly maxBytes: number;
   readonly have?: readonly Digest[];
+  /** Marks the entries of a volume that have changed. */
+  readonly stamp?: string | undefined;
   /** Takes the files that `freeze` holds, without the numbered folders of `heldBack`. */
   readonly isFrozen?: boolean;
   readonly heldBack?: readonly string[];
@@ -330,6 +338,8 @@ export interface ClusterDriver {
    * the port.
    */
   join(key: LeaseRef, rank: number, target: SessionTarget, signal: AbortSignal): Promise<Duplex>;
+  /** @internal Makes a worker expect an ssh connection. Returns undefined if its address cannot be reached, or its agent is too old. */
+  admitSsh?(key: LeaseRef, rank: number, signal: AbortSignal): Promise<SshWay | undefined>;
   /** Returns the current resource usage of a worker's container. */
   stats(key: LeaseRef, rank: number, signal: AbortSignal): Promise<WorkerStats>;
   /** Ends the agents, so that the pods complete and free their machines. Their data is lost. */

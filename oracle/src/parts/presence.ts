@@ -40,7 +40,7 @@ export async function openPeer(
   const count: CountPeer = (event, by = 1) => metrics.peer.inc({ event }, by);
   const { partsHost: host, partsPort: port } = config;
   const parts = await openPartDesk({ host, port, store: blobs, policy: readPolicy, count });
-  const sessions = new WorkerSessions(driver, runs);
+  const sessions = new WorkerSessions(driver, runs, parts);
   const tags = new TagResolver({ clock, imageHosts: config.imageHosts });
   const witness: Witness = new Witness(() => peer);
   const answers: Answers = {
@@ -60,6 +60,7 @@ export async function openPeer(
     start: (request, caller) => runs.start(request, caller),
     rerun: (request, caller) => reruns.rerun(request, caller),
     volumes: (request, caller) => volumeService.volumes(request, caller),
+    saves: (request, caller) => volumeService.saves(request, caller),
     discard: (request, caller) => volumeService.discard(request, caller),
     reuse: (request, caller) => volumeService.reuse(request, caller),
     status: async (request, caller) => {
@@ -84,6 +85,7 @@ export async function openPeer(
       return {};
     },
     stats: (request, caller) => sessions.stats(request, caller),
+    ssh: (request, caller) => sessions.ssh(request, caller),
     measure: async ({ node }, { consumer }) => {
       if (consumer === undefined || !(await readPolicy.isCustomer(consumer)))
         throw new DekuperError(

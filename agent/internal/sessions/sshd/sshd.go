@@ -1,8 +1,9 @@
-// Package sshd speaks SSH on a pair of pipes, so that OpenSSH's clients work in any image. It asks for no login: only the task's
-// consumer can start it, over a connection that is encrypted already.
+// Package sshd speaks SSH on its standard streams, so that OpenSSH's clients work in any image. It asks for no login: only the task's
+// consumer can start it, over a connection that is encrypted already, and whose ends have proved who they are.
 package sshd
 
 import (
+	"bufio"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"runtime"
+	"runtime/debug"
 	"syscall"
 	"time"
 
@@ -19,8 +22,15 @@ import (
 	gossh "golang.org/x/crypto/ssh"
 )
 
-// Serve answers one client until it leaves.
-func Serve(in io.ReadCloser, out io.Writer) error {
+// pieceBytes move with one system call.
+const pieceBytes = 256 << 10
+
+// Serve answers the client on stdin and stdout until it leaves. It needs a process of its own.
+func Serve() error {
+	// Each packet is allocated anew, and passes four goroutines. Collecting them and waking threads would cost more than the cipher.
+	runtime.GOMAXPROCS(1)
+	debug.SetGCPercent(200)
+	in, out := polled(os.Stdin), polled(os.Stdout)
 	_, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return err
@@ -42,8 +52,18 @@ func Serve(in io.ReadCloser, out io.Writer) error {
 		LocalPortForwardingCallback:   func(ssh.Context, string, uint32) bool { return true },
 		ReversePortForwardingCallback: func(ssh.Context, string, uint32) bool { return true },
 	}
-	server.HandleConn(pipes{in, out})
+	server.HandleConn(pipes{bufio.NewReaderSize(in, pieceBytes), out, in})
 	return nil
+}
+
+// polled returns a standard stream that does not hold the only thread while it waits.
+func polled(standard *os.File) *os.File {
+	if standard.SetDeadline(time.Time{}) == nil { // Only a polled file has deadlines.
+		return standard
+	}
+	number := standard.Fd()
+	_ = syscall.SetNonblock(int(number), true)
+	return os.NewFile(number, standard.Name())
 }
 
 func serveFiles(session ssh.Session) {
@@ -81,10 +101,20 @@ func runOnPipes(command *exec.Cmd, session ssh.Session) error {
 		return err
 	}
 	go func() {
-		_, _ = io.Copy(input, session)
+		widen(input)
+		_, _ = io.CopyBuffer(struct{ io.Writer }{input}, session, make([]byte, pieceBytes))
 		input.Close()
 	}()
 	return command.Run()
+}
+
+// widen lets a pipe hold a whole piece. A narrow one is only slower.
+func widen(pipe any) {
+	if file, ok := pipe.(syscall.Conn); ok {
+		if raw, err := file.SyscallConn(); err == nil {
+			_ = raw.Control(func(number uintptr) { syscall.Syscall(syscall.SYS_FCNTL, number, syscall.F_SETPIPE_SZ, pieceBytes) })
+		}
+	}
 }
 
 func runOnTerminal(command *exec.Cmd, session ssh.Session, terminal ssh.Pty, resizes <-chan ssh.Window) error {
@@ -125,8 +155,9 @@ func end(session ssh.Session, err error) {
 
 // pipes is a connection without addresses and deadlines.
 type pipes struct {
-	io.ReadCloser
+	io.Reader
 	io.Writer
+	io.Closer
 }
 
 func (pipes) LocalAddr() net.Addr              { return &net.UnixAddr{Net: "unix"} }

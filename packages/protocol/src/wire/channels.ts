@@ -165,7 +165,7 @@ export const channels = {
   /** Hands over the task's key once the order is mined. The client repeats it until the node answers. */
   start: {
     caller: "consumer",
-    requestBytes: 4 * MAX_HEADER_BYTES,
+    requestBytes: 16 * MAX_HEADER_BYTES,
     request: z.object({
       ...handOver,
       /** Name of the checkpoint bundle to continue from. The node already has all its parts. */
@@ -188,7 +188,7 @@ export const channels = {
    */
   rerun: {
     caller: "consumer",
-    requestBytes: 4 * MAX_HEADER_BYTES,
+    requestBytes: 16 * MAX_HEADER_BYTES,
     request: z.object({
       ...handOver,
       /** One more than the lease's `round`. */
@@ -295,6 +295,23 @@ export const channels = {
     request: z.object({ ...worker.shape, port: count(65_535).min(1) }),
     answer: z.object({}),
     stream: "session",
+  },
+  /**
+   * Asks for one TLS connection to an sshd in a worker, which the node's part server passes on unread. It must begin within 30
+   * seconds. `PORT_CLOSED` if there is no such way; `shell` can start the same sshd.
+   */
+  ssh: {
+    caller: "consumer",
+    request: worker,
+    answer: z.object({
+      port: partAccess.shape.port,
+      /** The server name in the TLS hello, by which the part server finds the pod. It is not secret, and opens nothing there. */
+      serverName: z.string().regex(/^[A-Za-z0-9]{1,63}$/),
+      /** The pod's certificate, as DER in base64. The client accepts no other. */
+      certificate: z.base64().max(1024),
+      /** The client's first bytes within TLS. SSH follows. */
+      token: printable(128),
+    }),
   },
   /** Reports how much processor time, memory, disk and GPU one worker uses now. */
   stats: { caller: "consumer", request: worker, answer: workerStatsSchema },
