@@ -12,7 +12,10 @@ import (
 
 const (
 	maxSkipped = 1_000
-	maxEntries = 1 << 22 // Of one tree: bounds the agent's memory.
+	// The limits of one tree, as in packages/protocol/src/sealed/limits.ts.
+	maxEntries      = 1 << 22
+	maxAllPathBytes = 1 << 29
+	maxIndexParts   = 256
 )
 
 // Reasons why an entry is not in the tree.
@@ -43,6 +46,7 @@ type listing struct {
 	logs        map[location]bool
 	cut         Cut
 	heldBack    []HeldBack
+	pathBytes   int // Of all entries, with the targets of links.
 }
 
 // add lists the entries of dir that are not listed yet. With a time, it lists only entries that have changed
@@ -87,9 +91,9 @@ func (l *listing) add(dir string, isWork bool, since time.Time) error {
 		switch {
 		case !allowedPath(name):
 			reason = badName
-		case len(l.Files)+len(l.Links)+len(l.Folders) >= maxEntries:
-			reason = tooLarge
 		case !isNew || l.seen[at] || !isWork && l.isOutdated(name, info):
+		case !l.takeRoom(len(name) + len(target)):
+			reason = tooLarge
 		case kind == fs.ModeDir:
 			l.Folders = append(l.Folders, treeFolder{name, mode, isWork})
 		case kind != 0 && kind != fs.ModeSymlink:
@@ -97,7 +101,7 @@ func (l *listing) add(dir string, isWork bool, since time.Time) error {
 		case kind == fs.ModeSymlink && !staysInside(name, target):
 			reason = linkOutside
 		case kind == fs.ModeSymlink:
-			l.Links = append(l.Links, treeLink{name, target, isWork})
+			l.Links = append(l.Links, treeLink{Path: name, Target: target, Work: isWork})
 		default:
 			file := fileOf(root, at, info)
 			file.Mode = mode
@@ -113,6 +117,15 @@ func (l *listing) add(dir string, isWork bool, since time.Time) error {
 		return nil
 	})
 	return err
+}
+
+// takeRoom tells whether the tree can have one more entry, and counts its path.
+func (l *listing) takeRoom(pathBytes int) bool {
+	if len(l.Files)+len(l.Links)+len(l.Folders) >= maxEntries || l.pathBytes+pathBytes > maxAllPathBytes {
+		return false
+	}
+	l.pathBytes += pathBytes
+	return true
 }
 
 // fileOf describes a file whose content is not read yet.

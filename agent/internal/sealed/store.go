@@ -131,6 +131,9 @@ func (s *Store) join(key *Key, names ...string) (plain []byte, missing []string,
 		if err != nil {
 			return nil, nil, err
 		}
+		if plain == nil {
+			plain = make([]byte, 0, min(len(names), maxIndexParts)*len(part))
+		}
 		plain = append(plain, part...)
 	}
 	return plain, nil, nil

@@ -65,6 +65,8 @@ type treeFile struct {
 	Work bool `json:"work,omitempty"`
 	// Unfinished: a program was writing it, so it is a log or half of a file.
 	Unfinished bool `json:"unfinished,omitempty"`
+	// Rank is the only worker that gets this input. nil: all do.
+	Rank *int32 `json:"rank,omitempty"`
 
 	// While it is read:
 	root       *os.Root
@@ -91,6 +93,7 @@ type treeLink struct {
 	Path   string `json:"path"`
 	Target string `json:"target"`
 	Work   bool   `json:"work,omitempty"`
+	Rank   *int32 `json:"rank,omitempty"`
 }
 
 // plainFolder is the mode of folders that follow from the files' paths.

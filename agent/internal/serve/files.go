@@ -30,6 +30,7 @@ type openOrder struct {
 	// Output has the root of what earlier attempts wrote at this Place, the command's NODE_RANK. nil: /output and the working folder stay as they are.
 	Output  []string
 	Place   int
+	Rank    int // In the run: see sealed.Inputs.
 	Volumes []volumeOrder
 	// Round counts the runs in this pod. The next one gets its inputs, and empty folders for output and checkpoint.
 	Round int
@@ -123,6 +124,7 @@ func (s *server) fill(ctx context.Context, key *sealed.Key, order openOrder) (mi
 		if err != nil {
 			return nil, refusal{http.StatusBadRequest, err}
 		}
+		s.inputs.Rank = order.Rank
 		missing, err = s.inputs.Open(ctx, inputsKey, s.store, order.Inputs, placesOf(order.Trees)...)
 		if err != nil || len(missing) > 0 {
 			return missing, err

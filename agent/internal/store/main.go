@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/http"
 	"os"
 	"strconv"
 	"sync/atomic"
@@ -16,11 +17,13 @@ const reportEvery = 50 * time.Millisecond
 // program is the store with its connections.
 type program struct {
 	*Store
-	daemon   *calls
-	uploads  uploads
-	nodes    nodes
-	in, out  atomic.Int64 // Bytes from and to consumers and other nodes that the daemon has not heard of.
-	counting atomic.Bool
+	daemon    *calls
+	uploads   uploads
+	nodes     nodes
+	outside   outside
+	pushPause time.Duration // Before a file is sent to a bucket again.
+	in, out   atomic.Int64  // Bytes from and to consumers and other nodes that the daemon has not heard of.
+	counting  atomic.Bool
 }
 
 // Main is `internet store FOLDER MIN_FREE_BYTES`. It ends when its stdin closes.
@@ -56,6 +59,11 @@ type chunkRequest struct {
 // Serve answers the daemon's calls until `in` ends.
 func (s *Store) Serve(in io.Reader, out io.Writer) error {
 	p := &program{Store: s, daemon: newCalls(out)}
+	p.outside.isPublic, p.outside.proxyOf, p.pushPause = isPublic, http.ProxyFromEnvironment, time.Second
+	p.outside.authorities = func(ctx context.Context) (texts []string, err error) {
+		err = p.daemon.ask(ctx, "authorities", nil, &texts)
+		return texts, err
+	}
 	return p.daemon.serve(in, map[string]work{
 		"adopt": taking(func(_ context.Context, r chunkRequest) (any, error) { return nil, s.Adopt(r.Pin, r.Name, r.File) }),
 		"find": taking(func(_ context.Context, r chunkRequest) (any, error) {
@@ -80,6 +88,8 @@ func (s *Store) Serve(in io.Reader, out io.Writer) error {
 		"receive": taking(p.receive),
 		"send":    taking(p.send),
 		"copy":    taking(p.copy),
+		"push":    taking(p.push),
+		"pull":    taking(p.pull),
 	})
 }
 

@@ -38,9 +38,22 @@ function inputFields(facts: InputFacts): [string, string | undefined][] {
     files > 1 && largest ? `; the largest is ${largest.path} with ${formatBytes(largest.size)}` : "";
   return [
     ["sends", `${plural(files, "file")}, ${formatBytes(bytes)}${most}`],
+    ...shareFields(facts),
     ["with", commits.map((name) => name.replace(/(@\w{8})\w+$/, "$1")).join(", ") || undefined],
     ["stays here", leftOut.length === 0 ? undefined : leftOutWords(facts)],
   ];
+}
+
+/** Names each worker's share. Of many workers, it names the smallest and the largest. */
+function shareFields({ shares = [] }: InputFacts): [string, string][] {
+  const all = shares.map((share, rank) => ({ ...share, rank }));
+  const bySize = all.toSorted((one, other) => one.bytes - other.bytes);
+  const isCut = all.length > SHOWN;
+  const lines = (isCut ? bySize.toSpliced(1, all.length - 2) : all).map(
+    ({ rank, files, bytes }) => `worker-${rank} gets ${plural(files, "file")}, ${formatBytes(bytes)}`,
+  );
+  if (isCut) lines.push(`the other ${all.length - 2} lie in between`);
+  return lines.map((line, at) => [at === 0 ? "split" : "", line]);
 }
 
 /** Lists the first files that are not sent. */

@@ -1,48 +1,27 @@
-import { Readable } from "node:stream";
-import { NO_COPY } from "@dekuper/protocol";
-import { errorCodeOf, publicRequest } from "../downloads/get.ts";
+import { type Digest, NO_COPY } from "@dekuper/protocol";
+import type { BlobStore } from "../store/blob-store.ts";
 
-/** Moves bytes by presigned links. Errors never show a link's query. */
+/** Has the store move parts by presigned links: to public addresses only, and without redirects. Errors never show a link's query. */
 export interface BucketLine {
-  put(
+  /** Writes parts of the store into one file. */
+  put(url: string, names: readonly Digest[], signal: AbortSignal): Promise<void>;
+  /** Stores a range of a file as a part of a pin. Throws `BUCKET_REFUSED`, `BLOB_CORRUPT` or `DISK_FULL`. */
+  get(
     url: string,
-    size: number,
-    body: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+    part: { readonly pin: string; readonly name: Digest; readonly offset: number; readonly size: number },
     signal: AbortSignal,
   ): Promise<void>;
-  get(url: string, offset: number, size: number, signal: AbortSignal): Promise<Uint8Array>;
 }
 
-/** Follows no redirects. Default for `ask`: public addresses only. */
-export function bucketLine(ask: ReturnType<typeof publicRequest> = publicRequest()): BucketLine {
-  const answered = async (expected: number, ...request: Parameters<typeof ask>): ReturnType<typeof ask> => {
-    const answer = await ask(...request);
-    if (answer.statusCode === expected) return answer;
-    throw new Error(`the bucket answered ${answer.statusCode} ${(await errorCodeOf(answer)) ?? ""}`.trim());
-  };
+/** `own`: the provider's public addresses, which no link may reach. */
+export function bucketLine(blobs: Pick<BlobStore, "push" | "pull">, own: readonly string[]): BucketLine {
+  // The store must read the same host from a link as the daemon has.
+  const linkOf = (url: string) => ({ url: new URL(url).href, own });
   return {
-    put: async (url, size, body, signal) => {
-      const headers = {
-        "content-length": `${size}`,
-        ...(url.includes(NO_COPY.name) && { [NO_COPY.name]: NO_COPY.value }),
-      };
-      const stream = Readable.from(body, { objectMode: false });
-      (await answered(200, new URL(url), headers, signal, stream)).resume();
+    put: (url, names, signal) => {
+      const headers = url.includes(NO_COPY.name) ? { [NO_COPY.name]: NO_COPY.value } : {};
+      return blobs.push({ ...linkOf(url), headers, names }, signal);
     },
-    get: async (url, offset, size, signal) => {
-      const answer = await answered(
-        206,
-        new URL(url),
-        { range: `bytes=${offset}-${offset + size - 1}` },
-        signal,
-      );
-      const part = Buffer.alloc(size);
-      let at = 0;
-      for await (const bytes of answer as AsyncIterable<Buffer>) {
-        if (at + bytes.length > size) throw new Error("the bucket sent more than was asked for");
-        at += bytes.copy(part, at);
-      }
-      return part;
-    },
+    get: (url, part, signal) => blobs.pull({ ...linkOf(url), ...part }, signal),
   };
 }

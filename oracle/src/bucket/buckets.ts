@@ -3,6 +3,7 @@ import { join } from "node:path";
 import {
   type AnswerOf,
   DekuperError,
+  isDekuperError,
   type LeaseRef,
   type RequestOf,
   type RunStatus,
@@ -11,7 +12,6 @@ import { Backoff } from "../chain/backoff.ts";
 import type { Clock } from "../chain/clock.ts";
 import { holdersOf, type LeaseJournal, type LeaseRecord, type StoredBundle } from "../journal/leases.ts";
 import { keyOf } from "../lease/material.ts";
-import { Shares } from "../peer/limits/shares.ts";
 import { type OracleLog, printable } from "../service/log.ts";
 import type { Metrics } from "../service/metrics.ts";
 import type { BlobStore } from "../store/blob-store.ts";
@@ -36,7 +36,6 @@ const LOOK_MS = 1_000;
 const RETRY_MS = { first: 2_000, most: 300_000 } as const;
 /** After this many failures in a row, the client hears of the problem, and the node gives up a lease that is over. */
 const TRIES = 3;
-const PULLED_AT_A_TIME = 8;
 
 interface Entry {
   readonly lease: Owned;
@@ -47,13 +46,14 @@ interface Entry {
 }
 
 const nameOf = ({ taskId, index }: LeaseRef): string => `${taskId}-${index}`;
+/** The pin of what is being uploaded. */
+const pinOf = (lease: Owned): string => `${savedBy(lease)}upload`;
 
 /** Moves checkpoints between this node and consumers' buckets. */
 export class Buckets {
   private readonly deps: BucketsDeps;
   private readonly entries = new Map<string, Entry>();
   private readonly retries = new Backoff(RETRY_MS.first, RETRY_MS.most);
-  private readonly memory = new Shares(PULLED_AT_A_TIME);
 
   constructor(deps: BucketsDeps) {
     this.deps = deps;
@@ -62,11 +62,11 @@ export class Buckets {
     for (const name of readdirSync(deps.dir)) if (!this.entries.has(name)) this.forget(name);
   }
 
-  grant(record: LeaseRecord, { links }: RequestOf<"grant">): AnswerOf<"grant"> {
+  async grant(record: LeaseRecord, { links }: RequestOf<"grant">): Promise<AnswerOf<"grant">> {
     requireHost(record, `${links.base}0`);
     const entry = this.entryOf(record);
     if (entry === undefined) throw new DekuperError("WRONG_STATE", "The node does not have the run's key.");
-    entry.uploader.grant(links, Math.floor(this.deps.clock.now() / 1000));
+    await entry.uploader.grant(links, Math.floor(this.deps.clock.now() / 1000));
     this.retries.succeeded(nameOf(record));
     return {};
   }
@@ -82,22 +82,14 @@ export class Buckets {
     if (record.isClosed) throw new DekuperError("WRONG_STATE", "The lease is over.");
     const { pin } = await room.grant(record.consumer, { ...record, rank }, size);
     if ((await blobs.add(pin, [digest])).length > 0) {
-      const evicted = new AbortController();
-      const place = await this.memory.take(record.consumer, () => evicted.abort(), signal);
-      try {
-        const part = await (await line())
-          .get(url, offset, size, AbortSignal.any([signal, evicted.signal]))
-          .catch((error: Error) => {
-            throw new DekuperError(
-              "BUCKET_REFUSED",
-              `The node cannot read the checkpoint: ${printable(error.message)}.`,
-            );
-          });
-        await blobs.put(pin, digest, part);
-        this.deps.metrics.peer.inc({ event: "bucket_bytes_in" }, size);
-      } finally {
-        place.leave();
-      }
+      await (await line()).get(url, { pin, name: digest, offset, size }, signal).catch((error: Error) => {
+        if (!isDekuperError(error, "BUCKET_REFUSED")) throw error;
+        throw new DekuperError(
+          error.code,
+          `The node cannot read the checkpoint: ${printable(error.message)}.`,
+        );
+      });
+      this.deps.metrics.peer.inc({ event: "bucket_bytes_in" }, size);
     }
     return {};
   }
@@ -149,7 +141,7 @@ export class Buckets {
     const { journal, blobs, line, clock, log } = this.deps;
     const { lease, uploader } = entry;
     // Newer checkpoints may supersede this one meanwhile.
-    const pin = `${savedBy(lease)}upload`;
+    const pin = pinOf(lease);
     try {
       const holders = [...holdersOf({ ...checkpoint, trees })].map(
         (holder) => savedAs(lease, "checkpoint") + holder,
@@ -180,13 +172,16 @@ export class Buckets {
     const lease = { taskId, index, consumer };
     const name = nameOf(lease);
     if (!this.entries.has(name) && key !== undefined && envelope.bucketHost !== undefined) {
-      const uploader = new Uploader(join(this.deps.dir, name), keyOf(key), this.deps.blobs);
+      const uploader = new Uploader(join(this.deps.dir, name), keyOf(key), ({ name, bytes }) =>
+        this.deps.blobs.put(pinOf(lease), name, bytes),
+      );
       this.entries.set(name, { lease, uploader, failures: 0 });
     }
     return this.entries.get(name);
   }
 
   private forget(name: string): void {
+    this.entries.get(name)?.uploader.close();
     this.entries.delete(name);
     this.retries.succeeded(name);
     rmSync(join(this.deps.dir, name), { force: true });

@@ -1,38 +1,57 @@
-import { BUCKET_SLOTS, type Digest, MANIFEST_SLOTS, type Manifest } from "@dekuper/protocol";
+import { setImmediate } from "node:timers/promises";
+import {
+  bucketBytesOf,
+  type Digest,
+  formatBytes,
+  MANIFEST_SLOTS,
+  MAX_PACK_BYTES,
+  type Manifest,
+} from "@dekuper/protocol";
 
 export type Pack = Manifest["packs"][number];
 
-/** A checkpoint has about this many packs, each within these sizes. S3 takes 5 GB in one request. */
+/** A checkpoint has about this many packs, unless they would be smaller than this or larger than `MAX_PACK_BYTES`. */
 const PACKS = 32;
 const MIN_PACK_BYTES = 64 * 2 ** 20;
-const MAX_PACK_BYTES = 4 * 2 ** 30;
 
 export const bytesOf = (parts: Pack["parts"]): number => parts.reduce((sum, [, size]) => sum + size, 0);
 
 /**
- * Lays the parts of a checkpoint out in the bucket. `held`: the manifests there, the newest first. Their slots are not written,
- * and the well-filled packs of the newest are used again.
+ * Lays the parts of a checkpoint out in a bucket with so many slots. `held`: the manifests there, the newest first. Their slots are
+ * not written, and the well-filled packs of the newest are used again. Other work gets its turn after each pack.
  */
-export function planPacks(
+export async function planPacks(
   sizes: ReadonlyMap<Digest, number>,
   held: readonly Manifest[],
-): { readonly kept: Pack[]; readonly fresh: Pack[] } {
-  const packBytes = Math.min(MAX_PACK_BYTES, Math.max(MIN_PACK_BYTES, bytesOf([...sizes]) / PACKS));
-  const kept = (held[0]?.packs ?? []).filter(
-    ({ parts }) => bytesOf(parts.filter(([name]) => sizes.has(name))) >= packBytes / 4,
-  );
-  const there = new Set(kept.flatMap(({ parts }) => parts.map(([name]) => name)));
+  slots: number,
+): Promise<{ readonly kept: Pack[]; readonly fresh: Pack[] }> {
+  let total = 0;
+  for (const size of sizes.values()) total += size;
+  const packBytes = Math.min(MAX_PACK_BYTES, Math.max(MIN_PACK_BYTES, total / PACKS));
+  const kept: Pack[] = [];
+  const there = new Set<Digest>();
+  for (const pack of held[0]?.packs ?? []) {
+    const used = pack.parts.filter(([name]) => sizes.has(name));
+    if (bytesOf(used) < packBytes / 4) continue;
+    kept.push(pack);
+    for (const [name] of used) there.add(name);
+    await setImmediate();
+  }
   const taken = new Set(held.flatMap(({ packs }) => packs.map(({ slot }) => slot)));
-  const free = [...Array(BUCKET_SLOTS).keys()].slice(MANIFEST_SLOTS).filter((slot) => !taken.has(slot));
+  const free = [...Array(slots).keys()].slice(MANIFEST_SLOTS).filter((slot) => !taken.has(slot));
   const fresh: Pack[] = [];
   let room = 0;
   for (const [name, size] of sizes) {
     if (there.has(name)) continue;
     if (size > room) {
       const slot = free.shift();
-      if (slot === undefined) throw new RangeError("the checkpoint is too large for the links");
+      if (slot === undefined)
+        throw new RangeError(
+          `the checkpoint has ${formatBytes(total)}, and the links are for ${formatBytes(bucketBytesOf(slots))}`,
+        );
       fresh.push({ slot, parts: [] });
       room = packBytes;
+      await setImmediate();
     }
     fresh.at(-1)?.parts.push([name, size]);
     room -= size;

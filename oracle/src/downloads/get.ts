@@ -1,8 +1,6 @@
 import { Agent, type IncomingMessage, request } from "node:http";
 import { request as requestSecurely } from "node:https";
 import { isIP } from "node:net";
-import type { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
 import { guardedAgent, isPublicAddress, openLookup } from "@dekuper/protocol/node";
 
 export const HUB = "https://huggingface.co";
@@ -47,24 +45,21 @@ export interface Wanted {
 /** Asks for a file. The answer has status 200 or 206. */
 export type Get = (wanted: Wanted) => Promise<IncomingMessage>;
 
-/** Sends a GET, or with a body a PUT. */
-type Ask = (
-  url: URL,
-  headers: Record<string, string>,
-  signal: AbortSignal,
-  body?: Readable,
-) => Promise<IncomingMessage>;
+/** Sends a GET. */
+type Ask = (url: URL, headers: Record<string, string>, signal: AbortSignal) => Promise<IncomingMessage>;
 
-/** Connects to public addresses only, whatever a name leads to, and never to `own`: the provider's own public addresses. */
-export function publicRequest(own: ReadonlySet<string> = new Set()): Ask {
+/**
+ * Connects to public addresses only, whatever a name leads to, and never to `own`: the provider's own public addresses.
+ * agent/internal/store/outside.go has the same guards for buckets.
+ */
+function publicRequest(own: ReadonlySet<string> = new Set()): Ask {
   const isOpen = (address: string) => isPublicAddress(address) && !own.has(address);
   const refuse = (host: string, address: string) =>
     new Unfit(`${host} leads to ${address}, which tasks may not reach`);
   const kept = { keepAlive: true, lookup: openLookup(isOpen, refuse), timeout: SILENCE_MS };
   const [agent, secure] = [new Agent(kept), guardedAgent(kept.lookup, kept)];
 
-  return async (url, headers, signal, body) => {
-    const method = body === undefined ? "GET" : "PUT";
+  return async (url, headers, signal) => {
     const host = url.hostname.replace(/^\[|\]$/g, "");
     if (isIP(host) > 0 && !isOpen(host)) throw refuse(url.host, host); // such a host is not looked up
     if (url.port === MAIL_PORT) throw new Unfit("port 25 is closed for all tasks");
@@ -72,12 +67,11 @@ export function publicRequest(own: ReadonlySet<string> = new Set()): Ask {
     const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
     const asked =
       url.protocol === "https:"
-        ? requestSecurely(url, { agent: secure.agent, method, headers, signal })
-        : request(url, { agent, method, headers, signal });
+        ? requestSecurely(url, { agent: secure.agent, headers, signal })
+        : request(url, { agent, headers, signal });
     asked.setTimeout(SILENCE_MS, () => asked.destroy(new Error(`it was silent for ${SILENCE_MS / 1000} s`)));
     asked.once("response", resolve).on("error", reject);
-    if (body === undefined) asked.end();
-    else pipeline(body, asked).catch(reject);
+    asked.end();
     return promise;
   };
 }
@@ -120,7 +114,7 @@ export function publicGet(own?: ReadonlySet<string>): Get {
 }
 
 /** Reads the code of a bucket's error from the beginning of its answer. */
-export async function errorCodeOf(answer: IncomingMessage): Promise<string | undefined> {
+async function errorCodeOf(answer: IncomingMessage): Promise<string | undefined> {
   let text = "";
   for await (const bytes of answer) {
     text += bytes;

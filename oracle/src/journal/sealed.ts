@@ -1,4 +1,5 @@
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
+import { setImmediate } from "node:timers/promises";
 import { bytesToHex, type Hex, hexToBytes } from "viem";
 
 const NONCE_BYTES = 12;
@@ -14,6 +15,16 @@ export function seal(secret: Uint8Array, plain: Uint8Array, place = ""): Uint8Ar
   const cipher = createCipheriv("aes-256-gcm", secret, nonce).setAAD(Buffer.from(place));
   const sealed = [cipher.update(plain), cipher.final()];
   return Buffer.concat([nonce, cipher.getAuthTag(), ...sealed]);
+}
+
+/** `seal` for many megabytes. Other work gets its turn after each piece. */
+export async function sealSlowly(secret: Uint8Array, plain: readonly Uint8Array[]): Promise<Uint8Array[]> {
+  const nonce = randomBytes(NONCE_BYTES);
+  const cipher = createCipheriv("aes-256-gcm", secret, nonce);
+  const sealed: Uint8Array[] = [];
+  for (const piece of plain) sealed.push(await setImmediate(cipher.update(piece)));
+  sealed.push(cipher.final());
+  return [nonce, cipher.getAuthTag(), ...sealed];
 }
 
 /** Decrypts the output of `seal`. Throws if `secret` or `place` differs. */

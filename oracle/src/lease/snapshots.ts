@@ -146,7 +146,8 @@ export class Snapshots {
     signal: AbortSignal,
     onMoved?: () => void,
   ): Promise<unknown> {
-    const limit = new SilenceLimit(signal, SILENT_MS, onMoved);
+    // An agent sends nothing while it looks for changed inputs, which may take a millisecond for each.
+    const limit = new SilenceLimit(signal, SILENT_MS + (lease.envelope.inputFiles ?? 0), onMoved);
     try {
       return void (await this.bundles.take(lease, folder, places, limit));
     } catch (error) {

@@ -3,7 +3,6 @@ import type { LeaseRef } from "@dekuper/protocol";
 import { type BucketLine, bucketLine } from "../bucket/bucket-line.ts";
 import { Buckets } from "../bucket/buckets.ts";
 import { HireWatch } from "../chain/hires.ts";
-import { publicRequest } from "../downloads/get.ts";
 import { LeaseActions } from "../lease/actions.ts";
 import { ChainView } from "../lease/chain-view.ts";
 import { CopyProgress } from "../lease/copy-progress.ts";
@@ -62,7 +61,7 @@ export function runLeases(
     ...shared,
     dir: join(config.stateDir, "buckets"),
     line: async () => {
-      line ??= bucketLine(publicRequest(new Set(await ownAddresses())));
+      line ??= bucketLine(blobs, await ownAddresses());
       return line;
     },
   });

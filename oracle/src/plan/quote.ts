@@ -7,6 +7,7 @@ import {
   formatSeconds,
   type Isolation,
   type LinksOffer,
+  leaseInputBytes,
   leaseSeconds,
   misfitOf,
   type Order,
@@ -67,8 +68,8 @@ export function planOffer(envelope: Envelope, node: SellingFacts, only?: readonl
   const storageBytes = resources.storageMiB * 2 ** 20;
   if (inputBytes > storageBytes)
     return refused("inputs-exceed-storage", `${inputBytes} bytes`, `${storageBytes} bytes`);
-  if (inputBytes > node.maxInputBytes)
-    return refused("inputs-too-large", `${inputBytes} bytes`, `${node.maxInputBytes} bytes`);
+  if (leaseInputBytes(envelope) > node.maxInputBytes)
+    return refused("inputs-too-large", `${leaseInputBytes(envelope)} bytes`, `${node.maxInputBytes} bytes`);
   const choices = choicesFor(resources, node, only);
   for (const { pools, rate } of choices) {
     const workers = mostThatFit({ ...envelope, pools }, node);

@@ -172,6 +172,16 @@ export class BlobStore {
     return this.work.copy(...order);
   }
 
+  /** Writes parts into a file of a consumer's bucket. */
+  push(...order: Parameters<StoreWork["push"]>): Promise<void> {
+    return this.work.push(...order);
+  }
+
+  /** Stores a part from such a file. */
+  pull(...order: Parameters<StoreWork["pull"]>): Promise<void> {
+    return this.work.pull(...order);
+  }
+
   /** Returns the store as a driver uses it. */
   forPods({ known = [], arriving = "", trees = "", onMoved }: Traffic): Parts {
     const reported = async <Result>(move: (transfer: number) => Promise<Result>): Promise<Result> => {

@@ -1,4 +1,11 @@
-import { DekuperError, type Envelope, formatBytes, type LeaseRef, type Refusal } from "@dekuper/protocol";
+import {
+  DekuperError,
+  type Envelope,
+  formatBytes,
+  type LeaseRef,
+  leaseInputBytes,
+  type Refusal,
+} from "@dekuper/protocol";
 import type { Address } from "viem";
 import { leaseName } from "../chain/leases.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
@@ -28,8 +35,8 @@ const BESIDE_BYTES = 64 * 2 ** 20;
 const FRESH_MS = 1_000;
 
 /** Returns what a lease may need of the node's disk: its inputs, all that its workers can save, and the copy that replaces that. */
-export function diskNeedOf({ inputBytes, workers, resources }: Envelope): number {
-  return inputBytes + 2 * workers * resources.storageMiB * 2 ** 20;
+export function diskNeedOf(envelope: Envelope): number {
+  return leaseInputBytes(envelope) + 2 * envelope.workers * envelope.resources.storageMiB * 2 ** 20;
 }
 
 const isHired = ({ steps }: LeaseRecord): boolean => steps.has("hired");
@@ -128,7 +135,10 @@ export class DiskRoom {
       const use = this.used.get(leaseName(record)) ?? { at: now(), bytes: blobs.bytesOf([savedBy(record)]) };
       this.used.set(leaseName(record), use);
       const { envelope } = record;
-      owed += Math.max(0, (diskNeedOf(envelope) - envelope.inputBytes) / overcommit() - (await use.bytes));
+      owed += Math.max(
+        0,
+        (diskNeedOf(envelope) - leaseInputBytes(envelope)) / overcommit() - (await use.bytes),
+      );
     }
     return owed;
   }

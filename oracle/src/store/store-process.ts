@@ -1,7 +1,9 @@
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
+import { getCACertificates } from "node:tls";
 import { DekuperError, type Digest } from "@dekuper/protocol";
+import { proxyEnvOf } from "@dekuper/protocol/node";
 import type { PodWay } from "../cluster/driver.ts";
 import { type CallPort, connectCalls } from "../service/calls.ts";
 
@@ -42,6 +44,8 @@ export interface Grant {
 
 type Call<Request, Answer = undefined> = (request: Request, signal?: AbortSignal) => Promise<Answer>;
 type Names = readonly Digest[];
+/** A consumer's URL, and the provider's own addresses, which it may not reach. */
+type Link = { url: string; own: readonly string[] };
 
 /** The program's functions: see agent/internal/store/README.md. */
 export type StoreWork = {
@@ -69,6 +73,8 @@ export type StoreWork = {
     { root: Digest; size: number } | undefined
   >;
   copy: Call<{ upload: Upload; names: Names; from: object }>;
+  push: Call<Link & { headers: Readonly<Record<string, string>>; names: Names }>;
+  pull: Call<Link & { pin: string; name: Digest; offset: number; size: number }>;
 };
 
 /** The daemon's functions. */
@@ -91,7 +97,9 @@ export class StoreProcess {
 
   constructor(program: string, dir: string, minFreeBytes: number, own: StoreRequests) {
     // The daemon's own environment may hold secrets.
-    const child = spawn(program, ["store", dir, `${minFreeBytes}`], { env: {} as NodeJS.ProcessEnv });
+    const child = spawn(program, ["store", dir, `${minFreeBytes}`], {
+      env: { ...proxyEnvOf() } as NodeJS.ProcessEnv,
+    });
     this.child = child;
     let words = "";
     child.stdin.on("error", () => undefined); // it has ended
@@ -115,7 +123,11 @@ export class StoreProcess {
       on: (_, listener) => lines.on("line", (line) => listener(JSON.parse(line))),
       postMessage: (message) => void child.stdin.write(`${JSON.stringify(message)}\n`),
     };
-    this.work = connectCalls<StoreWork>(port, own, gone.signal);
+    this.work = connectCalls<StoreWork>(
+      port,
+      { ...own, authorities: async () => getCACertificates() },
+      gone.signal,
+    );
   }
 
   get pid(): number | undefined {

@@ -67,7 +67,10 @@ export class VolumeService implements Pick<Answers, "volumes" | "discard" | "reu
     return {};
   }
 
-  async reuse({ id, parts, ...lease }: RequestOf<"reuse">, { consumer }: Caller): Promise<AnswerOf<"reuse">> {
+  async reuse(
+    { id, parts, rank, ...lease }: RequestOf<"reuse">,
+    { consumer }: Caller,
+  ): Promise<AnswerOf<"reuse">> {
     const { volumes, journal, blobs } = this.deps;
     const record = journal.find(lease);
     if (record === undefined || record.consumer !== consumer || record.isClosed)
@@ -86,7 +89,10 @@ export class VolumeService implements Pick<Answers, "volumes" | "discard" | "reu
       return { has: "" };
     }
     const missing = new Set(await blobs.add(keptInputsOf(record), parts));
-    await blobs.add(uploadsOf(record), parts);
+    await blobs.add(
+      uploadsOf(record, rank !== undefined && rank < record.envelope.workers ? rank : undefined),
+      parts,
+    );
     return { has: parts.map((name) => Number(!missing.has(name))).join("") };
   }
 

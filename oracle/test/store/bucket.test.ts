@@ -1,15 +1,25 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { readFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { Readable } from "node:stream";
-import { buffer } from "node:stream/consumers";
 import { describe, it } from "node:test";
-import { BUCKET_SLOTS, type Digest, type Manifest, TaskKey } from "@dekuper/protocol";
+import {
+  BUCKET_SLOTS,
+  bucketBytesOf,
+  type Digest,
+  MAX_SEALED_BYTES,
+  type Manifest,
+  type SealedPart,
+  slotsFor,
+  TaskKey,
+} from "@dekuper/protocol";
 import { toHex, zeroAddress, zeroHash } from "viem";
 import { checkpointsIn } from "../../../packages/client/src/data/bucket-checkpoints.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import type { BucketLine } from "../../src/bucket/bucket-line.ts";
+import { type BucketLine, bucketLine } from "../../src/bucket/bucket-line.ts";
 import { bytesOf, planPacks } from "../../src/bucket/packs.ts";
 import { Uploader } from "../../src/bucket/uploader.ts";
 import { aStore } from "../stores.ts";
@@ -19,7 +29,7 @@ describe("checkpoints in a bucket", () => {
   const partsOf = (from: number, count: number) =>
     new Map(Array.from({ length: count }, (_, at) => [toHex(from + at, { size: 32 }), PART]));
 
-  it("never run out of slots or write over the last two, and send unchanged files once", () => {
+  it("never run out of slots or write over the last two, and send unchanged files once", async () => {
     for (const [count, change] of [
       [10_500, 10_500],
       [10_500, 100],
@@ -28,7 +38,7 @@ describe("checkpoints in a bucket", () => {
     ] as const) {
       let held: Manifest[] = [];
       for (let sequence = 0; sequence < (change < count ? 40 : 4); sequence++) {
-        const { kept, fresh } = planPacks(partsOf(sequence * change, count), held);
+        const { kept, fresh } = await planPacks(partsOf(sequence * change, count), held, BUCKET_SLOTS);
         const taken = held.flatMap(({ packs }) => packs.map(({ slot }) => slot));
         assert.ok(
           fresh.every(({ slot, parts }) => slot > 1 && !taken.includes(slot) && bytesOf(parts) < 5e9),
@@ -47,7 +57,8 @@ describe("checkpoints in a bucket", () => {
       join(dir, "state"),
       new Map<string, Buffer>(),
     ];
-    new Uploader(file, key, blobs).grant(
+    const store = ({ name, bytes }: SealedPart) => blobs.put("saved/all", name, bytes);
+    await new Uploader(file, key, store).grant(
       { base: "https://bucket.example/", query: "secret", signatures: Array(BUCKET_SLOTS).fill("") },
       1,
     );
@@ -62,12 +73,15 @@ describe("checkpoints in a bucket", () => {
       const { name: digest, bytes } = await key.seal(randomBytes(100));
       await blobs.put("saved/all", digest, bytes);
       let events = (takenAt * 3) % 7;
-      const put: BucketLine["put"] = async (url, _, body) => {
+      const put: BucketLine["put"] = async (url, names) => {
         if (events-- === 0) throw new Error("dead");
-        files.set(new URL(url).pathname.slice(1), await buffer(Readable.from(body)));
+        files.set(
+          new URL(url).pathname.slice(1),
+          Buffer.concat(await Promise.all(names.map((name) => blobs.read(name)))),
+        );
         if (events-- === 0) throw new Error("dead");
       };
-      const upload = new Uploader(file, key, blobs).upload(
+      const upload = new Uploader(file, key, store).upload(
         { digest, size: 1, takenAt },
         new Map([[digest, bytes.length]]),
         { put } as BucketLine,
@@ -82,5 +96,40 @@ describe("checkpoints in a bucket", () => {
       assert.ok((found[0]?.takenAt ?? 0) >= confirmed);
     }
     assert.ok(confirmed > 30);
+  });
+
+  it("have slots for their size when a quarter of each pack stays, and name the limit beyond that", async () => {
+    const count = 75 * 512;
+    const slots = slotsFor(count * MAX_SEALED_BYTES);
+    assert.ok(slots > BUCKET_SLOTS && bucketBytesOf(slots) >= count * MAX_SEALED_BYTES);
+    // The most slots are in use when four checkpoints have each left a quarter of their packs, and then all changes twice.
+    const quarters = (from: number) => [...partsOf(from * count, count)].filter((_, at) => at % 4 === 0);
+    let held: Manifest[] = [];
+    for (const sequence of [0, 1, 2, 3, 4, 5]) {
+      const old = sequence > 3 ? [] : Array.from({ length: sequence }, (_, at) => quarters(at)).flat();
+      const sizes = new Map([...old, ...partsOf(sequence * count, count - old.length)]);
+      const { kept, fresh } = await planPacks(sizes, held, slots);
+      held = [{ packs: [...kept, ...fresh] } as Manifest, ...held].slice(0, 2);
+    }
+    await assert.rejects(
+      planPacks(partsOf(0, count), [], 70),
+      /has 300.0 GiB, and the links are for 4.0 GiB/,
+    );
+  });
+
+  it("are not asked for at an address of the node's own machine", async (context) => {
+    let requests = 0;
+    const server = createServer((_, answer) => answer.end(`${++requests}`)).listen(0, "127.0.0.1");
+    context.after(() => server.close());
+    await once(server, "listening");
+    const line = bucketLine(await aStore(context), []);
+    const part = { pin: "saved/all", name: zeroHash, offset: 0, size: 1 };
+    for (const host of ["127.0.0.1", "0x7f.1", "[::ffff:127.0.0.1]"]) {
+      const url = `http://${host}:${(server.address() as AddressInfo).port}/0?secret`;
+      const refusal = { code: "BUCKET_REFUSED", message: /^\S+ leads to \S+, which tasks may not reach$/ };
+      await assert.rejects(line.put(url, [], context.signal), refusal);
+      await assert.rejects(line.get(url, part, context.signal), refusal);
+    }
+    assert.equal(requests, 0);
   });
 });

@@ -135,9 +135,19 @@ export { readRevision } from "./chain/revision.ts";
 /** @internal */
 export { domainOf } from "./chain/typed-data.ts";
 /** @internal */
+export {
+  ENTRY_MEMORY_BYTES,
+  ENTRY_PATH_COPIES,
+  MANY_ENTRIES,
+  MAX_TREE_ENTRIES,
+  MAX_TREE_PATH_BYTES,
+} from "./sealed/limits.ts";
+/** @internal */
+export { parseLongJson } from "./sealed/long-json.ts";
+/** @internal */
 export { newPartMemory, PartMemory, type SharedBytes } from "./sealed/part-memory.ts";
 /** @internal */
-export { MAX_PATH_BYTES, pathProblem, staysInside } from "./sealed/path.ts";
+export { byPath, MAX_PATH_BYTES, pathProblem, staysInside, utf8Length } from "./sealed/path.ts";
 /** @internal */
 export {
   FolderTree,
@@ -234,6 +244,7 @@ export {
   fewestOf,
   graceOf,
   handOverSeconds,
+  leaseInputBytes,
   leaseSeconds,
   MAX_GRACE_SECONDS,
   MAX_KEEP_SECONDS,
@@ -258,10 +269,15 @@ export {
 export {
   BUCKET_SLOTS,
   type BucketGrant,
+  bucketBytesOf,
   MANIFEST_SLOTS,
+  MAX_BUCKET_SLOTS,
+  MAX_MANIFEST_PARTS,
+  MAX_PACK_BYTES,
   type Manifest,
   manifestSchema,
   NO_COPY,
+  slotsFor,
 } from "./wire/bucket.ts";
 /** @internal */
 export {

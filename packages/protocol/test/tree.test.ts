@@ -159,7 +159,7 @@ describe("an index from another side", () => {
 describe("a bundle", () => {
   it("is refused if its index would not fit into memory", async () => {
     const { name, bytes } = await key.seal(new Uint8Array(MAX_PART_BYTES));
-    const index = Array<Digest>(33).fill(name);
+    const index = Array<Digest>(257).fill(name);
     const root = await key.seal(encoded({ version: 1, index, files: 1, size: 3 }));
     const read = async (part: Digest) => (part === name ? bytes : root.bytes);
     await assert.rejects(openRoot(key, root.name, read), { code: "BLOB_CORRUPT" });

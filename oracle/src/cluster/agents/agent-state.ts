@@ -49,6 +49,7 @@ const AGENT_FEATURES: readonly Feature[] = [
   "torch",
   "shards",
   "long-grace",
+  "split",
 ];
 
 /** Returns what the daemon can do with these agents, or undefined if none has reported. */

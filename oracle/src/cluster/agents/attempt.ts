@@ -65,14 +65,19 @@ export async function startAttempt(
     ...(caches.length > 0 && { DEKUPER_CACHES: caches.join(" ") }),
     ...(setup !== undefined && setup > 1 && { DEKUPER_SETUP_ROUND: `-${setup}` }),
   };
+  const ranks = ranksOfSite(spec, site);
   await inParallel(rest, PODS_AT_A_TIME, (worker) => {
     const place = workers.indexOf(worker);
     const root = order.outputs?.[place];
-    return openTrees(worker.link, { ...trees, place, output: root ? [root] : [] }, parts, signal);
+    return openTrees(
+      worker.link,
+      { ...trees, place, rank: ranks[worker.rank], output: root ? [root] : [] },
+      parts,
+      signal,
+    );
   });
   const addressOf = new Map(workers.map(({ rank, address }) => [rank, address]));
-  // A worker's rank in the run; those of other providers have no address here.
-  const ranks = ranksOfSite(spec, site);
+  // Workers of other providers have no address here.
   const addresses = Array.from({ length: spec.workers }, (_, rank) => {
     const place = ranks.indexOf(rank);
     return place < 0 ? FAR : (addressOf.get(place) ?? "");

@@ -25,6 +25,8 @@ export interface TreesOrder {
   /** Root of the tree for /output, if there is one. The agent opens it only if the pod is new at this `place`. */
   readonly output?: readonly Digest[];
   readonly place?: number;
+  /** The worker's rank in the run, which chooses its share of the inputs. */
+  readonly rank?: number | undefined;
   readonly volumes?: readonly VolumeOrder[] | undefined;
   readonly round?: number | undefined;
 }

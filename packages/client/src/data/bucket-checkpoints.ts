@@ -4,18 +4,23 @@ import {
   type BundleInfo,
   DekuperError,
   type Digest,
+  joined,
   type LeaseRef,
   MANIFEST_SLOTS,
+  MAX_MANIFEST_PARTS,
   MAX_SEALED_BYTES,
   type Manifest,
   manifestSchema,
   parseJson,
   requireName,
+  slotsFor,
   type TaskKey,
+  type TaskSpec,
   type TreePart,
+  workersOfSite,
 } from "@dekuper/protocol";
 import type { Links } from "../peer/links.ts";
-import { type LeaseAt, leasesAt, type Run, type RunRef } from "../runs/run.ts";
+import { type HiredLease, type LeaseAt, leasesAt, type Run, type RunRef } from "../runs/run.ts";
 
 /** The folder of a task's `checkpoints`, opened with the consumer's login: see `checkpointBucket`. Paths are relative to it. */
 export interface CheckpointBucket {
@@ -42,6 +47,10 @@ const ANSWER_MS = 20_000;
 const folderOf = (run: Pick<RunRef, "taskId">, { taskId, index }: LeaseRef): string =>
   `${run.taskId.slice(0, 10)}/${taskId.slice(0, 18)}-${index}`;
 
+/** Returns the most that the workers of one provider can save, in bytes. */
+export const storageOfSite = (spec: TaskSpec): number =>
+  workersOfSite(spec) * spec.resources.storageMiB * 2 ** 20;
+
 /** Lets the node of a lease write its checkpoints into the bucket, for as long as the run may take. Safe to repeat. */
 export async function grantBucket(
   {
@@ -51,13 +60,20 @@ export async function grantBucket(
   }: {
     readonly links: Pick<Links, "ask">;
     readonly bucket: CheckpointBucket;
-    readonly run: RunRef & Partial<Pick<Run, "order">>;
+    readonly run: RunRef & Partial<Pick<Run, "order" | "spec">>;
   },
   { node, taskId, index }: LeaseAt,
   extendedSeconds = 0,
 ): Promise<void> {
   const seconds = Math.min(MAX_LINK_SECONDS, (run.order?.duration ?? 0) + extendedSeconds + AFTER_SECONDS);
-  const signed = await bucket.signWrites(folderOf(run, { taskId, index }), BUCKET_SLOTS, seconds);
+  const lease: (LeaseAt & Pick<HiredLease, "features">) | undefined = run.leases.find(
+    (one) => one.node === node,
+  );
+  const slots =
+    run.spec && lease?.features?.includes("large-checkpoints")
+      ? slotsFor(storageOfSite(run.spec))
+      : BUCKET_SLOTS;
+  const signed = await bucket.signWrites(folderOf(run, { taskId, index }), slots, seconds);
   await links.ask(node, "grant", { taskId, index, links: signed }, AbortSignal.timeout(ANSWER_MS));
 }
 
@@ -88,9 +104,13 @@ async function manifestAt(
   key: TaskKey,
   path: string,
 ): Promise<Manifest | undefined> {
-  const sealed = await bucket.read(path, 0, MAX_SEALED_BYTES);
+  // One request, because the node may replace the file at any time.
+  const sealed = (await bucket.read(path, 0, MAX_MANIFEST_PARTS * MAX_SEALED_BYTES)) ?? new Uint8Array();
   try {
-    return sealed && manifestSchema.parse(parseJson(await key.open(sealed), "manifest"));
+    const plain: Uint8Array[] = [];
+    for (let at = 0; at < sealed.length; at += MAX_SEALED_BYTES)
+      plain.push(await key.open(sealed.subarray(at, at + MAX_SEALED_BYTES)));
+    return manifestSchema.parse(parseJson(joined(plain), "manifest"));
   } catch {
     return undefined;
   }

@@ -60,11 +60,27 @@ export async function leaseDataOf(
   return { checkpoint: checkpoint?.digest, output: output?.digest, parts };
 }
 
-/** Returns a spec that only nodes which restore files accept, or one that all accept. */
-export function withRestore(spec: TaskSpec, isNeeded: boolean): TaskSpec {
+/** A released node takes no more saved files than this, in bytes. */
+export const RELEASED_SAVED_BYTES = 2 ** 39;
+
+/** Returns a spec that only nodes which restore files accept, or one that all accept. `savedBytes`: what one provider gets. */
+export function withRestore(spec: TaskSpec, isNeeded: boolean, savedBytes = 0): TaskSpec {
   const { needs = [], ...others } = spec;
-  const next = [...needs.filter((feature) => feature !== "restore"), ...(isNeeded ? ["restore"] : [])];
+  const next = [
+    ...needs.filter((feature) => feature !== "restore" && feature !== "large-checkpoints"),
+    ...(isNeeded ? ["restore"] : []),
+    ...(savedBytes > RELEASED_SAVED_BYTES ? ["large-checkpoints"] : []),
+  ];
   return next.length > 0 ? { ...others, needs: next } : others;
+}
+
+/** Returns the size of the largest checkpoint of any site, in bytes. */
+export function checkpointBytesOf({ checkpoints = [] }: Partial<Pick<Restore, "checkpoints">> = {}): number {
+  const bytesOf = (trees: SavedTrees) => {
+    const sizes = new Map(trees.flatMap((tree) => tree?.parts ?? []).map(({ name, size }) => [name, size]));
+    return [...sizes.values()].reduce((sum, size) => sum + size, 0);
+  };
+  return Math.max(0, ...checkpoints.map(bytesOf));
 }
 
 /** Tells whether the node of an offer or a lease puts saved files back where they were written. */

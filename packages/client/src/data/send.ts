@@ -1,4 +1,14 @@
-import { inParallel, type LeaseRef, PartMemory, type TreePart, type UnnamedPart } from "@dekuper/protocol";
+import {
+  type FolderTree,
+  inParallel,
+  type LeaseRef,
+  PartMemory,
+  ranksOfSite,
+  siteOf,
+  type TaskSpec,
+  type TreePart,
+  type UnnamedPart,
+} from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { Links } from "../peer/links.ts";
 import type { PreparedTask } from "../task/task.ts";
@@ -34,12 +44,39 @@ export async function sendTask(
     links,
     node,
     lease,
-    [sealedSpec, ...saved.parts, ...borrowed, ...(inputs?.contents ?? []), ...(options.more ?? [])],
+    [
+      sealedSpec,
+      ...saved.parts,
+      ...borrowed,
+      ...contentsAt(inputs, task.spec, lease.index),
+      ...(options.more ?? []),
+    ],
     options,
   );
   if (inputs === undefined) return;
   const { ends } = await inputs.sealed(options.signal);
   await sendParts(links, node, lease, ends, { signal: options.signal });
+}
+
+/** Returns the contents of the inputs that the workers of a lease need. Their ranks count from the lease's first worker. */
+export function contentsAt(
+  inputs: FolderTree | undefined,
+  spec: TaskSpec | undefined,
+  index: number,
+): UnnamedPart[] {
+  const ranks = spec && ranksOfSite(spec, siteOf(spec, index));
+  return (inputs?.contents ?? []).flatMap((part): UnnamedPart | [] => {
+    const rank = part.rank === undefined ? undefined : ranks?.indexOf(part.rank);
+    if (rank === -1) return [];
+    return {
+      size: part.size,
+      rank,
+      get knownName() {
+        return part.knownName;
+      },
+      named: async (memory) => ({ ...(await part.named(memory)), rank }),
+    };
+  });
 }
 
 /** Returns a part with its exact size, which a node must be told first. */

@@ -1,4 +1,4 @@
-import type { SourceFile, SourceFolder } from "@dekuper/protocol";
+import { MANY_ENTRIES, type SourceFile, type SourceFolder } from "@dekuper/protocol";
 import { parentsOf } from "../data/layout.ts";
 import type { TaskWarning } from "../task/warning.ts";
 
@@ -16,6 +16,8 @@ export interface Input {
   readonly place: string;
   readonly own?: string | undefined;
   readonly entries: readonly Entry[];
+  /** The entry of the task file that splits it among the workers. The matches of a pattern have the same one. */
+  readonly split?: { readonly from: string } | undefined;
 }
 
 /** Which place of an input the task uses. `moves`: it puts the short one at the own path itself. */
@@ -23,7 +25,7 @@ export type Use = "own" | "short" | "moves";
 
 export interface Layout extends Required<SourceFolder> {
   readonly warnings: readonly TaskWarning[];
-  /** The files without own paths, as release 0.1.0 sends them. Missing if there are no own paths. */
+  /** The files without own paths, as release 0.1.0 sends them. Missing if there are no own paths, or if that release cannot run them. */
   readonly asReleased?: SourceFolder;
 }
 
@@ -41,11 +43,13 @@ export const below = (folder: string, path: string): string =>
  * task uses. The other place has real folders with a link for each file, so new files stay where a script writes them.
  * Inputs that collide and have no other place remain in the result, and `prepareTask` refuses them.
  * @param remote places of the inputs that the provider fetches
+ * @param ranks the only workers that get some files, and the links to them, by `source`
  */
 export function layOut(
   local: readonly Input[],
   remote: readonly string[],
   useOf: (own: string, short: string) => Use,
+  ranks: ReadonlyMap<string, number> = new Map(),
 ): Layout {
   const inputs = throughLinks(local);
   const fetched = remote.map(
@@ -57,7 +61,7 @@ export function layOut(
   const movable = inputs.filter(
     (input): input is Movable => input.own !== undefined && input.own !== input.place,
   );
-  if (movable.length === 0) return { ...short.folder(), warnings: [] };
+  if (movable.length === 0) return { ...short.folder(ranks), warnings: [] };
 
   const isMovable = new Set<Input>(movable);
   const fixed = all.filter((input) => !isMovable.has(input));
@@ -112,7 +116,8 @@ export function layOut(
     });
     tree.add({ place: second, entries }, second);
   }
-  return { ...tree.folder(), warnings, ...(!short.hasCollisions && { asReleased: short.folder() }) };
+  const isReleased = !short.hasCollisions && ranks.size === 0 && short.size <= MANY_ENTRIES;
+  return { ...tree.folder(ranks), warnings, ...(isReleased && { asReleased: short.folder(ranks) }) };
 }
 
 interface Movable extends Input {
@@ -170,6 +175,10 @@ class Tree {
     return this.colliding.length > 0;
   }
 
+  get size(): number {
+    return this.placed.size;
+  }
+
   has(path: string): boolean {
     return this.placed.has(path);
   }
@@ -192,20 +201,21 @@ class Tree {
     }
   }
 
-  folder(): Required<SourceFolder> {
-    const all = [...this.placed, ...this.colliding].filter(([path]) => path !== "");
-    return {
-      files: all.flatMap(([path, { entry }]) => (entry.kind === "file" ? [{ ...entry.file, path }] : [])),
-      links: all.flatMap(([path, { entry }]) =>
-        entry.kind === "link" ? [{ path, target: entry.target }] : [],
-      ),
-      // Each folder comes after those in it.
-      folders: all
-        .flatMap(([path, { entry }]) =>
-          entry.kind === "folder" && entry.isListed ? [{ path, mode: entry.mode }] : [],
-        )
-        .reverse(),
-    };
+  folder(ranks: ReadonlyMap<string, number>): Required<SourceFolder> {
+    const files: SourceFile[] = [];
+    const links: Layout["links"] & object = [];
+    const folders: Layout["folders"] & object = [];
+    for (const entries of [this.placed, this.colliding])
+      for (const [path, { entry }] of entries) {
+        if (path === "") continue;
+        const rank = ranks.get(entry.source);
+        const only = rank !== undefined && { rank };
+        if (entry.kind === "file") files.push({ ...entry.file, path, ...only });
+        else if (entry.kind === "link") links.push({ path, target: entry.target, ...only });
+        else if (entry.kind === "folder" && entry.isListed) folders.push({ path, mode: entry.mode });
+      }
+    // Each folder comes after those in it.
+    return { files, links, folders: folders.reverse() };
   }
 }
 

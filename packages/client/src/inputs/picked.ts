@@ -6,6 +6,7 @@ import type { WrittenInput } from "../sources/source.ts";
 import { holdsKey, isKeyPath, mayHoldKey } from "./key-files.ts";
 import { below, type Input, type Layout, layOut, normalPath } from "./layout.ts";
 import { isLfsPointer, lfsPointersError, mayBeLfsPointer } from "./lfs.ts";
+import { ranksOf } from "./split.ts";
 import { commandNames, usesOf } from "./uses.ts";
 
 /** A file that a person picked in a browser. `path` leads from the task file's folder. */
@@ -79,12 +80,16 @@ export async function layOutPicked(
     ...((path.endsWith(".sh") || started.has(nameOf(path))) && { mode: 0o755 }),
   });
   const envFiles = file.envFile?.map(normalPath) ?? [];
-  const inputOf = (root: string, place: string, { from, to }: WrittenInput): Input => ({
+  const inputOf = (root: string, place: string, written: WrittenInput): Input => ({
     place,
-    own: to === undefined && root !== "" ? root : undefined,
+    split: written.split ? written : undefined,
+    own: written.to === undefined && root !== "" ? root : undefined,
     entries: files
       .filter(({ path }) => root === "" || path === root || path.startsWith(`${root}/`))
-      .filter(({ path }) => path === normalPath(from) || !(isKeyPath(path, false) || envFiles.includes(path)))
+      .filter(
+        ({ path }) =>
+          path === normalPath(written.from) || !(isKeyPath(path, false) || envFiles.includes(path)),
+      )
       .map((one) => ({
         kind: "file",
         path: normalPath(one.path.slice(root.length)),
@@ -105,7 +110,7 @@ export async function layOutPicked(
     if (matches.length === 0) throw notPicked("inputs", from);
     return matches.sort().map((match) => inputOf(match, below(to ?? "", nameOf(match)), input));
   });
-  return layOut(inputs, remote, await usesOf(file, inputs));
+  return layOut(inputs, remote, await usesOf(file, inputs), ranksOf(file, inputs));
 }
 
 export const notPicked = (field: string, from: string): DekuperError =>

@@ -10,6 +10,7 @@ import { fitted, type PreparedTask, sealedWork } from "../task/task.ts";
 export async function prepareDestination(
   options: SuccessorOptions & { readonly to?: Address | undefined },
   { spec, limits, members, without: partners }: Succession,
+  savedBytes = 0,
 ): Promise<Preparation & { readonly task: PreparedTask }> {
   const { market, links, key, run, to, onProgress, signal } = options;
   const without = [...partners, leaseOf(options).node];
@@ -20,7 +21,7 @@ export async function prepareDestination(
       hint: "The run stays where it is.",
     });
   const choice = to === undefined ? limits.choice : { ...limits.choice, only: [to] };
-  const work = await sealedWork(key, withRestore(spec, true), options.task.prepaid);
+  const work = await sealedWork(key, withRestore(spec, true, savedBytes), options.task.prepaid);
   const wanted = { ...options.task, ...work, ...limits, choice, restore: undefined };
   const found = await findOffers({ market, links, task: wanted, members, without, signal });
   const declined = [...found.declined];

@@ -65,7 +65,7 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
     );
   const options = { ...given, task: await sameTask(given) };
   const succession = await successionNow(options);
-  const destination = await prepareDestination(options, succession);
+  const destination = await prepareDestination(options, succession, status.checkpoint?.size);
   const paused = new PausedLease(links, old);
   const waiting = new AbortController();
   let moved: Run | undefined;

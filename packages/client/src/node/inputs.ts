@@ -1,8 +1,9 @@
 import { realpath } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { isRemote, type SourceFolder, type TaskFile } from "@dekuper/protocol";
-import { below, layOut } from "../inputs/layout.ts";
+import { below, type Input, layOut } from "../inputs/layout.ts";
 import { lfsPointersError } from "../inputs/lfs.ts";
+import { ranksOf, sharesOf } from "../inputs/split.ts";
 import { commandNames, usesOf } from "../inputs/uses.ts";
 import type { InputFacts } from "../task/input-facts.ts";
 import type { TaskWarning } from "../task/warning.ts";
@@ -49,10 +50,10 @@ export async function readInputs(
     signal,
   };
   const written = file.inputs ?? [];
-  const inputs: Walked[] = [];
+  const inputs: (Walked & Pick<Input, "split">)[] = [];
   for (const input of written.filter(({ from }) => !isRemote(from)))
     for (const named of await namedBy(input, folder, context.project))
-      inputs.push(await walk(named, context));
+      inputs.push({ ...(await walk(named, context)), split: input.split ? input : undefined });
   const pointers = new Set(inputs.flatMap(({ pointers }) => pointers));
   if (pointers.size > 0) throw lfsPointersError([...pointers], PULL);
   await warnOfIgnored(inputs, context);
@@ -65,10 +66,11 @@ export async function readInputs(
       continue;
     }
     const { folder, name, address, commit } = await source.checkOut(input.from, signal);
-    inputs.push(await walk({ root: folder, place: input.to || name, kind: "repository" }, context));
+    const walked = await walk({ root: folder, place: input.to || name, kind: "repository" }, context);
+    inputs.push({ ...walked, split: input.split ? input : undefined });
     commits.push(`${address}@${commit}`);
   }
-  const layout = layOut(inputs, remote, await usesOf(file, inputs));
+  const layout = layOut(inputs, remote, await usesOf(file, inputs), ranksOf(file, inputs));
   return {
     ...layout,
     leftOut: await leftOutOf(inputs),
@@ -80,13 +82,15 @@ export async function readInputs(
 /** Summarises the inputs for a plan. Returns undefined if the task has none. */
 export function factsOf({ files, leftOut, commits }: FoundInputs): InputFacts | undefined {
   if (files.length + leftOut.length === 0) return undefined;
-  const [largest] = files.toSorted((one, other) => other.size - one.size);
+  const largest = files.reduce((most, file) => (most && most.size >= file.size ? most : file), files[0]);
+  const shares = sharesOf(files);
   return {
     files: files.length,
     bytes: files.reduce((sum, { size }) => sum + size, 0),
     largest: largest && { path: largest.path, size: largest.size },
     leftOut,
     commits,
+    ...(shares.length > 0 && { shares }),
   };
 }
 

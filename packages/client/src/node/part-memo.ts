@@ -3,38 +3,44 @@ import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path";
 import type { Digest, PartNames, Piece, TaskKey, TreeOptions } from "@dekuper/protocol";
 
-const LINE = /^([\w-]{43}) (0x[0-9a-f]{64}) (0x[0-9a-f]{64})$/gm;
-/** A memo with more lines than this loses its older half. */
-const MOST_LINES = 200_000;
+const LINE = /^([\w-]{43}) (0x[0-9a-f]{64}) (0x[0-9a-f]{64})$/;
+/** A memo may have so many lines beside those that the tree uses. With more, it loses the older half of them. */
+const SPARE_LINES = 200_000;
 
 /** Remembers in a file which parts the versions of files gave under a key. Without that file, they are only read again. */
 export function partMemo(folder: string, { salt }: TaskKey): TreeOptions["memo"] {
   const file = join(folder, salt.slice(2, 34));
-  const lines = [...(tried(() => readFileSync(file, "latin1")) ?? "").matchAll(LINE)];
-  if (lines.length > MOST_LINES)
-    tried(() =>
-      writeFileSync(
-        file,
-        lines
-          .slice(-MOST_LINES / 2)
-          .map(([line]) => `${line}\n`)
-          .join(""),
-      ),
-    );
-  const known = new Map(
-    lines.map(([, id, name, plain]): [string | undefined, PartNames] => [
-      id,
-      { name: name as Digest, plain: plain as Digest },
-    ]),
-  );
+  const unused = linesIn(tried(() => readFileSync(file)) ?? Buffer.alloc(0));
+  const used = new Map<string | undefined, PartNames>();
+  const append = (id: string | undefined, { name, plain }: PartNames) =>
+    id && tried(() => appendFileSync(file, `${id} ${name} ${plain}\n`, { mode: 0o600 }));
   tried(() => mkdirSync(folder, { recursive: true, mode: 0o700 }));
   return {
-    get: (pieces) => known.get(idOf(pieces)),
-    set: (pieces, { name, plain }) => {
+    get: (pieces) => {
       const id = idOf(pieces);
-      if (id !== undefined) tried(() => appendFileSync(file, `${id} ${name} ${plain}\n`, { mode: 0o600 }));
+      const names = unused.get(id);
+      if (names !== undefined && unused.delete(id)) used.set(id, names);
+      return used.get(id);
+    },
+    // A tree asks for all its parts before it seals one.
+    set: (pieces, names) => {
+      if (unused.size > SPARE_LINES) {
+        tried(() => writeFileSync(file, ""));
+        for (const line of [...[...unused].slice(-SPARE_LINES / 2), ...used]) append(...line);
+        unused.clear();
+      }
+      append(idOf(pieces), names);
     },
   };
+}
+
+function linesIn(bytes: Buffer): Map<string | undefined, PartNames> {
+  const lines = new Map<string | undefined, PartNames>();
+  for (let from = 0, to = bytes.indexOf(10); to >= 0; from = to + 1, to = bytes.indexOf(10, from)) {
+    const [, id, name, plain] = LINE.exec(bytes.toString("latin1", from, to)) ?? [];
+    if (id !== undefined) lines.set(id, { name: name as Digest, plain: plain as Digest });
+  }
+  return lines;
 }
 
 function idOf(pieces: readonly Piece[]): string | undefined {

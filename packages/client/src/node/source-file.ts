@@ -28,7 +28,8 @@ export function fileOn(
   return {
     path,
     onDisk: absolute,
-    ...(isSettled && { version: `${absolute} ${ino} ${size} ${mtimeMs} ${ctimeMs}` }),
+    // A joined text takes a fraction of the memory of its pieces.
+    ...(isSettled && { version: absolute + ["", `${ino}`, size, mtimeMs, ctimeMs].join(" ") }),
     size,
     mode: mode & 0o777,
     mtime: Math.max(0, Math.floor(mtimeMs)),
@@ -36,10 +37,7 @@ export function fileOn(
       const wanted = Math.min(length, size - offset);
       return size < SMALL_BYTES ? readNow(absolute, wanted) : readSoon(absolute, offset, wanted);
     },
-    isRewritten: async () => {
-      const now = await stat(absolute);
-      return now.mtimeMs !== mtimeMs && now.size <= size;
-    },
+    ...(size > MAX_PART_BYTES && { isRewritten: () => isRewritten(absolute, size, mtimeMs) }),
     ...(isSparse && {
       room,
       isHole: (offset: number, length: number) =>
@@ -48,6 +46,11 @@ export function fileOn(
         ),
     }),
   };
+}
+
+async function isRewritten(path: string, size: number, mtimeMs: number): Promise<boolean> {
+  const now = await stat(path);
+  return now.mtimeMs !== mtimeMs && now.size <= size;
 }
 
 const isZeros = (bytes: Uint8Array, length: number) => zeros.subarray(0, length).equals(bytes);

@@ -1,6 +1,6 @@
 import { isDekuperError, ranksOfSite } from "@dekuper/protocol";
 import type { Checkpoints } from "../data/checkpoint.ts";
-import { type Restore, restoresFiles, withRestore } from "../data/restore.ts";
+import { checkpointBytesOf, type Restore, restoresFiles, withRestore } from "../data/restore.ts";
 import type { ResultSink } from "../data/sink.ts";
 import { findSavedWork, type SavedWork } from "../resume/find-saved.ts";
 import { guessPlaces } from "../resume/guess-places.ts";
@@ -47,7 +47,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const mayStay = spec.minWorkers !== undefined || isBlameless;
   const restore = await restoreOf(task, saved);
   const hire = async (hasFiles: boolean): Promise<Run> => {
-    const work = await sealedWork(key, withRestore(spec, hasFiles), task.prepaid);
+    const work = await sealedWork(key, withRestore(spec, hasFiles, checkpointBytesOf(restore)), task.prepaid);
     const next = { ...task, ...work, ...limits, restore };
     const { offers, declined } = await findOffers({ market, links, task: next, members, without, signal });
     const able = offers.filter((offer) => !hasFiles || restoresFiles(offer));

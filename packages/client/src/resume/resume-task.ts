@@ -3,7 +3,7 @@ import type { Hex } from "viem";
 import type { SpendingKey } from "../account/keys.ts";
 import type { Market } from "../chain/market.ts";
 import { parentsOf } from "../data/layout.ts";
-import { type Restoring, restoresFiles, withRestore } from "../data/restore.ts";
+import { checkpointBytesOf, type Restoring, restoresFiles, withRestore } from "../data/restore.ts";
 import { changeTree, type SavedTrees, type TreeEntry } from "../data/saved-tree.ts";
 import { findOffers } from "../order/find.ts";
 import type { Links } from "../peer/links.ts";
@@ -70,7 +70,11 @@ export async function resumeTask(
   const taskWith = async (outputs: SavedTrees) => ({
     ...task,
     choice: withChoice(options.saved.run.choice, task.choice),
-    ...(await sealedWork(key, withRestore({ ...task.spec, after }, outputs.some(Boolean)), task.prepaid)),
+    ...(await sealedWork(
+      key,
+      withRestore({ ...task.spec, after }, outputs.some(Boolean), checkpointBytesOf(saved)),
+      task.prepaid,
+    )),
     restore: { key: saved.key, checkpoints: saved.checkpoints, outputs },
   });
   const [whole, partial] = [await taskWith(outputs), await taskWith([])];

@@ -7,6 +7,7 @@ export interface WrittenInput {
   readonly to?: string | undefined;
   readonly include?: string[] | undefined;
   readonly exclude?: string[] | undefined;
+  readonly split?: boolean | undefined;
 }
 
 /** What a source may use. */

@@ -51,8 +51,10 @@ function withPassableTexts(spec: TaskSpec): TaskSpec {
 export function requireApart(places: readonly string[], files: SourceFolder["files"]): void {
   const isWithin = (path: string, folder: string) => path === folder || path.startsWith(`${folder}/`);
   for (const [number, place] of places.entries()) {
-    const others = [...places.filter((_, other) => other !== number), ...files.map(({ path }) => path)];
-    const other = others.find((path) => isWithin(path, place) || isWithin(place, path));
+    const overlaps = (path: string) => isWithin(path, place) || isWithin(place, path);
+    const other =
+      places.find((path, at) => at !== number && overlaps(path)) ??
+      files.find(({ path }) => overlaps(path))?.path;
     if (other !== undefined)
       throw invalid(
         "inputs",
@@ -72,10 +74,13 @@ export function requireDistinct({ files, links = [], folders = [] }: SourceFolde
     if (paths.has(path)) throw invalid("inputs", `${path} twice`, "each path under /input once");
     paths.add(path);
   }
-  const leaves = new Set([...files, ...links].map(({ path }) => path));
+  for (const { path } of folders) paths.delete(path);
+  let checkedFolder = "";
   for (const { path } of entries) {
-    const parent = parentsOf(path).find((part) => leaves.has(part));
+    const folder = path.slice(0, path.lastIndexOf("/") + 1);
+    const parent = folder === checkedFolder ? undefined : parentsOf(path).find((part) => paths.has(part));
     if (parent !== undefined) throw invalid("inputs", `${parent} as a file and as a folder`, "one of them");
+    checkedFolder = folder;
   }
 }
 

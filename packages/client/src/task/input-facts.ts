@@ -7,4 +7,6 @@ export interface InputFacts {
   readonly leftOut: readonly string[];
   /** Git repositories at the commits that are sent, such as `git+https://host/org/name@COMMIT`. */
   readonly commits: readonly string[];
+  /** What each worker gets of the inputs with `split`, by rank. Missing if all get the same. */
+  readonly shares?: readonly { readonly files: number; readonly bytes: number }[] | undefined;
 }

@@ -1,4 +1,6 @@
-import { formatBytes, missingFeatures } from "@dekuper/protocol";
+import { bucketBytesOf, formatBytes, MAX_BUCKET_SLOTS, missingFeatures } from "@dekuper/protocol";
+import { storageOfSite } from "../data/bucket-checkpoints.ts";
+import { RELEASED_SAVED_BYTES } from "../data/restore.ts";
 import type { FoundOffer } from "../order/offer.ts";
 import type { PreparedTask } from "./task.ts";
 import type { TaskWarning } from "./warning.ts";
@@ -23,6 +25,7 @@ export function warningsOf(
   const own = [
     ...(task.warnings ?? []).map(({ kind, message }) => ({ kind, message: shown(task, message) })),
     ...hired.flatMap(slowFiles),
+    ...hired.flatMap((offer) => bucketLimit(task, offer)),
   ];
   const unmasked = hired.filter(({ features }) => missingFeatures(["mask-secrets"], features).length > 0);
   if (!task.secrets?.length || unmasked.length === 0) return own;
@@ -41,6 +44,19 @@ function slowFiles({ provider, files }: Pick<FoundOffer, "provider" | "files">):
   return [
     { kind: "slow-files", message: `Files will be slow: ${provider} has no open port, so they ${how}.` },
   ];
+}
+
+/** No file says how large a task's checkpoints will be, so this is no refusal. */
+function bucketLimit(
+  { spec }: Previewed,
+  { provider, features }: Pick<FoundOffer, "provider" | "features">,
+): TaskWarning[] {
+  const most = features?.includes("large-checkpoints")
+    ? bucketBytesOf(MAX_BUCKET_SLOTS)
+    : RELEASED_SAVED_BYTES;
+  if (spec.checkpoints === undefined || storageOfSite(spec) <= most) return [];
+  const message = `checkpoints: ${provider} may not get a checkpoint of more than ${formatBytes(most)} into the bucket. Such a one comes to this machine.`;
+  return [{ kind: "bucket-limit", message }];
 }
 
 function shown({ spec, secrets = [] }: Previewed, text: string): string {

@@ -92,7 +92,7 @@ export async function runInputsOf(
     });
     if (found === undefined) throw missing(from, `the run has written nothing at output/${path}`);
     inputs.push(found.input);
-    parts.push(...found.parts);
+    for (const part of found.parts) parts.push(part);
     pinned.push({ from: `run://${run.id ?? run.taskId}/${path}`, to: found.input.to });
     size += found.size;
   }

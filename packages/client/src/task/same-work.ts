@@ -34,7 +34,9 @@ export function isSameSpec(left: Work, right: Work): boolean {
 
 function hasEqualSpec(left: Work, right: Work): boolean {
   // Logins may be tokens that change each time. The rest differs if a run continues an earlier one.
-  const work = ({ spec: { login: _login, needs: _needs, after: _after, ...spec } }: Work) => {
+  const work = ({
+    spec: { login: _login, needs: _needs, after: _after, shareBytes: _share, inputFiles: _files, ...spec },
+  }: Work) => {
     const { providers, ...others } = spec;
     const isVague = spec.minProviders !== undefined;
     return bytesToHex(

@@ -43,6 +43,7 @@ import { type EnvFiles, reviewVariables, variablesOf } from "../env/task-variabl
 import type { Project } from "../volumes/project.ts";
 import { checked, invalid, requireApart, requireDistinct } from "./checks.ts";
 import type { InputFacts } from "./input-facts.ts";
+import { inputSizesOf } from "./input-sizes.ts";
 import { inputsOf, type Sealing } from "./input-trees.ts";
 import { type MissingNetwork, missingNetworkOf } from "./missing-network.ts";
 import { choiceOf, type ProviderChoice } from "./provider-choice.ts";
@@ -160,6 +161,10 @@ export async function prepareTask(
   if (file.shards === "own") needs.push("shards");
   const grace = orDefault(file.grace, parseSeconds, DEFAULT_GRACE_SECONDS);
   if (grace > MAX_GRACE_SECONDS) needs.push("long-grace");
+  const memoryMiB = orDefault(file.resources.memory, parseMiB, DEFAULT_MEMORY_MIB);
+  const sizes = inputSizesOf(inputs, file, memoryMiB);
+  if (sizes.shareBytes !== undefined) needs.push("split");
+  if (sizes.inputFiles !== undefined) needs.push("many-files");
   const { checkpoints } = file;
   if (checkpoints !== undefined) needs.push("bucket");
   if (checkpoints !== undefined && from.bucketHost === undefined)
@@ -181,7 +186,7 @@ export async function prepareTask(
       gpus: gpu.count,
       gpuModel: gpu.model,
       vCpus: orDefault(file.resources.cpu, parseVCpus, DEFAULT_VCPUS),
-      memoryMiB: orDefault(file.resources.memory, parseMiB, DEFAULT_MEMORY_MIB),
+      memoryMiB,
       storageMiB,
       shmMiB: orDefault(file.resources.shm, parseMiB, 0),
       isolation: file.resources.isolation ?? "container",
@@ -200,6 +205,7 @@ export async function prepareTask(
     ...(grace > MAX_GRACE_SECONDS && { longGrace: grace }),
     idle: orDefault(file.idle, parseSeconds, 0),
     inputBytes: (inputs?.room ?? 0) + (from.runInputs?.size ?? 0) + privateBytesOf(from.remoteInputs),
+    ...sizes,
     ...(file.network === undefined ? {} : { network: file.network }),
     ...(from.remoteInputs?.length ? { remoteInputs: from.remoteInputs } : {}),
     ...(from.runInputs?.inputs.length ? { runInputs: from.runInputs.inputs } : {}),

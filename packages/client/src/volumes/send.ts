@@ -1,7 +1,7 @@
-import { type Digest, type LeaseRef, MAX_REUSED } from "@dekuper/protocol";
+import { type Digest, type LeaseRef, MAX_REUSED, type UnnamedPart } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { SpendingKey } from "../account/keys.ts";
-import { type SendOptions, sendParts, sendTask } from "../data/send.ts";
+import { contentsAt, type SendOptions, sendParts, sendTask } from "../data/send.ts";
 import type { Links } from "../peer/links.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { foldersOf, type LeaseVolumes, volumeKeyOf } from "./keys.ts";
@@ -31,11 +31,9 @@ export async function sendProject(sending: Sending, options: SendOptions = {}): 
     ),
   );
   const own = volumes.isCached ? task.project?.inputsAt(node) : undefined;
-  const known = own?.tree.contents.flatMap(({ knownName }) => knownName ?? []) ?? [];
-  const there = own ? await reuse(sending, own.id, known, signal) : new Set<Digest>();
-  const changed = own?.tree.contents.filter(
-    ({ knownName }) => knownName === undefined || !there.has(knownName),
-  );
+  const contents = contentsAt(own?.tree, task.spec, lease.index);
+  const there = own ? await reuse(sending, own.id, contents, signal) : new Set<Digest>();
+  const changed = contents.filter(({ knownName }) => knownName === undefined || !there.has(knownName));
   const rest = {
     ...task,
     inputs: own ? undefined : task.inputs,
@@ -43,14 +41,9 @@ export async function sendProject(sending: Sending, options: SendOptions = {}): 
   };
   await sendTask(links, node, lease, rest, { ...options, more: changed });
   if (own !== undefined) {
-    const { ends, parts } = await own.tree.sealed(signal);
+    const { ends } = await own.tree.sealed(signal);
     await sendParts(links, node, lease, ends, { signal });
-    await reuse(
-      sending,
-      own.id,
-      parts.flatMap(({ name }) => (there.has(name) ? [] : name)),
-      signal,
-    );
+    await reuse(sending, own.id, [...changed, ...ends.map(({ name }) => ({ knownName: name }))], signal);
   }
   // The node puts these into the pods before the hire.
   const kept = isRerun
@@ -65,14 +58,18 @@ export async function sendProject(sending: Sending, options: SendOptions = {}): 
 async function reuse(
   { links, node, lease }: Sending,
   id: Hex,
-  names: readonly Digest[],
+  all: readonly Pick<UnnamedPart, "knownName" | "rank">[],
   signal?: AbortSignal,
 ): Promise<Set<Digest>> {
   const there = new Set<Digest>();
-  for (let at = 0; at < names.length; at += MAX_REUSED) {
-    const parts = names.slice(at, at + MAX_REUSED);
-    const { has } = await links.ask(node, "reuse", { ...lease, id, parts }, signal);
-    for (const [number, name] of parts.entries()) if (has[number] === "1") there.add(name);
+  for (const [rank, share] of Map.groupBy(all, (part) => part.rank)) {
+    const names = [...new Set(share.flatMap(({ knownName }) => knownName ?? []))];
+    for (let at = 0; at < names.length; at += MAX_REUSED) {
+      const parts = names.slice(at, at + MAX_REUSED);
+      const request = { ...lease, id, parts, ...(rank !== undefined && { rank }) };
+      const { has } = await links.ask(node, "reuse", request, signal);
+      for (const [number, name] of parts.entries()) if (has[number] === "1") there.add(name);
+    }
   }
   return there;
 }

@@ -9,7 +9,7 @@ export { holdDataChannels } from "./data-channels.ts";
 /** @internal */
 export { LIGHT_SCRYPT, STANDARD_SCRYPT } from "./keystore.ts";
 /** @internal */
-export { guardedAgent, useProxy } from "./proxy.ts";
+export { guardedAgent, proxyEnvOf, useProxy } from "./proxy.ts";
 /** @internal */
 export { closedAddresses, isPublicAddress, openLookup } from "./public-addresses.ts";
 /** @internal */

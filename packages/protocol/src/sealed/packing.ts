@@ -8,7 +8,7 @@ const STEADY_BYTES = 2 ** 19;
 
 /** A file that can be read again, at any offset. */
 export interface SourceFile
-  extends Pick<TreeFile, "path" | "mode" | "mtime" | "size" | "work" | "unfinished"> {
+  extends Pick<TreeFile, "path" | "mode" | "mtime" | "size" | "work" | "unfinished" | "rank"> {
   /** At most `length` bytes from `offset` on; fewer only where the file ends. */
   read(offset: number, length: number): Uint8Array | Promise<Uint8Array>;
   /** Absolute path, if the file lies on a disk that other threads can read. */
@@ -30,8 +30,12 @@ export interface Piece {
   readonly length: number;
 }
 
-/** Divides files into parts. With `isSteady`, a new or changed file changes only the parts next to it. */
+/** Divides files into parts. With `isSteady`, a new or changed file changes only the parts next to it. No part is for two ranks. */
 export function* packed(files: readonly SourceFile[], isSteady: boolean): Generator<readonly Piece[]> {
+  for (const share of Map.groupBy(files, ({ rank }) => rank).values()) yield* packedShare(share, isSteady);
+}
+
+function* packedShare(files: readonly SourceFile[], isSteady: boolean): Generator<readonly Piece[]> {
   let shared: Piece[] = [];
   let filled = 0;
   for (const file of files) {

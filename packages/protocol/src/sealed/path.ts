@@ -4,15 +4,33 @@ export const MAX_PATH_BYTES = 1024;
 /** Returns why a tree cannot contain this path, or undefined if it can. */
 export function pathProblem(path: string): string | undefined {
   if (path === "") return "it is empty";
-  if (new TextEncoder().encode(path).length > MAX_PATH_BYTES)
+  if (path.length > MAX_PATH_BYTES / 3 && utf8Length(path) > MAX_PATH_BYTES)
     return `it is longer than ${MAX_PATH_BYTES} bytes`;
   if (path.startsWith("/")) return "it is absolute";
   // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what is looked for
   if (/[\u0000-\u001f\u007f-\u009f]/.test(path)) return "it holds a control character";
   if (!path.isWellFormed() || path.includes("\ufffd")) return "it is not valid UTF-8";
-  if (path.split("/").some((part) => part === "" || part === "." || part === ".."))
-    return "it has an empty, `.` or `..` part";
+  if (/(^|\/)\.{0,2}(\/|$)/.test(path)) return "it has an empty, `.` or `..` part";
   return undefined;
+}
+
+/** Returns the length of a text in bytes of UTF-8. */
+export function utf8Length(text: string): number {
+  return /[^ -~]/.test(text) ? new TextEncoder().encode(text).length : text.length;
+}
+
+/** Sorts entries by their paths' bytes. */
+export function byPath<Entry extends { readonly path: string }>(entries: readonly Entry[]): Entry[] {
+  if (!entries.some(({ path }) => /[\u{10000}-\u{10ffff}]/u.test(path)))
+    return entries.toSorted(({ path: one }, { path: other }) => (one < other ? -1 : Number(one > other)));
+  return entries.toSorted((one, other) => compareCodePoints(one.path, other.path));
+}
+
+/** Strings compare by UTF-16, in which surrogate pairs come before some other characters. In UTF-8 they come last. */
+function compareCodePoints(one: string, other: string): number {
+  let at = 0;
+  while (at < one.length && one.charCodeAt(at) === other.charCodeAt(at)) at++;
+  return (one.codePointAt(at) ?? -1) - (other.codePointAt(at) ?? -1);
 }
 
 /**

@@ -1,10 +1,13 @@
-import type { Address } from "viem";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { type Address, bytesToHex } from "viem";
 import { type Digest, digestOf } from "../base/digest.ts";
 import { DekuperError } from "../base/errors.ts";
 import { inParallel } from "../base/in-parallel.ts";
+import { jsonPieces } from "./long-json.ts";
 import { OWN_PARTS_BYTES, type Piece, packed, type SourceFile } from "./packing.ts";
 import { OVERHEAD_BYTES } from "./part-format.ts";
 import { PartMemory, type SharedBytes } from "./part-memory.ts";
+import { byPath } from "./path.ts";
 import { MAX_PART_BYTES, type SealedPart, type TaskKey } from "./task-key.ts";
 import { encoded, joined, type TreeFile, type TreeIndex } from "./tree.ts";
 
@@ -48,6 +51,8 @@ export interface UnnamedPart {
   readonly size: number;
   /** Its name, if that is known without reading a file. */
   readonly knownName?: Digest | undefined;
+  /** The only worker of the run that gets its files. Default: all. */
+  readonly rank?: number | undefined;
   /** Seals the part, unless it has a name. `memory` may hold the bytes, and must stay as it is until they are sent. */
   named(memory?: SharedBytes): Promise<TreePart>;
 }
@@ -84,18 +89,18 @@ export interface TreeOptions {
 
 /**
  * A folder that becomes a tree while it is sent: each part is sealed when its turn comes, and only a few are in memory. The same
- * folder gives the same tree.
+ * folder gives the same tree. It takes no memory until it is used.
  */
 export class FolderTree {
-  /** Disk space that the files, links and empty folders take, in bytes. */
+  /** Disk space that the files, links and empty folders take in the worker with the largest share, in bytes. */
   readonly room: number;
-  /** The files' contents, which are sent first. */
-  readonly contents: readonly UnnamedPart[];
-  /** Sorted by path. */
-  readonly files: readonly SourceFile[];
+  /** What that share has of it. */
+  readonly shareRoom: number;
   private readonly key: TaskKey;
   readonly folder: SourceFolder;
-  private readonly parts: readonly Content[];
+  private readonly pack: () => readonly Content[];
+  private sorted: readonly SourceFile[] | undefined;
+  private packed: readonly Content[] | undefined;
   private partsByFile: Map<SourceFile | undefined, Content[]> | undefined;
   private tree: Promise<SealedTree> | undefined;
 
@@ -111,11 +116,31 @@ export class FolderTree {
     const holes = new Map<number, PartNames>();
     this.key = key;
     this.folder = folder;
-    this.files = byPath(files);
-    this.parts = Array.from(packed(this.files, isSteady), (pieces) => new Content(pieces, seal, holes, memo));
-    this.contents = this.parts;
-    const blocks = files.reduce((sum, { size, room = size }) => sum + Math.ceil(room / BLOCK_BYTES), 0);
-    this.room = (blocks + files.length + links.length + folders.length) * BLOCK_BYTES;
+    this.pack = () =>
+      Array.from(packed(this.files, isSteady), (pieces) => new Content(pieces, seal, holes, memo));
+    const blocks = new Map<number | undefined, number>([[undefined, folders.length]]);
+    const add = (rank: number | undefined, more: number) => blocks.set(rank, (blocks.get(rank) ?? 0) + more);
+    for (const { rank, size, room = size } of files) add(rank, 1 + Math.ceil(room / BLOCK_BYTES));
+    for (const { rank } of links) add(rank, 1);
+    const [common = 0, ...shares] = blocks.values();
+    this.shareRoom = Math.max(0, ...shares) * BLOCK_BYTES;
+    this.room = common * BLOCK_BYTES + this.shareRoom;
+  }
+
+  /** Sorted by path. */
+  get files(): readonly SourceFile[] {
+    this.sorted ??= byPath(this.folder.files);
+    return this.sorted;
+  }
+
+  /** The files' contents, which are sent first. */
+  get contents(): readonly UnnamedPart[] {
+    return this.parts;
+  }
+
+  private get parts(): readonly Content[] {
+    this.packed ??= this.pack();
+    return this.packed;
   }
 
   /** Names the whole tree. Reads only files whose contents were not sealed before. */
@@ -152,7 +177,7 @@ export class FolderTree {
     const numbers = new Map<Digest, number>();
     const plain: Digest[] = [];
     const contents: TreePart[] = [];
-    const found = new Map<SourceFile, TreeFile["parts"]>(this.files.map((file) => [file, []]));
+    const found = new Map<SourceFile, TreeFile["parts"]>();
     for (const part of this.parts) {
       const names = part.names as PartNames;
       const number = numbers.get(names.name) ?? contents.length;
@@ -163,7 +188,9 @@ export class FolderTree {
       }
       let at = 0;
       for (const { file, length } of part.pieces) {
-        found.get(file)?.push([number, at, length]);
+        const before = found.get(file);
+        if (before === undefined) found.set(file, [[number, at, length]]);
+        else before.push([number, at, length]);
         at += length;
       }
     }
@@ -178,6 +205,7 @@ export class FolderTree {
         parts: found.get(file) ?? [],
         ...(file.work && { work: file.work }),
         ...(file.unfinished && { unfinished: file.unfinished }),
+        ...(file.rank !== undefined && { rank: file.rank }),
       })),
       links: byPath(this.folder.links ?? []),
       folders: byPath(this.folder.folders ?? []),
@@ -187,13 +215,15 @@ export class FolderTree {
     const sealed = await sealIndex(this.key, index);
     const ends = sealed.parts.map(partOf);
     const parts = [...contents, ...ends];
-    const undated = { ...index, parts: plain, files: index.files.map((file) => ({ ...file, mtime: 0 })) };
+    for (const file of index.files) file.mtime = 0;
+    const undated = sha256.create();
+    for (const piece of bytesOf({ ...index, parts: plain })) undated.update(piece);
     return {
       root: sealed.root,
       parts,
       ends,
       size: parts.reduce((sum, part) => sum + part.size, 0),
-      content: digestOf(encoded(undated)),
+      content: bytesToHex(undated.digest()),
     };
   }
 }
@@ -231,6 +261,10 @@ class Content implements UnnamedPart {
     return this.names?.name;
   }
 
+  get rank(): number | undefined {
+    return this.pieces[0]?.file.rank;
+  }
+
   async named(memory?: SharedBytes): Promise<TreePart> {
     const [first] = this.pieces;
     const isHole = this.names === undefined && (await first?.file.isHole?.(first.offset, first.length));
@@ -258,7 +292,7 @@ export async function sealIndex(
   key: TaskKey,
   index: TreeIndex,
 ): Promise<{ readonly root: Digest; readonly parts: readonly SealedPart[] }> {
-  const parts = await sealAll(key, encoded(index));
+  const parts = await sealJoined(key, bytesOf(index));
   const size = index.files.reduce((sum, file) => sum + file.size, 0);
   const names = parts.map(({ name }) => name);
   const root = await key.seal(encoded({ version: 1, index: names, files: index.files.length, size }));
@@ -266,11 +300,29 @@ export async function sealIndex(
 }
 
 /** Seals bytes of any length as parts, in order. */
-export async function sealAll(key: TaskKey, plain: Uint8Array): Promise<readonly SealedPart[]> {
+export function sealAll(key: TaskKey, plain: Uint8Array): Promise<readonly SealedPart[]> {
+  return sealJoined(key, [plain]);
+}
+
+/** `sealAll` for bytes that come piece by piece. Other work gets its turn after each part. */
+async function sealJoined(key: TaskKey, pieces: Iterable<Uint8Array>): Promise<readonly SealedPart[]> {
   const parts: SealedPart[] = [];
-  for (let at = 0; at === 0 || at < plain.length; at += MAX_PART_BYTES)
-    parts.push(await key.seal(plain.subarray(at, at + MAX_PART_BYTES)));
-  return parts;
+  let waiting: Uint8Array[] = [];
+  let room = MAX_PART_BYTES;
+  for (let rest of pieces) {
+    while (rest.length > room) {
+      parts.push(await key.seal(joined([...waiting, rest.subarray(0, room)])));
+      [rest, waiting, room] = [rest.subarray(room), [], MAX_PART_BYTES];
+    }
+    waiting.push(rest);
+    room -= rest.length;
+  }
+  return [...parts, await key.seal(joined(waiting))];
+}
+
+function* bytesOf(value: unknown): Generator<Uint8Array> {
+  const text = new TextEncoder();
+  for (const piece of jsonPieces(value)) yield text.encode(piece);
 }
 
 /** Seals in this thread, as browsers do. */
@@ -303,20 +355,4 @@ export function inputChanged(pieces: readonly Pick<Piece, "file">[]): DekuperErr
   return new DekuperError("INPUT_CHANGED", `${paths.slice(0, 200)} changed while it was being sent.`, {
     hint: "Run the command again.",
   });
-}
-
-/** Sorted by the paths' bytes. */
-function byPath<Entry extends { readonly path: string }>(entries: readonly Entry[]): Entry[] {
-  const text = new TextEncoder();
-  return entries
-    .map((entry) => ({ entry, bytes: text.encode(entry.path) }))
-    .sort((a, b) => compareBytes(a.bytes, b.bytes))
-    .map(({ entry }) => entry);
-}
-
-function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  const shared = Math.min(a.length, b.length);
-  let at = 0;
-  while (at < shared && a[at] === b[at]) at++;
-  return at === shared ? a.length - b.length : (a[at] as number) - (b[at] as number);
 }

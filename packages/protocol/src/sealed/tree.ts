@@ -1,11 +1,12 @@
 import { concatBytes } from "viem";
 import { z } from "zod";
-import { parseJson } from "../base/canonical-json.ts";
 import { count, hex32 } from "../base/codecs.ts";
 import type { Digest } from "../base/digest.ts";
 import { DekuperError } from "../base/errors.ts";
 import { MAX_WORKERS } from "../base/units.ts";
 import { newerThanThis } from "../wire/features.ts";
+import { MAX_INDEX_PARTS, MAX_TREE_ENTRIES } from "./limits.ts";
+import { parseLongJson } from "./long-json.ts";
 import { pathProblem } from "./path.ts";
 import { MAX_PART_BYTES, type TaskKey } from "./task-key.ts";
 
@@ -14,6 +15,8 @@ const mode = count(0o777);
 const path = z.string().refine((text) => pathProblem(text) === undefined, "expected a relative path");
 /** In an output: the entry was in the working folder, and not in /output. */
 const work = z.literal(true).optional();
+/** In inputs: the only worker of the run that gets the entry. */
+const rank = count(MAX_WORKERS - 1).optional();
 
 /** A file of a tree. */
 const fileSchema = z.object({
@@ -28,6 +31,7 @@ const fileSchema = z.object({
   work,
   /** The file was open for writing when it was copied. */
   unfinished: z.literal(true).optional(),
+  rank,
 });
 export type TreeFile = z.output<typeof fileSchema>;
 
@@ -43,7 +47,7 @@ export const skipReasons = [
 
 const entriesSchema = z.object({
   files: z.array(fileSchema),
-  links: z.array(z.object({ path, target: z.string().min(1).max(4096), work })),
+  links: z.array(z.object({ path, target: z.string().min(1).max(4096), work, rank })),
   /** Empty folders, and those with a mode other than 0o755. The others follow from the files' paths. */
   folders: z.array(z.object({ path, mode, work })),
 });
@@ -62,9 +66,6 @@ const indexSchema = z.object({
   unnamed: count(2 ** 53 - 1),
 });
 export type TreeIndex = z.output<typeof indexSchema>;
-
-/** Maximum number of parts of an index: enough for a million files, and no more than fits into memory. */
-const MAX_INDEX_PARTS = 32;
 
 const rootSchema = z.object({
   version: z.literal(1),
@@ -97,20 +98,36 @@ export const loadingSeconds = (size: number): number => size / (10 * 2 ** 20);
 
 /** Reads a tree's root. Throws `BLOB_CORRUPT`. */
 export async function openRoot(key: TaskKey, root: Digest, read: ReadPart): Promise<TreeRoot> {
-  return parsed(rootSchema, await key.open(await read(root)), "root of a tree");
+  return parsed(rootSchema, jsonOf(await key.open(await read(root))), "root of a tree");
 }
 
 /** Reads a tree's index. Throws `BLOB_CORRUPT`, also if a file refers to a part that the tree lacks. */
 export async function openIndex(key: TaskKey, root: TreeRoot, read: ReadPart): Promise<TreeIndex> {
-  const pieces: Uint8Array[] = [];
-  for (const name of root.index) pieces.push(await key.open(await read(name)));
-  const index = parsed(indexSchema, joined(pieces), "index of a tree");
+  const plain = new Uint8Array(root.index.length * MAX_PART_BYTES);
+  let length = 0;
+  for (const name of root.index) {
+    const piece = await key.open(await read(name));
+    if (piece.length > MAX_PART_BYTES) throw corrupt("index of a tree: a part is too large");
+    plain.set(piece, length);
+    length += piece.length;
+  }
+  const index = indexOf(jsonOf(plain.subarray(0, length)));
   for (const file of [...index.files, ...(index.shadowed?.files ?? [])]) {
     const size = file.parts.reduce((sum, [, , length]) => sum + length, 0);
     if (size !== file.size || file.parts.some(([part]) => part >= index.parts.length))
       throw corrupt(`index of a tree: the parts of ${JSON.stringify(file.path)} do not add up`);
   }
   return index;
+}
+
+/** Checks the files one by one and in place, so that millions of them are in memory only once. */
+function indexOf(value: unknown): TreeIndex {
+  const { files } = (value ?? {}) as { readonly files?: unknown };
+  if (!Array.isArray(files)) return parsed(indexSchema, value, "index of a tree");
+  const index = parsed(indexSchema, { ...(value as object), files: [] }, "index of a tree");
+  for (const [at, file] of files.entries())
+    files[at] = parsed(fileSchema, file, "index of a tree", ["files", at]);
+  return { ...index, files };
 }
 
 /** The names of all parts of a tree: root, index and contents. Throws `BLOB_CORRUPT`. */
@@ -127,7 +144,7 @@ export function sealBundle(key: TaskKey, workers: Bundle["workers"]) {
 
 /** Reads a bundle. Throws `BLOB_CORRUPT`. */
 export async function openBundle(key: TaskKey, sealed: Uint8Array): Promise<Bundle> {
-  return parsed(bundleSchema, await key.open(sealed), "bundle");
+  return parsed(bundleSchema, jsonOf(await key.open(sealed)), "bundle");
 }
 
 /** Encodes roots, indexes and bundles as JSON. */
@@ -135,19 +152,23 @@ export function encoded(value: TreeRoot | TreeIndex | Bundle): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(value));
 }
 
-function parsed<Schema extends z.ZodType>(schema: Schema, json: Uint8Array, what: string): z.output<Schema> {
-  const value = jsonOf(json);
+function parsed<Schema extends z.ZodType>(
+  schema: Schema,
+  value: unknown,
+  what: string,
+  place: readonly PropertyKey[] = [],
+): z.output<Schema> {
   const result = schema.safeParse(value);
   if (result.success) return result.data;
   if (z.object({ version: z.int().min(2) }).safeParse(value).success) throw newerThanThis(`The ${what}`);
   const issue = result.error.issues[0];
-  throw corrupt(`${what}: ${issue?.path.join(".")}: ${issue?.message}`);
+  throw corrupt(`${what}: ${[...place, ...(issue?.path ?? [])].join(".")}: ${issue?.message}`);
 }
 
-/** Returns undefined if the bytes are not JSON. */
+/** Returns undefined if the bytes are not JSON. A tree may have more parts than entries. */
 function jsonOf(bytes: Uint8Array): unknown {
   try {
-    return parseJson(bytes, "data");
+    return parseLongJson(bytes, 2 * MAX_TREE_ENTRIES);
   } catch {
     return undefined;
   }

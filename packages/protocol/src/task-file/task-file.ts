@@ -10,13 +10,13 @@ import {
   parseVCpus,
   parseWorkers,
 } from "../base/units.ts";
-import { pathProblem } from "../sealed/path.ts";
 import { DESTINATIONS, destinationSchema, destinationsSchema } from "../task/destinations.ts";
 import { parseGpu } from "../task/gpu.ts";
 import { areApart, MAX_VOLUMES, mountProblem } from "../task/mounts.ts";
 import { isolationClasses } from "../task/resources.ts";
 import { MAX_KEEP_SECONDS, MAX_LONG_GRACE_SECONDS, MAX_RUN_SECONDS } from "../task/spec.ts";
 import { templateNames } from "../task/templates.ts";
+import { inputSchema } from "./input.ts";
 
 export { isVariableName, MAX_TASK_FILE_BYTES, tooLargeError } from "./limits.ts";
 export { isListOfLines } from "./lines.ts";
@@ -65,41 +65,6 @@ const nodes = z
   .min(1, NODE)
   .max(256)
   .optional();
-
-/** A path below /input, with or without that prefix. */
-const place = z
-  .string()
-  .transform((text) => text.replace(/^(\/input(?=\/|$)|\.(?=\/|$))\/*/, "").replace(/(?<!\/)\/+$/, ""))
-  .refine(
-    (text) => text === "" || pathProblem(text) === undefined,
-    "expected a place under /input, such as data/train",
-  );
-const patterns = z
-  .union([
-    z
-      .string()
-      .min(1)
-      .max(128)
-      .transform((one) => [one]),
-    z.array(z.string().min(1).max(128)).min(1).max(16),
-  ])
-  .optional();
-const placedInput = z
-  .strictObject({ from: z.string().min(1), to: place.optional(), include: patterns, exclude: patterns })
-  .refine(
-    ({ from, include, exclude }) => from.startsWith("hf://") || (include ?? exclude) === undefined,
-    "expected include and exclude only with hf://; .dekuperignore leaves out files of your machine",
-  );
-const input = z.union(
-  [
-    z
-      .string()
-      .min(1)
-      .transform((from): z.output<typeof placedInput> => ({ from })),
-    placedInput,
-  ],
-  "expected a path such as data, or { from: data, to: other/name }",
-);
 
 /** The schema of `task.yaml`, with units such as `64Gi` and `6h`. */
 export const taskFileSchema = z
@@ -245,11 +210,11 @@ export const taskFileSchema = z
         "Time that the command has to save and end after SIGTERM. It is killed earlier if it writes nothing for 2m. Above 2m, the copy of the save gets as long again. Default: 30s.",
       ),
     inputs: z
-      .array(input)
+      .array(inputSchema)
       .max(1024)
       .optional()
       .describe(
-        "Files and folders beside the task file, such as [train.py, data/train], and others such as hf://org/model, s3://bucket/data, run://earlier-run/model or git+https://host/repository@v1. Each arrives at its own path in the folder where the task starts; { from: data/v2, to: data } gives another. hf:// takes a file, a folder or a pattern after the name, and `include` and `exclude` beside `from`. A named path is sent even if git ignores it; `.` leaves out what git ignores.",
+        "Files and folders beside the task file, such as [train.py, data/train], and others such as hf://org/model, s3://bucket/data, run://earlier-run/model or git+https://host/repository@v1. Each arrives at its own path in the folder where the task starts; { from: data/v2, to: data } gives another. With { from: data, split: true }, each worker gets only its share of the files. hf:// takes a file, a folder or a pattern after the name, and `include` and `exclude` beside `from`. A named path is sent even if git ignores it; `.` leaves out what git ignores.",
       ),
     volumes: z
       .record(

@@ -6,6 +6,7 @@ import { type Digest, saltedDigest } from "../base/digest.ts";
 import { DekuperError } from "../base/errors.ts";
 import { MAX_WORKERS } from "../base/units.ts";
 import { HAND_OVER_SECONDS, MAX_LEASES } from "../chain/order.ts";
+import { MAX_TREE_ENTRIES } from "../sealed/limits.ts";
 import { pathProblem } from "../sealed/path.ts";
 import { featuresSchema } from "../wire/features.ts";
 import { workersOfSite } from "../wire/sites.ts";
@@ -63,8 +64,12 @@ const openFields = {
   minProviders: count(MAX_LEASES).min(1).optional(),
   /** The command's time limit, seconds. */
   duration: count(MAX_RUN_SECONDS).min(1),
-  /** Disk space that the files in /input take, in bytes. 0: none are sent. */
+  /** Disk space that the files in a worker's /input take, in bytes. 0: none are sent. */
   inputBytes: count(2 ** 50),
+  /** What of that differs from worker to worker. If missing, all get the same. */
+  shareBytes: count(2 ** 50).optional(),
+  /** Number of entries in /input. Missing up to `MANY_ENTRIES`. */
+  inputFiles: count(MAX_TREE_ENTRIES).optional(),
   /** Hosts on the Internet that the task may connect to. If missing, none. */
   network: destinationsSchema.optional(),
   /** What the node fetches into /input before it is hired. */
@@ -164,6 +169,15 @@ export function envelopeOf(spec: TaskSpec): Envelope {
     outputBytes: spec.output.maxBytes,
     ...(spec.login === undefined ? {} : { isPrivate: true }),
   };
+}
+
+/** Returns the size of the inputs of all workers of a lease, in bytes. */
+export function leaseInputBytes({
+  inputBytes,
+  shareBytes = 0,
+  workers,
+}: Pick<Envelope, "inputBytes" | "shareBytes" | "workers">): number {
+  return inputBytes + (workers - 1) * shareBytes;
 }
 
 /** Returns the minimum number of workers of a task. */

@@ -5,8 +5,28 @@ import { MAX_SEALED_BYTES } from "../sealed/task-key.ts";
 import { bundle } from "./run-status.ts";
 
 export const BUCKET_SLOTS = 512;
+/** A node with the feature `large-checkpoints` takes up to so many. */
+export const MAX_BUCKET_SLOTS = 8_192;
 /** The first slots take the manifests in turn. The others hold packs: sealed parts, one after the other. */
 export const MANIFEST_SLOTS = 2;
+/** S3 takes 5 GB in one request. */
+export const MAX_PACK_BYTES = 4 * 2 ** 30;
+/** A manifest's file is its sealed parts, one after the other. So many name three million parts. Released clients read one. */
+export const MAX_MANIFEST_PARTS = 32;
+/** Slots for each full pack of a checkpoint: four in the one before the last, whose packs may be a quarter full, and one in each later one. */
+const SLOTS_PER_PACK = 6;
+/** For the manifests, and because packs end a part before their limit. */
+const SPARE_SLOTS = 64;
+
+/** Returns the size of the checkpoints for which so many slots are always enough, in bytes. */
+export const bucketBytesOf = (slots: number): number =>
+  Math.floor((slots - SPARE_SLOTS) / SLOTS_PER_PACK) * MAX_PACK_BYTES;
+
+/** Returns the number of slots for checkpoints of up to so many bytes. */
+export function slotsFor(bytes: number): number {
+  const slots = SPARE_SLOTS + SLOTS_PER_PACK * Math.ceil(bytes / MAX_PACK_BYTES);
+  return Math.min(MAX_BUCKET_SLOTS, Math.max(BUCKET_SLOTS, slots));
+}
 
 export const bucketUrl = z.url({ protocol: /^https?$/ }).max(12_288);
 
@@ -21,7 +41,10 @@ export const bucketGrantSchema = z.object({
   /** A slot's address is this, and its number. */
   base: bucketUrl,
   query: z.string().max(8_192),
-  signatures: z.array(z.string().regex(/^[0-9a-f]{64}$/)).length(BUCKET_SLOTS),
+  signatures: z
+    .array(z.string().regex(/^[0-9a-f]{64}$/))
+    .min(BUCKET_SLOTS)
+    .max(MAX_BUCKET_SLOTS),
 });
 export type BucketGrant = z.output<typeof bucketGrantSchema>;
 
@@ -32,7 +55,10 @@ export const manifestSchema = z.object({
   sequence: count(2 ** 32),
   checkpoint: bundle,
   packs: z.array(
-    z.object({ slot: count(BUCKET_SLOTS - 1), parts: z.array(z.tuple([hex32, count(MAX_SEALED_BYTES)])) }),
+    z.object({
+      slot: count(MAX_BUCKET_SLOTS - 1),
+      parts: z.array(z.tuple([hex32, count(MAX_SEALED_BYTES)])),
+    }),
   ),
 });
 export type Manifest = z.output<typeof manifestSchema>;

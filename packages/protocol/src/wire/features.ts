@@ -37,6 +37,12 @@ export const featureWords = {
   "long-grace": "a grace period of more than two minutes",
   /** The spec's `restartCommand`. */
   "on-restart": "arguments for a restart",
+  /** The spec's `shareBytes`, `rank` in the index of the inputs, and `reuse.rank`. */
+  split: "inputs that are split among the workers",
+  /** The spec's `inputFiles`. The agent's memory follows the task's. */
+  "many-files": "inputs of more than 250,000 files",
+  /** More than `BUCKET_SLOTS` links in a `grant`, manifests of several parts, and any size of saved files that the disk holds. */
+  "large-checkpoints": "checkpoints of more than 512 GiB",
 } as const;
 export type Feature = keyof typeof featureWords;
 

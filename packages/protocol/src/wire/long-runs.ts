@@ -2,7 +2,7 @@ import { z } from "zod";
 import { address, count, hex32 } from "../base/codecs.ts";
 import { MAX_SEALED_BYTES } from "../sealed/task-key.ts";
 import { MAX_LINK_BYTES } from "../task/remote-inputs.ts";
-import { bucketGrantSchema, bucketUrl } from "./bucket.ts";
+import { bucketGrantSchema, bucketUrl, MAX_BUCKET_SLOTS } from "./bucket.ts";
 import { bytes, lease, onlyFor, runStatus } from "./run-status.ts";
 
 /** Longest time for which one request pauses a run, in seconds. */
@@ -36,7 +36,7 @@ export const longRunChannels = {
   /** Gives the node the links with which it writes checkpoints into the consumer's bucket, or newer ones. */
   grant: {
     caller: "consumer",
-    requestBytes: MAX_LINK_BYTES,
+    requestBytes: MAX_LINK_BYTES + 67 * MAX_BUCKET_SLOTS,
     request: z.object({ ...lease.shape, links: bucketGrantSchema }),
     answer: z.object({}),
   },

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { hex32, unixSeconds } from "../base/codecs.ts";
 import { MAX_VOLUMES } from "../task/mounts.ts";
 import type { Resources } from "../task/resources.ts";
-import { bytes, lease } from "./run-status.ts";
+import { bytes, lease, onlyFor } from "./run-status.ts";
 
 /** The caches that nodes keep for a project, in the order in which they get room. */
 export const CACHES = ["uv", "pip", "huggingface"] as const;
@@ -65,7 +65,12 @@ export const volumeChannels = {
   reuse: {
     caller: "consumer",
     requestBytes: 80 * MAX_REUSED,
-    request: z.object({ ...lease.shape, id: hex32, parts: z.array(hex32).max(MAX_REUSED).optional() }),
+    request: z.object({
+      ...lease.shape,
+      id: hex32,
+      parts: z.array(hex32).max(MAX_REUSED).optional(),
+      rank: onlyFor,
+    }),
     /** A digit for each of `parts`: 1 if the node has it. */
     answer: z.object({ has: z.string().regex(/^[01]*$/) }),
   },

@@ -17,6 +17,7 @@ const FOLDER_MODE = 0o755;
 const TOOLS = [".git", "node_modules", OWN_FOLDER];
 /** Files that identify a virtual environment or the result of an earlier run. */
 const MADE_HERE = ["pyvenv.cfg", "conda-meta", OWN_FOLDER];
+const BATCH = 4_096;
 const RENAME = "Rename it, or name it in .dekuperignore.";
 
 /** An entry that is not sent. */
@@ -138,28 +139,22 @@ class Walk {
     if (mayStay && names.some((name) => MADE_HERE.includes(name))) return this.leave(absolute, path);
     if (isCheckout && names.length === 0) return this.leave(absolute, path); // git's only empty folders are submodules
     const position = await inside();
-    const children = await Promise.all(
-      names.sort().map(async (name) => {
-        const facts = await lstat(join(absolute, name));
-        return { name, facts, isFolder: facts.isDirectory() };
-      }),
-    );
-    const ignored = await position.git?.ignored(children.filter(({ name }) => !TOOLS.includes(name)));
     const folder = { kind: "folder" as const, path, source: absolute, mode: mode & 0o777, isListed: false };
     const [entries, leftOut] = [this.entries.push(folder), this.leftOut.length];
-    for (const { name, facts, isFolder } of children) {
-      const [child, place] = [join(absolute, name), below(path, name)];
-      const verdict = position.own?.ignores(child, isFolder);
-      if ((verdict ?? ignored?.has(name)) || this.isPrivate(child, facts))
-        this.leftOut.push({ path: this.shown(place), absolute: child, isLink: facts.isSymbolicLink() });
-      else if (facts.isSymbolicLink()) await this.link(child, place, position);
-      else
-        await this.entry(child, place, facts, async () => ({
-          above: position.above,
-          own: await position.own?.enter(child),
-          git: await position.git?.enter(child, verdict === false),
-        }));
-    }
+    for await (const children of childrenOf(absolute, names.sort(), position))
+      for (const { name, facts, isFolder, isIgnored } of children) {
+        const [child, place] = [join(absolute, name), below(path, name)];
+        const verdict = position.own?.ignores(child, isFolder);
+        if ((verdict ?? isIgnored) || this.isPrivate(child, facts))
+          this.leftOut.push({ path: this.shown(place), absolute: child, isLink: facts.isSymbolicLink() });
+        else if (facts.isSymbolicLink()) await this.link(child, place, position);
+        else
+          await this.entry(child, place, facts, async () => ({
+            above: position.above,
+            own: await position.own?.enter(child),
+            git: await position.git?.enter(child, verdict === false),
+          }));
+      }
     folder.isListed = this.entries.length === entries || folder.mode !== FOLDER_MODE;
     // Leaves out folders that contain only results of earlier runs, so that these do not change the inputs.
     if (mayStay && names.length > 0 && names.every((name) => this.madeHere.has(join(absolute, name)))) {
@@ -226,6 +221,20 @@ class Walk {
 
   private shown(path: string): string {
     return below(this.input.own ?? this.input.place, path);
+  }
+}
+
+/** Yields a folder's entries in batches, because a folder may have millions. */
+async function* childrenOf(folder: string, names: readonly string[], { git }: Position) {
+  for (let at = 0; at < names.length; at += BATCH) {
+    const children = await Promise.all(
+      names.slice(at, at + BATCH).map(async (name) => {
+        const facts = await lstat(join(folder, name));
+        return { name, facts, isFolder: facts.isDirectory() };
+      }),
+    );
+    const ignored = await git?.ignored(children.filter(({ name }) => !TOOLS.includes(name)));
+    yield children.map((child) => ({ ...child, isIgnored: ignored?.has(child.name) }));
   }
 }
 

@@ -1,0 +1,57 @@
+import {
+  ENTRY_MEMORY_BYTES,
+  ENTRY_PATH_COPIES,
+  type FolderTree,
+  formatBytes,
+  formatMiB,
+  MANY_ENTRIES,
+  MAX_TREE_ENTRIES,
+  MAX_TREE_PATH_BYTES,
+  type TaskFile,
+  type TaskSpec,
+  utf8Length,
+} from "@dekuper/protocol";
+import { sharesOf, splitAmong } from "../inputs/split.ts";
+import { invalid } from "./checks.ts";
+
+const counted = (count: number): string => count.toLocaleString("en");
+
+/** Returns what a spec says of inputs that are split or have many files. Throws `TASK_FILE_INVALID` beyond the limits of docs/limits.md. */
+export function inputSizesOf(
+  inputs: FolderTree | undefined,
+  file: Pick<TaskFile, "inputs" | "workers" | "providers">,
+  memoryMiB: number,
+): Pick<TaskSpec, "shareBytes" | "inputFiles"> {
+  if (inputs === undefined) return {};
+  const { files, links = [], folders = [] } = inputs.folder;
+  const shares = sharesOf(files).length;
+  const workers = shares > 0 || file.inputs?.some(({ split }) => split) ? splitAmong(file) : 1;
+  if (Math.max(1, shares) !== workers)
+    throw invalid("inputs", `files with a \`rank\` for ${shares} workers`, `some for each of the ${workers}`);
+  const entries = files.length + links.length + folders.length;
+  if (entries > MAX_TREE_ENTRIES)
+    throw invalid(
+      "inputs",
+      `${counted(entries)} files`,
+      `at most ${counted(MAX_TREE_ENTRIES)}; pack them into archives`,
+    );
+  let pathBytes = links.reduce((sum, { target }) => sum + utf8Length(target), 0);
+  for (const some of [files, links, folders]) for (const { path } of some) pathBytes += utf8Length(path);
+  if (pathBytes > MAX_TREE_PATH_BYTES)
+    throw invalid(
+      "inputs",
+      `paths of ${formatBytes(pathBytes)} in all`,
+      `at most ${formatBytes(MAX_TREE_PATH_BYTES)}; shorten them`,
+    );
+  const neededGiB = Math.ceil((entries * ENTRY_MEMORY_BYTES + pathBytes * ENTRY_PATH_COPIES) / 2 ** 30);
+  if (entries > MANY_ENTRIES && memoryMiB < neededGiB * 1024)
+    throw invalid(
+      "resources.memory",
+      formatMiB(memoryMiB),
+      `at least ${neededGiB}Gi for the list of ${counted(entries)} input files`,
+    );
+  return {
+    ...(inputs.shareRoom > 0 && { shareBytes: inputs.shareRoom }),
+    ...(entries > MANY_ENTRIES && { inputFiles: entries }),
+  };
+}

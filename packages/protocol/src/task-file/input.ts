@@ -1,0 +1,49 @@
+import { z } from "zod";
+import { pathProblem } from "../sealed/path.ts";
+import { isRemote } from "../task/remote-inputs.ts";
+
+/** A path below /input, with or without that prefix. */
+const place = z
+  .string()
+  .transform((text) => text.replace(/^(\/input(?=\/|$)|\.(?=\/|$))\/*/, "").replace(/(?<!\/)\/+$/, ""))
+  .refine(
+    (text) => text === "" || pathProblem(text) === undefined,
+    "expected a place under /input, such as data/train",
+  );
+const patterns = z
+  .union([
+    z
+      .string()
+      .min(1)
+      .max(128)
+      .transform((one) => [one]),
+    z.array(z.string().min(1).max(128)).min(1).max(16),
+  ])
+  .optional();
+const placedInput = z
+  .strictObject({
+    from: z.string().min(1),
+    to: place.optional(),
+    include: patterns,
+    exclude: patterns,
+    split: z.boolean().optional(),
+  })
+  .refine(
+    ({ from, include, exclude }) => from.startsWith("hf://") || (include ?? exclude) === undefined,
+    "expected include and exclude only with hf://; .dekuperignore leaves out files of your machine",
+  )
+  .refine(
+    ({ from, split }) => split !== true || !isRemote(from) || from.startsWith("git+"),
+    "expected split only with files of your machine or of a git repository",
+  );
+/** One entry of a task file's `inputs`. */
+export const inputSchema = z.union(
+  [
+    z
+      .string()
+      .min(1)
+      .transform((from): z.output<typeof placedInput> => ({ from })),
+    placedInput,
+  ],
+  "expected a path such as data, or { from: data, to: other/name }",
+);

@@ -1,0 +1,104 @@
+/** Inputs with `split`, through the command and on real pods. */
+import assert from "node:assert/strict";
+import { hash, randomBytes } from "node:crypto";
+import { readFile, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { after, describe, it } from "node:test";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { start } from "../lib/command-line.ts";
+import { FollowedRun } from "../lib/followed-run.ts";
+import { NetworkFixture } from "../lib/network-fixture.ts";
+import { until } from "../lib/until.ts";
+import { counter } from "./moves.ts";
+
+const network = await NetworkFixture.open({ providers: 3, images: ["busybox"] });
+after(() => network[Symbol.asyncDispose]());
+const [first, second] = network.record.providers.map(({ operator }) => operator.address);
+
+const MiB = 2 ** 20;
+const inputs = [{ from: "data", split: true }, "data/sums"];
+const LIST =
+  "echo has $NODE_RANK: $(ls data | grep -v sums) $(cd data; md5sum * | grep -v sums | grep -c -v -F -f sums) wrong";
+
+/** Makes a folder with the files data/a to data/d, of which all have so many bytes or a few less, and their sums. */
+function dataOf(size: number): string {
+  const files = [..."abcd"].map((name, at) => [name, randomBytes(size - at)] as const);
+  const sums = files.map(([name, bytes]) => `${hash("md5", bytes)}  ${name}\n`).join("");
+  return scratchFolder({
+    ...Object.fromEntries(files.map(([name, bytes]) => [`data/${name}`, bytes])),
+    "data/sums": sums,
+  });
+}
+
+/** Waits until so many workers have listed their files, from a line on. */
+function sharesOf(run: FollowedRun, workers: number, from = 0): Promise<string[]> {
+  return until("the workers' lists", () => {
+    const lists = run.lines.slice(from).flatMap(({ text }) => /has (\d: .*)/.exec(text)?.[1] ?? []);
+    if (lists.length >= workers) return lists.sort();
+    assert.equal(run.command.child.exitCode, null, run.tail());
+    return undefined;
+  });
+}
+
+async function ended(run: FollowedRun, ...words: string[]) {
+  const command = start("dekuper", [...words, join(run.folder, "task.yaml")], run.env);
+  await command.ended;
+  return command.stdout() + command.stderr();
+}
+
+const resources = { cpu: 1, memory: "128Mi", storage: "32Mi", duration: "20m" };
+
+describe("a split input", { timeout: 1_200_000 }, () => {
+  it("fits where the whole does not, and is shared out anew for the next run on a kept machine", async () => {
+    const task = {
+      name: "kept",
+      template: "batch",
+      command: LIST,
+      resources,
+      inputs,
+      workers: 2,
+      keep: "10m",
+      only: [first],
+    };
+    await using run = await FollowedRun.start(network, { task, from: dataOf(10 * MiB) });
+    assert.deepEqual(await sharesOf(run, 2), ["0: a d 0 wrong", "1: b c 0 wrong"]);
+    assert.equal(await run.command.ended, 0, run.tail());
+    assert.match(await ended(run, "plan"), /split +worker-0 gets 2 files, 20.0 MiB\n +worker-1 gets 2 files/);
+
+    await rm(join(run.folder, "data/a"));
+    const at = run.lines.length;
+    run.follow();
+    assert.deepEqual(await sharesOf(run, 2, at), ["0: b 0 wrong", "1: c d 0 wrong"]);
+    assert.equal(await run.command.ended, 0, run.tail());
+    assert.equal((await run.record()).round, 2);
+
+    await writeFile(join(run.folder, "data/a"), randomBytes(10 * MiB));
+    await writeFile(
+      join(run.folder, "task.yaml"),
+      JSON.stringify({ ...task, inputs: ["data"], keep: undefined, name: "whole" }),
+    );
+    assert.match(await ended(run, "plan"), /of inputs, its storage holds/);
+  });
+
+  it("gives each provider its workers' shares, also after a move, and follows the workers of a resumed run", async () => {
+    const task = counter("spread", { inputs, resources, workers: 2, providers: 2 }, { before: LIST });
+    await using run = await FollowedRun.start(network, { task, from: dataOf(100_000) });
+    assert.deepEqual(await sharesOf(run, 2), ["0: a d 0 wrong", "1: b c 0 wrong"]);
+    const at = run.lines.length;
+    await run.ask("move", ["--from", (await run.provider(1)).name]);
+    await run.line(/has 1: b c 0 wrong/, at);
+    await run.line(/step /);
+    await run.ask("stop");
+    await run.command.ended;
+
+    const again = JSON.parse(await readFile(join(run.folder, "task.yaml"), "utf8"));
+    await writeFile(
+      join(run.folder, "task.yaml"),
+      JSON.stringify({ ...again, workers: 3, providers: 1, only: [second] }),
+    );
+    const resumed = run.lines.length;
+    run.follow("--resume");
+    assert.deepEqual(await sharesOf(run, 3, resumed), ["0: a 0 wrong", "1: b 0 wrong", "2: c d 0 wrong"]);
+    await run.line(/began after [1-9]/, resumed);
+  });
+});
