@@ -1,5 +1,7 @@
 /** The largest trees, with made-up files and chunk names. */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
 import { describe, it } from "node:test";
 import { newSpendingKey, prepareTask } from "@dekuper/client";
 import {
@@ -129,3 +131,12 @@ for (const workers of [1, 64])
     assert.ok(full.length >= 2 ** 18);
     assert.equal(new Set(full.map(({ rank }) => rank)).size, workers);
   });
+
+it("the agent opens a tree of two million files", () => {
+  const words = ["test", "-count=1", "-v", "-run", "TwoMillion", "./internal/sealed"];
+  const [cwd, env] = [
+    join(import.meta.dirname, "../../../agent"),
+    { ...process.env, DEKUPER_SLOW_TESTS: "1" },
+  ];
+  assert.match(execFileSync("go", words, { cwd, env, encoding: "utf8" }), /--- PASS: TestATreeOfTwoMillion/);
+});

@@ -5,6 +5,7 @@ import {
   isDekuperError,
   type LeaseRef,
   lacksFeatures,
+  leaseInputBytes,
   loadingSeconds,
   missingFeatures,
   refusalWords,
@@ -137,10 +138,12 @@ async function waitUntilReady(from: Preparation, upload: Upload): Promise<void> 
   const mostMs =
     (offer.hasImage ? READY_MS.withImage : READY_MS.withoutImage) +
     READY_MS.furtherWorker * (request.envelope.workers - 1);
-  // Only the node knows the size of its downloads and volumes, but they fit into the task's storage.
+  // Only the node knows the size of its downloads and volumes, but they fit into the task's storage. So do saved files.
   const { envelope } = request;
-  const isOpenEnded = (envelope.remoteInputs ?? envelope.mounts ?? task.project) !== undefined;
-  const mostBytes = isOpenEnded ? envelope.resources.storageMiB * 2 ** 20 : envelope.inputBytes;
+  const isOpenEnded =
+    (envelope.remoteInputs ?? envelope.mounts ?? task.project ?? task.spec.after) !== undefined;
+  const inputBytes = isOpenEnded ? envelope.resources.storageMiB * 2 ** 20 : envelope.inputBytes;
+  const mostBytes = leaseInputBytes({ ...envelope, inputBytes });
   let said = "";
   let reachedAt = began;
   for (let wait = FIRST_POLL_MS; ; wait = Math.min(POLL_MS, wait + wait / 40)) {

@@ -1,7 +1,8 @@
 import type { Stats } from "node:fs";
 import { lstat, readdir, readlink, realpath, stat } from "node:fs/promises";
 import { basename, dirname, join, relative, sep } from "node:path";
-import { DekuperError, pathProblem, staysInside } from "@dekuper/protocol";
+import { getHeapStatistics } from "node:v8";
+import { DekuperError, formatBytes, pathProblem, staysInside } from "@dekuper/protocol";
 import { isKeyPath } from "../../inputs/key-files.ts";
 import { below, type Entry } from "../../inputs/layout.ts";
 import { OWN_FOLDER } from "../folder-state.ts";
@@ -18,6 +19,8 @@ const TOOLS = [".git", "node_modules", OWN_FOLDER];
 /** Files that identify a virtual environment or the result of an earlier run. */
 const MADE_HERE = ["pyvenv.cfg", "conda-meta", OWN_FOLDER];
 const BATCH = 4_096;
+/** What listing, sealing and sending an entry may take of the heap, in bytes. */
+const ENTRY_HEAP_BYTES = 1_536;
 const RENAME = "Rename it, or name it in .dekuperignore.";
 
 /** An entry that is not sent. */
@@ -141,7 +144,8 @@ class Walk {
     const position = await inside();
     const folder = { kind: "folder" as const, path, source: absolute, mode: mode & 0o777, isListed: false };
     const [entries, leftOut] = [this.entries.push(folder), this.leftOut.length];
-    for await (const children of childrenOf(absolute, names.sort(), position))
+    for await (const children of childrenOf(absolute, names.sort(), position)) {
+      requireHeap(this.entries.length);
       for (const { name, facts, isFolder, isIgnored } of children) {
         const [child, place] = [join(absolute, name), below(path, name)];
         const verdict = position.own?.ignores(child, isFolder);
@@ -155,6 +159,7 @@ class Walk {
             git: await position.git?.enter(child, verdict === false),
           }));
       }
+    }
     folder.isListed = this.entries.length === entries || folder.mode !== FOLDER_MODE;
     // Leaves out folders that contain only results of earlier runs, so that these do not change the inputs.
     if (mayStay && names.length > 0 && names.every((name) => this.madeHere.has(join(absolute, name)))) {
@@ -236,6 +241,21 @@ async function* childrenOf(folder: string, names: readonly string[], { git }: Po
     const ignored = await git?.ignored(children.filter(({ name }) => !TOOLS.includes(name)));
     yield children.map((child) => ({ ...child, isIgnored: ignored?.has(child.name) }));
   }
+}
+
+/** Node ends a process that outgrows its heap, with a message that names no cause. */
+function requireHeap(entries: number): void {
+  const { heap_size_limit: has } = getHeapStatistics();
+  if (entries * ENTRY_HEAP_BYTES <= has) return;
+  const most = Math.floor(has / ENTRY_HEAP_BYTES).toLocaleString("en");
+  throw new DekuperError(
+    "PATH_INVALID",
+    `inputs: there are more than ${most} files, for which Node's ${formatBytes(has)} of memory are too little.`,
+    {
+      details: { field: "inputs" },
+      hint: "Set NODE_OPTIONS=--max-old-space-size=8192, or pack the files into archives.",
+    },
+  );
 }
 
 function requireSendable(absolute: string, path: string): void {
