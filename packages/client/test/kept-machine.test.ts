@@ -28,6 +28,13 @@ describe("a kept machine", () => {
     assert.equal(whyNot({ remoteInputs: [{ from: "hf://org/model@c0ffee", to: "model" }] }), "inputs");
   });
 
+  it("does not take a task that needs a feature which its node lacks", () => {
+    assert.equal(whyNot({ needs: ["split"] }), "need for a newer release");
+    const able = { ...run, leases: run.leases.map((lease) => ({ ...lease, features: ["split"] })) };
+    const task = { spec: { ...spec, needs: ["split"] }, secrets: run.secrets };
+    assert.equal(whyNotKept(able, task as unknown as PreparedTask), undefined);
+  });
+
   it("does not take a task that chooses other providers, or allows a lower price", () => {
     assert.equal(whyNot({}, { choice: { never: [address(1)] } }), "choice of providers");
     assert.deepEqual([whyNot({}, { rateCap: 9n }), whyNot({}, { rateCap: 10n })], ["rate", undefined]);

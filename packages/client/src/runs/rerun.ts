@@ -3,6 +3,7 @@ import {
   DekuperError,
   formatAmount,
   handOverSeconds,
+  missingFeatures,
   type Refusal,
   refusalWords,
   rerunProblem,
@@ -56,6 +57,10 @@ export function whyNotKept(run: Run, task: PreparedTask): string | undefined {
   return (
     rerunProblem(run.spec, fits ? { ...spec, workers: run.spec.workers } : spec) ??
     (secretsOf(run) === secretsOf(task) ? undefined : "secrets") ??
+    // No offer is asked for, at which a node that lacks a feature would decline.
+    (missingFeatures(spec.needs, [...(lease.features ?? []), ...(run.spec.needs ?? [])]).length === 0
+      ? undefined
+      : "need for a newer release") ??
     (isSameProject ? undefined : "project") ??
     (JSON.stringify(choice) === JSON.stringify(run.choice) ? undefined : "choice of providers") ??
     (rateCap === undefined || lease.ratePerHour <= rateCap ? undefined : "rate")
