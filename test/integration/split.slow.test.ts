@@ -65,7 +65,7 @@ describe("a split input", { timeout: 1_200_000 }, () => {
     assert.equal(await run.command.ended, 0, run.tail());
     assert.match(await ended(run, "plan"), /split +worker-0 gets 2 files, 20.0 MiB\n +worker-1 gets 2 files/);
 
-    await rm(join(run.folder, "data/a"));
+    for (const path of ["data/a", "got"]) await rm(join(run.folder, path), { recursive: true });
     const at = run.lines.length;
     run.follow();
     assert.deepEqual(await sharesOf(run, 2, at), ["0: b 0 wrong", "1: c d 0 wrong"]);
@@ -75,7 +75,12 @@ describe("a split input", { timeout: 1_200_000 }, () => {
     await writeFile(join(run.folder, "data/a"), randomBytes(10 * MiB));
     await writeFile(
       join(run.folder, "task.yaml"),
-      JSON.stringify({ ...task, inputs: ["data"], keep: undefined, name: "whole" }),
+      JSON.stringify({
+        ...task,
+        inputs: ["data"],
+        resources: { ...resources, memory: "64Mi" },
+        name: "whole",
+      }),
     );
     assert.match(await ended(run, "plan"), /of inputs, its storage holds/);
   });
