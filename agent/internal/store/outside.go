@@ -85,7 +85,7 @@ func (o *outside) transports(ctx context.Context, own []string) (direct, proxied
 func (o *outside) ask(request *http.Request, own []string) (*http.Response, error) {
 	ctx, host := request.Context(), request.URL.Hostname()
 	if address, err := netip.ParseAddr(host); err == nil {
-		if err := o.check(host, address, own); err != nil {
+		if err := o.check(request.URL.Host, address, own); err != nil {
 			return nil, err
 		}
 	}
