@@ -95,7 +95,7 @@ func (l *listing) add(dir string, isWork bool, since time.Time) error {
 		case !l.takeRoom(len(name) + len(target)):
 			reason = tooLarge
 		case kind == fs.ModeDir:
-			l.Folders = append(l.Folders, treeFolder{name, mode, isWork})
+			l.Folders = append(l.Folders, treeFolder{Path: name, Mode: mode, Work: isWork})
 		case kind != 0 && kind != fs.ModeSymlink:
 			reason = special
 		case kind == fs.ModeSymlink && !staysInside(name, target):

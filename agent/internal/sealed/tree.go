@@ -67,6 +67,9 @@ type treeFile struct {
 	Unfinished bool `json:"unfinished,omitempty"`
 	// Rank is the only worker that gets this input. nil: all do.
 	Rank *int32 `json:"rank,omitempty"`
+	// In a volume: see stamps.go.
+	By  string `json:"by,omitempty"`
+	Sum string `json:"sum,omitempty"`
 
 	// While it is read:
 	root       *os.Root
@@ -74,6 +77,7 @@ type treeFile struct {
 	room       int64 // Size without holes.
 	unreadable bool
 	listed     stamp
+	content    contentSum
 	wasRead    bool       // False if all its parts are those of the last snapshot.
 	sample     uint32     // See savedCopy.
 	isBulk     bool       // See markBulk.
@@ -94,6 +98,7 @@ type treeLink struct {
 	Target string `json:"target"`
 	Work   bool   `json:"work,omitempty"`
 	Rank   *int32 `json:"rank,omitempty"`
+	By     string `json:"by,omitempty"`
 }
 
 // plainFolder is the mode of folders that follow from the files' paths.
@@ -103,6 +108,7 @@ type treeFolder struct {
 	Path string `json:"path"`
 	Mode uint32 `json:"mode"`
 	Work bool   `json:"work,omitempty"`
+	By   string `json:"by,omitempty"`
 }
 
 type treeSkip struct {

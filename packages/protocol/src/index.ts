@@ -337,6 +337,18 @@ export {
 /** @internal */
 export { MAX_ASKED_HEARTBEATS } from "./wire/heartbeats-channel.ts";
 /** @internal */
+export {
+  type Descent,
+  fittedLineage,
+  hasStamp,
+  joinLineages,
+  type Lineage,
+  lineageOf,
+  newestSaves,
+  replicaOfVolume,
+  stampOf,
+} from "./wire/lineage.ts";
+/** @internal */
 export { linkSigner, linkTypedData } from "./wire/link.ts";
 /** @internal */
 export { MAX_PAUSE_SECONDS, MAX_SAVING_PARTS } from "./wire/long-runs.ts";
@@ -377,7 +389,9 @@ export { stopLibp2p } from "./wire/stop-libp2p.ts";
 export {
   CACHES,
   cacheBytesOf,
+  type KeptSave,
   type KeptVolume,
+  MAX_MERGED_KEYS,
   MAX_REUSED,
   type VolumeKey,
 } from "./wire/volumes.ts";

@@ -2,13 +2,14 @@ import { bucketBytesOf, formatBytes, MAX_BUCKET_SLOTS, missingFeatures } from "@
 import { storageOfSite } from "../data/bucket-checkpoints.ts";
 import { RELEASED_SAVED_BYTES } from "../data/restore.ts";
 import type { FoundOffer } from "../order/offer.ts";
+import { volumeWarnings } from "../volumes/warnings.ts";
 import type { PreparedTask } from "./task.ts";
 import type { TaskWarning } from "./warning.ts";
 
 /** Shorter values are too common to be hidden. */
 const LEAST_SECRET = 6;
 
-type Previewed = Pick<PreparedTask, "spec" | "commandText" | "secrets" | "warnings">;
+type Previewed = Pick<PreparedTask, "spec" | "commandText" | "secrets" | "warnings" | "project">;
 
 /** Returns the command that a task will run, for people. It holds no secret's value and no control character. */
 export function commandWords(task: Previewed): string {
@@ -24,6 +25,7 @@ export function warningsOf(
 ): TaskWarning[] {
   const own = [
     ...(task.warnings ?? []).map(({ kind, message }) => ({ kind, message: shown(task, message) })),
+    ...volumeWarnings(task.project, task.spec),
     ...hired.flatMap(slowFiles),
     ...hired.flatMap((offer) => bucketLimit(task, offer)),
   ];

@@ -17,6 +17,8 @@ const path = z.string().refine((text) => pathProblem(text) === undefined, "expec
 const work = z.literal(true).optional();
 /** In inputs: the only worker of the run that gets the entry. */
 const rank = count(MAX_WORKERS - 1).optional();
+/** In a volume: the stamp of the save that changed the entry last. */
+const by = z.string().max(64).optional();
 
 /** A file of a tree. */
 const fileSchema = z.object({
@@ -32,6 +34,9 @@ const fileSchema = z.object({
   /** The file was open for writing when it was copied. */
   unfinished: z.literal(true).optional(),
   rank,
+  by,
+  /** In a volume: a checksum of the content, which does not depend on the key. */
+  sum: z.string().max(64).optional(),
 });
 export type TreeFile = z.output<typeof fileSchema>;
 
@@ -47,9 +52,9 @@ export const skipReasons = [
 
 const entriesSchema = z.object({
   files: z.array(fileSchema),
-  links: z.array(z.object({ path, target: z.string().min(1).max(4096), work, rank })),
+  links: z.array(z.object({ path, target: z.string().min(1).max(4096), work, rank, by })),
   /** Empty folders, and those with a mode other than 0o755. The others follow from the files' paths. */
-  folders: z.array(z.object({ path, mode, work })),
+  folders: z.array(z.object({ path, mode, work, by })),
 });
 export type TreeEntries = z.output<typeof entriesSchema>;
 
@@ -103,15 +108,9 @@ export async function openRoot(key: TaskKey, root: Digest, read: ReadPart): Prom
 
 /** Reads a tree's index. Throws `BLOB_CORRUPT`, also if a file refers to a part that the tree lacks. */
 export async function openIndex(key: TaskKey, root: TreeRoot, read: ReadPart): Promise<TreeIndex> {
-  const plain = new Uint8Array(root.index.length * MAX_PART_BYTES);
-  let length = 0;
-  for (const name of root.index) {
-    const piece = await key.open(await read(name));
-    if (piece.length > MAX_PART_BYTES) throw corrupt("index of a tree: a part is too large");
-    plain.set(piece, length);
-    length += piece.length;
-  }
-  const index = indexOf(jsonOf(plain.subarray(0, length)));
+  const pieces: Uint8Array[] = [];
+  for (const name of root.index) pieces.push(await key.open(await read(name)));
+  const index = indexOf(jsonOf(joined(pieces.splice(0))));
   for (const file of [...index.files, ...(index.shadowed?.files ?? [])]) {
     const size = file.parts.reduce((sum, [, , length]) => sum + length, 0);
     if (size !== file.size || file.parts.some(([part]) => part >= index.parts.length))
