@@ -135,13 +135,7 @@ export { readRevision } from "./chain/revision.ts";
 /** @internal */
 export { domainOf } from "./chain/typed-data.ts";
 /** @internal */
-export {
-  ENTRY_MEMORY_BYTES,
-  ENTRY_PATH_COPIES,
-  MANY_ENTRIES,
-  MAX_TREE_ENTRIES,
-  MAX_TREE_PATH_BYTES,
-} from "./sealed/limits.ts";
+export { listBytesOf, MANY_ENTRIES, MAX_TREE_ENTRIES, MAX_TREE_PATH_BYTES } from "./sealed/limits.ts";
 /** @internal */
 export { parseLongJson } from "./sealed/long-json.ts";
 /** @internal */

@@ -1,9 +1,8 @@
 import {
-  ENTRY_MEMORY_BYTES,
-  ENTRY_PATH_COPIES,
   type FolderTree,
   formatBytes,
   formatMiB,
+  listBytesOf,
   MANY_ENTRIES,
   MAX_TREE_ENTRIES,
   MAX_TREE_PATH_BYTES,
@@ -43,7 +42,7 @@ export function inputSizesOf(
       `paths of ${formatBytes(pathBytes)} in all`,
       `at most ${formatBytes(MAX_TREE_PATH_BYTES)}; shorten them`,
     );
-  const neededGiB = Math.ceil((entries * ENTRY_MEMORY_BYTES + pathBytes * ENTRY_PATH_COPIES) / 2 ** 30);
+  const neededGiB = Math.ceil(listBytesOf(entries, pathBytes) / 2 ** 30);
   if (entries > MANY_ENTRIES && memoryMiB < neededGiB * 1024)
     throw invalid(
       "resources.memory",

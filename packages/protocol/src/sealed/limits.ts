@@ -9,6 +9,6 @@ export const MAX_INDEX_PARTS = 256;
 
 /** Inputs with more entries than this need the feature `many-files`: a released agent has 192 MiB. */
 export const MANY_ENTRIES = 250_000;
-/** What an agent may need of the task's `memory` for each entry, in bytes, beside `ENTRY_PATH_COPIES` times its path. */
-export const ENTRY_MEMORY_BYTES = 640;
-export const ENTRY_PATH_COPIES = 3;
+
+/** Returns what an agent may need of the task's `memory` to open a tree, in bytes. */
+export const listBytesOf = (entries: number, pathBytes: number): number => 640 * entries + 3 * pathBytes;
