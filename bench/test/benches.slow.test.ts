@@ -28,6 +28,12 @@ test("loop times a run on a kept machine and rsync, and counts what one changed 
   assert.ok((again?.sentShare ?? 1) < 0.01);
 });
 
+test("checkpoints counts what a few saves leave on the disks of both releases", async () => {
+  const figures = await bench("checkpoints/disk", "--rounds", "5");
+  assertMeasured(figures as never, ["diskRatio"]);
+  assertMeasured(figures.disk?.released as never, ["last", "most"]);
+});
+
 test("train-across runs as a paid run over the long line, and tells the model's size", async () => {
   const { wan, diloco } = await bench("across/training", "--rounds", "2");
   assertMeasured(wan, ["ratio"]);

@@ -22,7 +22,9 @@ type program struct {
 	nodes     nodes
 	outside   outside
 	pushPause time.Duration // Before a file is sent to a bucket again.
-	in, out   atomic.Int64  // Bytes from and to consumers and other nodes that the daemon has not heard of.
+	relay     relay
+	in, out   atomic.Int64 // Bytes from and to consumers and other nodes that the daemon has not heard of.
+	relayed   atomic.Int64 // The same for ssh, both ways.
 	counting  atomic.Bool
 }
 
@@ -90,6 +92,7 @@ func (s *Store) Serve(in io.Reader, out io.Writer) error {
 		"copy":    taking(p.copy),
 		"push":    taking(p.push),
 		"pull":    taking(p.pull),
+		"route":   taking(p.relay.issue),
 	})
 }
 
@@ -107,7 +110,7 @@ func (p *program) count(counter *atomic.Int64, bytes int64) {
 	if p.counting.CompareAndSwap(false, true) {
 		time.AfterFunc(reportEvery, func() {
 			p.counting.Store(false)
-			p.daemon.tell("counted", map[string]int64{"received": p.in.Swap(0), "sent": p.out.Swap(0)})
+			p.daemon.tell("counted", map[string]int64{"received": p.in.Swap(0), "sent": p.out.Swap(0), "relayed": p.relayed.Swap(0)})
 		})
 	}
 }

@@ -75,13 +75,14 @@ export type StoreWork = {
   copy: Call<{ upload: Upload; names: Names; from: object }>;
   push: Call<Link & { headers: Readonly<Record<string, string>>; names: Names }>;
   pull: Call<Link & { pin: string; name: Digest; offset: number; size: number }>;
+  route: Call<{ consumer: string; address: string }, string>;
 };
 
 /** The daemon's functions. */
 export type StoreRequests = {
   grant(request: { readonly upload: Upload; readonly size: number }): Promise<Grant>;
   moved(request: { readonly transfer: number; readonly parts: readonly StoredPart[] }): Promise<void>;
-  counted(request: { readonly received: number; readonly sent: number }): Promise<void>;
+  counted(request: Readonly<Record<"received" | "sent" | "relayed", number>>): Promise<void>;
   failed(words: string): Promise<void>;
 };
 
