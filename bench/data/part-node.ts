@@ -1,7 +1,7 @@
 /** A node's part store for the data bench: `part-node.ts FOLDER CONSUMER`. Sends the way to its server to its parent. */
 import { readFileSync } from "node:fs";
 import type { Address } from "viem";
-import { openPartDesk } from "../../oracle/src/store/part-desk.ts";
+import { openPartDesk } from "../../oracle/src/peer/part-desk.ts";
 import { readableBy } from "../../oracle/src/store/pins.ts";
 import { openStore } from "../../oracle/test/stores.ts";
 

@@ -22,12 +22,12 @@ import {
   taskIdOf,
 } from "@dekuper/protocol";
 import { type Address, bytesToHex, type Hex, hexToBytes, zeroHash } from "viem";
+import { openPartDesk } from "../../oracle/src/peer/part-desk.ts";
 import type { Answers, ReadPolicy } from "../../oracle/src/peer/peer.ts";
 import { createPeerNode } from "../../oracle/src/peer/peer-node.ts";
 import { sealDelivery } from "../../oracle/src/result/delivery.ts";
 import { signResult } from "../../oracle/src/result/statement.ts";
 import { createLogStore } from "../../oracle/src/store/log-store.ts";
-import { openPartDesk } from "../../oracle/src/store/part-desk.ts";
 import { readableBy } from "../../oracle/src/store/pins.ts";
 import { openStore } from "../../oracle/test/stores.ts";
 import type { TestChain } from "../../packages/client/test/chain.ts";

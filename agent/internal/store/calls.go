@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// message is one line between the daemon and the store. oracle/src/service/calls.ts is the other side.
+// message is one line between the daemon and the store. oracle/src/store/calls.ts is the other side.
 type message struct {
 	Kind    string          `json:"kind"` // ask, stop, answer or failure
 	ID      int64           `json:"id"`

@@ -16,9 +16,9 @@ import {
 } from "@dekuper/protocol";
 import { type Address, bytesToHex, type Hex } from "viem";
 import type { KeyedTree } from "../cluster/driver.ts";
-import { connectCalls } from "../service/calls.ts";
 import { errorFields, type OracleLog, printable } from "../service/log.ts";
 import type { BlobStore } from "../store/blob-store.ts";
+import { connectCalls } from "../store/calls.ts";
 import { SPARE } from "../store/pins.ts";
 import { FileCache } from "./file-cache.ts";
 import type {

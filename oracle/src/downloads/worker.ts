@@ -12,7 +12,7 @@ import {
   type TreeIndex,
 } from "@dekuper/protocol";
 import { type Hex, hexToBytes } from "viem";
-import { connectCalls } from "../service/calls.ts";
+import { connectCalls } from "../store/calls.ts";
 import { untilDone } from "./content.ts";
 import { type Get, publicGet, Unfit } from "./get.ts";
 import { type Pieces, type StoredFile, takeIn } from "./intake.ts";

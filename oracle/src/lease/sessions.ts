@@ -8,8 +8,8 @@ import {
   type WorkerStats,
 } from "@dekuper/protocol";
 import type { ClusterDriver } from "../cluster/driver.ts";
+import type { PartDesk } from "../peer/part-desk.ts";
 import type { Answers, Caller, Sessions } from "../peer/peer.ts";
-import type { PartDesk } from "../store/part-desk.ts";
 import { phaseOf, type Runs } from "./runs.ts";
 
 type Driver = Pick<ClusterDriver, "join" | "stats" | "admitSsh">;

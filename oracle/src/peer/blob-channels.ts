@@ -1,11 +1,11 @@
 import { DekuperError, encodeAnswer, type RequestOf } from "@dekuper/protocol";
 import type { BlobStore } from "../store/blob-store.ts";
-import { requireCustomer } from "../store/part-desk.ts";
 import { readableBy } from "../store/pins.ts";
 import type { Call } from "./call.ts";
 import type { Place } from "./limits/places.ts";
 import type { Shares } from "./limits/shares.ts";
 import type { CountPeer } from "./options.ts";
+import { requireCustomer } from "./part-desk.ts";
 import type { ReadPolicy } from "./peer.ts";
 
 interface Parts {

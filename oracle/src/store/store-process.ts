@@ -5,7 +5,7 @@ import { getCACertificates } from "node:tls";
 import { DekuperError, type Digest } from "@dekuper/protocol";
 import { proxyEnvOf } from "@dekuper/protocol/node";
 import type { PodWay } from "../cluster/driver.ts";
-import { type CallPort, connectCalls } from "../service/calls.ts";
+import { type CallPort, connectCalls } from "./calls.ts";
 
 /** A named set of parts. Times in Unix milliseconds; `readAt` is 0 if nobody has read it since the store started. */
 export interface Pin {

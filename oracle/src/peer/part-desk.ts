@@ -8,11 +8,11 @@ import {
   type RequestOf,
 } from "@dekuper/protocol";
 import { type Address, bytesToHex, zeroHash } from "viem";
-import type { CountPeer } from "../peer/options.ts";
-import type { ReadPolicy } from "../peer/peer.ts";
-import type { BlobStore } from "./blob-store.ts";
-import { readableBy } from "./pins.ts";
-import type { Grant } from "./store-process.ts";
+import type { BlobStore } from "../store/blob-store.ts";
+import { readableBy } from "../store/pins.ts";
+import type { Grant } from "../store/store-process.ts";
+import type { CountPeer } from "./options.ts";
+import type { ReadPolicy } from "./peer.ts";
 
 /** The lease for which parts come. `rank`: the only worker that needs them. */
 type Sent = LeaseRef & { readonly rank?: number | undefined };
