@@ -177,6 +177,16 @@ export class BlobStore {
     return this.work.copy(...order);
   }
 
+  /** Writes parts into a file of a consumer's bucket. */
+  push(...order: Parameters<StoreWork["push"]>): Promise<void> {
+    return this.work.push(...order);
+  }
+
+  /** Stores a part from such a file. */
+  pull(...order: Parameters<StoreWork["pull"]>): Promise<void> {
+    return this.work.pull(...order);
+  }
+
   /** Returns a TLS server name that leads one connection of a consumer from the HTTPS port to an agent's `HOST:PORT`. */
   route(consumer: string, address: string): Promise<string> {
     return this.work.route({ consumer, address });

@@ -109,14 +109,17 @@ export class VolumeService implements Pick<Answers, "volumes" | "saves" | "disca
 
   async reuse(request: RequestOf<"reuse">, { consumer }: Caller): Promise<AnswerOf<"reuse">> {
     const { volumes, journal, blobs } = this.deps;
-    const { id, parts, isStart } = request;
+    const { id, parts, rank, isStart } = request;
     const record = journal.find(request);
     if (record === undefined || record.consumer !== consumer || record.isClosed)
       throw new DekuperError("NOT_FOUND", `This node has no lease ${leaseName(request)} of this consumer's.`);
     const start = startOfVolume(record, id);
     if (parts !== undefined) {
       const missing = new Set(await blobs.add(isStart ? start : keptInputsOf(record), parts));
-      await blobs.add(uploadsOf(record), parts);
+      await blobs.add(
+        uploadsOf(record, rank !== undefined && rank < record.envelope.workers ? rank : undefined),
+        parts,
+      );
       return { has: parts.map((name) => Number(!missing.has(name))).join("") };
     }
     const kept = volumes.find(consumer, id);

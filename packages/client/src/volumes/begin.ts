@@ -112,7 +112,14 @@ async function send(to: Beginning, parts: readonly (TreePart | UnnamedPart)[]): 
 
 /** Tells a node which parts belong to a volume, or with `isStart` to what it begins with. Returns those that it has. */
 export async function reuseParts(
-  { links, node, lease, id, signal }: Omit<Destination, "hasSaves"> & SendOptions,
+  {
+    links,
+    node,
+    lease,
+    id,
+    rank,
+    signal,
+  }: Omit<Destination, "hasSaves"> & SendOptions & Pick<TreePart, "rank">,
   names: readonly Digest[],
   isStart = false,
 ): Promise<Set<Digest>> {
@@ -122,7 +129,7 @@ export async function reuseParts(
     const { has } = await links.ask(
       node,
       "reuse",
-      { ...lease, id, parts, ...(isStart && { isStart }) },
+      { ...lease, id, parts, ...(isStart && { isStart }), ...(rank !== undefined && { rank }) },
       signal,
     );
     for (const [number, name] of parts.entries()) if (has[number] === "1") there.add(name);

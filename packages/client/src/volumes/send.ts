@@ -1,8 +1,8 @@
-import { type Digest, isDekuperError, type LeaseRef } from "@dekuper/protocol";
+import { type Digest, isDekuperError, type LeaseRef, type UnnamedPart } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { SpendingKey } from "../account/keys.ts";
 import type { Signer } from "../account/signer.ts";
-import { type SendOptions, sendParts, sendTask } from "../data/send.ts";
+import { contentsAt, type SendOptions, sendParts, sendTask } from "../data/send.ts";
 import type { Links } from "../peer/links.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { beginVolume, reuseParts } from "./begin.ts";
@@ -33,20 +33,18 @@ export async function sendProject(sending: Sending, options: SendOptions = {}): 
   const { links, key, node, lease, task, volumes, features, isRerun } = sending;
   const { signal } = options;
   const own = volumes.isCached ? task.project?.inputsAt(node) : undefined;
-  const known = own?.tree.contents.flatMap(({ knownName }) => knownName ?? []) ?? [];
-  const there = own ? await reuseParts({ ...sending, id: own.id, signal }, known) : new Set<Digest>();
-  const changed = own?.tree.contents.filter(
-    ({ knownName }) => knownName === undefined || !there.has(knownName),
-  );
+  const contents = contentsAt(own?.tree, task.spec, lease.index);
+  const there = own ? await reuseInputs({ ...sending, id: own.id, signal }, contents) : new Set<Digest>();
+  const changed = contents.filter(({ knownName }) => knownName === undefined || !there.has(knownName));
   const rest = { ...task, inputs: own ? undefined : task.inputs };
   await sendTask(links, node, lease, rest, { ...options, more: changed });
   if (own !== undefined) {
-    const { ends, parts } = await own.tree.sealed(signal);
+    const { ends } = await own.tree.sealed(signal);
     await sendParts(links, node, lease, ends, { signal });
-    await reuseParts(
-      { ...sending, id: own.id, signal },
-      parts.flatMap(({ name }) => (there.has(name) ? [] : name)),
-    );
+    await reuseInputs({ ...sending, id: own.id, signal }, [
+      ...changed,
+      ...ends.map(({ name }) => ({ knownName: name })),
+    ]);
   }
   // The node puts these into the pods before the hire.
   const caches = isRerun ? [] : foldersOf(volumes).filter(({ kind }) => kind === "cache");
@@ -61,6 +59,19 @@ export async function sendProject(sending: Sending, options: SendOptions = {}): 
       if (look === MOST_LOOKS || !isDekuperError(error, "BLOB_NOT_FOUND")) throw error;
     }
   }
+}
+
+/** `reuseParts` for the parts whose names are known, each for the workers that need it. */
+async function reuseInputs(
+  reusing: Parameters<typeof reuseParts>[0],
+  parts: readonly Pick<UnnamedPart, "knownName" | "rank">[],
+): Promise<Set<Digest>> {
+  const there = new Set<Digest>();
+  for (const [rank, share] of Map.groupBy(parts, (part) => part.rank)) {
+    const names = [...new Set(share.flatMap(({ knownName }) => knownName ?? []))];
+    for (const name of await reuseParts({ ...reusing, rank }, names)) there.add(name);
+  }
+  return there;
 }
 
 /** Looks the volumes up only now: the run that this one replaces or moves has saved since the plan. */

@@ -3,7 +3,7 @@ import { count, hex32, unixSeconds } from "../base/codecs.ts";
 import { MAX_VOLUMES } from "../task/mounts.ts";
 import type { Resources } from "../task/resources.ts";
 import { lineageSchema, replicaSchema, stampSchema } from "./lineage.ts";
-import { bytes, lease } from "./run-status.ts";
+import { bytes, lease, onlyFor } from "./run-status.ts";
 
 /** The caches that nodes keep for a project, in the order in which they get room. */
 export const CACHES = ["uv", "pip", "huggingface"] as const;
@@ -111,6 +111,7 @@ export const volumeChannels = {
       ...lease.shape,
       id: hex32,
       parts: z.array(hex32).max(MAX_REUSED).optional(),
+      rank: onlyFor,
       /** True for what a named volume begins with: `parts`, or the whole save with this `root`. It stays until the run's first save. */
       isStart: z.boolean().optional(),
       root: hex32.optional(),
