@@ -13,6 +13,8 @@ const SAMPLE_MS = 50;
 interface Cost {
   readonly msPerGiB: number;
   readonly mainThreadMsPerGiB: number;
+  /** What that thread did in as long a time before, when nothing was copied. */
+  readonly idleMsPerGiB: number;
   /** Of the daemon, its programs and the pod's agents together. */
   readonly peakMiB: number;
 }
@@ -45,6 +47,7 @@ export async function measureSealing(runs = 3): Promise<Report> {
       row("for each GiB, ms", "msPerGiB", ""),
       [`speed / that of ${BASELINE.version}`, 1, speedup, "", "at least 2"],
       row("the daemon's main thread for each GiB, ms", "mainThreadMsPerGiB", "under 50"),
+      row("that thread in as long a time without a copy, ms", "idleMsPerGiB", ""),
       row("peak memory of daemon, store and agents, MiB", "peakMiB", ""),
       ["time for each GiB / that at 1 GiB", "", 1, time, "at most 1.2"],
       ["peak memory / that at 1 GiB", "", 1, memory, "at most 1.2"],
@@ -67,7 +70,12 @@ function medianOf(costs: readonly Cost[]): Cost {
       costs.map((cost) => cost[key]),
       0.5,
     );
-  return { msPerGiB: of("msPerGiB"), mainThreadMsPerGiB: of("mainThreadMsPerGiB"), peakMiB: of("peakMiB") };
+  return {
+    msPerGiB: of("msPerGiB"),
+    mainThreadMsPerGiB: of("mainThreadMsPerGiB"),
+    idleMsPerGiB: of("idleMsPerGiB"),
+    peakMiB: of("peakMiB"),
+  };
 }
 
 async function seal({ network }: MixedMarket, provider: Provider, gib: number): Promise<Cost> {
@@ -95,13 +103,15 @@ dd if=/dev/urandom of='new\n' bs=1M count=${gib * 1024} conv=fsync 2>&-; mv new?
   sample();
   const { log } = await network.result(run);
   const from = Date.now() - uptimeMs() + uptimeMs(UPTIME_LINE.exec(log)?.[0] ?? log);
-  const during = samples.slice(
-    samples.findLastIndex(({ at }) => at <= from),
-    samples.findIndex(({ at }) => at >= to) + 1,
-  );
+  const first = samples.findLastIndex(({ at }) => at <= from);
+  const during = samples.slice(first, samples.findIndex(({ at }) => at >= to) + 1);
+  const grown = (span: typeof samples, key: "at" | "cpuMs"): number =>
+    (span.at(-1)?.[key] ?? Number.NaN) - (span[0]?.[key] ?? 0);
+  const [before, msPerGiB] = [samples.slice(0, first + 1), Math.round((to - from) / gib)];
   const cost = {
-    msPerGiB: Math.round((to - from) / gib),
-    mainThreadMsPerGiB: Math.round(((during.at(-1)?.cpuMs ?? Number.NaN) - (during[0]?.cpuMs ?? 0)) / gib),
+    msPerGiB,
+    mainThreadMsPerGiB: Math.round(grown(during, "cpuMs") / gib),
+    idleMsPerGiB: Math.round((msPerGiB * grown(before, "cpuMs")) / grown(before, "at")),
     peakMiB: Math.round(Math.max(...during.map(({ kiB }) => kiB)) / 1024),
   };
   say(`${provider.name}, ${gib} GiB: ${JSON.stringify(cost)}`);

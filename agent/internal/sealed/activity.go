@@ -182,8 +182,8 @@ func isOpenForWriting(name string) bool {
 
 // history is what a command has written, without the files that are half-written now.
 type history struct {
-	counts map[string]int
-	writes []write
+	counts, versions map[string]int
+	writes           []write
 	// halfSince is when the first of the half-written files was opened. Zero: there are none.
 	halfSince time.Time
 	// isRewriting: one of them was whole before.
@@ -211,7 +211,7 @@ func (a *activity) history(half map[string]bool, hasEnded bool) (h history) {
 	a.lock.Lock()
 	defer a.lock.Unlock()
 	maps.Copy(h.counts, a.counts)
-	h.writes = slices.Clone(a.writes)
+	h.writes, h.versions = slices.Clone(a.writes), maps.Clone(a.versions)
 	for name, isUncopied := range half {
 		since, versions := a.opened[name].since, a.versions[name]
 		for at := len(h.writes) - 1; at >= 0 && hasEnded && !a.opened[name].isNew; at-- {

@@ -164,7 +164,7 @@ func (h history) isInSave(whole []string, hasEnded bool, cut Cut, now time.Time)
 func (h history) isOfOneFile(whole []string) bool {
 	var written []string
 	for _, name := range whole {
-		if h.counts[seriesOf(name)] > 0 {
+		if h.versions[name] > 0 {
 			written = append(written, name)
 		}
 	}

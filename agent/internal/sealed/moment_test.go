@@ -9,11 +9,12 @@ import (
 
 // saves is the history of a command that writes these files in turn, each at its millisecond.
 func saves(writes ...any) (h history) {
-	h.counts = map[string]int{}
+	h.counts, h.versions = map[string]int{}, map[string]int{}
 	for at := 0; at < len(writes); at += 2 {
 		name, moment := writes[at].(string), after(writes[at+1].(int))
 		h.writes = append(h.writes, write{name, moment, moment})
 		h.counts[seriesOf(name)]++
+		h.versions[name]++
 	}
 	return h
 }
@@ -44,6 +45,7 @@ func TestASaveIsUnderWayUntilItsLastFileIsWritten(t *testing.T) {
 		"between two fast saves":            {past: saves(fast...), whole: both, now: 9850},
 		"between two files of a fast save":  {past: saves(append(fast, "model.pt", 10_000)...), whole: both, now: 10_030, isInSave: true},
 		"just after the only file":          {past: saves("model.pt", 0, "model.pt", 50), whole: both[:1], now: 51},
+		"the same beside a restored shard":  {past: saves("shard0", 0, "shard0", 50), whole: []string{"shard0", "shard1"}, now: 51},
 		"killed between two files":          {past: saves(slow...), whole: both, cut: &Cut{IsKilled: true, FailedAt: after(122_000)}, isInSave: true},
 		"killed after the last file":        {past: saves(slow[:8]...), whole: both, cut: &Cut{IsKilled: true, FailedAt: after(65_010)}},
 		"ended by SIGTERM between two":      {past: saves(slow...), whole: both, cut: &Cut{TermAt: after(122_000)}, isInSave: true},

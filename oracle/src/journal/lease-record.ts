@@ -182,6 +182,8 @@ export interface LeaseRecord {
   readonly resumeOutput?: Digest;
   /** The attempt whose last checkpoint was taken, after it had ended. */
   readonly savedAttempt?: number;
+  /** The last attempt whose commands were found in the middle of a save. */
+  readonly tornAttempt?: number;
   readonly attempts?: readonly AttemptTime[];
   readonly pause?: Pause | undefined;
   readonly stopCause?: StopCause;

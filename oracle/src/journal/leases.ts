@@ -147,6 +147,10 @@ export class LeaseJournal {
     this.did("saved");
   }
 
+  recordTorn(lease: LeaseRef, attempt: number): void {
+    this.change(lease, () => ({ tornAttempt: attempt }));
+  }
+
   /** Records that the command must end and never start again. Later causes and reasons are ignored. */
   recordStop(lease: LeaseRef, cause: StopCause, reason?: EndReason): void {
     this.change(lease, (facts) => {

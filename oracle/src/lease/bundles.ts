@@ -33,7 +33,10 @@ export type Folder = (typeof FOLDERS)[number];
 export interface BundleDeps {
   readonly driver: Pick<ClusterDriver, "snapshot" | "freeze" | "thaw">;
   readonly blobs: BlobStore;
-  readonly journal: Pick<LeaseJournal, "find" | "recordBundle" | "recordGiven" | "recordSuperseded">;
+  readonly journal: Pick<
+    LeaseJournal,
+    "find" | "recordBundle" | "recordTorn" | "recordGiven" | "recordSuperseded"
+  >;
   readonly progress: Pick<CopyProgress, "note">;
   /** The last step that the log of a lease's current attempt names. */
   readonly stepOf: (lease: LeaseRecord) => number | undefined;
@@ -86,7 +89,10 @@ export class Bundles {
     );
     const frozen =
       folder === "checkpoint" ? await this.freezing.freeze(lease, places, limit.signal) : undefined;
-    if (frozen === "torn") return before;
+    if (frozen === "torn") {
+      this.deps.journal.recordTorn(lease, lease.attempt);
+      return before;
+    }
     const memory = this.memoryOf(lease, folder);
     const states =
       frozen && JSON.stringify([lease.attempt, frozen.heldBack, frozen.moments.map((one) => one?.state)]);

@@ -36,6 +36,7 @@ export type RecordFacts = Pick<
   | "resume"
   | "checkpoint"
   | "savedAttempt"
+  | "tornAttempt"
   | "run"
   | "round"
   | "result"

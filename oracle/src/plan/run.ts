@@ -124,7 +124,7 @@ function planLost(record: RecordFacts, lease: SeenLease | undefined): Plan {
   return mayRestart(record) && record.pause?.isFinal !== true ? act("restart") : lost(lease?.reason);
 }
 
-/** Decides the next step after all commands have ended. Restarts them if they failed after a new checkpoint. */
+/** Decides the next step after all commands have ended. Restarts them if they failed after a new checkpoint, or in the middle of one. */
 function planEnded(
   { record, cluster, node }: LeaseFacts,
   { end }: SeenLease,
@@ -137,7 +137,10 @@ function planEnded(
   if ((end?.exitCode === 0 && record.stopCause === undefined) || record.run !== undefined) return act("seal");
   if (record.savedAttempt !== record.attempt) return act("save");
   const hasFailed = cause === undefined && end !== undefined && !end.outOfMemory && !end.timeLimit;
-  const hasProgress = record.checkpoint !== undefined && record.checkpoint.digest !== record.resume;
+  const { checkpoint, resume, key, attempt, tornAttempt } = record;
+  const hasProgress =
+    (checkpoint !== undefined && checkpoint.digest !== resume) ||
+    (tornAttempt === attempt && (checkpoint ?? key?.checkpoint) !== undefined);
   return hasFailed && hasProgress && mayRestart(record) ? act("restart") : act("seal");
 }
 

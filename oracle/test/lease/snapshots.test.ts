@@ -168,7 +168,7 @@ describe("snapshots of running workers", () => {
 
 describe("a checkpoint stays as it is", () => {
   it("if a worker's files change under the copy, or are of another save", async (t) => {
-    const { save, textsIn, state, onDisk } = await running(t);
+    const { save, textsIn, state, onDisk, record } = await running(t);
     await save(["a1", "b1"]);
     await save(["a2", "spoiled"]);
     assert.deepEqual(
@@ -178,6 +178,7 @@ describe("a checkpoint stays as it is", () => {
     state.moments = [{ saves: { "shard-N": 2 } }];
     await save(["a2", "b1"]);
     assert.deepEqual([await textsIn("checkpoint"), state.isTorn], [["a1", "b1"], true]);
+    assert.equal(record().tornAttempt, 1);
   });
 
   it("if a lost worker had a part in it, and only then", async (t) => {

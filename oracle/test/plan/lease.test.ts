@@ -285,6 +285,12 @@ describe("commands that have failed", () => {
       acts({ record: aRun({ checkpoint, savedAttempt: 1, ...change }), cluster: failed }, "seal");
   });
 
+  it("start again from the checkpoint before, if they failed in the middle of a save", () => {
+    const torn = { savedAttempt: 1, tornAttempt: 1 };
+    acts({ record: aRun({ ...torn, checkpoint, resume: checkpoint.digest }), cluster: failed }, "restart");
+    acts({ record: aRun({ ...torn, checkpoint: undefined }), cluster: failed }, "seal");
+  });
+
   it("end the run if memory, time, money or the consumer ended them", () => {
     const record = aRun({ checkpoint, savedAttempt: 1 });
     for (const change of [{ outOfMemory: true }, { timeLimit: true }])

@@ -2,7 +2,7 @@ import { deepEqual, equal, match, partialDeepStrictEqual, rejects } from "node:a
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { fetchEarlier, type Run } from "@dekuper/client";
+import { fetchEarlier, moveRun, type Run } from "@dekuper/client";
 import { checkpointFolder, folderSink } from "@dekuper/client/node";
 import type { AttemptTime, BundleInfo, RunStatus } from "@dekuper/protocol";
 import type { Address } from "viem";
@@ -205,6 +205,11 @@ it("warns once of a provider's full disk, which may have room for moments", asyn
   const words = events.flatMap((event) => (event.kind === "notice" ? event.words : []));
   equal(words.length, 1);
   match(`${words}`, /provider's disk is full.*dekuper cp .*dekuper move /);
+});
+
+it("does not pause a run for a move whose last save has no room", async () => {
+  const links = linksOf([{ ...running, isDiskFull: true }]);
+  await rejects(moveRun({ links, run: aRun() } as never), { code: "DISK_FULL" });
 });
 
 it("does not wait for a provider with a full disk once the user has stopped its clock", async () => {

@@ -59,10 +59,14 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
   requireUnfinished(status);
   // The last save leaves its pods through the node's own disk.
   if (status.isDiskFull === true)
-    throw new DekuperError("DISK_FULL", `The disk of ${old.provider} is full, so it cannot take the run's last save.`, {
-      hint: "The run goes on where it is. Copy files with `dekuper cp`, and move it when there is room.",
-      retryable: true,
-    });
+    throw new DekuperError(
+      "DISK_FULL",
+      `The disk of ${old.provider} is full, so it cannot take the run's last save.`,
+      {
+        hint: "The run goes on where it is. Copy files with `dekuper cp`, and move it when there is room.",
+        retryable: true,
+      },
+    );
   if (status.attempt > 0 && status.attempts === undefined && !old.features?.includes("move"))
     throw lacksFeatures(
       "node",
