@@ -1,5 +1,6 @@
 import { fromLocalMarket } from "./local-market.ts";
 import { USUAL_CONFIG } from "./node/own-node.ts";
+import { resumeOptions } from "./resume-flag.ts";
 import { type Entry, REPEATED } from "./run.ts";
 
 export { copiesCommands } from "./consumer/copies-commands.ts";
@@ -24,10 +25,6 @@ const providers = [
   ["--never <node>", "never hire this node; can be repeated", REPEATED],
   ["--region <name>", "hire only nodes that name this region; can be repeated", REPEATED],
 ] as const;
-const resume = [
-  "--resume [run]",
-  "go on from the newest work that a run of this name has saved, or from the run that you name",
-] as const;
 const to = ["--to <folder>", "where the result goes (default: ./NAME-ID)"] as const;
 
 const days = [
@@ -41,7 +38,7 @@ export const consumerCommands: readonly Entry[] = [
   {
     usage: "plan <file> [arguments...]",
     about: "show which providers can run a task or a script, and what it costs",
-    options: [gpu, env, duration, keep, ...providers, resume],
+    options: [gpu, env, duration, keep, ...providers, ...resumeOptions],
     load: async () => (await import("./consumer/plan.ts")).plan,
   },
   {
@@ -57,7 +54,7 @@ export const consumerCommands: readonly Entry[] = [
       to,
       ["-d, --detach", "leave the run to a background supervisor, once it has a provider or waits for one"],
       ["--stop-on-exit", "stop the run on Ctrl-C or SIGTERM, as when CI cancels its job"],
-      resume,
+      ...resumeOptions,
       ["--replace", "stop a running run of this name first; its output is saved"],
       ["--new", "start another run even if one with this name is still running"],
       ["--wait", "if all providers are busy, wait until one is free"],

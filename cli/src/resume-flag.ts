@@ -14,3 +14,22 @@ export function withResumeApart(args: readonly string[]): string[] {
     (!followsScript && /^[a-z0-9][a-z0-9-]*$/.test(next) && !existsSync(next));
   return at < 0 || isRun ? [...args] : args.toSpliced(end, 0, "--resume").toSpliced(at, 1);
 }
+
+export const resumeOptions = [
+  [
+    "--resume [run]",
+    "go on from the newest work that a run of this name has saved, or from the run that you name",
+  ],
+  ["--earlier", "resume from what that run had saved before a restart instead"],
+] as const;
+
+export interface ResumeFlags {
+  readonly resume?: boolean | string | undefined;
+  readonly earlier?: boolean | undefined;
+}
+
+/** `--earlier` alone resumes too. */
+export const resumeOf = ({ resume, earlier }: ResumeFlags): ResumeFlags => ({
+  resume: resume ?? earlier,
+  earlier,
+});

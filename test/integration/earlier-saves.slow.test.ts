@@ -12,7 +12,7 @@ const network = await NetworkFixture.open({ providers: 2, images: ["busybox"] })
 after(() => network[Symbol.asyncDispose]());
 
 /** Each start saves up to its last epoch and then rests. Only the first one comes far. */
-const command = `[ -e last.pt ] && last=2 || last=52
+const command = `echo "found $(cat last.pt $CHECKPOINT_DIR/last.pt 2>&- | xargs)"; [ -e last.pt ] && last=2 || last=52
 for epoch in $(seq $last); do
   for folder in . $CHECKPOINT_DIR; do echo "epoch $epoch" > $folder/new && mv $folder/new $folder/last.pt; done
   echo "step $epoch"; sleep 0.05
@@ -54,10 +54,13 @@ async function assertKept(run: FollowedRun, beforeFetch?: () => Promise<void>): 
 }
 
 describe("what a script that starts from zero had saved can be fetched", () => {
-  it("after a lost pod", async () => {
+  it("after a lost pod, and a run can go on from it", async () => {
     await using run = await atEpoch52("lost-pod");
     await network.killWorker(await run.record(), 0);
     await assertKept(run);
+    const from = run.lines.length;
+    run.follow("--resume", "--earlier");
+    assert.equal((await run.line(/^found/, from)).text, "found epoch 52 epoch 52");
   });
 
   it("after a move, when the old node is gone", async () => {

@@ -1,4 +1,5 @@
 import { trialsOf } from "@dekuper/client";
+import { type ResumeFlags, resumeOf } from "../resume-flag.ts";
 import type { Handler } from "../run.ts";
 import { briefingJson, printBriefing } from "../running/briefing.ts";
 import { runLine } from "../running/find-run.ts";
@@ -10,8 +11,7 @@ import { taskOptionsOf } from "../running/task-flags.ts";
 import { findTask, runCommand, type ScriptOptions } from "./script.ts";
 import { sweepWords } from "./sweep-words.ts";
 
-interface Flags extends ScriptOptions {
-  readonly resume?: boolean | string | undefined;
+interface Flags extends ScriptOptions, ResumeFlags {
   readonly wait?: boolean | undefined;
 }
 
@@ -20,11 +20,12 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
   const session = await context.session();
   const wanted = await findTask(args, flags, session.market);
   const trials = flags.sweep && trialsOf(flags.sweep);
-  const { resume, wait } = flags;
+  const { resume, earlier, wait } = { ...flags, ...resumeOf(flags) };
   context.progress.step("reading the task and its inputs");
   const proposal = await session.dekuper.plan(wanted.path, {
     ...(await taskOptionsOf(context, wanted)),
     resume,
+    earlier,
     wait,
     trials: trials?.length,
     signal: context.signal,
@@ -54,7 +55,7 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
       if (others.length > 0) out.paragraph("\nStill running under this name:", "yellow");
       for (const run of others) out.paragraph(runLine(session, run));
       const command = runCommand(args, flags);
-      if (problem === undefined) return out.next(resume ? withResume(command, resume) : command);
+      if (problem === undefined) return out.next(resume ? withResume(command, resume, earlier) : command);
       out.line();
       out.paragraph(problem.message, "yellow");
       out.paragraph(problem.hint);

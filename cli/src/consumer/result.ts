@@ -83,8 +83,8 @@ export function earlierWords(
   { step }: NonNullable<FetchedRun["earlier"]>,
   run: string,
 ): string {
-  const at = step === undefined ? "" : `, at step ${step}`;
-  return `from before the restart${at}; it stays as long as the result\n${out.typed(`dekuper fetch ${run} --earlier`)}`;
+  const at = step === undefined ? "" : `, when the log had reached step ${step}`;
+  return `from before the restart${at}\n${out.typed(`dekuper fetch ${run} --earlier`)}`;
 }
 
 /** Lists the files of an output, and those that were left out. */

@@ -1,5 +1,6 @@
 import type { RunHandle } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
+import { type ResumeFlags, resumeOf } from "../resume-flag.ts";
 import type { Handler } from "../run.ts";
 import { inForeground } from "../running/background.ts";
 import { briefingJson } from "../running/briefing.ts";
@@ -13,10 +14,9 @@ import { plan } from "./plan.ts";
 import { findTask, runCommand, type ScriptOptions, saveTask } from "./script.ts";
 import { sweep } from "./sweep.ts";
 
-export interface RunFlags extends ScriptOptions, ChoiceFlags {
+export interface RunFlags extends ScriptOptions, ChoiceFlags, ResumeFlags {
   readonly to?: string | undefined;
   readonly wait?: boolean | undefined;
-  readonly resume?: boolean | string | undefined;
   readonly dryRun?: boolean;
   readonly detach?: boolean;
   readonly stopOnExit?: boolean;
@@ -40,15 +40,16 @@ const submit: Handler<RunFlags> = async (context, args, flags) => {
       context.progress.clear();
       context.out.note(line);
     });
-  if (flags.sweep !== undefined) return sweep(context, wanted, save, { ...flags, sweep: flags.sweep });
-  const { to, wait, resume } = flags;
+  if (flags.sweep !== undefined)
+    return sweep(context, wanted, save, { ...flags, ...resumeOf(flags), sweep: flags.sweep });
+  const { to, wait } = flags;
   const reporter = new Reporter(context);
   const options = {
     ...questionsOf(context, session, flags, reporter),
     ...(await taskOptionsOf(context, wanted)),
     to,
     wait,
-    resume,
+    ...resumeOf(flags),
   };
   const runs: RunHandle[] = [];
   const name = async () => handleOf(session, await (runs[0] as RunHandle).overview());

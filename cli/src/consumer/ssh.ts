@@ -81,7 +81,7 @@ export const configure: Handler = async (context) => {
     json: { file: own, includedIn: theirs },
     print: (out) => {
       out.paragraph(
-        `ssh, scp and rsync now reach a run as NAME.dekuper, and its worker 3 as 3.NAME.dekuper. ${theirs} includes the settings.`,
+        `ssh, scp and rsync now reach a run as NAME.dekuper, and its worker 3 as 3.NAME.dekuper. rsync needs rsync in the image too. ${theirs} includes the settings.`,
       );
       out.next("ssh NAME.dekuper");
     },

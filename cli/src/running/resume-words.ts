@@ -36,8 +36,8 @@ export const unusedWords = ({ unused }: Pick<Proposal, "unused">): string | unde
   `This starts from the beginning. With --resume it goes on from what run ${idOf(unused)} has saved.`;
 
 /** Adds --resume to a `dekuper run` command line, before the arguments of a script. */
-export const withResume = (command: string, from: boolean | string = true): string =>
+export const withResume = (command: string, from: boolean | string = true, earlier = false): string =>
   command.replace(
     /^dekuper run ('[^']*'|\\.|[^\s'\\])+/,
-    (start) => `${start} --resume${from === true ? "" : ` ${from}`}`,
+    (start) => `${start} --resume${from === true ? "" : ` ${from}`}${earlier ? " --earlier" : ""}`,
   );

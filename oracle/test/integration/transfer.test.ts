@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
 import { it } from "node:test";
+import { aStore } from "../stores.ts";
 import { ApiProxy } from "./api-proxy.ts";
 import { folderOf, inPod, openDriver, runToEnd, sh, soon, start } from "./leases.ts";
 import { sharedPods } from "./shared-pods.ts";
@@ -69,7 +70,7 @@ line'; echo byte >"$(printf 'latin\\377')"; echo suid >suid; chmod 4755 suid
     assert.equal(index.skipped.length, 5);
   });
 
-  it("do not arrive shorter or changed when the exec breaks, and do not need it where TCP reaches the pod", async () => {
+  it("do not arrive shorter or changed when the exec breaks, and do not need it where TCP reaches the pod", async (t) => {
     const proxy = await ApiProxy.open();
     const lease = await afresh("head -c 3000000 /dev/urandom >/output/noise");
     await runToEnd(driver, lease);
@@ -83,7 +84,11 @@ line'; echo byte >"$(printf 'latin\\377')"; echo suid >suid; chmod 4755 suid
     await cut.stop();
     proxy.decide = breakExecs;
     const direct = await openDriver({ node: driver.node, kubeconfig: proxy.kubeconfig });
-    assert.equal((await folderOf(direct, lease)).files.get("noise")?.length, 3_000_000);
+    const parts = (await aStore(t)).forPods({ arriving: "new", trees: "tree/", onMoved: () => undefined });
+    assert.equal(
+      (await folderOf(direct, { ...lease, parts: parts as never })).files.get("noise")?.length,
+      3_000_000,
+    );
     await direct.stop();
   });
 

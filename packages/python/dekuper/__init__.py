@@ -102,12 +102,14 @@ def plan(
     env: Mapping[str, str] | None = None,
     keep: str | None = None,
     resume: bool | str = False,
+    earlier: bool = False,
     only: Words = (),
     never: Words = (),
     region: Words = (),
 ) -> Json:
     """Returns the price of a script or task file, and who would take it. Hires nobody."""
-    flags = _flags(gpu=gpu, duration=duration, keep=keep, resume=resume, only=only, never=never, region=region)
+    flags = _flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
+    flags += _flags(resume=resume, earlier=earlier)
     return answer(["plan", *flags, "--", os.fspath(file), *args], _own(env))
 
 
@@ -123,6 +125,7 @@ def run(
     wait: bool = False,
     keep: str | None = None,
     resume: bool | str = False,
+    earlier: bool = False,
     only: Words = (),
     never: Words = (),
     region: Words = (),
@@ -133,9 +136,11 @@ def run(
 
     A background supervisor then follows the run, and brings its result to `to`. `if_running` decides what happens to a
     running run of this name. With `wait`, it waits for a free provider, and with `detach` it does so in the background.
-    `resume` is true, or names a run. `stop_on_exit` stops the run when this program ends, unless it is killed.
+    `resume` is true, or names a run; with `earlier`, it takes that run's save from before a restart.
+    `stop_on_exit` stops the run when this program ends, unless it is killed.
     """
-    flags = _flags(gpu=gpu, duration=duration, keep=keep, resume=resume, only=only, never=never, region=region)
+    flags = _flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
+    flags += _flags(resume=resume, earlier=earlier)
     submitted = _submit(file, args, env, if_running, [*flags, *_flags(to=to, wait=wait)])
     started = _run_of(submitted, stop_on_exit)
     if detach or submitted["phase"] not in _BEFORE_ORDER:

@@ -46,7 +46,9 @@ export function restartCommandOf(file: WithCommand): readonly string[] | undefin
       .at(-1)
       ?.replace(/"[^"]*"|'[^']*'/g, "") ?? "";
   if (CLOSED_END.test(lastLine) || shebangOf(script)?.isShell === false)
-    throw misplaced("`$ON_RESTART` in `command`, where these arguments belong");
+    throw misplaced(
+      "`$ON_RESTART` in `command`, as in `python3 train.py $ON_RESTART | tee log`, because arguments cannot follow its last line",
+    );
   return scriptCommand(`${script.trimEnd()} ${text}`);
 }
 

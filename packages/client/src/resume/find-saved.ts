@@ -11,6 +11,7 @@ import type { Links } from "../peer/links.ts";
 import { askStatus } from "../peer/status.ts";
 import { type KnownRun, type LeaseAt, leasesAt } from "../runs/run.ts";
 import { reachedBy } from "../runs/steps.ts";
+import { furthestAt } from "./find-earlier.ts";
 
 /** A node that is slow still has the newest state. In milliseconds. */
 const STATUS_MS = 20_000;
@@ -43,6 +44,8 @@ export interface SavedWorkOptions {
   readonly unasked?: LeaseAt["node"] | undefined;
   /** The sink into which `watchRun` or `fetchRun` copied the output. */
   readonly output?: Pick<ResultSink, "copy"> | undefined;
+  /** Takes the save from before a restart, as `fetchEarlier` does, and not the newest. */
+  readonly earlier?: boolean | undefined;
   /** Default: all sites. */
   readonly site?: number | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -62,7 +65,7 @@ export async function findSavedWork(options: SavedWorkOptions): Promise<SavedWor
   if (salt === undefined) return undefined;
   const taskKey = taskKeyOf(key, salt);
   const each = run.spec ? workersOfSite(run.spec) : Math.max(...sites.map((at) => at?.output?.length ?? 0));
-  const lacks = (site: number) => isWanted(site) && sites[site]?.output === undefined;
+  const lacks = (site: number) => !options.earlier && isWanted(site) && sites[site]?.output === undefined;
   const found = sites.some((_, site) => lacks(site)) ? await options.output?.copy?.() : undefined;
   const copy = found?.salt === salt ? found : undefined;
   const ranks = {
@@ -160,6 +163,14 @@ async function savedAt(options: SavedWorkOptions, lease: LeaseAt, site: number):
     const trees = await open(output);
     return { salt, checkpoint, takenAt, isSilent, reached, output: trees?.some(Boolean) ? trees : undefined };
   };
+  if (options.earlier) {
+    const { node, step, checkpoint, output } =
+      (links && (await furthestAt({ ...options, links }, site))) ?? {};
+    const at = (digest?: Digest): Source | undefined =>
+      digest && { digest, takenAt: 0, ...(node && { node }) };
+    reached = step === undefined ? undefined : { step, seconds: 0 };
+    return found(at(output), await open(at(checkpoint)));
+  }
   const own = await ask(lease);
   const atNode = await open(own.checkpoint);
   if (atNode !== undefined) return found(own.output, atNode, own.checkpoint?.takenAt);

@@ -348,6 +348,7 @@ async function create(
       terms: {
         waits,
         isAdded,
+        isEarlier: resumes && options.earlier,
         ratePerHour: price?.ratePerHour.toString(),
         atMost: warm && price?.atMost.toString(),
         ...(stopped.length > 0 && { waitsUntil: account.now() + FREEING_SECONDS }),

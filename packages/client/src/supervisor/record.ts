@@ -68,6 +68,8 @@ export interface Terms {
   readonly atMost?: Amount | undefined;
   /** True if the user pays for other runs of this name too. */
   readonly isAdded?: boolean | undefined;
+  /** It goes on from what the run of `resumes` had saved before a restart. */
+  readonly isEarlier?: boolean | undefined;
 }
 
 /** An order that was saved, and whose fate the record does not know yet. */

@@ -5,6 +5,8 @@ import type { Account } from "./account.ts";
 import type { RunOverview } from "./overview.ts";
 import type { Origin, RunRecord } from "./record.ts";
 
+type Wanted = Pick<SavedWorkOptions, "earlier" | "signal">;
+
 /** Number of runs whose providers `--resume` asks. */
 const MOST_RUNS = 20;
 
@@ -26,23 +28,26 @@ export function copiesOf(
 export async function savedBy(
   account: Account,
   { record, ...run }: Pick<RunOverview, "taskId" | "leases" | "consumer" | "record">,
-  signal?: AbortSignal,
+  { earlier, signal }: Wanted,
 ): Promise<SavedWork | undefined> {
   const { links, key } = account.access(run.consumer);
   const known: KnownRun = record?.run ?? { taskId: run.taskId, leases: run.leases };
-  const saved = await findSavedWork({ links, key, run: known, ...copiesOf(account, record), signal });
-  return saved && { ...saved, reached: saved.reached ?? record?.end?.reached };
+  const saved = await findSavedWork({
+    links,
+    key,
+    run: known,
+    ...copiesOf(account, record),
+    earlier,
+    signal,
+  });
+  return saved && { ...saved, reached: saved.reached ?? (earlier ? undefined : record?.end?.reached) };
 }
 
 /** `savedBy` for the id in a record's `resumes`. */
-export async function savedById(
-  account: Account,
-  id: Hex,
-  signal?: AbortSignal,
-): Promise<SavedWork | undefined> {
+export async function savedById(account: Account, id: Hex, wanted: Wanted): Promise<SavedWork | undefined> {
   const record = await account.host.store.load(id);
   const run = record?.run ?? (await account.access().market.run(id));
-  return savedBy(account, { ...run, leases: run.leases as RunOverview["leases"], record }, signal);
+  return savedBy(account, { ...run, leases: run.leases as RunOverview["leases"], record }, wanted);
 }
 
 /** Tells whether a run belongs to the project of a task. Release 0.1.0 stored only where its user was. */
@@ -77,7 +82,7 @@ export async function newestWork(
   let files: FoundWork | undefined;
   for (const from of runs.slice(0, MOST_RUNS)) {
     if (files !== undefined && !isSameScript(from, files.from)) continue;
-    const saved = await savedBy(account, from, signal);
+    const saved = await savedBy(account, from, { signal });
     if (saved?.checkpoints.flat().some(Boolean)) return { from, saved, passed: files?.from };
     if (saved?.outputs.some((tree) => tree !== undefined && tree.index.files.length > 0))
       files ??= { from, saved };

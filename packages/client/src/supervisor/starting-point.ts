@@ -2,6 +2,7 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { addressOf } from "../account/signer.ts";
 import { askStatus } from "../peer/status.ts";
+import { noEarlierSave } from "../resume/find-earlier.ts";
 import { type ResumeFacts, resumeTask } from "../resume/resume-task.ts";
 import { whyNotKept } from "../runs/rerun.ts";
 import type { HiredLease, Run } from "../runs/run.ts";
@@ -104,10 +105,10 @@ export async function onSavedWork(
   const { resume: named, signal } = options;
   await busyWith(options, "looking for saved files");
   const earlier = runsCalled(runs, typeof named === "string" ? named : read.spec.name, submission.origin);
-  const found =
-    typeof named === "string" && earlier.length === 0
-      ? await workOfOne(account, findIn(runs, named), signal)
-      : await newestWork(account, earlier, signal);
+  const one =
+    typeof named === "string" && earlier.length === 0 ? findIn(runs, named) : options.earlier && earlier[0];
+  if (options.earlier && !one) throw noEarlierSave();
+  const found = one ? await workOfOne(account, one, options) : await newestWork(account, earlier, signal);
   if (found === undefined) {
     const [last] = earlier;
     const why = last === undefined ? "This project has no earlier run of this name." : nothingSaved(last);
@@ -133,7 +134,11 @@ export async function onSavedWork(
   const after = last.tasks.at(-1)?.taskId;
   const { task, facts } = await resumeTask({ ...access, task: fresh, saved, after, signal });
   const skipped = earlier.slice(0, Math.max(0, earlier.indexOf(from))).find((run) => run !== passed);
+  const { step } = saved.reached ?? {};
   const notes = [
+    options.earlier
+      ? `This is its save from before a restart${step === undefined ? "" : `, when its log had reached step ${step}`}.`
+      : undefined,
     passed &&
       `Run ${shortIdOf(passed)} is newer, but has no checkpoint. --resume ${shortIdOf(passed)} takes its files.`,
     skipped && `Run ${shortIdOf(skipped)} is newer, but ${NOTHING}.`,
@@ -145,9 +150,10 @@ export async function onSavedWork(
 const NOTHING = "saved nothing, or neither its provider nor this machine has it any more";
 const nothingSaved = (run: RunOverview): string => `Run ${shortIdOf(run)} ${NOTHING}.`;
 
-async function workOfOne(account: Account, from: RunOverview, signal?: AbortSignal): Promise<FoundWork> {
-  const saved = from.tasks.length > 0 ? await savedBy(account, from, signal) : undefined;
+async function workOfOne(account: Account, from: RunOverview, options: RunOptions): Promise<FoundWork> {
+  const saved = from.tasks.length > 0 ? await savedBy(account, from, options) : undefined;
   if (saved !== undefined) return { from, saved };
+  if (options.earlier) throw noEarlierSave();
   throw new DekuperError("INPUT_MISSING", nothingSaved(from), {
     hint: "`dekuper list` shows your other runs.",
   });

@@ -25,6 +25,8 @@ export interface Submission {
 export interface RunOptions extends Questions {
   /** Goes on from the newest work that a run of this name and project has saved, or from the run with this name or id. */
   readonly resume?: boolean | string | undefined;
+  /** With `resume`: goes on from what that run had saved before its commands started again. */
+  readonly earlier?: boolean | undefined;
   /** Waits if all providers are busy. */
   readonly wait?: boolean | undefined;
   /**

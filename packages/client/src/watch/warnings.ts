@@ -17,7 +17,8 @@ export function beganAgainWords(run: KnownRun, site: number, status: RunStatus):
       : "Check that the task file's `onRestart` makes the script load it.";
   return (
     `The steps began again at ${setback.first}, but the run had reached step ${setback.reached}. ` +
-    `What it had saved by then is kept: \`dekuper fetch ${typed(run)} --earlier\` gets it. ${mend}`
+    `What it had saved by then is kept: \`dekuper fetch ${typed(run)} --earlier\` gets it. ${mend} ` +
+    `After a stop, \`dekuper run TASK --resume ${typed(run)} --earlier\` goes on from that save.`
   );
 }
 

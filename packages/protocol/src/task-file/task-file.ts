@@ -207,7 +207,7 @@ export const taskFileSchema = z
     grace: time(MAX_LONG_GRACE_SECONDS, "30s")
       .optional()
       .describe(
-        "Time that the command has to save and end after SIGTERM. It is killed earlier if it writes nothing for 2m. Above 2m, the copy of the save gets as long again. Default: 30s.",
+        "Time that the command has to save and end after SIGTERM, 6h at most. It is killed earlier if it writes nothing for 2m. Above 2m, the copy of the save gets as long again. Default: 30s.",
       ),
     inputs: z
       .array(inputSchema)

@@ -51,7 +51,7 @@ export async function hire(doing: Doing, submitted: Submitted | undefined, isHei
 export async function resumed(doing: Doing, task: PreparedTask): Promise<PreparedTask & Restoring> {
   const { account, access, record, signal } = doing;
   if (record.resumes === undefined) return task;
-  const saved = await savedById(account, record.resumes, signal);
+  const saved = await savedById(account, record.resumes, { earlier: record.terms?.isEarlier, signal });
   if (saved?.salt === task.spec.salt)
     return (await resumeTask({ ...access, task, saved, after: task.spec.after, signal })).task;
   throw new DekuperError("INPUT_MISSING", "The saved work from which the run goes on cannot be found.", {
