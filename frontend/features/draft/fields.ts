@@ -121,6 +121,8 @@ export const FIELDS = {
     prepaid: field("Paid ahead", "1h", word, "You get the unused part back"),
     idle: field("Stop when silent for", "Never"),
     grace: field("Time to save at a stop", "30s"),
+    onRestart: field("Arguments at a restart", "None", script, "Such as --resume last.pt"),
+    shards: oneOf("Shards at a restart", "Default: all", ["all", "own"]),
     keep: field("Keep the machine for", "Not at all", word, "For the next run. You pay meanwhile"),
     "output.maxSize": field("Largest output", "The storage"),
     project: field("Project", "The name", word, "Its runs share volumes and caches"),

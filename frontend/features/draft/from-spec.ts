@@ -65,6 +65,7 @@ export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">)
         : { maxSize: formatMiB(Math.ceil(spec.output.maxBytes / 2 ** 20)) },
   };
   const files = spec.inputBytes > 0 || remoteInputs?.some(needsLinks) ? "Add its files again. " : "";
-  const note = `This run was ordered elsewhere. ${files}Its budget, project and choice of providers are not known here.`;
+  const restart = spec.restartCommand ? "Give it its arguments for a restart again. " : "";
+  const note = `This run was ordered elsewhere. ${files}${restart}Its budget, project and choice of providers are not known here.`;
   return withSecretsApart(newDraft({ yaml: stringify(file, { lineWidth: 0 }), note }));
 }

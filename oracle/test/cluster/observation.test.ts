@@ -241,7 +241,7 @@ describe("agents of other releases", () => {
   const current = {
     ...atWait,
     features: [
-      ..."restore mask-secrets extend volumes keep torch shards long-grace".split(" "),
+      ..."restore mask-secrets extend volumes keep torch shards long-grace saves split".split(" "),
       "of-a-later-release",
     ],
   };

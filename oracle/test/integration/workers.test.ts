@@ -61,11 +61,13 @@ describeBeside("workers of one lease", { concurrency: 1 }, () => {
   it("cost no request to the API server for their states, logs and snapshots", async () => {
     const lease = await next({ command: sh("echo up; sleep 600") });
     await start(driver, lease);
-    let requests = 0;
-    await using own = await openDriver({ node: driver.node, onRequest: () => requests++ });
+    let requests: string[] = [];
+    await using own = await openDriver({ node: driver.node, onRequest: (verb) => requests.push(verb) });
     await untilStage(own, lease, "running");
+    // The lease runs as soon as one agent says so. The exec to the other may still be opening.
+    for (const rank of [0, 1]) await untilLogged(own, lease, "up", rank);
     await own.observe(soon(), true);
-    requests = 0;
+    requests = [];
     await driver.stopMain(lease, soon());
     const cached = async () =>
       (await own.observe(soon(), true)).find(({ taskId }) => taskId === lease.taskId);
@@ -74,7 +76,7 @@ describeBeside("workers of one lease", { concurrency: 1 }, () => {
       await logOf(own, lease, rank);
       await own.snapshot(lease, rank, { folder: "output", maxBytes: 2 ** 20 }, lease.parts, soon());
     }
-    assert.equal(requests, 0);
+    assert.deepEqual(requests, []);
   });
 
   it("end when one of them fails, with its exit code", async () => {

@@ -33,7 +33,7 @@ import type { Dialer } from "./dialer.ts";
 import { type FileRoute, FileRoutes } from "./file-routes.ts";
 import { LastingStream } from "./lasting-stream.ts";
 import type { TransportFactory } from "./libp2p.ts";
-import { type OpenPartLine, type PartLine, PartLines } from "./part-lines.ts";
+import { type OpenPartLine, type PartLine, PartLines, type Way } from "./part-lines.ts";
 import { isCut, Retries, unreachable } from "./retries.ts";
 import type { LoadWebRtc } from "./webrtc.ts";
 
@@ -230,7 +230,7 @@ class ClientLinks {
   }
 
   /** @internal Asks for a way through the node's part server, and adds its host. Behind a relay there is none. */
-  async askWay<Kind extends "parts" | "ssh">(node: Address, kind: Kind, request: RequestOf<Kind>) {
+  async askWay<K extends "parts" | "ssh">(node: Address, kind: K, request: RequestOf<K>): Promise<Way<K>> {
     const until = this.until(AbortSignal.timeout(DIAL_MS));
     const host = directHost((await this.connect(node, until)).remoteAddr.getComponents());
     return host === undefined ? undefined : { host, access: await this.ask(node, kind, request, until) };

@@ -24,13 +24,16 @@ export type OpenPartLine = (
   signal?: AbortSignal,
 ) => Promise<PartLine>;
 
+/** A node's answer with a way through its part server, and the host of that. */
+export type Way<Kind extends "parts" | "ssh"> = { host: string; access: AnswerOf<Kind> } | undefined;
+
 /** Time before an unreachable part server is tried again, in milliseconds. */
 const CLOSED_MS = 10 * 60_000;
 
 /** The connections to all part servers, opened when needed. */
 export class PartLines {
   private readonly open: OpenPartLine;
-  private readonly ask: (node: Address) => Promise<{ host: string; access: AnswerOf<"parts"> } | undefined>;
+  private readonly ask: (node: Address) => Promise<Way<"parts">>;
   private readonly lines = new Map<Address, Promise<PartLine | undefined>>();
   private readonly closedAt = new Map<Address, number>();
   private readonly closed = new AbortController();
