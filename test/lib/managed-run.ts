@@ -7,7 +7,10 @@ import type { NetworkFixture } from "./network-fixture.ts";
 type Env = Readonly<Record<string, string>>;
 
 /** Returns the environment of a machine that has only a consumer's key. */
-export async function otherMachine({ state, stateDir }: NetworkFixture): Promise<Env> {
+export async function otherMachine({
+  state,
+  stateDir,
+}: Pick<NetworkFixture, "state" | "stateDir">): Promise<Env> {
   const folder = await mkdtemp(state.path("machine-"));
   await copyFile(join(stateDir, "network.json"), join(folder, "network.json"));
   return { DEKUPER_STATE: folder };

@@ -1,18 +1,28 @@
 /** Managed runs on real pods, through the command. The last two groups destroy a provider each. */
 import assert from "node:assert/strict";
+import { globSync } from "node:fs";
 import { mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import type { Run } from "@dekuper/client";
+import { LOCAL_MARKET } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
-import { runJson, start } from "../lib/command-line.ts";
+import { startWebhook } from "../../packages/client/test/webhook-server.ts";
+import { runJson, start, startProgram } from "../lib/command-line.ts";
 import { loseCluster } from "../lib/disasters.ts";
 import { COPIED, otherMachine, untilLogged } from "../lib/managed-run.ts";
 import { NetworkFixture } from "../lib/network-fixture.ts";
+import { root } from "../lib/run-suite.ts";
 import { until } from "../lib/until.ts";
 
-const network = await NetworkFixture.open({ providers: 3, images: ["busybox", "dekuper"] });
+const webhook = await startWebhook({ after });
+const notify = webhook.url.replace("127.0.0.1", LOCAL_MARKET.host);
+const network = await NetworkFixture.open({
+  providers: 3,
+  images: ["busybox", "dekuper"],
+  hosts: { privateHosts: [new URL(notify).host] },
+});
 after(() => network[Symbol.asyncDispose]());
 const [first, second, third] = network.record.providers as [LocalProvider, LocalProvider, LocalProvider];
 const MANAGED = ["--managed", "--controller", third.operator.address];
@@ -130,6 +140,54 @@ describe("a managed run", { concurrency: 4 }, () => {
       weights.add(await readFile(join(to, "output", "weights"), "utf8"));
     }
     assert.equal(weights.size, 2);
+  });
+
+  it("is started from Python at two providers, and its controller calls the webhook", async () => {
+    const fields = { providers: 2, workers: 2, notify };
+    const { path, folder, env, ask, untilControllerEnds } = await user("pair", fields);
+    const program = `import dekuper; dekuper.run("${path}", controller="${third.operator.address}", detach=True)`;
+    const python = startProgram("python3", ["-B", "-c", program], {
+      env: {
+        ...env,
+        DEKUPER_COMMAND: `${process.execPath} ${join(root, "cli/bin/dekuper.mjs")}`,
+        PYTHONPATH: join(root, "packages/python"),
+      },
+    });
+    assert.equal(await python.ended, 0, python.stderr());
+    await untilControllerEnds();
+    assert.partialDeepStrictEqual(webhook.got, [{ name: "pair", event: "ended" }]);
+    const { end, leases } = await ask(["show", "pair"]);
+    assert.deepEqual([end?.kind, leases.length], ["succeeded", 2]);
+    await ask(["fetch", "pair", "--to", join(folder, "got")]);
+    const files = globSync("got/**/weights", { cwd: folder });
+    assert.ok(files.length > 0);
+    for (const file of files) assert.equal(await readFile(join(folder, file), "utf8"), undisturbed);
+  });
+
+  it("ends with the allowance that has started it", async () => {
+    const { path, folder, env, market, ask, funds } = await user("nightly", { env: { HOLD: "1" } });
+    const [before, key] = [await funds(), join(folder, "ci.key")];
+    await ask(["allowance", "give", "ci", "10", "--export", key]);
+    const ci = {
+      ...(await otherMachine({ state: network.state, stateDir: env.DEKUPER_STATE })),
+      DEKUPER_KEY: key,
+    };
+    await ask(["run", path, ...MANAGED, "--detach"], ci);
+    await untilLogged("nightly", /step 10/, ci);
+    const { controller, leases } = await ask(["show", "nightly"], ci);
+    await ask(["allowance", "close", "ci"]);
+    await until(
+      "the last pay",
+      async () => (await ask<{ locked: string }>(["allowance", "close", "ci"])).locked === "0",
+    );
+    const orders = await Promise.all([controller, ...leases].map(({ taskId }) => market.run(taskId)));
+    assert.equal(
+      before - (await funds()),
+      orders.reduce((sum, { paid }) => sum + paid, 0n),
+    );
+    const refused = start("dekuper", ["run", path, "--yes", "--new"], ci);
+    assert.notEqual(await refused.ended, 0);
+    assert.match(refused.stderr(), /an allowance that has been closed/);
   });
 
   it("moves on the wish of another machine, which gets its result", async () => {

@@ -1,11 +1,9 @@
 import { createMarket, walletClientOf } from "@dekuper/client";
+import { ADVISED_ORDERS } from "@dekuper/protocol/internal";
 import { readAmount } from "../arguments.ts";
 import { readKey } from "../keys.ts";
 import { formatAmount, formatCoin } from "../output/format.ts";
 import type { Handler } from "../run.ts";
-
-/** Number of orders for which an account is given coin, or told to get some. */
-export const ORDERS = 20;
 
 /** `dekuper account deposit AMOUNT`: from the spending key's own tokens, or from another wallet with coin for gas. */
 export const deposit: Handler<{ from?: string }> = async (context, [text = ""], { from }) => {
@@ -34,7 +32,7 @@ export const deposit: Handler<{ from?: string }> = async (context, [text = ""], 
   };
 
   async function coinLacking(): Promise<bigint> {
-    const [wanted, { coin }] = await Promise.all([market.coinFor(ORDERS), market.funds(to)]);
+    const [wanted, { coin }] = await Promise.all([market.coinFor(ADVISED_ORDERS), market.funds(to)]);
     return coin < wanted ? wanted - coin : 0n;
   }
 };

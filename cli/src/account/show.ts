@@ -1,11 +1,16 @@
 import type { AccountInfo, Market } from "@dekuper/client";
-import { chainName, chainNameAndId, explorerUrl, formatCoinNeeded } from "@dekuper/protocol/internal";
+import {
+  ADVISED_ORDERS,
+  chainName,
+  chainNameAndId,
+  explorerUrl,
+  formatCoinNeeded,
+} from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { readAddress } from "../arguments.ts";
 import { formatAmount, formatCoin, formatSeconds } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Handler } from "../run.ts";
-import { ORDERS } from "./deposit.ts";
 import { reclaim } from "./reclaim.ts";
 
 /** `dekuper account [show] [ADDRESS]` */
@@ -27,8 +32,8 @@ export const show: Handler = async (context, [text = ""]) => {
   const atFormerKeys = former.reduce((sum, { free, tokens }) => sum + free + tokens, 0n);
   const { network } = market;
   // An account without coin for its next order is told how much to send.
-  const advised = own === undefined ? 0n : await market.coinFor(ORDERS);
-  const isShort = account.coin * BigInt(ORDERS) < 3n * advised;
+  const advised = own === undefined ? 0n : await market.coinFor(ADVISED_ORDERS);
+  const isShort = account.coin * BigInt(ADVISED_ORDERS) < 3n * advised;
   const lastsSeconds = ratePerHour === 0n ? null : lasts(account, ratePerHour);
   return {
     json: {

@@ -12,6 +12,7 @@ export {
   sendCoinWords,
 } from "./chain/chain-words.ts";
 export {
+  ADVISED_ORDERS,
   ADVISED_RUNS,
   claimsIn,
   coinForNode,

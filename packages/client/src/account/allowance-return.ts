@@ -1,4 +1,4 @@
-import { isDekuperError, MIN_SECONDS } from "@dekuper/protocol";
+import { DekuperError, isDekuperError, MIN_SECONDS } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { chainError } from "../chain/errors.ts";
 import type { Market } from "../chain/market.ts";
@@ -15,6 +15,15 @@ import { addressOf, type Signer } from "./signer.ts";
 export async function markClosed(payer: Market, allowance: SpendingKey): Promise<void> {
   const closer = closerOf(allowance);
   if ((await lengthOf(payer, closer)) === 0) await append(payer, "close the allowance", closer, 0, 0n);
+}
+
+/** Returns what to tell a holder who lacks money because the allowance is closed. Undefined for other keys, and without an answer. */
+export async function closedProblem({ key, market }: Signer): Promise<DekuperError | undefined> {
+  if ((await lengthOf(market, closerOf(key)).catch(() => 0)) === 0) return undefined;
+  return new DekuperError("NOT_ALLOWED", "This key is an allowance that has been closed.", {
+    details: { account: key.account.address },
+    hint: "Whoever gave it can make a new key, with `dekuper allowance give NAME AMOUNT --export FILE`.",
+  });
 }
 
 /**

@@ -1,5 +1,6 @@
 import { DekuperError, formatAmount, inParallel, voucherOf } from "@dekuper/protocol";
-import { type Address, bytesToHex, formatEther } from "viem";
+import { ADVISED_ORDERS, formatCoin, formatCoinNeeded } from "@dekuper/protocol/internal";
+import { type Address, bytesToHex } from "viem";
 import { failedTo } from "../chain/errors.ts";
 import type { LogStore } from "../chain/kept-logs.ts";
 import { isOver, lockedIn } from "../chain/runs.ts";
@@ -12,10 +13,10 @@ import { markClosed, returnAllowance } from "./allowance-return.ts";
 import type { SpendingKey } from "./keys.ts";
 import { addressOf, payInto, type Signer } from "./signer.ts";
 
-/** Number of orders for which an allowance gets coin, as a deposit does. */
-const ORDERS = 20;
 /** A holder may order again with the money that a stop frees. Each round can cost the parent coin, so there are only so many. */
 const CLOSING_ROUNDS = 3;
+/** Each allowance that a holder has given costs the parent coin too, so one call closes only so many. */
+const GIVEN_ON = 100;
 /** Transactions of one key take each other's nonces, and each tries only ten times. */
 const STOPS_AT_ONCE = 4;
 
@@ -123,8 +124,8 @@ export class Allowances {
   }
 
   /**
-   * Closes the allowance of this name or address for ever, stops its runs, and takes its money and its coin back. Safe to repeat:
-   * that also fetches what has come back to a closed one.
+   * Closes the allowance of this name or address for ever, stops its runs, and takes its money and its coin back. It does the same to
+   * the allowances that its holder has given, as for managed runs. Safe to repeat: that also fetches what has come back to a closed one.
    */
   async close(name: string, options: CloseOptions = {}): Promise<ClosedAllowance> {
     const called = (await this.list()).filter(
@@ -143,10 +144,17 @@ export class Allowances {
       coin: 0n,
       locked: 0n,
     };
-    for (const one of called.filter((other) => !other.isSettled || other === newest).reverse()) {
+    const due = called.filter((other) => !other.isSettled || other === newest).reverse();
+    const most = due.length + GIVEN_ON;
+    for (const [at, one] of due.entries()) {
+      if (at >= most) {
+        total.locked += one.left;
+        continue;
+      }
       const closed = await this.#closeOne(one, options);
       total.stopped += closed.stopped;
       for (const part of ["amount", "coin", "locked"] as const) total[part] += closed[part];
+      due.push(...(await this.#givenOn(one)));
     }
     return total;
   }
@@ -208,7 +216,7 @@ export class Allowances {
     const [own, theirs, wanted, least, token] = await Promise.all([
       market.funds(addressOf(current)),
       address && market.funds(address),
-      market.coinFor(ORDERS),
+      market.coinFor(ADVISED_ORDERS),
       market.coinFor(1),
       market.token(),
     ]);
@@ -225,7 +233,7 @@ export class Allowances {
     if (held + coin >= least) return coin;
     throw new DekuperError(
       "INSUFFICIENT_GAS",
-      `Your account has ${formatEther(own.coin)} of the chain's coin; it and the allowance need ${formatEther(least)} each.`,
+      `Your account has ${formatCoin(own.coin, market.network)}; it and the allowance need ${formatCoinNeeded(least, market.network)} each.`,
       { details: { account: own.address, has: own.coin, needs: 2n * least } },
     );
   }
@@ -288,6 +296,12 @@ export class Allowances {
     const moved = await returnAllowance(holder, parent);
     const locked = moved.kept + lockedIn(await market.runs(address));
     return { stopped: stopped.size, amount: amount + moved.amount, coin: moved.coin, locked };
+  }
+
+  /** Returns the allowances of an allowance that have money or a run. */
+  async #givenOn({ key }: Allowance): Promise<Allowance[]> {
+    const given = await this.#readerOf(this.#rootOf(key)).read();
+    return given.filter(({ left, runs }) => left > 0n || !runs.every(isOver));
   }
 
   /** Returns the roots that the account's keys have inherited. */

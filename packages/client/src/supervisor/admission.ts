@@ -1,6 +1,7 @@
 /** From a submitted task to its record: finds the run that it means, or proposes a new one and writes that down. */
 import { DekuperError, taskIdOf } from "@dekuper/protocol";
 import type { Hex } from "viem";
+import { closedProblem } from "../account/allowance-return.ts";
 import { addressOf } from "../account/signer.ts";
 import { providersOf } from "../runs/run.ts";
 import type { PreparedTask } from "../task/task.ts";
@@ -215,7 +216,9 @@ async function proposeNew(
       : proposing(start.task),
     options.resume || submission.trial ? undefined : unusedWork(account, runs, task.spec.name, submission),
   ]);
-  return { ...start, task: proposal.task, proposal: { ...proposal, resume: start.resume, unused } };
+  const isShort = proposal.problem?.code === "INSUFFICIENT_FUNDS";
+  const problem = (isShort ? await closedProblem(account.access()) : undefined) ?? proposal.problem;
+  return { ...start, task: proposal.task, proposal: { ...proposal, problem, resume: start.resume, unused } };
 }
 
 const mayWait = ({ trial }: Pick<Submission, "trial">, { wait, managed }: RunOptions): boolean =>

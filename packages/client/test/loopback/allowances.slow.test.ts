@@ -4,6 +4,7 @@ import { CLAIM_SECONDS, isOpenAllowance, type Network, taskIdOf } from "@dekuper
 import { type Address, bytesToHex, parseEther } from "viem";
 import { allowanceKeyOf, closerOf, listKeyOf, rootOf, sealEntry } from "../../src/account/allowance-keys.ts";
 import { append } from "../../src/account/allowance-lists.ts";
+import { closedProblem } from "../../src/account/allowance-return.ts";
 import { Allowances } from "../../src/account/allowances.ts";
 import type { Signer } from "../../src/account/signer.ts";
 import {
@@ -169,6 +170,22 @@ describe("allowances on a chain", () => {
     await chain.pass(120);
     assert.equal((await open([parent.key]).close("agent", { now: true })).stopped, 12);
     assert.ok((await parent.market.runs(address)).every(({ state }) => state === "stopped"));
+  });
+
+  it("reaches the allowances that its holder has given, as for a managed run", async () => {
+    const parent = await chain.account({ balance: 10 });
+    const ci = await open([parent.key]).give("ci", 8n * DOLLAR);
+    const managed = await open([ci.key]).give("managed.0123abcd", 5n * DOLLAR);
+    const { taskId } = await (await orderOf(managed.key, DOLLAR))();
+    await chain.pass(600);
+    assert.equal(await closedProblem(holderOf(ci.key)), undefined);
+    assert.equal((await open([parent.key]).close("ci", { now: true })).stopped, 1);
+    await node.complete(taskId);
+    assert.equal((await open([parent.key]).close("ci")).locked, 0n);
+    const { paid } = await parent.market.run(taskId);
+    assert.equal((await fundsOf(parent.address)).free, 10n * DOLLAR - paid);
+    assert.partialDeepStrictEqual(await open([ci.key]).list(), [{ isSettled: true, spent: paid }]);
+    assert.equal((await closedProblem(holderOf(ci.key)))?.code, "NOT_ALLOWED");
   });
 
   it("fetches later what a vanished provider never claimed", async () => {

@@ -58,6 +58,8 @@ const CALL_BYTES = 420;
 
 /** Number of short runs for which a node's owner is told to send coin. */
 export const ADVISED_RUNS = 100n;
+/** Number of orders for which a consumer or an allowance is given coin, or told to get some. */
+export const ADVISED_ORDERS = 20;
 
 type Reader = Pick<PublicClient, "call" | "estimateContractGas" | "getGasPrice">;
 
