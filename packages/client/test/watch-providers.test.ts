@@ -56,6 +56,14 @@ describe("a silent provider", () => {
     ok(seconds >= 20 && seconds < 26, `${seconds}`);
   });
 
+  it("is given up as soon if its questions get no refusal, but run out of time", async (context) => {
+    const late = () => new Promise((_, reject) => setTimeout(() => reject(away), 10_000));
+    const ask = (node: string, kind: string, seconds: number) =>
+      silent(() => seconds >= 10)(node, kind, seconds) ?? late();
+    const seconds = (await stoppedAfter(context, ask)) ?? 0;
+    ok(seconds >= 22 && seconds < 28, `${seconds}`);
+  });
+
   for (const [why, verdict, more] of [
     ["this machine reaches nobody", () => undefined],
     ["one neighbour reaches it", (node: string) => node === witnesses[0]],

@@ -163,7 +163,7 @@ export class LeaseWatch {
   async #ask(): Promise<boolean> {
     const { options, signal } = this.#sites;
     const before = this.health;
-    const answer = await askStatus(options.links, this.lease, signal).then(
+    const answer = await this.#statusUnlessMissed().then(
       (status) => ({ status: rules.statusOfRound(status, this.#sites.run.round) }),
       (error: unknown) => ({ error }),
     );
@@ -180,6 +180,20 @@ export class LeaseWatch {
     if ("status" in answer) return this.#onStatus(answer.status, before);
     await this.#sites.onAsked(this.#site, false);
     return isAnswer(answer.error) ? this.#onProblem(answer.error, before) : this.#onSilence();
+  }
+
+  /** A machine without power refuses nothing, so each question takes its full time. Its witnesses are asked meanwhile. */
+  async #statusUnlessMissed(): Promise<RunStatus> {
+    const { options, signal } = this.#sites;
+    const { links, clock } = options;
+    const over = new AbortController();
+    const until = AbortSignal.any([signal, over.signal]);
+    const missed = async (): Promise<never> => {
+      do await clock.sleep(rules.POLL_MS, until);
+      while (!(await this.#isMissed()));
+      throw new DOMException("Its witnesses miss the node.", "TimeoutError");
+    };
+    return Promise.race([askStatus(links, this.lease, until), missed()]).finally(() => over.abort());
   }
 
   async #onStatus(status: RunStatus, { status: last, isAway, problem }: rules.LeaseHealth): Promise<boolean> {

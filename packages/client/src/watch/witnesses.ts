@@ -15,6 +15,8 @@ export class Witnesses {
   private readonly node: Address;
   private goneSince: number | undefined;
   private askedAt = 0;
+  /** What the last round has found. */
+  private isAgreed = false;
 
   constructor(links: Pick<Links, "ask">, node: Address) {
     this.links = links;
@@ -27,12 +29,13 @@ export class Witnesses {
   }
 
   /**
-   * Call it after each unanswered question. Of the node's `neighbours`, who would know of a planned restart, one must answer.
+   * Call it while a question is unanswered. Of the node's `neighbours`, who would know of a planned restart, one must answer.
    * Any of them and of its `partners` can save it.
    */
   async isGone(neighbours: readonly Address[], partners: readonly Address[]): Promise<boolean> {
     const now = Date.now();
-    if (neighbours.length === 0 || now < this.askedAt + AGAIN_MS) return false;
+    if (neighbours.length === 0) return false;
+    if (now < this.askedAt + AGAIN_MS) return this.goneSince !== undefined && this.isAgreed;
     if (now > this.askedAt + SLEPT_MS) this.reset();
     this.askedAt = now;
     const { links, node } = this;
@@ -45,6 +48,7 @@ export class Witnesses {
     const isHeard = verdicts.some(({ isGone }) => isGone === false);
     const isMissed = verdicts.some(({ witness, isGone }) => isGone === true && neighbours.includes(witness));
     this.goneSince = isMissed && !isHeard ? (this.goneSince ?? now) : undefined;
-    return this.goneSince !== undefined && Date.now() >= this.goneSince + GONE_MS;
+    this.isAgreed = this.goneSince !== undefined && Date.now() >= this.goneSince + GONE_MS;
+    return this.isAgreed;
   }
 }
