@@ -57,8 +57,8 @@ await mineEverySecond(chain.rpcUrl);
 const named = Object.fromEntries(cluster.images.map(({ name, reference }) => [name, reference]));
 const words: Record<string, string> = {
   OWNER: owner.address,
-  // This machine may have less than a fifth of its disk free, and its kubelet evicts only at 1 %.
-  CHART: "./chart-1 --set settings.diskReserve=1Gi",
+  // This machine may have less than a fifth of its disk free, and its kubelet evicts only at 1 %. Only the server has the images.
+  CHART: "./chart-1 --set 'settings.diskReserve=1Gi,daemon.nodeSelector.kubernetes\\.io/hostname=server'",
   NEW_CHART: "./chart-2",
 };
 const MISTYPED = "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92267";
@@ -143,8 +143,7 @@ describe("a provider who follows docs/running-a-node.md", { timeout: 3_600_000 }
     assert.match(await shell(INSTALL.replace("gpuHour", "gpuhour"), 1), /gpuhour/);
     assert.match(await shell(`${INSTALL} --set settings.maxDuraton=1h,settings.owner=0x1`, 1), /maxDuraton/);
     assert.match(await shell(INSTALL.replace("OWNER", MISTYPED), 1), /owner: got .* right checksum/);
-    await shell("helm uninstall dekuper -n dekuper-system");
-    const monitored = `${INSTALL.replace(/install(.*) --wait/, "template$1")} --api-versions monitoring.coreos.com/v1`;
+    const monitored = `${INSTALL.replace(/upgrade --install(.*) --wait/, "template$1")} --api-versions monitoring.coreos.com/v1`;
     const all = await shell(
       `${monitored} --set monitoring.enabled=true,monitoring.dcgmNamespace=gpu,address=gpus.example,tlsSecret=gpus`,
     );
@@ -159,7 +158,7 @@ describe("a provider who follows docs/running-a-node.md", { timeout: 3_600_000 }
   });
 
   it("earns with two commands and one transfer, from a task that sees exactly its GPU", async () => {
-    assert.ok((await follow(/^helm install/)).includes(STATUS), "the notes name the next command");
+    assert.ok((await follow(/^helm upgrade --install/)).includes(STATUS), "the notes name the next command");
     const [, amount = "", address] =
       /Send ([\d.]+) ETH to (0x\w{40})/.exec(await follow(/node status$/)) ?? assert.fail();
     node = address as Address;

@@ -2,10 +2,9 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
-import type { TestContext } from "node:test";
 
 /** Starts a webhook on loopback. It answers with `statuses`, and then with 200. */
-export async function startWebhook(t: Pick<TestContext, "after">, ...statuses: number[]) {
+export async function startWebhook(t: { after(end: () => void): void }, ...statuses: number[]) {
   const got: Record<string, unknown>[] = [];
   const server = createServer(async (request, response) => {
     got.push((await json(request)) as Record<string, unknown>);

@@ -46,7 +46,7 @@ export const catalogue = {
   IMAGE_NOT_FOUND: entry("The image does not exist", "Check the name, or push the image before you order."),
   CONFIG_INVALID: entry(
     "The configuration is not valid",
-    "Correct the named key. The file that `dekuper node init` writes explains each one.",
+    "Correct the named key. docs/oracle-config.md explains each one.",
   ),
   USAGE: entry("The command line is not valid", "Run the command with --help."),
   // Chain
