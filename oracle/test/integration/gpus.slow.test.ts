@@ -115,7 +115,7 @@ describe("the GPUs of a pod", () => {
       rdma: { resource: "rdma/simulated", devices: 1 },
       userNamespaces: false,
     });
-    const lease = await aLease({ resources: { gpus: 2, interconnect: "rdma" } });
+    const lease = await aLease({ resources: { gpus: 2, interconnect: "rdma", isolation: "container" } });
     await driver.prepare(lease, soon());
     const isJudged = (seen?: { stage: string; reason?: string | undefined }) =>
       seen?.reason !== undefined || seen?.stage === "ready";
