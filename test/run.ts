@@ -1,11 +1,12 @@
 /**
- * Runs every suite and ends with "N passed, N failed, N skipped". `--only lint,contracts` runs some groups, `--list` names the
+ * Runs every suite and ends with "N passed, N failed, N skipped". `--only lint,contracts` runs some groups or suites, `--list` names the
  * suites, and `--slow` takes those of `npm run test:slow`. `--only` also runs a group that has only slow tests. A suite that passed on this machine is not run again while its files
- * stay the same, unless CI=true.
+ * stay the same, unless CI=true. `--stress 20` repeats the suites under stress, from `--seed` on.
  */
 import { parseArgs, styleText } from "node:util";
 import { Passes, passesFolder } from "./lib/passes.ts";
 import { CLUSTER_SUITES, root, runSuite, type Suite, type SuiteResult, type Write } from "./lib/run-suite.ts";
+import { startBusyLoop, underStress } from "./lib/stress.ts";
 import { summaryOf } from "./lib/summary.ts";
 import { TemporaryFolder } from "./lib/temporary-folder.ts";
 import { quickSuites, slowSuites } from "./suites.ts";
@@ -21,6 +22,8 @@ const { values } = parseArgs({
     only: { type: "string" },
     list: { type: "boolean", default: false },
     slow: { type: "boolean", default: false },
+    stress: { type: "string" },
+    seed: { type: "string", default: "1" },
   },
 });
 const isSlowOnly = (group: string): boolean => !quickSuites.some((suite) => suite.group === group);
@@ -28,14 +31,21 @@ const named = slowSuites.filter(({ group }) => isSlowOnly(group) && values.only?
 const suites = values.slow ? slowSuites : [...quickSuites, ...named];
 const groups = [...new Set(suites.map(({ group }) => group))];
 const wanted = values.only?.split(",") ?? groups;
-const unknown = wanted.filter((group) => !groups.includes(group));
+const isWanted = ({ group, name }: Suite): boolean => wanted.includes(group) || wanted.includes(name);
+const unknown = wanted.filter((word) => !suites.some(({ group, name }) => word === group || word === name));
 if (unknown.length > 0) {
   console.error(`There is no group ${unknown.join(", ")}. The groups are ${groups.join(", ")}.`);
   process.exit(2);
 }
-const chosen = suites.filter(({ group, neededBy = [] }) =>
-  [group, ...neededBy].some((name) => wanted.includes(name)),
+if (![values.stress ?? "1", values.seed].every((text) => /^[1-9]\d{0,8}$/.test(text))) {
+  console.error("--stress and --seed take whole numbers from 1.");
+  process.exit(2);
+}
+const needing = suites.filter(isWanted).map(({ group }) => group);
+const once = suites.filter(
+  (suite) => isWanted(suite) || suite.neededBy?.some((group) => needing.includes(group)),
 );
+const chosen = values.stress ? underStress(once, Number(values.stress), Number(values.seed)) : once;
 if (values.list) {
   for (const { group, name } of chosen) console.log(`${group.padEnd(12)} ${name}`);
   process.exit(0);
@@ -114,6 +124,7 @@ async function runAll(): Promise<(SuiteResult | undefined)[]> {
 for (const folder of await TemporaryFolder.sweep())
   console.log(`-- ended what a killed test run left running in ${folder}`);
 
+if (values.stress) startBusyLoop();
 const ended = await runAll();
 clearTimeout(timer);
 const results = ended.filter((result) => result !== undefined);

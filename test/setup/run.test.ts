@@ -10,6 +10,7 @@ import { leftOf } from "../lib/leftovers.ts";
 import { countsOf } from "../lib/outcomes.ts";
 import { Passes } from "../lib/passes.ts";
 import { runSuite, SILENCE_MS, type Suite } from "../lib/run-suite.ts";
+import { underStress } from "../lib/stress.ts";
 import { summaryOf } from "../lib/summary.ts";
 import { TemporaryFolder } from "../lib/temporary-folder.ts";
 
@@ -59,6 +60,31 @@ it("a suite is ended when it is silent for too long, however long it has worked 
   const { failed } = await runSuite(suiteOf(script), write, never);
   assert.equal(failed, 1);
   assert.deepEqual(lines.slice(3), ["-- tiny: silent for 25 minutes, ended\n"]);
+});
+
+it("a suite under stress runs in another order for each seed, and loses what only a weak reference holds", async () => {
+  const folder = scratchFolder({
+    "a.test.mjs": `import { describe, it } from "node:test";
+      import { setTimeout } from "node:timers/promises";
+      describe("all", () => { for (const name of "abcdef") it(name, () => {}); });
+      it("collects", async () => {
+        const weak = new WeakRef({});
+        while (weak.deref()) await setTimeout(500);
+      });`,
+  });
+  const command = ["node", "--test", join(folder, "a.test.mjs")] as const;
+  const env = { NODE_TEST_CONTEXT: undefined };
+  const rounds = underStress([{ group: "units", name: "tiny", command, counts: "node-test", env }], 2, 7);
+  assert.deepEqual(
+    rounds.map(({ name }) => name),
+    ["tiny, seed 7", "tiny, seed 8"],
+  );
+  const [one, other] = await Promise.all(rounds.map((suite) => runSuite(suite, () => undefined, never)));
+  assert.deepEqual([one?.passed, other?.passed], [7, 7]);
+  assert.notDeepEqual(
+    one?.tests.map(({ name }) => name),
+    other?.tests.map(({ name }) => name),
+  );
 });
 
 describe("the end of a test run", () => {
