@@ -46,7 +46,10 @@ async function found(wish: Founding): Promise<void> {
   const file = join(folder, "network.json");
   const before = existsSync(file) ? await readNetworkFile(file) : undefined;
   const rpcUrls = wish.rpcUrls.length > 0 ? [...wish.rpcUrls] : (before?.network.rpcUrls ?? []);
-  if (rpcUrls.length === 0) throw usage("--rpc-url is missing.");
+  if (rpcUrls.length === 0)
+    throw usage(
+      `${relative(cwd, folder) || "."} has no market yet. Correct --name, or give --rpc-url to found one.`,
+    );
   const own = ownRpcUrls(env) ?? rpcUrls;
   const deployment = before?.network.deployment ?? (await deploy(wish, own));
   const chain = namesOf(deployment.chainId, wish.chain, before?.network.chain);
@@ -65,7 +68,8 @@ async function found(wish: Founding): Promise<void> {
     ...(Object.keys(imageCuda).length > 0 && { imageCuda }),
     ...(providers.length > 0 && { providers }),
   };
-  const facts = await createMarket({ network: { ...network, rpcUrls: own } }).inspect();
+  const market = createMarket({ network: { ...network, rpcUrls: own } });
+  const facts = await market.inspect();
   requireTerms(wish, facts);
   if (before === undefined) await writeVerification(join(folder, "verification"), deployment, facts);
   await mkdir(folder, { recursive: true });
@@ -80,6 +84,12 @@ async function found(wish: Founding): Promise<void> {
   ]);
   if (!("agent" in images))
     out.warn("The file has no pod agent, so each provider must name one. --images adds it.");
+  // A node registers only after it has got coin, but it never has a balance.
+  for (const node of wish.providers)
+    if ((await market.node(node)).offer === undefined && (await market.funds(node)).free > 0n)
+      out.warn(
+        `${node} has a balance and is no node. If it is an account, delete it from \`providers\` in ${typed(file)}.`,
+      );
   out.line();
   out.line("Give the file to all members. Each of them runs:");
   out.line(`  dekuper market join ${quoted(typed(file))}`);

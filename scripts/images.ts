@@ -14,8 +14,9 @@ import { type ImagesWish, readImagesWish } from "./images/options.ts";
 import { requireApt } from "./images/system.ts";
 
 const OCI = "oci://";
-const LOG_IN =
-  "Run `docker login` for the registry, or set DEKUPER_REGISTRY_USER and DEKUPER_REGISTRY_PASSWORD.";
+const LOG_IN = process.env.DEKUPER_REGISTRY_PASSWORD
+  ? "The registry has refused DEKUPER_REGISTRY_USER and DEKUPER_REGISTRY_PASSWORD. Correct them, or unset them and run `docker login`."
+  : "Run `docker login` for the registry, or set DEKUPER_REGISTRY_USER and DEKUPER_REGISTRY_PASSWORD.";
 
 const cwd = process.env.INIT_CWD ?? process.cwd();
 const out = new Terminal(process, false);

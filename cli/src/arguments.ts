@@ -7,6 +7,11 @@ import { type Address, isAddress } from "viem";
 export function readAmount(text: string, token: TokenInfo, most?: bigint): bigint {
   const amount = text === "all" && most !== undefined ? most : parseAmount(text, token);
   if (amount > 0n) return amount;
+  if (text === "all")
+    throw new DekuperError("UNIT_INVALID", `There is nothing to move: \`all\` is 0 ${token.symbol}.`, {
+      details: { got: text },
+      hint: "`dekuper account` shows where a key's money is.",
+    });
   throw new DekuperError("UNIT_INVALID", `Got ${JSON.stringify(text)}, expected an amount above zero.`, {
     details: { got: text },
   });

@@ -101,6 +101,8 @@ describe("the choice of providers", () => {
     assert.deepEqual(await plan(...args, "--only", nodes.stranger), [
       "Stranger is not among this market's providers",
     ]);
+    const { stderr } = await market.run(["run", ...args, "--only", nodes.stranger, "--yes"]);
+    assert.match(stderr, /dekuper market join/);
   });
 
   it("holds for the replacement of a lost provider, also in the background", async () => {

@@ -154,7 +154,7 @@ describe("npm run deploy", { concurrency: 2 }, () => {
         /^.{0,200}has 0\.0+1 ETH, and needs.{0,200}$/s,
         { DEKUPER_DEPLOYER_KEY: poor.privateKey },
       ],
-      [["--credits"], /--rpc-url is missing/],
+      [["--credits"], /no market yet.*--rpc-url/s],
       [rpc, /Give --token ADDRESS/],
       [[...rpc, "--token", freshAccount().address], /is not a token/],
       [[...rpc, "--credits", "--fee", "6"], /from 0 to 5/],

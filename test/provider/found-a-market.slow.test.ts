@@ -152,6 +152,8 @@ it("two groups found a market, and pay each other before and after chain and dae
   const [[atNorth = ""], [atSouth = ""]] = [next("North"), next("South")];
   const mistyped = "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92267";
   assert.match(await south.run(atSouth.replace("OWNER", mistyped), { fails: true }), /right checksum/);
+  const unpriced = atSouth.replace("rates.gpuHour=1,", "");
+  assert.match(await south.run(unpriced, { fails: true }), /rates\.gpuHour: got 0/);
   for (const notes of await Promise.all([north.run(atNorth), south.run(atSouth)]))
     assert.match(notes, /needs ETH on Base Sepolia for gas/);
   const [status = ""] = next("Each group");
@@ -163,8 +165,18 @@ it("two groups found a market, and pay each other before and after chain and dae
   const admit = next("The founder, for each group");
   for (const { words } of groups) {
     Object.assign(founder.words, { ACCOUNT: words.ACCOUNT, OWNER: words.OWNER, NODE: words.NODE });
-    await founder.runAll(admit);
+    const said = await founder.runAll(admit);
+    assert.match(said, /Its\s+balance\s+is\s+100\s/);
+    assert.doesNotMatch(said, /warning/);
   }
+  const addProvider = admit.at(-1) ?? "";
+  assert.match(
+    await founder.run(addProvider.replace("labs", "lab"), { fails: true }),
+    /markets\/lab has no market/,
+  );
+  await founder.run("cp -r markets/labs markets/copy");
+  const slip = `${addProvider.replace("NODE", "ACCOUNT")} --to markets/copy`;
+  assert.match(await founder.run(slip), /has a balance\s+and\s+is\s+no\s+node/);
   handOut();
   const again = next("Each group");
   await each((group) => group.runAll(again));
@@ -195,6 +207,8 @@ it("two groups found a market, and pay each other before and after chain and dae
   assert.deepEqual(await balances("OWNER"), [bySouth, byNorth]);
   const collect = next("Each group");
   await each((group) => group.runAll(collect));
+  assert.match(await north.run(collect[0] ?? "", { fails: true }), /nothing to move/);
+  assert.match(await founder.run("dekuper market issue 1 NODE --key FOUNDER_KEY --yes"), /is a node/);
   const credits = 100_000_000n;
   assert.deepEqual(await balances("ACCOUNT"), [credits - byNorth + bySouth, credits - bySouth + byNorth]);
   assert.deepEqual(unread, []);

@@ -36,13 +36,16 @@ export const issue: Handler<{ coin: string }> = async (context, [text = "", addr
     coin > 0n && `${formatCoin(coin, network)} for gas`,
   ];
   const words = gifts.filter(Boolean).join(" and ");
+  if (amount > 0n && (await market.node(to)).offer !== undefined)
+    context.out.warn(`${to} is a node, which orders nothing. Credits belong to its group's account.`);
   await context.confirm(`Give ${words} to ${to}?`);
   context.progress.step(`giving ${words}`);
   // Credits of an interrupted command are still in the founder's wallet.
   if (amount > funds.tokens) await market.issue(amount - funds.tokens, account);
   const sent = await market.deposit(amount, { to, coin });
+  const { free } = await market.funds(to);
   return {
-    json: { ...sent, to, amount, coin },
-    print: (out) => out.paragraph(`Gave ${words} to ${to}.`),
+    json: { ...sent, to, amount, coin, free },
+    print: (out) => out.paragraph(`Gave ${words} to ${to}. Its balance is ${formatAmount(free, token)}.`),
   };
 };

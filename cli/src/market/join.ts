@@ -64,6 +64,7 @@ export function printMarket(out: Terminal, network: Network, facts: MarketFacts)
     ["fee", feeBps === 0 ? "none" : `${feeBps / 100} %, to ${feeRecipient}`],
     ["explorer", explorerUrl(network, "address", deployment.taskRegistry)],
     ["providers", providers === undefined ? "anybody" : `only ${plural(providers.length, "listed node")}`],
+    ...(providers ?? []).map((node): [string, string] => ["", node]),
   ]);
   const warnings = [
     revision === 1 &&

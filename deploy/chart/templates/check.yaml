@@ -10,14 +10,19 @@ metadata:
     helm.sh/hook-weight: "-1"
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
 data: {{- include "dekuper.files" . | nindent 2 }}
+{{- /* Without a running daemon, the first check sees no machines. So a second one follows beside the new daemon. */}}
+{{- range $isAfter := ternary (list false true) (list false) (empty $isRunning) }}
+{{- $isBeside := or $isRunning $isAfter }}
+{{- $files := ternary $.Release.Name $name $isAfter }}
+{{- with $ }}
 ---
 # Not a Job, which would hide why the cluster refuses its pod. A failed pod stays, for `kubectl logs`.
 apiVersion: v1
 kind: Pod
 metadata:
-  name: {{ $name }}
+  name: {{ $name }}{{ if $isAfter }}-after{{ end }}
   annotations:
-    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook: {{ ternary "post-install,post-upgrade" "pre-install,pre-upgrade" $isAfter }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
 spec:
@@ -28,7 +33,7 @@ spec:
   hostNetwork: true
   dnsPolicy: Default
   enableServiceLinks: false
-  {{- if $isRunning }}
+  {{- if $isBeside }}
   # Beside the daemon, it can compare the settings with the node's key, its journal and its machines.
   serviceAccountName: {{ .Release.Name }}
   tolerations: [{operator: Exists}]
@@ -48,7 +53,7 @@ spec:
     - name: check
       image: {{ .Values.image }}
       args: [node, start, --check]
-      env: {{- include "dekuper.env" (list . $name) | nindent 8 }}
+      env: {{- include "dekuper.env" (list . $files) | nindent 8 }}
       # It must fit on a machine that is sold out.
       resources:
         requests: {cpu: "0", memory: "0"}
@@ -56,7 +61,7 @@ spec:
       volumeMounts:
         - {name: config, mountPath: /etc/dekuper-node, readOnly: true}
         - {name: tmp, mountPath: /tmp}
-        {{- if $isRunning }}
+        {{- if $isBeside }}
         - {name: data, mountPath: /var/lib/dekuper}
         {{- end }}
         {{- if .Values.tlsSecret }}
@@ -71,10 +76,10 @@ spec:
       secret: {secretName: {{ . | quote }}, optional: true}
     {{- end }}
     - name: config
-      secret: {secretName: {{ $name }}}
+      secret: {secretName: {{ $files }}}
     - name: tmp
       emptyDir: {sizeLimit: 256Mi}
-    {{- if $isRunning }}
+    {{- if $isBeside }}
     - name: data
       persistentVolumeClaim: {claimName: {{ .Release.Name }}}
     {{- end }}
@@ -83,3 +88,5 @@ spec:
     - name: tls
       secret: {secretName: {{ . | quote }}, optional: {{ $.Release.IsUpgrade }}}
     {{- end }}
+{{- end }}
+{{- end }}

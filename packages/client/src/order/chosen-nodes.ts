@@ -4,6 +4,7 @@ import { type Address, getAddress } from "viem";
 import type { Market } from "../chain/market.ts";
 import type { MarketNode } from "../chain/nodes.ts";
 import type { ProviderChoice } from "../task/provider-choice.ts";
+import { UNLISTED } from "./no-provider.ts";
 import type { DeclinedOffer } from "./offer.ts";
 
 /** The market, as far as a search reads nodes. Without `node`, it finds those of `only` among the usual ones. */
@@ -55,7 +56,7 @@ function objectionTo(
   network: Pick<Network, "providers"> | undefined,
 ): string | undefined {
   const isIn = (nodes: readonly Address[] | undefined) => nodes?.some((node) => getAddress(node) === address);
-  if (isIn(network?.providers) === false) return "is not among this market's providers";
+  if (isIn(network?.providers) === false) return UNLISTED;
   if (isIn(never)) return "is excluded by `never`";
   if (region !== undefined && !region.some((wanted) => isRegion(offer?.region ?? "", wanted)))
     return `has ${offer?.region ? `the region "${offer.region}"` : "no region"}, not ${region.join(" or ")}`;

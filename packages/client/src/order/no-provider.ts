@@ -2,6 +2,9 @@ import { DekuperError } from "@dekuper/protocol";
 import type { PreparedTask } from "../task/task.ts";
 import type { DeclinedOffer } from "./offer.ts";
 
+/** Why a node is passed over that the network file does not list. */
+export const UNLISTED = "is not among this market's providers";
+
 /** Says why no provider takes a task. The error is retryable if one of them may take it later. */
 export function noProvider(
   { choice, budget, rateCap }: Pick<PreparedTask, "choice" | "budget" | "rateCap">,
@@ -30,10 +33,12 @@ export function noProvider(
   const hint =
     busy !== undefined
       ? "`dekuper run --wait FILE` starts it as soon as a provider is free."
-      : choice !== undefined
-        ? "Change only, never or region, in the flags or the task file, or lower the task's requirements."
-        : budget === undefined && rateCap === undefined
-          ? "Lower the task's requirements, or wait for other providers."
-          : `Lower the task's requirements${budget === undefined ? "" : " or `duration`"}, or raise ${limits.join(" or ")}.`;
+      : choice?.only !== undefined && declined.some(({ words }) => words === UNLISTED)
+        ? "If the founder has added it since, run `dekuper market join` with the newest network file."
+        : choice !== undefined
+          ? "Change only, never or region, in the flags or the task file, or lower the task's requirements."
+          : budget === undefined && rateCap === undefined
+            ? "Lower the task's requirements, or wait for other providers."
+            : `Lower the task's requirements${budget === undefined ? "" : " or `duration`"}, or raise ${limits.join(" or ")}.`;
   return new DekuperError("NO_NODE_FITS", message, { details, hint, retryable: busy !== undefined });
 }

@@ -65,7 +65,7 @@ export const catalogue = {
   ),
   RPC_UNAVAILABLE: entry(
     "No RPC answers",
-    "Check the RPC URLs. Work continues by itself when an RPC answers again.",
+    "Check the RPC URLs, and try again. Daemons and runs in progress wait for an RPC by themselves.",
     true,
   ),
   INSUFFICIENT_FUNDS: entry(
