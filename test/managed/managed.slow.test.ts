@@ -167,7 +167,7 @@ describe("a managed run", { concurrency: 4 }, () => {
   it("ends with the allowance that has started it", async () => {
     const { path, folder, env, market, ask, funds } = await user("nightly", { env: { HOLD: "1" } });
     const [before, key] = [await funds(), join(folder, "ci.key")];
-    await ask(["allowance", "give", "ci", "10", "--export", key]);
+    await ask(["allowance", "give", "ci", "50", "--export", key]);
     const ci = {
       ...(await otherMachine({ state: network.state, stateDir: env.DEKUPER_STATE })),
       DEKUPER_KEY: key,
