@@ -86,7 +86,7 @@ async function found(wish: Founding): Promise<void> {
     out.warn("The file has no pod agent, so each provider must name one. --images adds it.");
   // A node registers only after it has got coin, but it never has a balance.
   for (const node of wish.providers)
-    if ((await market.node(node)).offer === undefined && (await market.funds(node)).free > 0n)
+    if ((await market.funds(node)).free > 0n && !(await market.node(node).catch(() => undefined)))
       out.warn(
         `${node} has a balance and is no node. If it is an account, delete it from \`providers\` in ${typed(file)}.`,
       );

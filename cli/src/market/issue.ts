@@ -36,7 +36,7 @@ export const issue: Handler<{ coin: string }> = async (context, [text = "", addr
     coin > 0n && `${formatCoin(coin, network)} for gas`,
   ];
   const words = gifts.filter(Boolean).join(" and ");
-  if (amount > 0n && (await market.node(to)).offer !== undefined)
+  if (amount > 0n && (await market.node(to).catch(() => undefined)))
     context.out.warn(`${to} is a node, which orders nothing. Credits belong to its group's account.`);
   await context.confirm(`Give ${words} to ${to}?`);
   context.progress.step(`giving ${words}`);
