@@ -125,7 +125,7 @@ describe("dekuper allowance", () => {
     await other.json("fetch", "ada/long", "--to", join(other.stateDir, "got"));
     assert.equal(readFileSync(join(other.stateDir, "got/output/words"), "utf8"), "42 begun\n");
     assert.match((await other.run("allowance", "give", "ada", "1")).stdout, /It has a new key/);
-    assert.match((await holder.run("run", await market.task("more", "true"))).stderr, /INSUFFICIENT_/);
+    assert.match((await holder.run("run", await market.task("more", "true"))).stderr, /has been closed/);
   });
 
   it("writes a key again, tops up with the same line, and gives nothing if the file holds something else", async () => {
