@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import { text } from "node:stream/consumers";
-import { after, before, describe, it } from "node:test";
+import { after, before, beforeEach, describe, it } from "node:test";
 import { type AgentCaller, AgentRefusal } from "../../src/cluster/agents/agent-request.ts";
 import { AGENT_PORT, DirectWay } from "../../src/cluster/agents/direct-way.ts";
 import { aPart } from "../peer/network.ts";
@@ -32,6 +32,9 @@ describe("the direct way to a pod's agent", () => {
       token = (body as { token: string }).token;
     },
   };
+  beforeEach(() => {
+    link.asked = 0;
+  });
   before(async () => {
     agent = createServer(async (request, response) => {
       const isKnown = request.headers.authorization === `Bearer ${token}`;

@@ -115,40 +115,42 @@ function anOrder(envelope: Envelope, change: Partial<Order> = {}): Order {
 
 const callerOf = ({ address }: TestAccount) => ({ consumer: address, signal });
 
-describe("a node's presence on chain", () => {
-  const keepPresent = async (change: { owner?: `0x${string}`; vCpuHour?: bigint } = {}) => {
-    const sent: string[] = [];
-    const { owner = chain.deployer.address, vCpuHour = 1_000_000n } = change;
-    const presence = new Presence({
-      ...base,
-      queue: {
-        submit: async ({ name, args }) => {
-          sent.push(name);
-          const call = { address: deployment.nodeRegistry, abi: nodeRegistryAbi };
-          await sendAs(chain.network, account, { ...call, functionName: name, args });
-          return { hash: "0x", block: 0 };
-        },
+const keepPresent = async (change: { owner?: `0x${string}`; vCpuHour?: bigint } = {}) => {
+  const sent: string[] = [];
+  const { owner = chain.deployer.address, vCpuHour = 1_000_000n } = change;
+  const presence = new Presence({
+    ...base,
+    queue: {
+      submit: async ({ name, args }) => {
+        sent.push(name);
+        const call = { address: deployment.nodeRegistry, abi: nodeRegistryAbi };
+        await sendAs(chain.network, account, { ...call, functionName: name, args });
+        return { hash: "0x", block: 0 };
       },
-      peer: { multiaddrs: ["/ip4/127.0.0.1/tcp/1/p2p/x"], publishHeartbeat: async () => undefined },
-      capacity: aNode().capacity,
-      settings: () => ({
-        owner,
-        provider: "Test",
-        rates: { gpuHour: 0n, vCpuHour },
-        announce: [],
-        isLocalNetwork: true,
-        network: ["*"],
-      }),
-      links: () => undefined,
-      instanceId: "ab".repeat(16),
-      maySign: () => true,
-    });
-    await presence.start(signal);
-    return sent;
-  };
+    },
+    peer: { multiaddrs: ["/ip4/127.0.0.1/tcp/1/p2p/x"], publishHeartbeat: async () => undefined },
+    capacity: aNode().capacity,
+    settings: () => ({
+      owner,
+      provider: "Test",
+      rates: { gpuHour: 0n, vCpuHour },
+      announce: [],
+      isLocalNetwork: true,
+      network: ["*"],
+    }),
+    links: () => undefined,
+    instanceId: "ab".repeat(16),
+    maySign: () => true,
+  });
+  await presence.start(signal);
+  return sent;
+};
 
+const firstSent = await keepPresent();
+
+describe("a node's presence on chain", () => {
   it("begins with its registration, and is renewed when the offer changes", async () => {
-    assert.deepEqual(await keepPresent(), ["register"]);
+    assert.deepEqual(firstSent, ["register"]);
     assert.deepEqual(await keepPresent(), []);
     assert.deepEqual(await keepPresent({ vCpuHour: 2_000_000n }), ["announce"]);
     await chain.pass(21 * 3_600);

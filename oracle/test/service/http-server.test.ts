@@ -69,7 +69,11 @@ describe("the daemon's HTTP server", () => {
     assert.equal((await get("/healthz")).code, 200);
   });
 
-  it("goes on when its state cannot be told just now", async () => {
+  it("goes on when its state cannot be told just now", async (t) => {
+    const before = status;
+    t.after(() => {
+      status = before;
+    });
     status = () => {
       throw new Error("database is locked");
     };

@@ -91,7 +91,7 @@ describe("a worker's log", () => {
 });
 
 it("a log goes 60 days after its last line", async (t) => {
-  const [store, log] = [aStore(t, join(root, "old")), aLog()];
+  const [store, log] = [aStore(t, scratchFolder()), aLog()];
   await say(store, log, "line");
   const now = Math.floor(Date.now() / 1000);
   store.setSource({ ...log, rank: 9 }, { pod: "silent so far", base: 0 });

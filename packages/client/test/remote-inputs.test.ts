@@ -22,6 +22,7 @@ const hub = (async (url: string) => {
   });
 }) as typeof fetch;
 async function read(inputs: string) {
+  asked.length = 0;
   const file = parseTaskFile(`name: a\nduration: 1h\ninputs: ${inputs}\n`);
   return (await fetchedInputsOf({ file, env: { HF_TOKEN: "t" }, request: hub })).remoteInputs;
 }
