@@ -16,13 +16,13 @@ export async function measureOperations(): Promise<Report> {
   const output = await measureOutput(network, kubectl, network.record.network.images.busybox ?? "");
   const gang = await measureGang(network);
   const table = markdownTable(
-    ["", "measured", "aim"],
+    ["", "measured"],
     [
-      ["a killed worker to the next training step, s", recovery.workerSeconds, "under 30"],
-      [`${OUTPUT_MIB} MiB of /output to sealed and fetchable, MB/s`, output.mbPerSecond, ""],
-      ["the same / `tar` piped through `sha256sum` in a bare Job", output.ratio, "at least 0.5"],
-      [`${GANG} pods: from the plan to all commands running, s`, gang.planSeconds, ""],
-      ["of that: from the order on, when the pods wait already, s", gang.seconds, "under 30"],
+      ["a killed worker to the next training step, s", recovery.workerSeconds],
+      [`${OUTPUT_MIB} MiB of /output to encrypted and fetchable, MB/s`, output.mbPerSecond],
+      ["the same / `tar` piped through `sha256sum` in a bare Job", output.ratio],
+      [`${GANG} pods: from the plan to all commands running, s`, gang.planSeconds],
+      ["of that: from the order on, when the pods wait already, s", gang.seconds],
     ],
   );
   const method = "One paid run for each. The training is `train-ddp`, whose checkpoints are tiny.";
@@ -38,7 +38,7 @@ async function measureRecovery(network: NetworkFixture): Promise<number> {
   await network.until(run, (event) => event.kind === "status" && event.status.checkpoint !== undefined);
   const killedAt = uptimeMs();
   await network.killWorker(run, 2);
-  await untilLog(network, run, /going on at step \d+\n[\s\S]*step \d+ {2}loss/);
+  await untilLog(network, run, /resuming at step \d+\n[\s\S]*step \d+ {2}loss/);
   const seconds = (uptimeMs() - killedAt) / 1_000;
   await stop(network, run);
   say(`the next step came ${seconds} s after a worker was killed`);

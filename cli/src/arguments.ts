@@ -1,5 +1,5 @@
 import type { TokenInfo } from "@dekuper/client";
-import { DekuperError, parseAmount } from "@dekuper/protocol";
+import { DekuperError, isDekuperError, parseAmount } from "@dekuper/protocol";
 import { checksummed } from "@dekuper/protocol/internal";
 import { type Address, isAddress } from "viem";
 
@@ -18,6 +18,17 @@ export function readAddress(text: string, what: string): Address {
   throw new DekuperError("USAGE", `${what}: got ${JSON.stringify(text)}, expected 0x and 40 hex digits.`, {
     details: { got: text },
   });
+}
+
+/** Runs a parser of quantities, and puts the flag's name before its error. */
+export function withFlagName<Value>(flag: string, parse: () => Value): Value {
+  try {
+    return parse();
+  } catch (error) {
+    if (!isDekuperError(error, "UNIT_INVALID")) throw error;
+    const message = `${flag}: ${error.message.replace(/^Got/, "got")}`;
+    throw new DekuperError(error.code, message, { details: error.details });
+  }
 }
 
 /** The flags `--from` and `--to`: a first and a last day. */

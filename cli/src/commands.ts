@@ -17,11 +17,10 @@ export const consumerCommands: readonly Entry[] = [
   },
   {
     usage: "run <file> [arguments...]",
-    about:
-      "run a task file, a script, or any command after --: hire a provider, follow the log, download the result",
+    about: "launch a task file, a script, or any command after --, follow the log, and download the result",
     options: [
       ...taskOptions,
-      ["--dry-run", "show the price and hire no provider, like `dekuper plan`"],
+      ["--dry-run", "show the price and launch nothing, like `dekuper plan`"],
       to,
       ["-d, --detach", "leave the run to a background supervisor, once it has a provider or waits for one"],
       ["--stop-on-exit", "stop the run on Ctrl-C or SIGTERM, as when CI cancels its job"],
@@ -87,7 +86,7 @@ export const consumerCommands: readonly Entry[] = [
     about: "open a shell in a running task, or with --gpu on a new machine with your project",
     options: [
       ["--worker <number>", "in which worker, from 0 (default: 0)"],
-      ["--gpu <gpus>", "hire a machine with these GPUs until you leave the shell; 0 for none"],
+      ["--gpu <gpus>", "rent a machine with these GPUs until you leave the shell; 0 for none"],
       ...machine,
       env,
       ["--duration <time>", "time limit of that machine (default: 2h)"],
@@ -154,7 +153,7 @@ export const consumerCommands: readonly Entry[] = [
       ["--to <provider>", "the new provider's name or address (default: the best offer)"],
       ["--from <provider>", "the one to leave, if the run has several"],
     ],
-    more: "The command gets SIGTERM, and starts again at the new provider. If that fails, it goes on at the old one. The task's budget, rate and choice of providers hold.",
+    more: "The command gets SIGTERM, and starts again at the new provider. If that fails, it continues at the old one. The task's budget, rate and choice of providers hold.",
     load: async () => (await import("./consumer/move.ts")).move,
   },
   {
@@ -183,7 +182,7 @@ export const consumerCommands: readonly Entry[] = [
 export const volumeCommands: readonly Entry[] = [
   {
     usage: "list",
-    about: "list the volumes, inputs and caches that providers keep for you",
+    about: "list the volumes, inputs and caches that providers store for you",
     isDefault: true,
     load: async () => (await import("./consumer/volumes.ts")).list,
   },

@@ -31,7 +31,10 @@ export interface Alias {
 const gone = (because: string, hint: string): Gone => ({ because, hint });
 const valued = (mechanism: Gone): FormerFlag => ({ ...mechanism, hasValue: true });
 
-const openOrders = gone("every order names its provider", "Leave it out: the cheapest provider is hired.");
+const openOrders = gone(
+  "every order names its provider",
+  "Leave it out: the run goes to the cheapest provider.",
+);
 const topUps = gone(
   "a run draws on your balance by itself",
   "`dekuper account deposit AMOUNT` adds to it. `budget` in the task file limits a run.",

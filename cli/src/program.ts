@@ -38,7 +38,7 @@ export function buildProgram(runtime: Runtime): Command {
     });
   program.commandsGroup("Run tasks:");
   addCommands(program, consumerCommands, runtime);
-  const volume = program.command("volume").description("folders that providers keep between your runs");
+  const volume = program.command("volume").description("folders that providers store between your runs");
   addCommands(volume, volumeCommands, runtime);
   const copies = program
     .command("copies")

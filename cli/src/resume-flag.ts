@@ -18,7 +18,7 @@ export function withResumeApart(args: readonly string[]): string[] {
 export const resumeOptions = [
   [
     "--resume [run]",
-    "go on from the newest work that a run of this name has saved, or from the run that you name",
+    "resume from the newest work that a run of this name has saved, or from the run that you name",
   ],
   ["--earlier", "resume from what that run had saved before a restart instead"],
 ] as const;

@@ -34,16 +34,16 @@ export const keep = [
   "keep the machine this long after the end, such as 15m; the project's next run starts there",
 ] as const;
 export const providers = [
-  ["--only <node>", "hire only this node, by its address; can be repeated", REPEATED],
-  ["--never <node>", "never hire this node; can be repeated", REPEATED],
-  ["--region <name>", "hire only nodes that name this region; can be repeated", REPEATED],
+  ["--only <node>", "use only this node, by its address; can be repeated", REPEATED],
+  ["--never <node>", "never use this node; can be repeated", REPEATED],
+  ["--region <name>", "use only nodes that name this region; can be repeated", REPEATED],
 ] as const;
 export const to = ["--to <folder>", "where the result goes (default: ./NAME-ID)"] as const;
 
 /** What `plan` and `run` take to describe a task. */
 export const taskOptions = [
   ...[gpu, workers, ...machine, env, duration, keep, ...providers],
-  ["--managed", "hire a controller that supervises the run while this machine is off; needs a budget"],
+  ["--managed", "launch a controller that supervises the run while this machine is off; needs a budget"],
   [
     "--controller <node>",
     "a node that may run the controller, and so could take the budget; can be repeated",

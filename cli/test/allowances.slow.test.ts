@@ -79,7 +79,7 @@ describe("dekuper allowance", () => {
       phase: "running",
     });
     assert.match((await other.run("logs", "ci/train")).stdout, /42 begun/);
-    assert.match((await other.run("stop", "--all")).stdout, /Only runs of your allowances go on/);
+    assert.match((await other.run("stop", "--all")).stdout, /Only runs of your allowances are active/);
     assert.equal((await other.run("stop")).code, 2);
     await other.json("extend", "ci/train", "1h");
     assert.match(

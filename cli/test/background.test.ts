@@ -60,7 +60,7 @@ describe("a command that is ended", () => {
     const file = await market.write("public.json", JSON.stringify({ ...network, rpcUrls: [rpc.url] }));
     const { code, stderr } = await market.run(["stop", "deaf", "--now", "--network", file]);
     assert.equal(code, 1);
-    assert.match(stderr, /The wish to stop the run is recorded/);
+    assert.match(stderr, /The request to stop the run is recorded/);
     assert.partialDeepStrictEqual(await market.listed("deaf"), { phase: "stopping", state: "running" });
     rpc.limits.losesAnswer = () => false;
     await market.untilPhase("deaf", "ended");

@@ -30,7 +30,10 @@ describe("before the hire", () => {
     const { stdout } = await market.run(["plan", "job.sh", "--verbose"]);
     assert.match(stdout, /^command +sh job\.sh --lr 3$/m);
     assert.match(stdout, /^output +up to 3\.0 GiB \(output\.maxSize\)$/m);
-    assert.match((await market.run(["run", "job.sh"])).stderr, /^Command: sh job\.sh --lr 3$.*^Hiring /ms);
+    assert.match(
+      (await market.run(["run", "job.sh"])).stderr,
+      /^Command: sh job\.sh --lr 3$.*^Launching on /ms,
+    );
   });
 
   it("warns of a block without `set -e` in the plan, in a sweep, and next to JSON", async () => {
@@ -179,5 +182,21 @@ describe("after a run that did not finish", () => {
     assert.match(second.stderr, /^Resume: from .* run 0x/m);
     assert.match(second.stdout, /^continued$/m);
     assert.doesNotMatch(second.stdout, /--resume/);
+  });
+
+  it("does not offer --resume if the provider's copy of the output has no file", async () => {
+    const script = "head -c 2000000 /dev/zero > model; sleep 1; exit 3";
+    const file = await market.task("fileless", script, { output: { maxSize: "1Mi" } });
+    const ran = await market.run(["run", file]);
+    assert.match(ran.stdout, /exit code 3/);
+    for (const { stdout } of [ran, await market.run(["show", "fileless"]), await market.run(["plan", file])])
+      assert.doesNotMatch(stdout, /--resume/);
+  });
+
+  it("names the flag whose value it cannot read", async () => {
+    const file = await market.task("units", "true");
+    const errorOf = async (...flag: string[]) => (await market.run(["run", file, ...flag])).stderr;
+    assert.match(await errorOf("--duration", "30"), /--duration: got "30", expected a unit: 30s, 30m or 30h/);
+    assert.match(await errorOf("--gpu", "2x H100 or 4x A100"), /--gpu: got "2x H100 or 4x A100", expected/);
   });
 });

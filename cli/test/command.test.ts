@@ -112,10 +112,10 @@ describe("dekuper", () => {
       await market.write("project/.env", "KEY=secret");
       await market.write("project/train.py", "print(1)");
       const file = await market.task("whole", "true", { inputs: "." }, "project/task.yaml");
-      assert.match((await market.run(["plan", file])).stdout, /^sends +1 file, 8 B; excludes \.env$/m);
+      assert.match((await market.run(["plan", file])).stdout, /^uploads +1 file, 8 B; excludes \.env$/m);
       const { stdout } = await market.run(["plan", file, "--verbose"]);
-      assert.match(stdout, /^sends +1 file, 8 B$/m);
-      assert.match(stdout, /^stays here +\.env, \.git, task\.yaml$/m);
+      assert.match(stdout, /^uploads +1 file, 8 B$/m);
+      assert.match(stdout, /^excluded +\.env, \.git, task\.yaml$/m);
     });
 
     it("warns if the command needs the Internet, and the task has no network", async () => {
@@ -234,7 +234,7 @@ describe("dekuper", () => {
       await mkdir(folder);
       const orders = async () => (await json<object[]>("list")).length;
       const before = await orders();
-      const question = /Hire Test GPUs for 0\.05 dUSD an hour, 0\.0092 dUSD at most\? \[y\/N\] $/;
+      const question = /Launch on Test GPUs for 0\.05 dUSD an hour, 0\.0092 dUSD at most\? \[y\/N\] $/;
       const options = { stateDir: market.stateDir, columns: 80 };
       const refused = await askHere(["run", file], { ...options, answers: [[question, "n\r"]] });
       assert.equal(refused.code, 1);

@@ -58,7 +58,10 @@ describe("a script", () => {
   it("must exist, and have GPUs that can be read", async () => {
     const folder = scratchFolder({ "a.py": "" });
     await assert.rejects(typed(folder, "none.py"), /There is no script none\.py/);
-    await assert.rejects(typed(folder, "a.py", { gpu: "8x ?" }), /^DekuperError: Got "8x \?", expected GPUs/);
+    await assert.rejects(
+      typed(folder, "a.py", { gpu: "8x ?" }),
+      /^DekuperError: --gpu: got "8x \?", expected/,
+    );
   });
 });
 

@@ -20,7 +20,7 @@ describe("dekuper run, when a provider is lost", () => {
     const to = join(market.stateDir, "result");
     const { code, stderr, stdout } = await market.run(["run", file, "--to", to]);
     assert.equal(code, 0, stderr);
-    assert.match(stderr, /^Hiring Cheap GPUs for 0\.01 dUSD an hour/m);
+    assert.match(stderr, /^Launching on Cheap GPUs for 0\.01 dUSD an hour/m);
     assert.match(
       stderr,
       /^Cheap GPUs is lost\. The run continues from the beginning at another provider\.$/m,
@@ -60,7 +60,7 @@ describe("dekuper run, when a provider is lost", () => {
     );
     assert.equal((await market.run(["account", "withdraw", "all", "--yes"])).code, 0);
     await market.write("go", "");
-    await first.until(/continues from the last checkpoint[\s\S]*Add money, and the run goes on\./);
+    await first.until(/continues from the last checkpoint[\s\S]*Add money, and the run continues\./);
     assert.match((await market.run(["list"])).stdout, /^saves +0x\w+ +replacing /m);
     await market.run(["account", "deposit", "1", "--yes"]);
     assert.equal(await first.code, 0);

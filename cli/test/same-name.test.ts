@@ -121,7 +121,7 @@ describe("dekuper run without a terminal, while a run of its name is running", (
     assert.equal((await errorOf("run", file)).code, "RUN_EXISTS");
     for (const notes of globSync(`**/{notes,records}/${first}.json`)) await rm(notes); // that release wrote neither
     await using again = market.start(["run", file]);
-    await again.until(/^Going on with run/m);
+    await again.until(/^Reattaching to run/m);
     assert.deepEqual(await running(), [first]);
   });
 
@@ -135,7 +135,7 @@ describe("dekuper run without a terminal, while a run of its name is running", (
     const resumed = await leave([file, "--resume"]);
     for (const flags of [[], ["--resume"]]) {
       await using command = market.start(["run", file, ...flags]);
-      await command.until(/^Going on with run/m);
+      await command.until(/^Reattaching to run/m);
     }
     assert.deepEqual(await running(), [resumed]);
 
@@ -191,7 +191,7 @@ describe("dekuper run on a terminal, while a run of its name is running", () => 
     const first = await leave([file]);
     const answers = [
       [QUESTION, "replace\r"],
-      [/Stop it and hire Test GPUs .*\? \[y\/N\] $/, "n\r"],
+      [/Stop it and launch on Test GPUs .*\? \[y\/N\] $/, "n\r"],
     ] as const;
     assert.equal((await askHere(["run", file], { stateDir: market.stateDir, answers })).code, 1);
     assert.deepEqual(await running(), [first]);

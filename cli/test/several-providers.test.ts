@@ -33,7 +33,7 @@ describe("a run at two providers", () => {
     const to = join(market.stateDir, "pair");
     const { code, stdout, stderr } = await market.run(["run", file, "--to", to]);
     assert.equal(code, 0, stderr);
-    assert.match(stderr, /^Hiring Test GPUs and Halle 4 with 4 workers for 0\.22 dUSD an hour/m);
+    assert.match(stderr, /^Launching on Test GPUs and Halle 4 with 4 workers for 0\.22 dUSD an hour/m);
     for (const rank of [0, 1, 2, 3])
       assert.match(stdout, new RegExp(`^worker-${rank} \\| I am ${rank} of 4$`, "m"));
     assert.match(stdout, /^paid +0\.\d+ dUSD to Test GPUs and Halle 4$/m);
@@ -45,7 +45,7 @@ describe("a run at two providers", () => {
     assert.deepEqual([run?.state, others], ["completed", []]);
     const shown = (await market.run(["show", "pair"])).stdout;
     assert.match(shown, /^provider +Halle 4 \(0x\w+…\w+\): worker-2 to worker-3$/m);
-    assert.match(shown, /Hired 2 providers$/m);
+    assert.match(shown, /Launched on 2 providers$/m);
     const statement = (await market.run(["account", "statement"])).stdout;
     for (const text of [shown, statement])
       for (const provider of ["Test GPUs", "Halle 4"])

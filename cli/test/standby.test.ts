@@ -146,7 +146,7 @@ describe("the command", () => {
     child.kill("SIGKILL");
     const { code, stdout, stderr } = await caller.ended;
     assert.deepEqual([code, stdout], [1, "waiting"]);
-    assert.match(stderr, /Its run may go on/);
+    assert.match(stderr, /Its run may still be active/);
   });
 
   it("shares a standby only with the same build, folder and settings of Node and Dekuper", () => {

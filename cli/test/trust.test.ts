@@ -17,7 +17,7 @@ describe("a task with secrets", () => {
       answers,
     });
   };
-  const hire: [RegExp, string] = [/Hire .*\?/s, "y\n"];
+  const hire: [RegExp, string] = [/Launch on .*\?/s, "y\n"];
 
   it("asks before it goes to a provider for the first time, and only then", async () => {
     const declined = await run("declined", [hire, [/Give it HF_TOKEN\?/, "n\n"]]);

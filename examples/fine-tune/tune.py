@@ -1,4 +1,4 @@
-"""Teaches distilgpt2 the lines of lines.txt with LoRA. Started again, it goes on from its last checkpoint."""
+"""Teaches distilgpt2 the lines of lines.txt with LoRA. Started again, it resumes from its last checkpoint."""
 
 import os
 from pathlib import Path
@@ -40,6 +40,6 @@ trainer = Trainer(
 # Trainer writes this file last, so a checkpoint that has it is whole.
 whole = [state.parent for state in Path("checkpoints").glob("checkpoint-*/trainer_state.json")]
 last = max(whole, key=lambda folder: int(folder.name.split("-")[1]), default=None)
-print(f"going on from {last}" if last else "starting from the base model")
+print(f"resuming from {last}" if last else "starting from the base model")
 trainer.train(resume_from_checkpoint=last and str(last))
 model.save_pretrained("adapter")

@@ -1,4 +1,4 @@
-"""Teaches a small language model the lines of lines.txt. Killed at any moment, it goes on from its last checkpoint."""
+"""Teaches a small language model the lines of lines.txt. Killed at any moment, it resumes from its last checkpoint."""
 
 import json
 import os
@@ -48,7 +48,7 @@ if checkpoint.exists():
     model.load_state_dict(state["model"])
     optimiser.load_state_dict(state["optimiser"])
     first, history = state["step"] + 1, state["history"]
-    print(f"going on at step {first}")
+    print(f"resuming at step {first}")
 metrics.write_text(history)
 
 since = time.time()

@@ -13,7 +13,7 @@ export const cliPage: GeneratedFile = {
 In this repository \`npm run -s dekuper -- account show\` runs \`dekuper account show\`. It first installs Node and the packages if they are missing.
 
 Commands print results on stdout, and progress and questions on stderr. With \`--json\` a command prints its result or error as one JSON value on stdout, with
-amounts as strings in base units. Without a terminal no command asks questions, and commands that spend money need \`--yes\`. Exit codes: 0 success, 1 failure,
+amounts as strings in base units. Without a terminal no command asks: deposits, withdrawals and deletions then need \`--yes\`, while \`run\`, \`move\` and \`allowance\` spend money without it. Exit codes: 0 success, 1 failure,
 2 wrong command line, 130 stopped by Ctrl-C. [errors.md](errors.md) explains every error.
 
 ${table(

@@ -43,13 +43,13 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
     await until("a checkpoint is here", () => saved() || again.child.exitCode !== null);
     const [{ taskId, leases }] = JSON.parse(await logOf(dekuper("list", "--json")));
     await network.killWorker({ taskId, leases: [{ ...leases[0], workers: 1 }] } as unknown as Run, 0);
-    await again.until(/going on from[\s\S]*\{'loss'[\s\S]*\{'loss'/);
+    await again.until(/resuming from[\s\S]*\{'loss'[\s\S]*\{'loss'/);
     await logOf(dekuper("stop", "fine-tune"));
     await again.ended;
     const log = again.stdout();
     assert.doesNotMatch(log, /Downloading transformers/);
     const [before = [], after = []] = log
-      .split(/^going on from checkpoints\/checkpoint-\d+$/m)
+      .split(/^resuming from checkpoints\/checkpoint-\d+$/m)
       .map((text) => [...text.matchAll(/^\{'loss': ([\d.]+)/gm)].map(([, loss]) => Number(loss)));
     assert.ok(after.length >= 2 && Math.max(...after) < (before[0] ?? 0), log);
     assert.match(await logOf(dekuper("show")), /loss/);

@@ -29,7 +29,7 @@ export function testClusterFailures(network: NetworkFixture, provider: LocalProv
     it("goes on from its checkpoint after one of its processes is killed", async () => {
       const { podUid } = await podOf(provider.kubeconfig, watch.run.taskId, 1);
       await Promise.all([
-        watch.line(/^going on at step \d+$/),
+        watch.line(/^resuming at step \d+$/),
         killInPod(podUid, /python3\0-u\0lockstep\.py\0/),
       ]);
       await watch.progress();

@@ -50,7 +50,7 @@ export function testLostProvider(network: NetworkFixture, lost: LocalProvider, o
     });
 
     it("a training goes on at another one from its last checkpoint, and has one loss curve", async () => {
-      await alone.line(/^going on at step \d+$/);
+      await alone.line(/^resuming at step \d+$/);
       assert.notEqual(network.providerOf(alone.run).name, lost.name);
       await alone.progress();
       await assertOneCurve(alone);

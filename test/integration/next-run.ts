@@ -119,7 +119,10 @@ export function testKeptMachine(network: NetworkFixture, provider: LocalProvider
     );
     assert.equal(readFileSync(one.logPath, "utf8"), "first\n");
 
-    assert.match((await dekuper(["plan", "task.yaml", ...flags])).text, /hires nobody: it uses the machine/);
+    assert.match(
+      (await dekuper(["plan", "task.yaml", ...flags])).text,
+      /needs no new order: it uses the machine/,
+    );
     assert.match((await dekuper(["show"])).text, /^state +kept\..*has cost 0\.0*[1-9]\d* dUSD so far/ms);
     assert.match((await dekuper(["volume", "remove", "cache:"], 1)).notes, /uses the volume/);
     assert.match((await dekuper(["run", "task.yaml", "--keep", "soon"], 2)).notes, /--keep: got soon/);

@@ -42,7 +42,7 @@ export function testTorch(network: NetworkFixture, provider: LocalProvider): voi
     });
 
     it("tiny-lm goes on from its checkpoint, with the same loss as without a break", () => {
-      assert.match(examples.log, /^going on at step 51$/m);
+      assert.match(examples.log, /^resuming at step 51$/m);
       assert.equal(curve("tune-whole").length, 7);
       assertClose(curve("tune-resumed"), curve("tune-whole"));
     });
@@ -61,7 +61,7 @@ export function testTorch(network: NetworkFixture, provider: LocalProvider): voi
       await untilCopied(network, run, "checkpoint", "half", "saved\n");
       await network.killWorker(run, 0);
       const result = await network.result(run);
-      assert.match(result.log, /^going on at step 101$/m);
+      assert.match(result.log, /^resuming at step 101$/m);
       assertClose(lossOf(result, METRICS_FILE), curve("ddp-alone"));
     });
   });

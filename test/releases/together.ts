@@ -140,7 +140,7 @@ export async function describeTogether(release: Release): Promise<void> {
         user.version = checkout;
         const second = user.start("run", file, "--yes");
         await second.until(/^step 3$/m);
-        assert.match(second.stderr(), /Going on with run/);
+        assert.match(second.stderr(), /Reattaching to run/);
         assert.equal((await user.json<unknown[]>("list")).length, 1, second.stderr());
         await endCounting(user, "begun");
         assert.equal(await second.ended, 0, second.stderr());

@@ -121,7 +121,7 @@ function handOver(socket, send, argv) {
     for (const [signal, listener] of listeners) process.off(signal, listener);
     if (code !== undefined) return code;
     stderr.write(
-      "The background process that ran this command has ended. Its run may go on: `dekuper list` shows it, and `dekuper attach` follows it.\n",
+      "The background process that ran this command has ended. Its run may still be active: `dekuper list` shows it, and `dekuper attach` follows it.\n",
     );
     return 1;
   };

@@ -81,7 +81,7 @@ export async function followToEnd(
   if (delivery === undefined)
     throw new DekuperError("WRONG_STATE", end.words, {
       details: { taskId, node, folder: record.folder },
-      hint: `${first}\`dekuper show ${name}\` says what was paid; ${resume === undefined ? "`dekuper run` starts anew" : `\`${resume}\` goes on from what was saved`}.`,
+      hint: `${first}\`dekuper show ${name}\` says what was paid; ${resume === undefined ? "`dekuper run` starts anew" : `\`${resume}\` resumes from what was saved`}.`,
     });
   if (warmUntil !== undefined) await leaveStandby(context, handle);
   const exitCode = resultExitCode(delivery);
@@ -115,7 +115,7 @@ export async function followToEnd(
       printFields(out, [
         ["paid", isWarm ? undefined : `${formatCost(cost, token)}${payees}`],
         ["cause", advice?.cause],
-        ["resume", resume && "--resume goes on from what it has saved"],
+        ["resume", resume && "--resume continues from what it has saved"],
         ["reuse", delivery.files.length > 0 && !isWarm ? reuse : undefined],
         ["kept", isWarm ? warmWords(run, warmUntil, token) : undefined],
       ]);

@@ -27,7 +27,7 @@ export function historyOf(run: RunOverview, statuses: readonly (RunStatus | unde
     const time = tasks.find(({ taskId }) => taskId === next?.taskId)?.orderedAt;
     const words = isMoved
       ? `Moved from ${provider} to ${next?.provider}`
-      : `Hired ${next?.provider} for ${provider}, which was lost`;
+      : `Replaced ${provider}, which was lost, by ${next?.provider}`;
     return time === undefined ? [] : { time, words };
   });
   return {

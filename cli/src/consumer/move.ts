@@ -20,7 +20,7 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
   const name = await handleOf(session, found);
   if (!found.isActive || found.phase === "warm")
     throw new DekuperError("WRONG_STATE", `${name} has ended.`, {
-      hint: `\`dekuper show ${name}\` says how, and whether it can go on.`,
+      hint: `\`dekuper show ${name}\` says how, and whether it can resume.`,
     });
   const run = found.record?.run;
   if (run === undefined)
@@ -29,7 +29,7 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
           hint: `\`dekuper show ${name}\` says why.`,
         })
       : new DekuperError("NOT_FOUND", `This machine has not ordered ${name}, so it lacks its task.`, {
-          hint: "Move it on the machine that started it. Or stop it, and go on with `dekuper run TASK --resume`.",
+          hint: "Move it on the machine that started it. Or stop it, and resume with `dekuper run TASK --resume`.",
         });
   const site = siteOf(run, options.from);
   const old = run.leases[site] as HiredLease;

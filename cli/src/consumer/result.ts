@@ -74,7 +74,7 @@ export function printResult(out: Terminal, result: Delivery, id: string, words?:
   if (result.unconfirmed !== undefined && result.keepsUntil === undefined)
     out.paragraph("The provider has signed this result, but has not recorded it on the chain.", "yellow");
   if (result.isLogWithheld)
-    out.paragraph("The copy is public, so the log stayed here. To copy it too: output.publicLog.", "yellow");
+    out.paragraph("The copy is public, so the log was excluded. To copy it too: output.publicLog.", "yellow");
   printFiles(out, result);
 }
 

@@ -17,7 +17,7 @@ export const shell: Handler<Options> = async (context, args, options) => {
     return runIn(context, await reachWorker(context, text, options.worker ?? "0"), command);
   const words = args.filter((word, at) => at > 0 || word !== "");
   if (words.length !== (options.afterDashes ?? 0) || options.worker !== undefined)
-    throw new DekuperError("USAGE", `${flag} hires a new machine, so it goes without a run or a worker.`, {
+    throw new DekuperError("USAGE", `${flag} rents a new machine, so it goes without a run or a worker.`, {
       hint: "Put -- before a command for that machine.",
     });
   return (await import("./new-shell.ts")).newShell(context, words, options);

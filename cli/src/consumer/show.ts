@@ -171,7 +171,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
           supervisor?.pid
             ? `process ${supervisor.pid}`
             : isUnattended(run)
-              ? "none: nobody copies its work, or hires for it"
+              ? "none: nobody copies its work, or replaces a lost provider"
               : undefined,
         ],
         ["controller", controllerWords(run, controllerAt?.offer?.name, token)],
@@ -288,7 +288,7 @@ function timelineOf(
   const end = run.state === "completed" || run.state === "left" ? ends[run.state] : undefined;
   const endedAt = payments.at(-1)?.time ?? run.endedAt; // a short run costs at least the minimum charge
   return [
-    { time: run.orderedAt, words: count === 1 ? "Hired the provider" : `Hired ${count} providers` },
+    { time: run.orderedAt, words: count === 1 ? "Launched" : `Launched on ${count} providers` },
     ...payments.map((line) => ({ time: line.time, words: words(line) })),
     ...(end === undefined || endedAt === undefined ? [] : [{ time: endedAt, words: end }]),
   ];
@@ -330,8 +330,8 @@ async function resumeCommandOf(
   if (record?.run === undefined || run.isActive || kind === "succeeded") return undefined;
   if (run.allowance !== undefined) return undefined; // only its key can go on
   const handle = session.dekuper.handle(record.id);
-  if ((status?.checkpoint ?? status?.output) === undefined && !(await handle.hasSavedWork()))
-    return undefined;
+  const atProvider = status?.checkpoint ?? (record.isDelivered ? undefined : status?.output);
+  if (atProvider === undefined && !(await handle.hasSavedWork())) return undefined;
   const records = await session.dekuper.account.records();
   const newest = records.find(
     ({ name, origin, run }) => run && name === record.name && origin.project === record.origin.project,

@@ -29,7 +29,7 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
   const [first] = runs;
   const name = runs.length === 1 ? nameOf(first as RunOverview) : plural(stopping.length, "run");
   if (stopping.length > 0)
-    context.progress.step(now ? `stopping the clock of ${name}` : `ending ${name} and saving the output`);
+    context.progress.step(now ? `stopping the billing of ${name}` : `ending ${name} and saving the output`);
   const handles = await Promise.all(stopping.map((run) => handleOrStop(context, session, run, now)));
   await stopAll(context, handles.flat(), { now, patienceMs: PATIENCE_MS });
   const listed = await session.dekuper.account.listAll();
@@ -45,7 +45,7 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
     print: (out) => {
       if (runs.length === 0) out.line(nothingWords(listed));
       for (const run of runs) out.line(`${nameOf(run)} ${isOver(run) ? "has ended already" : "is stopped"}.`);
-      if (all && runs.length > 0 && hasOthers(listed)) out.line("Runs of your allowances go on.");
+      if (all && runs.length > 0 && hasOthers(listed)) out.line("Runs of your allowances keep running.");
       out.next("dekuper list");
     },
   };
@@ -55,7 +55,7 @@ const hasOthers = (listed: readonly RunOverview[]): boolean =>
   listed.some(({ isActive, allowance }) => isActive && allowance !== undefined);
 
 const nothingWords = (listed: readonly RunOverview[]): string =>
-  hasOthers(listed) ? "Only runs of your allowances go on. Name those to stop." : "Nothing runs.";
+  hasOthers(listed) ? "Only runs of your allowances are active. Name those to stop." : "Nothing runs.";
 
 const jsonOf = ({ taskId, id, name, state, phase, paid, cost }: RunOverview) => ({
   taskId,
@@ -98,7 +98,7 @@ async function findAll(context: CommandContext, texts: readonly string[], { now,
   const [known, other] = isSlow ? await paidAmong(session, await recordsMeant(context, texts, false)) : [];
   if (known !== undefined && other === undefined) {
     await stopAll(context, await handlesOf(context, [known]), { now: true, patienceMs: PATIENCE_MS });
-    context.out.note(`The clock of ${known.name} is stopped.`);
+    context.out.note(`The billing of ${known.name} is stopped.`);
     const run = await findRun(session, known.id);
     return { session, runs: [run], early: run.id };
   }
@@ -109,7 +109,7 @@ async function findAll(context: CommandContext, texts: readonly string[], { now,
     throw new DekuperError("USAGE", nothingWords(await session.dekuper.list()), {
       hint: "`dekuper list` shows your runs.",
     });
-  const lines = [`${runs.length} runs go on.`, ...runs.map((run) => `${idOf(run)} ${run.name}`)];
+  const lines = [`${runs.length} runs are active.`, ...runs.map((run) => `${idOf(run)} ${run.name}`)];
   throw new DekuperError("USAGE", lines.join("\n"), { hint: "Name those to stop, or give --all." });
 }
 

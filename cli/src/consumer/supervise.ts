@@ -39,7 +39,7 @@ export const supervise: Handler = async (context) => {
     seen = new Set(orphans.map(({ id }) => id));
   }
   await Promise.all(taken.values());
-  return { json: {}, print: () => out.tell("Stopped. The runs go on.") };
+  return { json: {}, print: () => out.tell("Stopped. The runs continue.") };
 };
 
 /** Supervises a run to its end. The task's log stays out of this one, which many runs share. */

@@ -55,7 +55,7 @@ export function answerOf(
       );
       if (trials.some(({ isLogWithheld }) => isLogWithheld))
         out.paragraph(
-          "The copy is public, so the logs stayed here. To copy them too, set `output.publicLog`.",
+          "The copy is public, so the logs were excluded. To copy them too, set `output.publicLog`.",
         );
       out.line();
       const sound = ranked.filter(({ isDiverged, isFailed }) => !isDiverged && !isFailed);

@@ -42,7 +42,7 @@ export const list: Handler = async (context) => {
   return {
     json: { volumes, silent },
     print: (out) => {
-      if (volumes.length === 0) out.line("No provider keeps anything for you.");
+      if (volumes.length === 0) out.line("No provider stores anything for you.");
       else
         printTable(
           out,

@@ -18,7 +18,8 @@ export const drain: Handler<{ config: string; by?: string }> = async (context, _
       out.line("The node takes no more orders.");
       if (running === undefined) out.warn("Its daemon does not answer. The drain begins when it starts.");
       if (running === 0) out.line("No run is going on.");
-      else if (by === undefined) out.line(`${runs(running)} may go on until the end. --by sets a deadline.`);
+      else if (by === undefined)
+        out.line(`${runs(running)} may continue until the end. --by sets a deadline.`);
       else
         out.line(
           `At ${formatTime(by)}, ${runs(running).toLowerCase()} will save and end. Consumers get notice.`,

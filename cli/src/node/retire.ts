@@ -5,13 +5,13 @@ import type { Handler } from "../run.ts";
 export const retire: Handler = async (context, [text = ""]) => {
   const { market } = await context.ownersMarket();
   const node = readAddress(text, "node");
-  await context.confirm(`Remove ${node} from the market for ever? Its current runs go on.`);
+  await context.confirm(`Remove ${node} from the market for ever? Its current runs continue.`);
   context.progress.step("retiring the node");
   const sent = await market.retire(node);
   return {
     json: { ...sent, node },
     print: (out) => {
-      out.line(`${out.bold(node)} is retired. Nobody can hire it any more.`);
+      out.line(`${out.bold(node)} is retired. Nobody can rent it any more.`);
       out.next("dekuper node withdraw all");
     },
   };

@@ -23,7 +23,7 @@ export async function confirm(
   const answer = await askText(out, `${question} ${out.paintNote("gray", "[y/N]")}`, signal);
   if (/^y(es)?$/i.test(answer)) return;
   throw new DekuperError("NOT_ALLOWED", "You did not confirm, so nothing was done.", {
-    hint: "Answer y to go on.",
+    hint: "Answer y to continue.",
   });
 }
 

@@ -96,10 +96,14 @@ export async function detach(
     if (holders.every(Boolean)) return holders.find((holder) => holder?.pid !== undefined) ?? {};
     if (isRunning) return undefined;
     (await account.host.locks.take("room"))(); // on a full disk, this says what its log could not
-    throw new DekuperError("COMPONENT_FAILED", "The background supervisor has ended, but the run goes on.", {
-      details: { log: child?.logFile },
-      hint: `\`dekuper attach ${runs[0]?.id.slice(0, 10)}\` supervises it here, and \`dekuper stop\` ends it.`,
-    });
+    throw new DekuperError(
+      "COMPONENT_FAILED",
+      "The background supervisor has ended, but the run continues.",
+      {
+        details: { log: child?.logFile },
+        hint: `\`dekuper attach ${runs[0]?.id.slice(0, 10)}\` supervises it here, and \`dekuper stop\` ends it.`,
+      },
+    );
   };
   const { pid = child?.identity.pid, logFile = child?.logFile } =
     (await poll(look, { everyMs: LOOK_MS })) ?? {};
@@ -164,7 +168,7 @@ export async function inForeground<Result>(
     if (stopsOnExit) await stopAll(context, open);
     else
       await detach(context, open, await started).catch((failure: DekuperError) => {
-        out.warn(`The run goes on, but nobody supervises it. ${failure.message} ${failure.hint}`);
+        out.warn(`The run continues, but nobody supervises it. ${failure.message} ${failure.hint}`);
         throw failure;
       });
     const typed = await name();
@@ -176,7 +180,7 @@ export async function inForeground<Result>(
       const folder = runs.length === 1 && !isManaged ? records[0]?.folder : undefined;
       const isWaiting = records.some(({ phase }) => phase === "waiting");
       out.tell(
-        `${typed} keeps running ${isManaged ? "under its controller" : "in the background"}${isWaiting ? ", and hires when a provider is free" : ""}.`,
+        `${typed} keeps running ${isManaged ? "under its controller" : "in the background"}${isWaiting ? ", and launches when a provider is free" : ""}.`,
       );
       if (folder !== undefined) out.note(`result: ${typedPath(folder)}`);
       out.note(
@@ -209,7 +213,7 @@ export async function withWishes<Result>(
     if (!isLeft || open.length === 0) throw error;
     await detach(context, open);
     context.progress.clear();
-    if (context.signal.aborted) context.out.warn("That is recorded, and goes on in the background.");
+    if (context.signal.aborted) context.out.warn("That is recorded, and continues in the background.");
     throw error;
   }
 }

@@ -4,6 +4,7 @@ import { basename, dirname, join, parse, relative, resolve } from "node:path";
 import { inferTask, SCRIPT, splitAtArguments, type TaskRequest } from "@dekuper/client";
 import { isSharedFolder, projectFiles, projectRootOf } from "@dekuper/client/node";
 import { DekuperError, parseGpu, type TaskFile } from "@dekuper/protocol";
+import { withFlagName } from "../arguments.ts";
 import { quoted } from "../invocation.ts";
 import { editedTask, isBelow, textOf, within } from "./edited-task.ts";
 import { generatedText, readOwnTaskFile } from "./generated-file.ts";
@@ -29,7 +30,7 @@ export async function findTask(
   here = process.cwd(),
 ): Promise<NamedTask> {
   const [named = "", argument] = words;
-  parseGpu(options.gpu ?? 0); // the error must name the option, not a file that does not exist yet
+  withFlagName("--gpu", () => parseGpu(options.gpu ?? 0));
   const mayBeCommand = options.afterDashes === words.length;
   const facts = await stat(resolve(here, named)).catch(() => undefined);
   if (SCRIPT.test(named) && (facts !== undefined || !mayBeCommand || !/\s/.test(named)))

@@ -40,10 +40,10 @@ function inputFields(facts: InputFacts): [string, string | undefined][] {
   const most =
     files > 1 && largest ? `; the largest is ${largest.path} with ${formatBytes(largest.size)}` : "";
   return [
-    ["sends", `${plural(files, "file")}, ${formatBytes(bytes)}${most}`],
+    ["uploads", `${plural(files, "file")}, ${formatBytes(bytes)}${most}`],
     ...shareFields(facts),
     ["with", commits.map((name) => name.replace(/(@\w{8})\w+$/, "$1")).join(", ") || undefined],
-    ["stays here", leftOut.length === 0 ? undefined : leftOutWords(facts)],
+    ["excluded", leftOut.length === 0 ? undefined : leftOutWords(facts)],
   ];
 }
 
@@ -139,7 +139,7 @@ function termFields(out: Terminal, found: Proposal): Field[] {
     [
       "provider",
       warm
-        ? `hires nobody: it uses the machine that ${providers} keeps for you`
+        ? `needs no new order: it uses the machine that ${providers} keeps for you`
         : `${providers}${size}, starts ${start}${others}`,
     ],
     passedOver(found),

@@ -25,12 +25,9 @@ export function projectFields(
     if (keptBytes > 0)
       fields.push([
         "reuses",
-        `${formatBytes(keptBytes)} that ${provider} has from earlier runs; only changes travel`,
+        `${formatBytes(keptBytes)} that ${provider} has cached; only changes are uploaded`,
       ]);
-    fields.push([
-      "stays there",
-      `${kept}, encrypted, for ${formatSeconds(volumeSeconds)} after their last use`,
-    ]);
+    fields.push(["cached", `${kept}, encrypted, for ${formatSeconds(volumeSeconds)} after their last use`]);
   }
   if (spec.checkpoints !== undefined)
     fields.push(["checkpoints", `go from the provider to ${spec.checkpoints}, encrypted`]);
@@ -43,5 +40,5 @@ export function projectFields(
 export function silenceWarning({ project }: PreparedTask): string | undefined {
   const silent = project?.silent ?? [];
   if (silent.length === 0 || project?.named.some(({ missed }) => missed)) return undefined;
-  return `No answer from ${silent.join(", ")}, which you have hired before. If a run of another machine has left a volume there, this run lacks that.`;
+  return `No answer from ${silent.join(", ")}, which you have used before. If a run of another machine has left a volume there, this run lacks that.`;
 }

@@ -47,9 +47,7 @@ export function questionsOf(
     },
     confirmRevival: async (run) => {
       if (out.isInteractive)
-        await context.confirm(
-          `${nameOf(run)} lost its provider. Continue at another one from what it saved?`,
-        );
+        await context.confirm(`${nameOf(run)} lost its provider. Resume at another one from what it saved?`);
     },
   };
 }
@@ -63,7 +61,7 @@ export function hiringQuestions(
     confirmRate: async ({ provider }, rate) => {
       const { token } = await context.session();
       await context.confirm(
-        `${provider} asks ${formatCost(rate, token)} an hour, more than you agreed to. Hire it?`,
+        `${provider} asks ${formatCost(rate, token)} an hour, more than you agreed to. Launch there?`,
       );
       return true;
     },
@@ -95,14 +93,20 @@ async function agree(context: CommandContext, proposal: Proposal, lines: readonl
     controller &&
     `a controller at ${controller.provider}, for ${formatCost(controller.total, token)} at most in all`;
   const [question, note] = managed
-    ? [`${stopped.length > 0 ? "Stop it and hire" : "Hire"} ${managed}?`, `Hiring ${managed}.`]
+    ? [`${stopped.length > 0 ? "Stop it and launch" : "Launch"} ${managed}?`, `Launching ${managed}.`]
     : warm
       ? [`Use ${machine}${longer}?`, `Using ${machine}${longer}.`]
       : lines.length > 0
         ? [`Run ${trials} trials like this one?`, undefined]
         : isWaiting
-          ? [`Wait for a provider, and hire it for ${limits}?`, `Waiting to hire a provider for ${limits}.`]
-          : [`${stopped.length > 0 ? "Stop it and hire" : "Hire"} ${terms}?`, `Hiring ${terms}.`];
+          ? [
+              `Wait for a provider, and launch for ${limits}?`,
+              `Waiting for a provider, to launch for ${limits}.`,
+            ]
+          : [
+              `${stopped.length > 0 ? "Stop it and launch" : "Launch"} on ${terms}?`,
+              `Launching on ${terms}.`,
+            ];
   if (isAsked && context.options.yes !== true) await context.confirm(question);
   else if (note !== undefined && !out.json) out.tell(note);
 }

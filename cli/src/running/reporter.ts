@@ -16,7 +16,7 @@ import { printMerged } from "../output/merged-log.ts";
 
 const WORDS: Readonly<Record<RunPhase, string>> = {
   waiting: "starting the command",
-  starting: "handing over the inputs",
+  starting: "unpacking the inputs",
   running: "running",
   ending: "saving the output",
   over: "ended",
@@ -143,7 +143,7 @@ export class Reporter {
         preparing(event.provider, event.doing);
         break;
       case "sending": // while the node prepares itself
-        preparing(event.provider, `sent ${formatBytes(event.sent)} of ${formatBytes(event.total)}`);
+        preparing(event.provider, `uploaded ${formatBytes(event.sent)} of ${formatBytes(event.total)}`);
         break;
       case "failed":
         progress.clear();
@@ -155,10 +155,10 @@ export class Reporter {
           out.warn(shortfallWords(event.shortfall, token));
         }
         [this.together, this.hasWarnedOfBalance] = [undefined, false];
-        progress.step(`hiring ${providersOf(event)}`);
+        progress.step(`launching on ${providersOf(event)}`);
         break;
       case "ordered":
-        if (this.#phase !== "moving") progress.done(`hired for run ${event.taskId.slice(0, 10)}`);
+        if (this.#phase !== "moving") progress.done(`launched run ${event.taskId.slice(0, 10)}`);
         break;
       case "started":
         progress.step("starting the command");

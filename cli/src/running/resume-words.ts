@@ -33,7 +33,7 @@ export function resumeFields(facts: ResumeFacts | undefined): (readonly [string,
 /** Tells a user who does not resume that there is saved work. */
 export const unusedWords = ({ unused }: Pick<Proposal, "unused">): string | undefined =>
   unused &&
-  `This starts from the beginning. With --resume it goes on from what run ${idOf(unused)} has saved.`;
+  `This starts from the beginning. With --resume it continues from what run ${idOf(unused)} has saved.`;
 
 /** Adds --resume to a `dekuper run` command line, before the arguments of a script. */
 export const withResume = (command: string, from: boolean | string = true, earlier = false): string =>

@@ -53,7 +53,7 @@ function fetchedWords({ from, select }: RemoteInput): string {
 
 /** Names what a provider could misuse. */
 export function secretFields({ task: { spec, secrets = [] }, hires }: Proposal): Field[] {
-  const gets = hires > 1 ? "providers that you hire get" : "provider that you hire gets";
+  const gets = hires > 1 ? "run's providers get" : "run's provider gets";
   return [
     ["secrets", secrets.length > 0 ? `The ${gets} ${secrets.join(", ")}` : undefined],
     ["login", spec.login && `The ${gets} ${spec.login.username}'s login for ${parseImage(spec.image).host}`],
@@ -76,7 +76,7 @@ export function shortFields(
   const whole = [
     paidTime,
     ...resumeFields(found.resume),
-    ...shared.filter(([label]) => label !== "reuses" && label !== "stays there"),
+    ...shared.filter(([label]) => label !== "reuses" && label !== "cached"),
     ...secretFields(found),
     ...linkFields(found),
     ...terms,
@@ -87,7 +87,7 @@ export function shortFields(
   const cuttable: Field[] = [
     ["setup", setupLine(setupWords(task))],
     ["unused", task.unusedPackageFiles?.length ? listed(task.unusedPackageFiles, room) : undefined],
-    ["sends", task.inputFacts && sendsWords(task.inputFacts, room)],
+    ["uploads", task.inputFacts && uploadWords(task.inputFacts, room)],
     fetches,
     [
       "reaches",
@@ -125,7 +125,7 @@ function setupLine(setup: string | undefined): string | undefined {
   return comment ?? lines?.filter((line) => !line.startsWith("#")).join("; ");
 }
 
-function sendsWords({ files, bytes, leftOut }: InputFacts, room: number): string {
+function uploadWords({ files, bytes, leftOut }: InputFacts, room: number): string {
   const sent = `${plural(files, "file")}, ${formatBytes(bytes)}`;
   const excluded = leftOut.filter((path) => !OBVIOUS.test(path));
   const start = `${sent}; excludes `;

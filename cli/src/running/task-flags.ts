@@ -7,6 +7,7 @@ import {
   parseSeconds,
   type TaskFile,
 } from "@dekuper/protocol";
+import { withFlagName } from "../arguments.ts";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
 import { type ManagedFlags, managedOf } from "./managed.ts";
@@ -80,7 +81,7 @@ async function withTaskFlags(
       "USAGE",
       `--keep: got ${keep}, expected a time such as 15m, at most ${formatSeconds(MAX_KEEP_SECONDS)}, or 0.`,
     );
-  if (duration !== undefined) parseSeconds(duration); // the error must not name a line of the file
+  if (duration !== undefined) withFlagName("--duration", () => parseSeconds(duration));
   const values = env.map((flag) => /^([^=]*)=(.*)$/s.exec(flag)?.slice(1) ?? [flag, context.env[flag] ?? ""]);
   const read = known ?? (await readTaskFile(path, { duration, env: Object.fromEntries(values) }));
   const file = {

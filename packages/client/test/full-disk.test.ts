@@ -80,7 +80,7 @@ describe("a full disk of this machine", asRoot, () => {
       notices.map(({ notice }) => notice),
       ["disk-full", "copied"],
     );
-    match(notices[0]?.words ?? "", /needs .* in .*The run goes on.*`dekuper copies`/);
+    match(notices[0]?.words ?? "", /needs .* in .*The run continues.*`dekuper copies`/);
     equal((await store.newest())?.digest, checkpoint.digest);
   });
 });

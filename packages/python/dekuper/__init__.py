@@ -35,7 +35,7 @@ class LogPiece:
 
 @dataclass(frozen=True)
 class Run:
-    """A run on the market. It goes on when this program ends."""
+    """A run on the market. It continues when this program ends."""
 
     id: str
     name: str
@@ -124,7 +124,7 @@ def plan(
     managed: bool = False,
     controller: Words = (),
 ) -> Json:
-    """Returns the price of a task file, a script or a command, and who would take it. Hires nobody."""
+    """Returns the price of a task file, a script or a command, and who would take it. Launches nothing."""
     flags = _flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
     flags += _flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _flags(input=input, allow_host=allow_host, resume=resume, earlier=earlier)
@@ -161,14 +161,14 @@ def run(
     detach: bool = False,
     stop_on_exit: bool = False,
 ) -> Run:
-    """Hires a provider without a question, and returns when the task has started.
+    """Launches a run without a question, and returns when the task has started.
 
     `file` is a task file, a script, or the program of any command, as in `run("torchrun", ["-m", "pkg.train"])`.
     A background supervisor then follows the run, and brings its result to `to`. `if_running` decides what happens to a
     running run of this name. With `wait`, it waits for a free provider, and with `detach` it does so in the background.
     `resume` is true, or names a run; with `earlier`, it takes that run's save from before a restart.
     `stop_on_exit` stops the run when this program ends, unless it is killed.
-    With `managed`, a hired controller supervises it instead. `controller` names the nodes that may run that.
+    With `managed`, a controller at a provider supervises it instead. `controller` names the nodes that may run that.
     """
     flags = _flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
     flags += _flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
@@ -213,7 +213,7 @@ def sweep(
     controller: Words = (),
     stop_on_exit: bool = False,
 ) -> list[Run]:
-    """Submits a trial for each combination of `values`, such as `{"lr": [0.1, 0.01]}`. They hire in the background."""
+    """Submits a trial for each combination of `values`, such as `{"lr": [0.1, 0.01]}`. They launch in the background."""
     texts = {name: [str(value) for value in some] for name, some in values.items()}
     if any("," in text for some in texts.values() for text in some):
         raise DekuperError({"code": "USAGE", "message": "A value of a sweep cannot hold a comma."})

@@ -53,7 +53,7 @@ def main() -> None:
     saved = (json.loads(file.read_text()) for file in CHECKPOINT.parent.glob("*.json"))
     losses: list[float] = max([[], *saved], key=len)
     if losses:
-        print(f"going on at step {len(losses) + 1}")
+        print(f"resuming at step {len(losses) + 1}")
     peer = None
     while True:
         try:

@@ -119,7 +119,7 @@ export function chainError(cause: unknown, what: string, network?: Network): Dek
     return new DekuperError("NETWORK_MISMATCH", message, { cause });
   }
   if (is(UserRejectedRequestError)) {
-    const hint = "Confirm the request in the wallet to go on.";
+    const hint = "Confirm the request in the wallet to continue.";
     return new DekuperError("NOT_ALLOWED", `The wallet declined to ${what}.`, { cause, hint });
   }
   if (is(WaitForTransactionReceiptTimeoutError)) {

@@ -63,7 +63,7 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
       "DISK_FULL",
       `The disk of ${old.provider} is full, so it cannot take the run's last save.`,
       {
-        hint: "The run goes on where it is. Copy files with `dekuper cp`, and move it when there is room.",
+        hint: "The run continues where it is. Copy files with `dekuper cp`, and move it when there is room.",
         retryable: true,
       },
     );
@@ -71,7 +71,7 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
     throw lacksFeatures(
       "node",
       ["move"],
-      "Stop the run, and go on elsewhere with `dekuper run TASK --resume`.",
+      "Stop the run, and resume elsewhere with `dekuper run TASK --resume`.",
     );
   const options = { ...given, task: await sameTask(given) };
   const succession = await successionNow(options);

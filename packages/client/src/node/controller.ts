@@ -42,7 +42,7 @@ export async function runController(options: {
   const brief = work === undefined ? undefined : readRecord(BRIEF, join(work, PLACES.brief));
   if (work === undefined || saves === undefined || brief === undefined || !isHash(taskId))
     throw new DekuperError("USAGE", "This command runs only in the pod of a controller.", {
-      hint: "`dekuper run --managed` hires one.",
+      hint: "`dekuper run --managed` launches one.",
     });
   const stateFolder = join(work, PLACES.state);
   await using dekuper = await connect({ network, key: spendingKeyOf(brief.key), stateFolder, env });

@@ -42,7 +42,7 @@ async function get({ path, memory }: GetWork): Promise<Got> {
     return { kind: "got", isFine, size, name };
   } catch (error) {
     socket?.destroy();
-    const { code, message } = unreachable(error, "The node's part server broke off");
+    const { code, message } = unreachable(error, "The node's chunk store broke off");
     return { kind: "failed", code, message };
   }
 }

@@ -121,6 +121,6 @@ async function warnOfIgnored(inputs: readonly Walked[], context: WalkContext): P
   const more = paths.size > 1 ? ` and ${paths.size - 1} more` : "";
   context.warn({
     kind: "ignored-files-sent",
-    message: `A named folder is sent with the files that git ignores: ${first}${more}. To keep a file here, name it in .dekuperignore.`,
+    message: `A named folder is uploaded with the files that git ignores: ${first}${more}. To exclude a file, name it in .dekuperignore.`,
   });
 }

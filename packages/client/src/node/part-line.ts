@@ -24,7 +24,7 @@ export async function openPartLine(
       path: "/",
       signal: signal ? AbortSignal.any([signal, late]) : late,
     });
-    if (!isFine) throw new DekuperError("PEER_UNREACHABLE", "The node's part server refuses the ticket.");
+    if (!isFine) throw new DekuperError("PEER_UNREACHABLE", "The node's chunk store refuses the ticket.");
   } catch (error) {
     agent.close();
     throw error;

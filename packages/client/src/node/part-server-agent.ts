@@ -82,7 +82,7 @@ export class PartServerAgent {
       return { isFine: answer.statusCode === 200, bytes };
     } catch (error) {
       sent.destroy();
-      throw unreachable(error, "The node's part server closed the connection");
+      throw unreachable(error, "The node's chunk store closed the connection");
     }
   }
 }

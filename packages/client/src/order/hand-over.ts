@@ -34,7 +34,7 @@ export async function handOver(options: HandOverOptions, sites: readonly number[
         );
         throw new DekuperError(
           "PEER_UNREACHABLE",
-          `${provider} was hired but did not accept the task's key. The run was stopped, and you got the rest of the money back.`,
+          `${provider} got the order but did not accept the task's key. The run was stopped, and you got the rest of the money back.`,
           { details: { taskId, node }, cause, hint: "Run the task again on another node." },
         );
       });

@@ -60,7 +60,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
     const able = offers.filter((offer) => !hasFiles || restoresFiles(offer));
     const [old, others] = split(able, ({ node }) => node === lost.node);
     if (mayStay) others.push(...old);
-    if (others.length === 0) throw noSuccessor(run, declined, "`dekuper run --resume` then goes on.");
+    if (others.length === 0) throw noSuccessor(run, declined, "Then resume with `dekuper run --resume`.");
     return orderLeases({ ...options, task: next, offers: others, members }, async (_, [lease]) =>
       withSuccessor(run, site, lease),
     );

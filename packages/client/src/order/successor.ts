@@ -63,7 +63,7 @@ export async function sameTask(options: SuccessorOptions, lost?: Address): Promi
     "The task's files, `volumes` or `checkpoints` have changed since the run began.",
     {
       details: { taskId: run.taskId },
-      hint: "The next provider gets them from this machine. Put them back as they were, or go on with the new ones: `dekuper run --resume`.",
+      hint: "The next provider gets them from this machine. Put them back as they were, or resume with the new ones: `dekuper run --resume`.",
     },
   );
 }
@@ -95,7 +95,7 @@ export async function successionOf(
   if (task.budget === undefined && sum(orders.map(({ paid }) => paid)) >= planned)
     throw new DekuperError(
       "WRONG_STATE",
-      "The run has cost as much as was planned. With a `budget`, it can go on.",
+      "The run has cost as much as was planned. With a `budget`, it can continue.",
     );
   const rest = run.leases.toSpliced(site, 1);
   // Others may be lost too. The new provider must reach only those that go on.
@@ -144,7 +144,7 @@ export function noSuccessor({ taskId }: Run, declined: readonly DeclinedOffer[],
     .slice(0, SHOWN)
     .map(({ provider, words }) => `${provider}: ${words}`)
     .join("; ");
-  return new DekuperError("NO_NODE_FITS", `No other provider can go on with the run. ${why}`.trim(), {
+  return new DekuperError("NO_NODE_FITS", `No other provider can take over the run. ${why}`.trim(), {
     details: { taskId },
     hint: declined.some(({ exceedsLimit }) => exceedsLimit)
       ? `A higher \`rate\` or \`budget\` admits dearer providers, from the next \`dekuper run --resume\` on. Until then, the rest of the first budget counts. ${hint}`

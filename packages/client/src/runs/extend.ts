@@ -88,7 +88,7 @@ async function signedBy(options: ExtendOptions, { node, taskId, index }: LeaseAt
   if ("refused" in answer) {
     throw new DekuperError("WRONG_STATE", `The provider declines: ${refusalWords(answer.refused)}.`, {
       details: { node, reason: answer.refused.reason },
-      hint: "Nothing has changed. After the run's end, `dekuper run --resume` goes on from what it has saved.",
+      hint: "Nothing has changed. After the run's end, `dekuper run --resume` continues from any work that it has saved.",
     });
   }
   // The contract refuses a signature for another end.
@@ -115,5 +115,5 @@ const isSame = (one: LeaseRef, other: LeaseRef) => one.taskId === other.taskId &
 const hasEnded = (words: string, isTooLate = false) =>
   new DekuperError("WRONG_STATE", `${words}.`, {
     ...(isTooLate && { details: { isTooLate } }),
-    hint: "`dekuper run --resume` goes on from what it has saved.",
+    hint: "`dekuper run --resume` continues from any work that it has saved.",
   });

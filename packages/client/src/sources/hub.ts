@@ -11,7 +11,7 @@ const COMMIT = /^[0-9a-f]{40}$/;
 const ASK_MS = 20_000;
 const MOST_LISTED = 50_000;
 const TOKEN_HINT =
-  "A private or gated one needs `env: [HF_TOKEN]` in the task file. The provider that you hire gets that token.";
+  "A private or gated one needs `env: [HF_TOKEN]` in the task file. The run's provider gets that token.";
 
 /**
  * A repository of Hugging Face. A branch becomes its newest commit. Throws `INPUT_MISSING` if the repository does not exist, or

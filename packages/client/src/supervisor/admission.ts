@@ -272,7 +272,7 @@ async function follow(
   const where = record.run ? ` at ${providersOf(record.run)}` : "";
   const words = run.supervisor
     ? `Following run ${shortIdOf(run)} beside ${run.supervisor.isController ? "its controller" : "another process"}.`
-    : `Going on with run ${shortIdOf(run)}${where}.`;
+    : `Reattaching to run ${shortIdOf(run)}${where}.`;
   if (!submission.trial) await say(options, `${words} --new starts another.`);
   return new RunHandle(account, record.id, options, {
     isNew: false,

@@ -20,7 +20,7 @@ export async function stopUnrecorded(doing: Doing, wish: StopWish, full: Dekuper
     `The run's leases are stopped, but that is not recorded. ${full.message}`,
     {
       details: full.details,
-      hint: `${full.hint} Then stop the run again, so that it hires no other provider.`,
+      hint: `${full.hint} Then stop the run again, so that it orders no other provider.`,
       cause: full,
     },
   );

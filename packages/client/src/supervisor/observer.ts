@@ -178,7 +178,7 @@ function replacedWords({
   run: { former = [], leases },
   site,
 }: RunEvent & { readonly kind: "replaced" }): string {
-  return `${former.findLast((lease) => lease.site === site)?.provider} was lost. The controller has hired ${leases[site]?.provider}.`;
+  return `${former.findLast((lease) => lease.site === site)?.provider} was lost. The controller has replaced it by ${leases[site]?.provider}.`;
 }
 
 /** Fixes the folder of a run's result, unless the user has. */

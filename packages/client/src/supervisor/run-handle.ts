@@ -218,7 +218,7 @@ export class RunHandle {
         {
           hint: run.isActive
             ? "Stop it, and submit it with a longer `duration`."
-            : "`dekuper run --resume` goes on from what it has saved.",
+            : "`dekuper run --resume` continues from any work that it has saved.",
         },
       );
     // Whoever asks again because there was no answer wants the time once.
@@ -242,7 +242,7 @@ export class RunHandle {
     const { run, pending } = record;
     if (run === undefined)
       throw new DekuperError("NOT_FOUND", "This machine has not ordered the run, so it lacks its task.", {
-        hint: "Move it on the machine that started it. Or stop it, and go on with `dekuper run TASK --resume`.",
+        hint: "Move it on the machine that started it. Or stop it, and resume with `dekuper run TASK --resume`.",
       });
     // A move that is on its way may be called off.
     const from = leaseKey(((pending?.kind === "move" && pending.before) || run).leases[site] as LeaseAt);
@@ -332,7 +332,7 @@ export class RunHandle {
     } = (retries[`wish ${wish.id}`] ?? retries.settle)?.error ?? {};
     throw new DekuperError(code, message, {
       details: { isRecorded: true },
-      hint: `The wish to ${wish.kind} the run is recorded. Its supervisor repeats it until it is confirmed.`,
+      hint: `The request to ${wish.kind} the run is recorded. Its supervisor repeats it until it is confirmed.`,
     });
   }
 

@@ -104,8 +104,8 @@ export async function hasSavedWork(account: Account, record: RunRecord): Promise
   const { run, saved } = record;
   if (run === undefined) return false;
   if (saved?.hasCheckpoint || saved?.hasFiles) return true;
-  if ((run.spec.after ?? run.spec.checkpoints ?? run.former?.find(({ isMoved }) => isMoved)) !== undefined)
-    return true;
+  if ((run.spec.after ?? run.spec.checkpoints) !== undefined) return true;
+  if (run.leases.some(({ checkpoint, output }) => checkpoint ?? output)) return true;
   const { checkpoints, output } = copiesOf(account, record);
   for (const site of run.leases.keys()) if ((await checkpoints?.(site).newest()) !== undefined) return true;
   return Boolean((await output?.copy?.())?.files.length);

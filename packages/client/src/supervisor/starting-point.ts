@@ -64,7 +64,7 @@ export async function onWarmMachine(
       const fate =
         run.name === task.spec.name
           ? ""
-          : ` You go on paying for that one, until \`dekuper stop ${run.taskId.slice(0, 10)}\`.`;
+          : ` You keep paying for that one, until \`dekuper stop ${run.taskId.slice(0, 10)}\`.`;
       await say(options, `The kept machine does not fit: the task differs in its ${problem}.${fate}`, true);
       continue;
     }

@@ -132,7 +132,7 @@ export async function restoreTask(
     spec.runInputs?.find(({ tree }) => !versions.has(tree));
   if (changed !== undefined)
     throw new DekuperError("INPUT_CHANGED", `The input ${changed.to} has changed since the run began.`, {
-      hint: "Put it back as it was, or go on with the new one: `dekuper run --resume`.",
+      hint: "Put it back as it was, or resume with the new one: `dekuper run --resume`.",
     });
   return {
     ...settings,
@@ -150,5 +150,5 @@ export async function restoreTask(
 
 const lacks = (what: string): DekuperError =>
   new DekuperError("INPUT_MISSING", `The run cannot go to another provider: this machine lacks ${what}.`, {
-    hint: "Do it on the machine that started the run. Or stop the run, and go on with `dekuper run TASK --resume`.",
+    hint: "Do it on the machine that started the run. Or stop the run, and resume with `dekuper run TASK --resume`.",
   });

@@ -346,7 +346,7 @@ export class Supervisor {
       this.#emit({ kind: "activity", doing, detail: `${error.details.busy ?? error.message}` });
     }
     if (isSearch && error.code === "INSUFFICIENT_FUNDS" && before !== error.message) {
-      say(doing, `${error.message} Add money, and the run goes on.`, true);
+      say(doing, `${error.message} Add money, and the run continues.`, true);
       await notify(doing, { event: "money-short", words: error.message });
     }
   }

@@ -32,7 +32,7 @@ export class BucketWatch {
       await grantBucket({ ...this.options, bucket }, lease, extendedSeconds).catch((error: Error) =>
         state?.problem
           ? undefined
-          : this.tell(`The provider got no new links to the bucket: ${error.message}`),
+          : this.tell(`The provider got no new presigned URLs for the bucket: ${error.message}`),
       );
     }
     if (state?.problem !== undefined)

@@ -31,7 +31,7 @@ export function stopWords(ended: EndReason | undefined): string {
 
 /** Tells a consumer when the provider will end the run, at a Unix time, or that it no longer will. */
 export function drainWords(at: number | undefined, canMove = false): string {
-  if (at === undefined) return "The provider has called off its maintenance. The run goes on.";
+  if (at === undefined) return "The provider has called off its maintenance. The run continues.";
   const time = new Date(at * 1000).toISOString().slice(0, 16).replace("T", " ");
   if (canMove)
     return `The provider drains its machines at ${time} UTC. The run moves before then if another provider is free, and at once if it has a checkpoint. Otherwise it saves its work and stops.`;

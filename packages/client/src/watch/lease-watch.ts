@@ -175,7 +175,7 @@ export class LeaseWatch {
     const { isAway, unanswered } = this.health;
     if (unanswered === 0) this.#witnesses.reset();
     if (isAway && !before.isAway)
-      await this.#notify("unreachable", "The node does not answer. The run may still be going on.");
+      await this.#notify("unreachable", "The node does not answer. The run may still be active.");
     if (before.isAway && !isAway) await this.#notify("reachable", "The node answers again.");
     if ("status" in answer) return this.#onStatus(answer.status, before);
     await this.#sites.onAsked(this.#site, false);
@@ -314,7 +314,7 @@ export class LeaseWatch {
     const { options, signal } = this.#sites;
     const why = "The node reported the end of the run, but was still paid";
     const words = await endClock(options.market, this.lease, signal).then(
-      (wasStopped) => (wasStopped ? `${why}. Its clock was stopped.` : undefined),
+      (wasStopped) => (wasStopped ? `${why}. Its billing was stopped.` : undefined),
       (error: unknown) => {
         signal.throwIfAborted();
         return `${why}. Stop the run: ${wordsOf(error)}`;

@@ -18,7 +18,7 @@ export function beganAgainWords(run: KnownRun, site: number, status: RunStatus):
   return (
     `The steps began again at ${setback.first}, but the run had reached step ${setback.reached}. ` +
     `What it had saved by then is kept: \`dekuper fetch ${typed(run)} --earlier\` gets it. ${mend} ` +
-    `After a stop, \`dekuper run TASK --resume ${typed(run)} --earlier\` goes on from that save.`
+    `After a stop, \`dekuper run TASK --resume ${typed(run)} --earlier\` resumes from that save.`
   );
 }
 
@@ -51,5 +51,5 @@ export const largeCheckpointWords = (bytes: number): string =>
   "With `checkpoints: s3://…` in the task file, they go to your bucket instead.";
 
 export const ownDiskWords = (problem: string): string =>
-  `${problem} The run goes on, but until there is room, a lost provider would cost all work since the last copy. ` +
+  `${problem} The run continues, but until there is room, a lost provider would cost all work since the last copy. ` +
   "Free some space: `dekuper copies` shows and clears what this machine keeps of other runs.";

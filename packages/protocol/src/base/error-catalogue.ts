@@ -26,7 +26,7 @@ export const catalogue = {
   ),
   INPUT_MISSING: entry("An input file does not exist", "Correct the path; it is relative to the task file."),
   INPUT_CHANGED: entry(
-    "An input file changed while it was being sent",
+    "An input file changed during its upload",
     "Run the command again when nothing writes to the file.",
     true,
   ),
@@ -123,7 +123,7 @@ export const catalogue = {
   ),
   RESULT_INVALID: entry(
     "The result is not what the node signed",
-    "Keep the files as evidence, and do not hire this node again.",
+    "Keep the files as evidence, and do not use this node again.",
   ),
   RESULT_INCOMPLETE: entry(
     "Files of the result were left out",

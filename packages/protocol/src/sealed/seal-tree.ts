@@ -352,7 +352,7 @@ export const partOf = ({ name, bytes }: SealedPart): TreePart => ({
 /** The error for files that are not what they were when their part was named. */
 export function inputChanged(pieces: readonly Pick<Piece, "file">[]): DekuperError {
   const paths = pieces.map(({ file }) => file.path).join(", ");
-  return new DekuperError("INPUT_CHANGED", `${paths.slice(0, 200)} changed while it was being sent.`, {
+  return new DekuperError("INPUT_CHANGED", `${paths.slice(0, 200)} changed during its upload.`, {
     hint: "Run the command again.",
   });
 }

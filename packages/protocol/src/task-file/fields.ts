@@ -21,7 +21,7 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
 
 /** Fields of other tools that we lack, and what to do instead. */
 const elsewhere: Readonly<Record<string, string>> = {
-  filemounts: "inputs: [data] sends files, and the task finds them in /input",
+  filemounts: "inputs: [data] uploads files, and the task finds them in /input",
   expose: "`dekuper forward RUN 8888` opens a port of the running task on your machine",
   ports: "`dekuper forward RUN 8888` opens a port of the running task on your machine",
 };

@@ -30,7 +30,7 @@ const placedInput = z
   })
   .refine(
     ({ from, include, exclude }) => from.startsWith("hf://") || (include ?? exclude) === undefined,
-    "expected include and exclude only with hf://; .dekuperignore leaves out files of your machine",
+    "expected include and exclude only with hf://; .dekuperignore excludes files of your machine",
   )
   .refine(
     ({ from, split }) => split !== true || !isRemote(from) || from.startsWith("git+"),

@@ -133,7 +133,7 @@ export const taskFileSchema = z
       .boolean("expected true or nothing")
       .optional()
       .describe(
-        "For a private image: gives the provider that you hire your Docker login for the image's registry. Use a read-only token.",
+        "For a private image: gives the run's provider your Docker login for the image's registry. Use a read-only token.",
       ),
     resources: z
       .strictObject(
@@ -222,7 +222,7 @@ export const taskFileSchema = z
       .max(1024)
       .optional()
       .describe(
-        "Files and folders beside the task file, such as [train.py, data/train], and others such as hf://org/model, s3://bucket/data, run://earlier-run/model or git+https://host/repository@v1. Each arrives at its own path in the folder where the task starts; { from: data/v2, to: data } gives another. With { from: data, split: true }, each worker gets only its share of the files. hf:// takes a file, a folder or a pattern after the name, and `include` and `exclude` beside `from`. A named path is sent even if git ignores it; `.` leaves out what git ignores.",
+        "Files and folders beside the task file, such as [train.py, data/train], and others such as hf://org/model, s3://bucket/data, run://earlier-run/model or git+https://host/repository@v1. Each arrives at its own path in the folder where the task starts; { from: data/v2, to: data } gives another. With { from: data, split: true }, each worker gets only its share of the files. hf:// takes a file, a folder or a pattern after the name, and `include` and `exclude` beside `from`. A named path is uploaded even if git ignores it; `.` excludes what git ignores.",
       ),
     volumes: z
       .record(
@@ -250,7 +250,7 @@ export const taskFileSchema = z
       .boolean("expected true or false")
       .optional()
       .describe(
-        "The provider keeps the inputs and the caches of pip, uv and Hugging Face for the project's next run, encrypted. Default: true.",
+        "The provider caches the inputs and the downloads of pip, uv and Hugging Face for the project's next run, encrypted. Default: true.",
       ),
     keep: time(MAX_KEEP_SECONDS, "15m")
       .optional()

@@ -41,14 +41,14 @@ export async function gitRulesOf(folder: string, context: GitContext): Promise<G
     if (error.code !== "ENOENT")
       context.warn({
         kind: "git-failed",
-        message: `git cannot list the files of ${top} (${error.message}). Files that match one of its rules stay here, even committed ones.`,
+        message: `git cannot list the files of ${top} (${error.message}). Files that match one of its rules are excluded, even committed ones.`,
       });
   }
   const { above, isIgnored } = await rulesAbove(folder, top);
   if (isIgnored)
     context.warn({
       kind: "folder-ignored",
-      message: `The repository ${top} ignores all of ${folder}. Its files are sent, except those that other rules name.`,
+      message: `The repository ${top} ignores all of ${folder}. Its files are uploaded, except those that other rules name.`,
     });
   const rules = isIgnored ? above.without(folder, true) : above;
   return new ReadRules(folder, await rules.enter(folder), context);

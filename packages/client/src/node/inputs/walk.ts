@@ -206,7 +206,7 @@ class Walk {
     if (this.context.tool !== undefined && facts.isDirectory())
       this.context.warn({
         kind: "link-followed",
-        message: `The folder behind the link ${this.shown(path)} is sent, unlike with ${this.context.tool}. To exclude it, name it in .dekuperignore.`,
+        message: `The folder behind the link ${this.shown(path)} is uploaded, unlike with ${this.context.tool}. To exclude it, name it in .dekuperignore.`,
       });
     await this.entry(source, path, facts, () => this.start(source, holders));
   }
@@ -283,7 +283,8 @@ function requireHeap(entries: number): void {
 
 function requireSendable(absolute: string, path: string): void {
   const problem = path === "" ? undefined : pathProblem(path);
-  if (problem !== undefined) throw refused(JSON.stringify(absolute), `cannot be sent: ${problem}`, RENAME);
+  if (problem !== undefined)
+    throw refused(JSON.stringify(absolute), `cannot be uploaded: ${problem}`, RENAME);
 }
 
 function reading(absolute: string, read: () => boolean): boolean {

@@ -120,7 +120,7 @@ async function hire(account: Account, hiring: Hiring, { onEvent, signal }: RunOp
   };
   signal?.throwIfAborted();
   signal?.addEventListener("abort", interrupt);
-  await busyWith({ onEvent }, `hiring ${offer.provider} for the controller`);
+  await busyWith({ onEvent }, `launching the controller on ${offer.provider}`);
   await startRun({
     ...access,
     task: { ...prepared, rateCap: ratePerHour, choice: { only: [node] } },

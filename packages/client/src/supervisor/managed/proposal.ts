@@ -69,7 +69,7 @@ export function requireManageable({ spec, budget, copyTo, sources = [] }: Prepar
       "It has a key of its own, so no next run could use that. Give --keep 0.",
     );
   if (spec.volumes !== undefined)
-    refuse("volumes", "cannot have `volumes`", "Only your own key opens them. Send the files as `inputs`.");
+    refuse("volumes", "cannot have `volumes`", "Only your own key opens them. Upload the files as `inputs`.");
   if (spec.checkpoints !== undefined)
     refuse(
       "checkpoints",

@@ -17,18 +17,18 @@ export async function requireResumable(
   if (allowance?.isClosed)
     throw new DekuperError(
       "WRONG_STATE",
-      `Run ${id} was managed, and its allowance is closed, so nothing can go on with its key.`,
+      `Run ${id} was managed, and its allowance is closed, so nothing can resume with its key.`,
       {
-        hint: `\`dekuper fetch ${id}\` and \`dekuper fetch ${id} --checkpoint\` bring its files. Send them as inputs.`,
+        hint: `\`dekuper fetch ${id}\` and \`dekuper fetch ${id} --checkpoint\` bring its files. Upload them as inputs.`,
       },
     );
   // A controller returns all that its allowance has, so nothing may be paid in before its end.
   if (from.record?.controller && !from.isActive && !(await untilControllerEnds(account, from.record, signal)))
     throw new DekuperError("WRONG_STATE", `Run ${id} has a controller that has not ended yet.`, {
-      hint: "Go on when all its trials have ended.",
+      hint: "Resume when all its trials have ended.",
     });
   if (!managed) return;
-  const hint = "Go on without --managed.";
+  const hint = "Resume without --managed.";
   if (allowance === undefined)
     throw new DekuperError(
       "USAGE",

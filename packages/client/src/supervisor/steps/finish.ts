@@ -126,7 +126,9 @@ export async function deliver(doing: Doing, folder?: string): Promise<Delivery |
           ...(now.end?.reached && { reached: now.end.reached }),
           ...endOf(now, { kind: "over", status, words: endWords(status) } as Over, account.now()),
         };
-    return { ...now, end, folder: delivery.folder, isDelivered: true, warmUntil: keepsUntil };
+    // A provider also copies an output that has only empty folders, from which nothing can resume.
+    const saved = { hasCheckpoint: now.saved?.hasCheckpoint ?? false, hasFiles: delivery.files.length > 0 };
+    return { ...now, end, saved, folder: delivery.folder, isDelivered: true, warmUntil: keepsUntil };
   });
   return delivery;
 }

@@ -55,7 +55,7 @@ export async function resumed(doing: Doing, task: PreparedTask): Promise<Prepare
   const saved = await savedById(account, record.resumes, { earlier: record.terms?.isEarlier, signal });
   if (saved?.salt === task.spec.salt)
     return (await resumeTask({ ...access, task, saved, after: task.spec.after, signal })).task;
-  throw new DekuperError("INPUT_MISSING", "The saved work from which the run goes on cannot be found.", {
+  throw new DekuperError("INPUT_MISSING", "The saved work from which the run resumes cannot be found.", {
     hint: "Its provider does not answer, or has deleted it.",
     retryable: true,
   });

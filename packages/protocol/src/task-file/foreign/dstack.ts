@@ -85,7 +85,7 @@ export function fromDstack(task: Fields, to: Translation): Fields {
       .trimEnd()
       .replace(/\$\{\{ *run\.args *\}\}/g, ""),
   );
-  if (lines.length === 0) to.refuse("commands", "hires no machine without a command");
+  if (lines.length === 0) to.refuse("commands", "launches no machine without a command");
   const [placeholder] = /\$\{\{.*?\}\}/.exec(JSON.stringify([lines, task.env])) ?? [];
   if (placeholder !== undefined) to.refuse(placeholder, "fills in only variables: name one under `env`");
   const folder = workingDir
@@ -119,7 +119,7 @@ function repoOf(repo: unknown, to: Translation): [from: string, path: string] {
   const path = String(fields.path ?? ".");
   if (fields.url != null) return [gitAddress(fields.url, version), path];
   if (version != null)
-    to.refuse("repos", `sends a folder as it is, and not at ${version}: name the repository's \`url\``);
+    to.refuse("repos", `uploads a folder as it is, and not at ${version}: name the repository's \`url\``);
   return [String(fields.local_path), path];
 }
 

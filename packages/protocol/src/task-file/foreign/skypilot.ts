@@ -83,7 +83,7 @@ export function fromSkyPilot(task: Fields, to: Translation, local: (path: string
   const [setup, run] = [task.setup, task.run].map((script) =>
     script == null ? undefined : listOf(script).join("\n"),
   );
-  if (run === undefined) return to.refuse("run", "hires no machine without a command");
+  if (run === undefined) return to.refuse("run", "launches no machine without a command");
   return {
     name: task.name,
     workers: task.num_nodes,
