@@ -26,25 +26,15 @@ export async function measureApp(): Promise<Report> {
   const landingToRunningMs = await timeFirstRun(market);
   const frameMs = await timeLists(market);
   const table = markdownTable(
-    ["", "ours", "baseline", "aim"],
+    ["", "measured", "plain HTML"],
     [
-      [
-        "scripts of the first view, beside release 0.1.0, kB",
-        ours.firstViewKb,
-        released.firstViewKb,
-        "under 200",
-      ],
-      ["all scripts until the page shows prices, kB", ours.untilPricesKb, released.untilPricesKb, ""],
-      ["all scripts until the page shows who is online, kB", ours.untilOnlineKb, released.untilOnlineKb, ""],
-      ["from landing to the first line of a GPU job, ms", landingToRunningMs, "", "under 60,000"],
-      [
-        "a frame while a log of 100,000 lines scrolls, beside plain HTML, ms (p95)",
-        frameMs.log,
-        frameMs.plain,
-        "",
-      ],
-      ["the same with 1,000 files", frameMs.files, frameMs.plain, ""],
-      [`the same with ${RUNS} runs`, frameMs.runs, frameMs.plain, ""],
+      ["scripts of the first view, kB", ours.firstViewKb, ""],
+      ["all scripts until the page shows prices, kB", ours.untilPricesKb, ""],
+      ["all scripts until the page shows who is online, kB", ours.untilOnlineKb, ""],
+      ["from landing to the first line of a GPU job, ms", landingToRunningMs, ""],
+      ["a frame while a log of 100,000 lines scrolls, ms (p95)", frameMs.log, frameMs.plain],
+      ["the same with 1,000 files", frameMs.files, frameMs.plain],
+      [`the same with ${RUNS} runs`, frameMs.runs, frameMs.plain],
     ],
   );
   const method = `Sizes are gzip. The first view is what the HTML names: it has the headline and the menu, and the list of GPUs needs the rest. The first run includes sign-in and deposit; a script clicks at once, the chain mines at once, the daemon reads it more often than a provider's, the GPU is simulated, and the provider has the image. Each list moves ${PIXELS_A_FRAME} px in each of ${FRAMES} frames, in Chromium without a GPU, beside the market. 17 ms is the least that a frame takes.`;

@@ -51,35 +51,31 @@ export async function measureLoop(runs = 9): Promise<Report> {
     ssh: await measureSsh(market),
   };
   const table = markdownTable(
-    ["", "ours", "baseline", "ratio", "aim"],
+    ["", "ours", "baseline", "ratio"],
     [
       [
-        "Enter to the first line, beside `kubectl create job`, ms",
-        firstMs,
+        "Enter to the first line after an edit, on a kept machine, beside `kubectl create job`, ms",
+        againMs,
         bareMs,
-        figures.first.ratio,
-        "at most 3.3",
+        figures.again.ratio,
       ],
-      ["RPC round trips in a row until the order is sent", roundTrips, "", "", "at most 5"],
-      ["the same after an edit, on a kept machine, ms", againMs, bareMs, figures.again.ratio, "at most 0.5"],
-      ["the same in a project of 1 GiB, ms", largeMs, "", "", ""],
+      ["the same in a project of 1 GiB, ms", largeMs, "", ""],
       [
         `the same after ${EARLIER_RUNS.toLocaleString("en")} runs with their orders, records and results, beside none, ms`,
         historyMs,
         noneMs,
         figures.again.historyRatio,
-        "at most 1.2",
       ],
       [
-        "bytes sent after one changed line there, beside the first run's",
+        "bytes uploaded after one changed line in the large project, beside the first run's",
         sentBytes,
         whole,
         figures.again.sentShare,
-        "under 0.01",
       ],
+      ["RPC round trips in a row until a new machine is ordered", roundTrips, "", ""],
     ],
   );
-  const method = `Medians of ${runs} runs of the real commands, and one run in the large project. That has 2,048 files of 128 KiB and 3 of 256 MiB; its second run hires anew, and the daemon counts the bytes of chunks. Blocks come each second, the image is there, and client, daemon and pod share one machine. Round trips are the most of two more runs, through a proxy that delays each request by ${DISTANT_MS} ms: a request counts as waiting for all that were answered before it, and the order's own counts too.`;
+  const method = `Medians of ${runs} runs of the real commands, and one run in the large project. That has 2,048 files of 128 KiB and 3 of 256 MiB; its second run gets a new machine, and the daemon counts the bytes of chunks. Blocks come each second, the image is there, and client, daemon and pod share one machine. Round trips are the most of two more runs, through a proxy that delays each request by ${DISTANT_MS} ms: a request counts as waiting for all that were answered before it, and the order's own counts too.`;
   return { figures, section: { title: "The next run", table, method } };
 }
 

@@ -109,11 +109,11 @@ export function scaleReport(measured: {
 }): Report {
   const nodes = { registered: SILENT + GONE + ALIVE + 1, alive: ALIVE + 1 };
   const table = markdownTable(
-    ["", "measured", "aim"],
+    ["", "measured"],
     [
-      ["RPC calls a minute of an idle daemon", measured.idleRpcPerMinute, "under 60"],
-      ["a new client of the SDK finds its offers, ms", measured.planMs, "under 3,000"],
-      ["the daemon's processor time for each heartbeat, ms", measured.heartbeatCpuMs, "under 5"],
+      ["RPC calls a minute of an idle daemon", measured.idleRpcPerMinute],
+      ["a new client of the SDK finds its offers, ms", measured.planMs],
+      ["the daemon's processor time for each heartbeat, ms", measured.heartbeatCpuMs],
     ],
   );
   const title = `${nodes.registered.toLocaleString("en")} registered nodes, ${nodes.alive} alive`;

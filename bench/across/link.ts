@@ -21,13 +21,13 @@ export async function measureLink(turns = 8): Promise<Report> {
   const [ratio, bucketsRatio] = [rounded(whole / tls), rounded(buckets / tls)];
   const link = { mbPerSecond: whole, tlsMbPerSecond: tls, ratio, bucketsRatio, streamRatio };
   const table = markdownTable(
-    ["", "measured", "aim"],
+    ["", "measured"],
     [
-      ["Gloo's all-reduce between two providers on one machine, MB/s", whole, ""],
-      ["the same / one plain TLS connection", ratio, "at least 0.5"],
-      ["the same in overlapping buckets of 25 MiB, as DDP sends them", bucketsRatio, ""],
-      ["one stream through the link's code alone, without pods / that TLS connection", streamRatio, ""],
-      [`late ones of ${claims.of} claims and heartbeats while the link is saturated`, claims.late, "0"],
+      ["Gloo's all-reduce between two providers on one machine, MB/s", whole],
+      ["the same / one plain TLS connection", ratio],
+      ["the same in overlapping buckets of 25 MiB, as DDP sends them", bucketsRatio],
+      ["one stream through the link's code alone, without pods / that TLS connection", streamRatio],
+      [`late ones of ${claims.of} claims and heartbeats while the link is saturated`, claims.late],
     ],
   );
   const method = `The all-reduce is a paid run, and counts both directions. It takes ${turns} turns with the TLS connection, which runs over loopback. The processor limits both.`;

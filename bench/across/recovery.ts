@@ -19,10 +19,10 @@ export async function measureRecovery(): Promise<Report> {
   await stopRun({ ...network.session, run: watch.run });
   await watch.over;
   const table = markdownTable(
-    ["", "measured", "aim"],
-    [["a killed provider to the first sync of its replacement, s", seconds, "under 180"]],
+    ["", "measured"],
+    [["a killed provider to the first sync of its replacement, s", seconds]],
   );
   const method =
-    "A paid run of `train-across` loses the daemon and the cluster of worker 0. The client, with its default patience, hires a third provider.";
+    "A paid run of `train-across` loses the daemon and the cluster of worker 0. The client, with its default patience, orders a third provider.";
   return { figures: { recovery: { seconds } }, section: { title: "A lost provider", table, method } };
 }

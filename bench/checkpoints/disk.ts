@@ -4,7 +4,7 @@ import { FollowedRun } from "../../test/lib/followed-run.ts";
 import { until } from "../../test/lib/until.ts";
 import type { MixedMarket, Provider } from "../../test/releases/mixed-market.ts";
 import { markdownTable, type Report, rounded } from "../report.ts";
-import { BASELINE, checkpointsOf, openBesideRelease } from "./beside-release.ts";
+import { checkpointsOf, openBesideRelease } from "./beside-release.ts";
 
 const CHECKPOINT_MIB = 32;
 
@@ -15,10 +15,10 @@ export async function measureDisk(saves = 50): Promise<Report> {
     [market.released, market.current].map((one) => saveOften(market, one, saves)),
   );
   const table = markdownTable(
-    ["the node's state folder / one checkpoint", BASELINE.version, "now", "aim"],
+    ["the node's state folder / one checkpoint", "measured"],
     [
-      [`after ${saves} saves`, released?.last ?? "", ours?.last ?? "", "at most 3"],
-      ["the most at any look", released?.most ?? "", ours?.most ?? "", ""],
+      [`after ${saves} saves`, ours?.last ?? ""],
+      ["the most at any look", ours?.most ?? ""],
     ],
   );
   const method = `A task under \`dekuper run\` saves ${CHECKPOINT_MIB} MiB of new bytes every 3 seconds, until its node has copied ${saves} of these saves. \`du\` counts how much the node's folder has grown, with journal and logs, five times a second. The node keeps the last two checkpoints, and a third is on its way or being downloaded.`;

@@ -47,7 +47,6 @@ export async function measureMove(): Promise<Report> {
       row("the script saves and starts again in its own pod", own),
       row("`dekuper move`", move),
       row("`dekuper stop`, then `run --resume`", resume),
-      ["aim for a move", "under 30", "at most 1.5", 0],
     ],
   );
   const method =

@@ -5,7 +5,7 @@ import { cpuMsOf } from "../daemon-meter.ts";
 import { markdownTable, quantile, type Report, rounded, say } from "../report.ts";
 import { podProcesses } from "../training/pod-processes.ts";
 import { UPTIME_LINE, uptimeMs } from "../uptime.ts";
-import { BASELINE, checkpointsOf, openBesideRelease } from "./beside-release.ts";
+import { checkpointsOf, openBesideRelease } from "./beside-release.ts";
 
 const LARGE_GIB = 10;
 const SAMPLE_MS = 50;
@@ -34,26 +34,17 @@ export async function measureSealing(runs = 3): Promise<Report> {
   ];
   const speedup = rounded(released.msPerGiB / one.msPerGiB);
   const [time, memory] = [rounded(large.msPerGiB / one.msPerGiB), rounded(large.peakMiB / one.peakMiB)];
-  const row = (name: string, key: keyof Cost, aim: string) => [
-    name,
-    released[key],
-    one[key],
-    large[key],
-    aim,
-  ];
+  const row = (name: string, key: keyof Cost) => [name, one[key], large[key]];
   const table = markdownTable(
-    ["", `${BASELINE.version}, 1 GiB`, "1 GiB", `${LARGE_GIB} GiB`, "aim"],
+    ["", "1 GiB", `${LARGE_GIB} GiB`],
     [
-      row("for each GiB, ms", "msPerGiB", ""),
-      [`speed / that of ${BASELINE.version}`, 1, speedup, "", "at least 2"],
-      row("the daemon's main thread for each GiB, ms", "mainThreadMsPerGiB", "under 50"),
-      row("that thread in as long a time without a copy, ms", "idleMsPerGiB", ""),
-      row("peak memory of daemon, store and agents, MiB", "peakMiB", ""),
-      ["time for each GiB / that at 1 GiB", "", 1, time, "at most 1.2"],
-      ["peak memory / that at 1 GiB", "", 1, memory, "at most 1.2"],
+      row("for each GiB, ms", "msPerGiB"),
+      row("the daemon's main thread for each GiB, ms", "mainThreadMsPerGiB"),
+      row("that thread in as long a time without a copy, ms", "idleMsPerGiB"),
+      row("peak memory of daemon, store and agents, MiB", "peakMiB"),
     ],
   );
-  const method = `Paid runs at two providers of one market, in turns: medians of ${runs} at 1 GiB, and one run at ${LARGE_GIB} GiB. A pod with 2 vCPUs puts one file of random bytes into \`CHECKPOINT_DIR\` and ends. The time lasts until the node has synced the checkpoint. The main thread's figure is all that it does meanwhile, also for the lease's end; the key \`mainThreadMsPerGiB\` is that of the large run. Pod and node share two cores and one disk.`;
+  const method = `Paid runs: medians of ${runs} at 1 GiB, and one run at ${LARGE_GIB} GiB. A pod with 2 vCPUs puts one file of random bytes into \`CHECKPOINT_DIR\` and ends. The time lasts until the node has synced the checkpoint. The main thread's figure is all that it does meanwhile, also for the lease's end. Pod and node share two cores and one disk.`;
   return {
     figures: {
       seal: { speedup, released, small: one, large },

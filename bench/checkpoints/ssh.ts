@@ -23,8 +23,8 @@ export async function measureRsync(runs = 5): Promise<Report> {
   await using market = await openLocalMarket({ providers: 1, images: ["busybox", "torch"] });
   const ssh = await measureSsh(market, runs);
   const table = markdownTable(
-    ["", "into a pod", "OpenSSH on loopback", "ratio of speeds", "aim"],
-    [["`rsync` of 1 GiB, ms", ssh.oursMs, ssh.bareMs, ssh.ratio, "at least 0.8"]],
+    ["", "into a pod", "OpenSSH on loopback", "ratio of speeds"],
+    [["`rsync` of 1 GiB, ms", ssh.oursMs, ssh.bareMs, ssh.ratio]],
   );
   const method = `Medians of ${runs} whole commands in turns, with the start of ssh. They copy 2,048 files of 128 KiB and 3 of 256 MiB. Ours uses the file of \`dekuper ssh-config\` and the node's open port, and OpenSSH its default cipher. All programs share two cores.`;
   return { figures: { ssh }, section: { title: "rsync", table, method } };

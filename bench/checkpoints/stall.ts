@@ -32,13 +32,13 @@ export async function measureStall(chunks: number = CHUNKS): Promise<Report> {
   const stallMs = await ourStall(join(folder.path, "ours"), chunks);
   const releasedMs = await releasedStall(join(folder.path, "released"), chunks);
   const table = markdownTable(
-    ["", BASELINE.version, "now", "aim"],
-    [["the longest stall of the daemon's main thread, ms", releasedMs, stallMs, "under 100"]],
+    ["", "measured"],
+    [["the longest stall of the daemon's main thread, ms", stallMs]],
   );
-  const method = `The daemon's own code for snapshots, its journal and its store run without a cluster. A made-up pod sends ${chunks.toLocaleString("en")} chunks of a few bytes, as many as 1 TiB has. It sends three such checkpoints, so that the first is deleted, and then the last one unchanged. The baseline is only the loop with which that release asks its index for the chunks of an unchanged checkpoint. No real terabyte has been tried.`;
+  const method = `The daemon's own code for snapshots, its journal and its store run without a cluster. A made-up pod sends ${chunks.toLocaleString("en")} chunks of a few bytes, as many as 1 TiB has. It sends three such checkpoints, so that the first is deleted, and then the last one unchanged. No real terabyte has been tried.`;
   return {
     figures: { stallMs, stall: { releasedMs } },
-    section: { title: "The names of a terabyte", table, method },
+    section: { title: "Bookkeeping for a terabyte", table, method },
   };
 }
 

@@ -17,14 +17,10 @@ export async function measurePods(): Promise<Report> {
   const smallFiles = { seconds: await measureSmallFiles(network) };
   const shell = { echoMs: await measureEcho(network) };
   const table = markdownTable(
-    ["", "measured", "aim"],
+    ["", "measured"],
     [
-      [
-        `${FILES.toLocaleString("en")} files of 1 KiB: from the folder into the pod, s`,
-        smallFiles.seconds,
-        "under 60",
-      ],
-      ["a task's shell: from a key to its echo, ms (p50)", shell.echoMs, "under 50"],
+      [`${FILES.toLocaleString("en")} files of 1 KiB: from the folder into the pod, s`, smallFiles.seconds],
+      ["a task's shell: from a key to its echo, ms (p50)", shell.echoMs],
     ],
   );
   const method =

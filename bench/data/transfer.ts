@@ -9,17 +9,20 @@ export async function measureTransfers(): Promise<Report> {
   const upload = { ratio: rounded(curlSeconds / uploadSeconds), mbPerSecond: speed(uploadSeconds) };
   const download = { ratio: rounded(curlSeconds / downloadSeconds), mbPerSecond: speed(downloadSeconds) };
   const table = markdownTable(
-    ["", "measured", "aim"],
+    ["", "measured"],
     [
-      ["upload, MB/s", upload.mbPerSecond, ""],
-      ["the same / `curl` over HTTPS piped through `age`", upload.ratio, "at least 0.5"],
-      ["download, MB/s", download.mbPerSecond, ""],
-      ["the same / `curl` over HTTPS piped through `age`", download.ratio, "at least 0.5"],
-      ["most memory of client and node, MiB", memoryMiB, "flat"],
+      ["upload, MB/s", upload.mbPerSecond],
+      ["the same / `curl` over HTTPS piped through `age`", upload.ratio],
+      ["download, MB/s", download.mbPerSecond],
+      ["the same / `curl` over HTTPS piped through `age`", download.ratio],
+      ["most memory of client and node, MiB", memoryMiB],
     ],
   );
-  const method = `The command's transfer code and a node's part server move ${MIB_SENT} MiB over loopback. An upload reads, seals, sends and stores; it ends when the node has synced all parts.`;
-  return { figures: { upload, download, memoryMiB }, section: { title: "Data on its way", table, method } };
+  const method = `The command's transfer code and a node's chunk store move ${MIB_SENT} MiB over loopback. An upload reads, encrypts, sends and stores; it ends when the node has synced all chunks.`;
+  return {
+    figures: { upload, download, memoryMiB },
+    section: { title: "Uploads and downloads", table, method },
+  };
 }
 
 const speed = (seconds: number) => Math.round((MIB_SENT * 2 ** 20) / 1e6 / seconds);

@@ -72,14 +72,10 @@ export async function measureLosses(rounds = 60): Promise<Report> {
   });
   const [fewSyncs, sync] = [compare(few, alone), compare(many, ddp)];
   const table = markdownTable(
-    ["", "measured", "aim"],
+    ["", "measured"],
     [
-      [
-        `held-out loss with ${fewSyncs.syncs} syncs / one provider with half the tokens`,
-        fewSyncs.lossRatio,
-        "under 1",
-      ],
-      [`held-out loss with ${sync.syncs} syncs / DDP in one cluster`, sync.lossRatio, "at most 1.02"],
+      [`held-out loss with ${fewSyncs.syncs} syncs / one provider with half the tokens`, fewSyncs.lossRatio],
+      [`held-out loss with ${sync.syncs} syncs / DDP in one cluster`, sync.lossRatio],
     ],
   );
   const method = `Paid runs at two providers on one machine, over a line without a limit. The losses are means of three seeds, for a transformer with ${millions(few)} that makes ${steps} steps at each worker on Python's standard library.`;
@@ -97,8 +93,8 @@ export async function measureStall(): Promise<Report> {
   const [stall, step] = [meanOf(runs, "stallSeconds"), meanOf(runs, "optimizerSeconds")];
   const stallRatio = rounded(stall / step);
   const table = markdownTable(
-    ["a sync holds up the steps, s", "one step of AdamW, s", "ratio", "aim"],
-    [[rounded(stall), rounded(step), stallRatio, "at most 1"]],
+    ["a sync holds up the steps, s", "one step of AdamW, s", "ratio"],
+    [[rounded(stall), rounded(step), stallRatio]],
   );
   const method = `A transformer with ${millions(runs)} at two providers, each with one core. A sync's time is the sum over its four fragments and the merging of the partner's.`;
   return { figures: { sync: { stallRatio } }, section: { title: "The stall of a sync", table, method } };
@@ -125,10 +121,10 @@ export async function measureMemory(): Promise<Report> {
   const memory = { rankRatio: Math.max(...Object.values(byRanks)), byRanks };
   const resume = { memoryRatio: Math.max(...resumed) };
   const table = markdownTable(
-    ["", "2 processes", "4 processes", "aim"],
+    ["", "2 processes", "4 processes"],
     [
-      ["peak memory of a process / that under plain FSDP2", ...Object.values(byRanks), "at most 2"],
-      ["peak memory at a resume / at the first start", ...resumed, "at most 1.1"],
+      ["peak memory of a process / that under plain FSDP2", ...Object.values(byRanks)],
+      ["peak memory at a resume / at the first start", ...resumed],
     ],
   );
   const method = `A transformer with ${millions(plain)} under FSDP2 and AdamW, in float32 on CPUs, at two providers. The figures are the largest resident set of rank 0, with Python and torch themselves.`;

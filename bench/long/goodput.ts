@@ -16,16 +16,10 @@ export async function measureGoodput(minutes = 10): Promise<Report> {
   const twoProviders = await underKills(network, 2, minutes);
   const oneProvider = await underKills(network, 1, Math.min(minutes, 3));
   const table = markdownTable(
-    ["two workers", "kills", "goodput", "as `dekuper show` gives it", "aim"],
+    ["two workers", "kills", "goodput", "as `dekuper show` gives it"],
     [
-      ["at two providers", twoProviders.kills, twoProviders.goodput, twoProviders.shown, "0.85"],
-      [
-        "DDP at one provider, where both restart",
-        oneProvider.kills,
-        oneProvider.goodput,
-        oneProvider.shown,
-        "",
-      ],
+      ["at two providers", twoProviders.kills, twoProviders.goodput, twoProviders.shown],
+      ["DDP at one provider, where both restart", oneProvider.kills, oneProvider.goodput, oneProvider.shown],
     ],
   );
   const method =

@@ -16,15 +16,15 @@ const TASK = { script: "while :; do date | tee /output/now; sleep 60; done", res
 export async function measureLeases(): Promise<Report> {
   const leases = await holdLeases(SIZE);
   const table = markdownTable(
-    ["", "measured", "aim"],
+    ["", "measured"],
     [
-      ["leases that still run their first attempt at the end", leases.running, SIZE.count],
-      [`claims that were mined more than ${LATE_SECONDS} s after they were due`, leases.lateClaims, 0],
-      ["the slowest claim, s", leases.slowestClaimSeconds, ""],
-      ["the daemon's peak memory, MiB", leases.peakMiB, "under 1,024"],
-      ["orders that failed on this full machine, and were made again", leases.repeatedOrders, ""],
-      ["the daemon's share of a core while all run", leases.cores, ""],
-      ["its calls to the Kubernetes API in a minute", leases.apiCallsPerMinute, ""],
+      [`leases of ${SIZE.count} that still run their first attempt at the end`, leases.running],
+      [`claims that were mined more than ${LATE_SECONDS} s after they were due`, leases.lateClaims],
+      ["the slowest claim, s", leases.slowestClaimSeconds],
+      ["the daemon's peak memory, MiB", leases.peakMiB],
+      ["orders that failed on this full machine, and were made again", leases.repeatedOrders],
+      ["the daemon's share of a core while all run", leases.cores],
+      ["its calls to the Kubernetes API in a minute", leases.apiCallsPerMinute],
     ],
   );
   const method = `${SIZE.accounts} accounts order through the SDK. Each lease is a real pod on one of ${SIZE.machines} kubelets, and writes a line to its log and its output every minute. No client follows the runs. Then the chain's clock jumps half an hour, so that all claims fall due in one block. The chain is anvil on this machine; a distant RPC adds four round trips to each claim.`;

@@ -14,19 +14,19 @@ import { markdownTable, type Report, rounded, say } from "../report.ts";
 
 const SIZE = { live: 1_000, neighbours: DEFAULT_PEER_LIMITS.dialedNodes };
 
-/** Measures one real daemon in a market of 1,000 live nodes: at their pace, and with the beat of release 0.1.0. */
+/** Measures one real daemon in a market of 1,000 live nodes: at their pace, and for `--json` also with a beat every two seconds. */
 export async function measureNodes(): Promise<Report> {
   const nodes = await listenTo(SIZE);
-  const { paced, released, client } = nodes;
-  const row = (name: string, key: keyof typeof paced) => [name, paced[key], released[key]];
+  const { paced, client } = nodes;
+  const row = (name: string, key: keyof typeof paced) => [name, paced[key]];
   const table = markdownTable(
-    ["", "paced", "every 2 s, as in release 0.1.0"],
+    ["", "measured"],
     [
-      row("the whole daemon's share of a core (aim: under 0.1)", "cores"),
+      row("the whole daemon's share of a core", "cores"),
       row("heartbeats sent in a second", "sentPerSecond"),
       row("heartbeats accepted in a second", "acceptedPerSecond"),
       row("nodes that it counts as online", "online"),
-      [`a new client sees that the ${client.nodes} nodes of its list are online, ms`, client.ms, ""],
+      [`a new client sees that the ${client.nodes} nodes of its list are online, ms`, client.ms],
     ],
   );
   const method = `One real daemon, and ${SIZE.live.toLocaleString("en")} registered keys that sign heartbeats in one other process. ${SIZE.neighbours} of them are connected to the daemon, and each one in its mesh brings a copy of every heartbeat. A node's free GPUs change every ${NEWS_MINUTES} minutes on average. How fast heartbeats cross a real network of this size has not been measured.`;

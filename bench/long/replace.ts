@@ -22,18 +22,14 @@ export async function measureReplace(): Promise<Report> {
     managedRatio: Number((managed.managedSeconds / followed.seconds).toFixed(2)),
   };
   const table = markdownTable(
-    ["to the next step elsewhere", "seconds", "aim"],
+    ["to the next step elsewhere", "seconds"],
     [
-      ["a killed provider", replace.seconds, "under 45"],
-      ["one that announces a restart, and never returns", replace.announcedSeconds, ""],
-      [
-        `a killed provider of a managed run: ${replace.managedRatio} times as long`,
-        replace.managedSeconds,
-        "1.2 times at most",
-      ],
+      ["a killed provider", replace.seconds],
+      ["one that announces a restart, and never returns", replace.announcedSeconds],
+      [`a killed provider of a managed run: ${replace.managedRatio} times as long`, replace.managedSeconds],
     ],
   );
-  const method = `The language model trains at one provider under \`dekuper run\`, which has a checkpoint. The provider loses its daemon and its cluster. The next one has the image. The managed run's controller has taken ${replace.controllerMiB} MiB at most by then; the aim is under 512.`;
+  const method = `The language model trains at one provider under \`dekuper run\`, which has a checkpoint. The provider loses its daemon and its cluster. The next one has the image. The managed run's controller has taken ${replace.controllerMiB} MiB at most by then.`;
   return { figures: { replace }, section: { title: "A replacement", table, method } };
 }
 

@@ -45,15 +45,11 @@ export async function measureSync(rounds = 75): Promise<Report> {
     syncs: costs.syncs,
   };
   const table = markdownTable(
-    ["", "measured", "aim"],
+    ["", "measured"],
     [
-      [
-        "bytes that one provider sends in one sync, for each parameter",
-        sync.bytesPerParameter,
-        "at most 0.05",
-      ],
-      ["held-out loss / that of DDP in one cluster", sync.lossRatio ?? "too short a run", "at most 1.02"],
-      ["share of the time that is not lost to syncs", sync.computeShare, "at least 0.95"],
+      ["bytes that one provider sends in one sync, for each parameter", sync.bytesPerParameter],
+      ["held-out loss / that of DDP in one cluster", sync.lossRatio ?? "too short a run"],
+      ["share of the time that is not lost to syncs", sync.computeShare],
     ],
   );
   const method = `Two paid runs of a transformer with ${rounded(across.parameters / 1e6)} million parameters, on two workers with one CPU each. It reads ${across.tokens} characters of Python's standard library. The first run uses the defaults of \`dekuper.torch\` at two providers, over ${LINE.mbit} Mbit/s with a round trip of ${LINE.roundTripMs} ms, and syncs ${costs.syncs} times in ${Math.round(costs.elapsedSeconds)} s. The second uses DDP at one provider. Both have the learning rate that gave DDP the lowest loss among 0.0007, 0.0012 and 0.002. Their losses are ${sync.loss.across} and ${sync.loss.ddp}; a bigram model has ${sync.loss.bigram}. The bytes are all that the first provider writes to its sockets. The time of syncs includes their background threads and the wait at the end, but not checkpoints.`;

@@ -89,10 +89,7 @@ function workersReport({ few, many }: { few: RunCost; many: RunCost }): Report {
       row("from Enter until all commands run, s", (cost) => cost.startSeconds),
       row("from Enter to the result, s", (cost) => cost.resultSeconds),
       row("the daemon's peak memory, MiB", (cost) => cost.peakMiB),
-      row(
-        "for each worker: time to start, ms (aim: a ratio of at most 1.2)",
-        (cost) => cost.perWorker.startMs,
-      ),
+      row("for each worker: time to start, ms", (cost) => cost.perWorker.startMs),
       row("for each worker: the daemon's calls to the Kubernetes API", (cost) => cost.perWorker.apiCalls),
       row("for each worker: its processor time, ms", (cost) => cost.perWorker.daemonCpuMs),
     ],

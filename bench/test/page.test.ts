@@ -33,3 +33,7 @@ test("each section of the page names the command of a part that exists", () => {
     assert.ok(text.includes(`\`npm run bench -- ${part}`), part);
   }
 });
+
+test("the page has no aims and no figures of earlier releases", () => {
+  assert.doesNotMatch(page, /\baims?\b|\b0\.\d+\.0\b/i);
+});

@@ -11,7 +11,7 @@ const TURNS = 60;
 export async function measureReserved(rounds = ROUNDS): Promise<Report> {
   const { speed, turns } = await measureSpeed("reserved", rounds);
   const method = `\`train-ddp\` on CPUs, with 641 parameters. ${turns} All pods and their agents share one core; the daemon, Kubernetes and a client that follows the run have room beside it.`;
-  const table = tableOf(speed, "at least 0.98");
+  const table = tableOf(speed);
   return { figures: { ddp: speed }, section: { title: "Training on several workers", table, method } };
 }
 
@@ -19,7 +19,7 @@ export async function measureReserved(rounds = ROUNDS): Promise<Report> {
 export async function measureShared(rounds = ROUNDS): Promise<Report> {
   const { speed, turns } = await measureSpeed("shared", rounds);
   const method = `The same training, but pods, agents, daemon and Kubernetes compete for the same two cores. ${turns}`;
-  const table = tableOf(speed, "");
+  const table = tableOf(speed);
   return { figures: { ddpShared: speed }, section: { title: "Training on a shared machine", table, method } };
 }
 
@@ -44,13 +44,13 @@ export function speedOf(rounds: readonly Round[]) {
   };
 }
 
-function tableOf({ ratio, standardError, daemonPercent }: ReturnType<typeof speedOf>, aim: string): string {
+function tableOf({ ratio, standardError, daemonPercent }: ReturnType<typeof speedOf>): string {
   return markdownTable(
-    ["", "measured", "aim"],
+    ["", "measured"],
     [
-      ["steps per second of 4 workers, ours / a bare Job", ratio, aim],
-      ["its standard error", standardError, ""],
-      ["what the daemon uses meanwhile, % of a core", daemonPercent, ""],
+      ["steps per second of 4 workers, ours / a bare Job", ratio],
+      ["its standard error", standardError],
+      ["what the daemon uses meanwhile, % of a core", daemonPercent],
     ],
   );
 }
