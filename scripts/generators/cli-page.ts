@@ -10,9 +10,7 @@ export const cliPage: GeneratedFile = {
     const program = buildProgram(runtimeOf(AbortSignal.abort()));
     const commands = leavesOf(program, []);
     return `${pageHeader("The command", "cli/src/commands.ts")}
-In this repository \`npm run -s dekuper -- account show\` runs \`dekuper account show\`. It first installs Node and the packages if they are missing.
-
-Commands print results on stdout, and progress and questions on stderr. With \`--json\` a command prints its result or error as one JSON value on stdout, with
+Commands print results on stdout, and progress and questions on stderr. With \`--json\` a command prints its result or error as [one JSON value](json.md) on stdout, with
 amounts as strings in base units. Without a terminal no command asks: deposits, withdrawals and deletions then need \`--yes\`, while \`run\`, \`move\` and \`allowance\` spend money without it. Exit codes: 0 success, 1 failure,
 2 wrong command line, 130 stopped by Ctrl-C. [errors.md](errors.md) explains every error.
 
@@ -45,8 +43,19 @@ function leavesOf(command: Command, path: readonly string[]): Leaf[] {
   });
 }
 
-function section({ name, command }: Leaf): string {
+/** Options that an earlier command explains are only named, if there are at least this many. */
+const MANY_SHARED = 5;
+
+function section({ name, command }: Leaf, at: number, all: readonly Leaf[]): string {
   const { options } = command;
+  const sharedWith = (other: Leaf): Option[] =>
+    options.filter(({ flags, description }) =>
+      other.command.options.some((one) => one.flags === flags && one.description === description),
+    );
+  const earlier = all.slice(0, at).find((other) => sharedWith(other).length >= MANY_SHARED);
+  const shared = earlier ? sharedWith(earlier) : [];
+  const own = options.filter((option) => !shared.includes(option));
+  const names = shared.map(({ long }) => `\`${long}\``).join(", ");
   const args = command.registeredArguments.map((arg) =>
     arg.required ? `<${arg.name()}>` : `[${arg.name()}]`,
   );
@@ -55,7 +64,8 @@ function section({ name, command }: Leaf): string {
     `## ${name}`,
     sentence(command.description()),
     `\`\`\`sh\n${usage}\n\`\`\``,
-    ...(options.length > 0 ? [optionTable(options)] : []),
+    ...(earlier ? [`As for [${earlier.name}](#${anchorOf(earlier.name)}): ${names}.`] : []),
+    ...(own.length > 0 ? [optionTable(own)] : []),
   ].join("\n\n");
 }
 

@@ -30,13 +30,7 @@ ${sections.join("\n\n")}
 };
 
 function section(code: string, { title, hint, retryable }: ErrorEntry): string {
-  const waiting = retryable ? "may help: the same call can succeed later." : "does not help.";
-  return `## ${code}
-
-${title}.
-
-- **What to do:** ${hint}
-- **Waiting** ${waiting}`;
+  return `## ${code}\n\n${title}. ${hint}${retryable ? " The same call may succeed later." : ""}`;
 }
 
 /** Reads all matching sources, without the catalogue itself. */

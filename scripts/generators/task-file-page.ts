@@ -26,7 +26,7 @@ if later items look like command lines, as in \`[./prepare.sh, ./train.sh]\`. To
 it. A \`#!\` line at the top of a block, or of the script in \`dekuper run train.sh\`, chooses the program and its options. If the image lacks that shell, \`sh\`
 runs the script.
 
-\`setup\` has a shell of its own. Its files stay, but its variables do not, so activate an environment in \`command\`.`;
+What \`setup\` exports or activates [holds for the command](what-a-task-finds.md#installing-things).`;
 
 const VARIABLES = `## Variables
 

@@ -24,7 +24,7 @@ like. Only what you write into the working folder and \`${taskPaths.output}\` co
 
 ${table(["Place", "What it is"], places)}
 
-A command starts in the working folder. If you sent no files, it starts in the folder that the image names, if any. That folder does not come
+A command starts in the working folder. If you uploaded no files, it starts in the folder that the image names, if any. That folder does not come
 back, so save to \`/output\` there. The log warns if the command writes into it.
 
 ## What comes back
@@ -42,7 +42,7 @@ After a lost pod, at a replacement provider and with \`--resume\`, each worker f
 
 ## Half-written files
 
-A checkpoint [counts only as a whole](training.md#checkpoints-and-restarts). For other files: if a program is rewriting one when the node takes a copy, or when the command is killed, the last whole copy of that file stays. The log says so at the end.
+A checkpoint [counts only as a whole](checkpoints.md#restarts). For other files: if a program is rewriting one when the node takes a copy, or when the command is killed, the last whole copy of that file stays. The log says so at the end.
 
 | A file that is open for writing | What the copy has |
 | --- | --- |
@@ -78,8 +78,7 @@ network: "*"
 \`\`\`
 
 If a line fails, the run ends with its exit code. When a command starts again in the same pod, the setup is not repeated. What it exports or
-activates holds for the command, for ssh, and for \`dekuper shell\`, unless it ends with \`exec\` or sets its own \`trap ... EXIT\`. Its \`cd\` does not. At a
-provider of 0.1.0, exports are lost.
+activates holds for the command, for ssh, and for \`dekuper shell\`, unless it ends with \`exec\` or sets its own \`trap ... EXIT\`. Its \`cd\` does not.
 
 ## Who you are
 
@@ -90,7 +89,7 @@ places above, and \`pip install\` works, but \`apt-get\` does not.
 ## Variables
 
 You can replace these in \`env\`. \`HOME\`, \`USER\` and \`PATH\` come from the image; Dekuper sets those that it lacks.
-It adds the folder of [\`dekuper.torch\`](training.md#at-several-providers) to the end of \`PYTHONPATH\`. A command that sets this itself must keep \`:$PYTHONPATH\`.
+It adds the folder of [\`dekuper.torch\`](dekuper-torch.md) to the end of \`PYTHONPATH\`. A command that sets this itself must keep \`:$PYTHONPATH\`.
 
 ${table(["Name", "Value", "What it does"], [...usualVariables, ...rdmaVariables].map(row))}
 
@@ -113,7 +112,7 @@ const places: readonly (readonly string[])[] = [
   [`\`${taskPaths.output}\``, "results: you get back everything in it"],
   [
     `\`${taskPaths.checkpoint}\``,
-    "checkpoints, which the next attempt finds there: [how restarts work](training.md#checkpoints-and-restarts)",
+    "checkpoints, which the next attempt finds there: [how restarts work](checkpoints.md#restarts)",
   ],
   ["`/dev/shm`", "shared memory: half of the task's memory, or as much as `shm` says"],
   ["everything else", "writable, and deleted with the pod. All files together must fit into `storage`."],

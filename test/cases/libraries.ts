@@ -6,7 +6,7 @@ import type { Run } from "@dekuper/client";
 import { readFigures } from "../../cli/src/output/figures.ts";
 import { EXAMPLES } from "../../frontend/features/draft/examples.ts";
 import { writeFiles } from "../../packages/protocol/test/scratch.ts";
-import { followGuide } from "../end-to-end/guides.ts";
+import { followGuide, readmeExamples, runLines } from "../end-to-end/guides.ts";
 import { startProgram } from "../lib/command-line.ts";
 import { root } from "../lib/run-suite.ts";
 import { until } from "../lib/until.ts";
@@ -28,9 +28,9 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
     return { env, cwd, dekuper };
   };
 
-  it("tunes a real model as the guide says, then again from the cache and over the loss of its pod", async () => {
+  it("tunes a real model as the README says, then again from the cache and over the loss of its pod", async () => {
     const { env, cwd, dekuper } = await aConsumer("tuning");
-    await followGuide("fine-tuning.md", cwd, env);
+    await runLines(readmeExamples().firstScreen, cwd, env);
     const [first = ""] = globSync("fine-tune-*", { cwd });
     const logIn = (folder: string) => readFileSync(join(cwd, folder, "log"), "utf8");
     assert.match(logIn(first), /Downloading transformers/);

@@ -7,7 +7,6 @@ import { LOST_MS, LOST_UNHEARD_MS, LOST_UNSURE_MS } from "../../oracle/src/clust
 import { NO_ROOM_SECONDS, PATIENCE_SECONDS } from "../../oracle/src/plan/run.ts";
 import { MAX_PART_BYTES } from "../../packages/protocol/src/index.ts";
 import { files, read } from "./checkout.ts";
-import { linksOf } from "./markdown.ts";
 
 const MIB = 2 ** 20;
 
@@ -50,14 +49,4 @@ describe("the design pages", () => {
     const names = [...folders].map((name) => `\`${name}\``);
     assert.deepEqual(missingIn("docs/design/daemon.md", names), []);
   });
-});
-
-it("the README links to every page of the manual", () => {
-  const linked = new Set(linksOf({ path: "README.md", text: read("README.md") }).map(({ path }) => path));
-  const pages = [...files].filter((path) => path.startsWith("docs/") && path.endsWith(".md"));
-  assert.ok(pages.includes("docs/glossary.md"));
-  assert.deepEqual(
-    pages.filter((path) => !linked.has(path)),
-    [],
-  );
 });

@@ -1,4 +1,4 @@
-/** The trainings of the README and the guides at their full size. */
+/** The examples and the slow guides at their full size. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";

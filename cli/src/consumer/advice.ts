@@ -21,7 +21,7 @@ import { typedPath } from "../running/find-run.ts";
 /** Bytes at the end of a log that hold a traceback's last line, also with torchrun's report after it. */
 const TAIL_BYTES = 16_384;
 
-/** The keys are documented in docs/guides/costs.md. */
+/** The keys are documented in docs/json.md. */
 export interface Advice {
   readonly cause: string;
   /** In the words of the caller. */

@@ -6,7 +6,7 @@ import { hiredOf, shortfallWith } from "./offers.ts";
 import { taskFields, warningWords } from "./print-plan.ts";
 import { shortFields, titleOf } from "./short-plan.ts";
 
-/** What the user must know before a hire, as JSON. The keys are documented in docs/guides/costs.md. */
+/** What the user must know before a hire, as JSON. The keys are documented in docs/json.md. */
 export function briefingJson(caller: Caller, task: Parameters<typeof warningsOf>[0], found?: Proposal) {
   const warnings = warningsOf(task, (found && hiredOf(found)?.chosen) ?? []);
   return {

@@ -36,7 +36,7 @@ export function shortfallWith(found: Proposal): Shortfall | undefined {
   return hired && shortfallOf(account, { ...task.order, ratePerHour: hired.ratePerHour * BigInt(trials) });
 }
 
-/** The keys are documented in docs/guides/costs.md. */
+/** The keys are documented in docs/json.md. */
 export function offersJson(found: Proposal): Record<string, unknown> {
   const { task, offers, declined, account } = found;
   const hired = hiredOf(found);

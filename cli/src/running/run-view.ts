@@ -6,7 +6,7 @@ import type { Terminal } from "../output/terminal.ts";
 
 type End = NonNullable<RunOverview["end"]>;
 
-/** The keys are documented in docs/guides/your-tools.md. */
+/** The keys are documented in docs/json.md. */
 export interface RunJson
   extends Omit<RunOverview, "record" | "tasks" | "isListed" | "supervisor" | "end" | "timeLimitAt"> {
   readonly timeLimitAt: number | null;

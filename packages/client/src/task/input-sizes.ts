@@ -15,7 +15,7 @@ import { invalid } from "./checks.ts";
 
 const counted = (count: number): string => count.toLocaleString("en");
 
-/** Returns what a spec says of inputs that are split or have many files. Throws `TASK_FILE_INVALID` beyond the limits of docs/limits.md. */
+/** Returns what a spec says of inputs that are split or have many files. Throws `TASK_FILE_INVALID` beyond the limits of docs/inputs.md. */
 export function inputSizesOf(
   inputs: FolderTree | undefined,
   file: Pick<TaskFile, "inputs" | "workers" | "providers">,

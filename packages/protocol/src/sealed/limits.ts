@@ -1,4 +1,4 @@
-/** The limits of one tree: see docs/limits.md. agent/internal/sealed/listing.go has them as well. */
+/** The limits of one tree: see docs/inputs.md. agent/internal/sealed/listing.go has them as well. */
 
 /** Maximum number of files, links and folders. */
 export const MAX_TREE_ENTRIES = 2 ** 22;

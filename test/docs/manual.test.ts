@@ -1,0 +1,63 @@
+/** Keeps the manual in the shape that CONTRIBUTING.md describes. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { readmeExamples, tutorial } from "../end-to-end/guides.ts";
+import { releases } from "../releases/releases.ts";
+import { files, read } from "./checkout.ts";
+import { linksOf, prose } from "./markdown.ts";
+
+/** Words outside of code that a numbered guide may have. */
+const SHORT = 350;
+
+const pages = [...files].filter((path) => path.startsWith("docs/") && path.endsWith(".md"));
+const linkedFrom = (path: string): string[] => linksOf({ path, text: read(path) }).map((link) => link.path);
+
+describe("the manual", () => {
+  it("has each of its pages in the README", () => {
+    const linked = linkedFrom("README.md");
+    assert.ok(pages.includes("docs/glossary.md"));
+    assert.deepEqual(
+      pages.filter((path) => !linked.includes(path)),
+      [],
+    );
+  });
+
+  it("leads from the README through three short guides", () => {
+    let from = "README.md";
+    for (const path of tutorial.map((name) => `docs/guides/${name}`)) {
+      assert.ok(linkedFrom(from).includes(path), `${from} does not lead to ${path}`);
+      const words = prose({ path, text: read(path) }).match(/\S*\w\S*/g)?.length ?? 0;
+      assert.ok(words <= SHORT, `${path} has ${words} words`);
+      from = path;
+    }
+  });
+
+  it("has only examples in the README that a test runs", () => {
+    const { firstScreen, localMarket, ownRepository } = readmeExamples();
+    assert.match(firstScreen, /^dekuper run examples\/fine-tune\/.*\n$/);
+    assert.match(localMarket, /^npm start .*\nnpm test .*\n$/);
+    assert.match(ownRepository, /^(dekuper .*\n)+$/);
+  });
+
+  it("names earlier releases only in docs/compatibility.md", () => {
+    const naming = ["README.md", ...pages].filter((path) =>
+      releases.some(({ version }) =>
+        read(path)
+          .split(/[^\d.]|\.(?!\d)/)
+          .includes(version),
+      ),
+    );
+    assert.deepEqual(naming, ["docs/compatibility.md"]);
+  });
+
+  it("has each page that the product's source names", () => {
+    const missing = [...files]
+      .filter((path) => /\.(tsx?|py|go|mjs)$/.test(path) && !/(^|\/)test\//.test(path))
+      .flatMap((path) =>
+        [...read(path).matchAll(/(?<![\w/])docs\/[\w/-]+\.md/g)]
+          .filter(([page]) => !files.has(page))
+          .map(([page]) => `${path}: ${page}`),
+      );
+    assert.deepEqual(missing, []);
+  });
+});
