@@ -11,13 +11,11 @@ export const cliPage: GeneratedFile = {
     const commands = leavesOf(program, []);
     return `${pageHeader("The command", "cli/src/commands.ts")}
 Commands print results on stdout, and progress and questions on stderr. With \`--json\` a command prints its result or error as [one JSON value](json.md) on stdout, with
-amounts as strings in base units. Without a terminal no command asks: deposits, withdrawals and deletions then need \`--yes\`, while \`run\`, \`move\` and \`allowance\` spend money without it. Exit codes: 0 success, 1 failure,
+amounts as strings in base units. Without a terminal no command asks: deposits, withdrawals and deletions then need \`--yes\`,
+while \`run\`, \`move\` and \`allowance\` spend money without it. Exit codes: 0 success, 1 failure,
 2 wrong command line, 130 stopped by Ctrl-C. [errors.md](errors.md) explains every error.
 
-${table(
-  ["Command", "What it does"],
-  commands.map(({ name, command }) => [`[${name}](#${anchorOf(name)})`, sentence(command.description())]),
-)}
+${commands.map(({ name }) => `[${name.replace("dekuper ", "")}](#${anchorOf(name)})`).join(", ")}
 
 ## Options of every command
 
