@@ -1,5 +1,6 @@
 /**
- * Draws what a command prints as an SVG: `some-command 2>&1 | node scripts/terminal-picture.ts TITLE > docs/images/terminal.svg`.
+ * Draws what a command prints on a terminal as an SVG: `node scripts/terminal-picture.ts TITLE < RECORDING > docs/images/terminal.svg`.
+ * `script -qc COMMAND /dev/null > RECORDING` records it. Delete the lines that the picture does not need.
  * Knows the colours that node's util.styleText writes; everything else is plain text.
  */
 import { text as readAll } from "node:stream/consumers";
@@ -18,7 +19,10 @@ const escapeXml = (text: string) =>
   text.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
 
 const title = process.argv[2] ?? "";
-const lines = (await readAll(process.stdin)).replaceAll("\r", "").trimEnd().split("\n");
+// biome-ignore lint/suspicious/noControlCharactersInRegex: escape sequences begin with one
+const ERASED_OR_CURSOR = /.*\u001b\[K|\u001b\[\d*[GJ]/g;
+const recording = (await readAll(process.stdin)).replaceAll("\r", "");
+const lines = recording.replaceAll(ERASED_OR_CURSOR, "").trimEnd().split("\n");
 // biome-ignore lint/suspicious/noControlCharactersInRegex: escape sequences begin with one
 const SGR = /\u001b\[([\d;]*)m/g;
 const columns = Math.max(80, ...lines.map((line) => line.replaceAll(SGR, "").length));
@@ -49,7 +53,7 @@ function lineToSvg(line: string, row: number): string {
 
 console.log(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}" role="img" aria-label="${escapeXml(title)}">
 <rect width="100%" height="100%" rx="8" fill="#0d1117"/>
-<text x="16" y="24" fill="#8b949e" font-family="ui-monospace, Menlo, Consolas, monospace" font-size="13">$ ${escapeXml(title)}</text>
+<text x="16" y="24" fill="#8b949e" font-family="ui-monospace, Menlo, Consolas, 'DejaVu Sans Mono', monospace" font-size="13">$ ${escapeXml(title)}</text>
 <g font-family="ui-monospace, Menlo, Consolas, 'DejaVu Sans Mono', monospace" font-size="14">
 ${lines.map(lineToSvg).join("\n")}
 </g>
