@@ -179,7 +179,7 @@ const tests: readonly Suite[] = [
     ...clusterTests(
       "demo and command",
       ["test/end-to-end/*.test.ts"],
-      [...network, ...frontend, "test/end-to-end", "docs/guides"],
+      [...network, ...frontend, "test/end-to-end", "docs/guides", "README.md"],
     ),
     group: "end-to-end",
   },
