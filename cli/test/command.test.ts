@@ -26,6 +26,8 @@ describe("dekuper", () => {
       const deposited = await json<{ free: string }>("account", "deposit", "20 dUSD", "--yes");
       assert.equal(deposited.free, "20000000");
       assert.equal((await errorOf("account", "withdraw", "21", "--yes")).code, "INSUFFICIENT_FUNDS");
+      const lost = await errorOf("account", "withdraw", "5", "--to", market.market.network.deployment.token);
+      assert.match(lost.message, /the token's own contract/);
       const withdrawn = await json<{ free: string }>("account", "withdraw", "5", "--yes");
       assert.equal(withdrawn.free, "15000000");
     });

@@ -1,4 +1,4 @@
-import type { Market, SpendingKey } from "@dekuper/client";
+import { type Market, requireReceiver, type SpendingKey } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
 import { readAddress, readAmount } from "../arguments.ts";
 import type { CommandContext } from "../context.ts";
@@ -30,6 +30,7 @@ async function withdrawFrom(
   const token = await market.token();
   const { free } = await market.funds(account.address);
   const to = named === undefined ? account.address : readAddress(named, "--to");
+  requireReceiver(market.network, to);
   const amount = readAmount(text, token, free);
   if (amount > free) {
     throw new DekuperError(

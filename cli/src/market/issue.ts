@@ -1,3 +1,4 @@
+import { requireReceiver } from "@dekuper/client";
 import { DekuperError, parseAmount } from "@dekuper/protocol";
 import { lacksCoin } from "@dekuper/protocol/internal";
 import { parseEther } from "viem";
@@ -15,6 +16,7 @@ export const issue: Handler<{ coin: string }> = async (context, [text = "", addr
     );
   const coin = parseEther(options.coin);
   const { market, owner: founder } = await context.ownersMarket("the market's founder");
+  requireReceiver(market.network, to);
   const { token, issuer } = await market.inspect();
   const amount = parseAmount(text, token);
   if (amount + coin === 0n) throw new DekuperError("USAGE", "Give an amount above zero, or --coin.");

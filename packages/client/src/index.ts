@@ -130,15 +130,19 @@ export type { Notice, RunEvent, WatchOptions } from "./watch/watch-options.ts";
 /** @internal */
 export { runningOf } from "./account/allowance-reader.ts";
 /** @internal */
-export { returnAllowance } from "./account/allowance-return.ts";
+export { returnAllowance, sendAllCoin } from "./account/allowance-return.ts";
 /** @internal */
-export { afterStopping, shortfallOfRunning } from "./account/balance.ts";
+export { afterStopping, neededBy, shortfallOfRunning } from "./account/balance.ts";
 /** @internal */
 export { taskKeyOf } from "./account/keys.ts";
+/** @internal */
+export { isUsed } from "./account/sign-in.ts";
 /** @internal */
 export { chainError } from "./chain/errors.ts";
 /** @internal */
 export { transportOf } from "./chain/network-client.ts";
+/** @internal */
+export { receiverProblem, requireReceiver } from "./chain/receiver.ts";
 /** @internal */
 export { scriptStarter } from "./command/interpreter.ts";
 /** @internal */

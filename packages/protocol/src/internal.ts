@@ -9,6 +9,7 @@ export {
   formatCoinNeeded,
   lacksCoin,
   type NamedChain,
+  roundCoinUp,
   sendCoinWords,
 } from "./chain/chain-words.ts";
 export {

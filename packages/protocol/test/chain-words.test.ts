@@ -21,6 +21,9 @@ describe("the chain of a network file", () => {
       [`chain ${deployment.chainId}`, "10 ETH", undefined],
     ));
 
+  it("has no coin called ETH if the file names none, and it is no development chain", () =>
+    assert.equal(formatCoinNeeded(parseEther("2"), { deployment: { chainId: 137 } }), "2 native coin"));
+
   it("gives its name, its coin and its explorer", () =>
     assert.deepEqual(
       [chainNameAndId(named), formatCoin(0n, named), explorerUrl(named, "address", account)],

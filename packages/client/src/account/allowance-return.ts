@@ -35,7 +35,7 @@ export async function returnAllowance(
 }
 
 /** Sends all coin that the transfer itself does not need. Returns it, in wei. */
-async function sendAllCoin(market: Market, to: Address): Promise<bigint> {
+export async function sendAllCoin(market: Market, to: Address): Promise<bigint> {
   const what = "return the coin";
   const { publicClient: client, network } = market;
   const wallet = requireWallet(market, what);

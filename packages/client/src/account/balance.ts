@@ -57,6 +57,11 @@ export async function readCommitments(
   return { free, leases: (await Promise.all(read)).flat() };
 }
 
+/** Returns what leases still take from the balance until their time limits, in token base units. */
+export function neededBy(leases: readonly Commitment[]): bigint {
+  return leases.reduce((sum, lease) => sum + costOf(lease.ratePerHour, lease.duration - lease.funded), 0n);
+}
+
 /** Returns the commitments after some leases have been stopped, which frees what was locked for them. */
 export function afterStopping({ free, leases }: Commitments, stopped: readonly LeaseRef[]): Commitments {
   const freed = leases

@@ -1,8 +1,7 @@
-import { costOf } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { Market } from "../chain/market.ts";
 import { requireWallet } from "../chain/send.ts";
-import { readCommitments } from "./balance.ts";
+import { neededBy, readCommitments } from "./balance.ts";
 
 /** What has moved to another account. `amount` and `kept` in token base units, `coin` in wei. */
 export interface MovedBalance {
@@ -20,10 +19,7 @@ export async function moveBalance(market: Market, to: Address): Promise<MovedBal
   const { address } = requireWallet(market, "move the balance").account;
   await market.reclaim();
   const { free, leases } = await readCommitments(market, address);
-  const needed = leases.reduce(
-    (sum, lease) => sum + costOf(lease.ratePerHour, lease.duration - lease.funded),
-    0n,
-  );
+  const needed = neededBy(leases);
   const kept = needed < free ? needed : free;
   if (free > kept) await market.withdraw(free - kept);
   const [funds, reserve] = await Promise.all([market.funds(address), market.coinFor(leases.length + 3)]);

@@ -74,7 +74,8 @@ async function keysOf(place: SignInPlace): Promise<{ used: SpendingKey[]; unused
   }
 }
 
-async function isUsed({ market }: SignInPlace, address: Address): Promise<boolean> {
+/** Tells whether an account has money, or has ever sent a transaction. */
+export async function isUsed({ market }: Pick<SignInPlace, "market">, address: Address): Promise<boolean> {
   const { free, coin, tokens } = await market.funds(address);
   return free + coin + tokens > 0n || (await market.publicClient.getTransactionCount({ address })) > 0;
 }

@@ -5,6 +5,7 @@ import { readFunds, type TokenInfo } from "./account.ts";
 import { failedTo } from "./errors.ts";
 import { chainOf, type MarketWallet } from "./network-client.ts";
 import { signPermit } from "./permit.ts";
+import { requireReceiver } from "./receiver.ts";
 import { mined, requireWallet, type Sender, type SentTransaction, send, sendError } from "./send.ts";
 
 export interface DepositOptions {
@@ -32,6 +33,7 @@ export async function deposit(
   const wallet = requireWallet(sender, "deposit");
   const owner = wallet.account.address;
   const { network, client } = sender;
+  requireReceiver(network, options.to ?? owner);
   const escrow = { address: network.deployment.paymentEscrow, abi: paymentEscrowAbi } as const;
   const dollars = { address: network.deployment.token, abi: demoDollarAbi } as const;
   const [funds, allowance] = await Promise.all([
@@ -73,6 +75,7 @@ export async function withdraw(sender: Sender, amount: bigint, to?: Address): Pr
   const wallet = requireWallet(sender, "withdraw");
   const escrow = { address: sender.network.deployment.paymentEscrow, abi: paymentEscrowAbi } as const;
   const args = [to ?? wallet.account.address, amount] as const;
+  requireReceiver(sender.network, args[0]);
   return send(sender, "withdraw", { ...escrow, functionName: "withdraw", args });
 }
 

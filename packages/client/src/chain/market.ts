@@ -32,6 +32,7 @@ import {
 import { LogHistory } from "./log-history.ts";
 import { type MarketWallet, publicClientOf } from "./network-client.ts";
 import { type MarketNode, type NodeDirectory, NodeReader } from "./nodes.ts";
+import { requireReceiver } from "./receiver.ts";
 import { type Reclaimed, reclaim } from "./reclaim.ts";
 import { lockedIn, type RunSummary } from "./runs.ts";
 import { requireWallet, type SentTransaction, send } from "./send.ts";
@@ -71,7 +72,7 @@ export interface Market {
   account(address: Address): Promise<AccountInfo>;
   /** Pays tokens from the wallet into an account's balance, and coin for its gas. */
   deposit(amount: bigint, options?: DepositOptions): Promise<SentTransaction>;
-  /** Sends money from the account's free balance to any address. Default: the account's own. */
+  /** Sends money from the account's free balance to an address. Default: the account's own. Throws `USAGE` for the market's contracts. */
   withdraw(amount: bigint, to?: Address): Promise<SentTransaction>;
   /** Returns the gas cost of this number of orders with one `stop` each, in wei. At least enough for three. */
   coinFor(orders: number): Promise<bigint>;
@@ -190,7 +191,8 @@ export function createMarket(options: MarketOptions): Market {
     },
     nameSuccessor: (of, successor) => withSuccessors().then(() => nameSuccessor(sender, of, successor)),
     takeOver: (of) => withSuccessors().then(() => takeOver(sender, of)),
-    issue: (amount, to) => {
+    issue: async (amount, to) => {
+      requireReceiver(network, to);
       const credits = { address: deployment.token, abi: creditsAbi } as const;
       return send(sender, "issue credits", { ...credits, functionName: "issue", args: [to, amount] });
     },

@@ -17,10 +17,12 @@ export type MarketWallet = WalletClient<Transport, Chain | undefined, Account>;
 /** Describes a network file's chain for viem. */
 export function chainOf(network: Network): Chain {
   const [symbol, explorer] = [coinSymbol(network), network.chain?.explorer];
+  // Wallets take only a short word.
+  const ticker = symbol.includes(" ") ? "COIN" : symbol;
   return defineChain({
     id: network.deployment.chainId,
     name: network.chain?.name ?? network.name,
-    nativeCurrency: { name: symbol === "ETH" ? "Ether" : symbol, symbol, decimals: 18 },
+    nativeCurrency: { name: symbol === "ETH" ? "Ether" : symbol, symbol: ticker, decimals: 18 },
     rpcUrls: { default: { http: network.rpcUrls } },
     ...(explorer && { blockExplorers: { default: { name: "Explorer", url: explorer } } }),
   });

@@ -2,7 +2,7 @@ import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { after, describe, it } from "node:test";
 import { createMarket, publicClientOf } from "@dekuper/client";
 import { taskIdOf, worth } from "@dekuper/protocol";
-import { type Address, bytesToHex, createWalletClient, custom, type Hex, http } from "viem";
+import { type Address, bytesToHex, createWalletClient, custom, type Hex, http, zeroAddress } from "viem";
 import { startTestChain } from "../chain.ts";
 import { anOffer, registerNode } from "../operator.ts";
 
@@ -90,6 +90,24 @@ describe("the market of a deployment", () => {
     await market.withdraw(4n * DOLLAR);
     equal((await market.funds(address)).tokens, 4n * DOLLAR);
     await rejects(market.withdraw(2n * DOLLAR), /has a free balance of 1, 2 are needed/);
+  });
+
+  it("sends no money to the market's own contracts, or to the zero address", async () => {
+    const { market, address } = await chain.account({ balance: 5, wallet: 5 });
+    const { token, paymentEscrow, taskRegistry, nodeRegistry } = chain.network.deployment;
+    const refusal = { code: "USAGE", message: /Money that is sent there is lost/ };
+    for (const to of [
+      token,
+      paymentEscrow,
+      taskRegistry,
+      nodeRegistry.toLowerCase() as Address,
+      zeroAddress,
+    ]) {
+      await rejects(market.withdraw(DOLLAR, to), refusal);
+      await rejects(market.deposit(DOLLAR, { to }), refusal);
+      await rejects(market.issue(DOLLAR, to), refusal);
+    }
+    equal(await market.publicClient.getTransactionCount({ address }), 0);
   });
 
   it("needs a wallet only for transactions", async () => {

@@ -1,7 +1,7 @@
 /** How messages name a market's chain, its coin, and a lack of that. */
 import { type Address, formatEther, type Hex } from "viem";
 import { DekuperError } from "../base/errors.ts";
-import type { Deployment, Network } from "./deployment.ts";
+import { type Deployment, LOCAL_CHAIN_IDS, type Network } from "./deployment.ts";
 
 /** The part of a network file that names its chain. */
 export type NamedChain = Pick<Network, "chain"> & { readonly deployment: Pick<Deployment, "chainId"> };
@@ -17,8 +17,9 @@ export function chainNameAndId(network: NamedChain): string {
   return network.chain === undefined ? id : `${network.chain.name} (${id})`;
 }
 
-export function coinSymbol({ chain }: NamedChain): string {
-  return chain?.coin ?? "ETH";
+/** If the file names no coin, only a development chain's is known: another chain may have a token that is called ETH. */
+export function coinSymbol({ chain, deployment }: NamedChain): string {
+  return chain?.coin ?? (LOCAL_CHAIN_IDS.has(deployment.chainId) ? "ETH" : "native coin");
 }
 
 /** Returns the page of an address or a transaction in the chain's block explorer, if the file names one (EIP-3091). */
@@ -34,8 +35,13 @@ export function formatCoin(wei: bigint, network: NamedChain): string {
 
 /** An amount to send or to hold, in wei, rounded up to two digits. */
 export function formatCoinNeeded(wei: bigint, network: NamedChain): string {
+  return `${formatEther(roundCoinUp(wei))} ${coinSymbol(network)}`;
+}
+
+/** Returns the amount that `formatCoinNeeded` shows, in wei. */
+export function roundCoinUp(wei: bigint): bigint {
   const step = stepOf(wei);
-  return `${formatEther(((wei + step - 1n) / step) * step)} ${coinSymbol(network)}`;
+  return ((wei + step - 1n) / step) * step;
 }
 
 const stepOf = (wei: bigint): bigint => 10n ** BigInt(Math.max(0, String(wei).length - 2));

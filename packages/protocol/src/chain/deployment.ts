@@ -37,7 +37,7 @@ export const networkSchema = z.object({
   /** True only for a network on a development chain: burner accounts and `localhost/` images are allowed there. */
   local: z.boolean(),
   rpcUrls: z.array(z.url()).min(1),
-  /** What people and wallets call the chain. Without it, messages name the chain's id, and call its coin ETH. */
+  /** What people and wallets call the chain. Without it, messages name only the chain's id. */
   chain: chainSchema.optional(),
   deployment: deploymentSchema,
   /** Short names to references by digest, such as `torch`. */
