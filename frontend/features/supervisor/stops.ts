@@ -13,16 +13,22 @@ export interface Stop {
 const prefixOf = ({ account }: Dekuper, consumer: Address): string =>
   `dekuper.stop.${account.access().market.network.deployment.taskRegistry}.${consumer}.`;
 
-/**
- * Stops a run, and returns when provider or chain has confirmed that. The wish is in localStorage until then, because a page that
- * closes cancels its writes to IndexedDB.
- */
-export async function requestStop(dekuper: Dekuper, stop: Stop, options: RunOptions): Promise<void> {
-  const slot = prefixOf(dekuper, stop.consumer) + stop.id;
-  const now = stop.now || readText(slot) === "now";
-  keepText(slot, now ? "now" : "after saving");
-  await (await dekuper.attach(stop.id, { ...options, by: "app" })).stop({ now });
-  keepText(slot, undefined);
+const slotOf = (dekuper: Dekuper, { consumer, id }: Stop): string => prefixOf(dekuper, consumer) + id;
+
+/** Notes a stop in localStorage, because a page that closes cancels its writes to IndexedDB. */
+export function noteStop(dekuper: Dekuper, stop: Stop): void {
+  const slot = slotOf(dekuper, stop);
+  keepText(slot, stop.now || readText(slot) === "now" ? "now" : "after saving");
+}
+
+/** Sends a noted stop, and returns when provider or chain has confirmed it, to this tab or to another. */
+export async function sendStop(dekuper: Dekuper, stop: Stop, options: RunOptions): Promise<void> {
+  const slot = slotOf(dekuper, stop);
+  const noted = readText(slot);
+  if (noted === undefined) return;
+  await (await dekuper.attach(stop.id, { ...options, by: "app" })).stop({ now: noted === "now" });
+  // Meanwhile the user may have asked to end the pay at once.
+  if (readText(slot) === noted) keepText(slot, undefined);
 }
 
 /** Returns the stops of the account's keys that nobody has confirmed yet. */

@@ -21,7 +21,7 @@ import type { Access } from "./access.ts";
 import { browserFiles } from "./browser-files.ts";
 import { browserLocks } from "./browser-locks.ts";
 import { idOf } from "./run-states.ts";
-import { openStops, requestStop, type Stop } from "./stops.ts";
+import { noteStop, openStops, type Stop, sendStop } from "./stops.ts";
 
 export interface Opening {
   readonly market: Market;
@@ -48,6 +48,8 @@ export class Supervision {
   readonly copies = new Map<Hex, RunCopies>();
   readonly #keys: Opening["keys"];
   readonly #watches = new Map<Hex, RunWatch>();
+  /** The stops that this tab is sending. */
+  readonly #sending = new Set<Stop>();
 
   constructor({ market, links, keys, onChange, signal }: Opening) {
     [this.#keys, this.onChange, this.signal] = [keys, onChange, signal];
@@ -94,8 +96,16 @@ export class Supervision {
     return watch;
   }
 
-  /** Stops a run. The wish outlasts this page, and the run's page tells of a try that fails. */
+  /** Stops a run. Until that is confirmed, the browser asks before it closes this tab, and the wish outlasts the tab. */
   stop(stop: Stop): void {
+    noteStop(this.dekuper, stop);
+    const warn = (leaving: Event): void => leaving.preventDefault();
+    addEventListener("beforeunload", warn);
+    void this.#send(stop).then(() => removeEventListener("beforeunload", warn));
+  }
+
+  /** The run's page tells of a try that fails. */
+  async #send(stop: Stop): Promise<void> {
     const { dekuper, signal } = this;
     const onEvent = (event: SupervisorEvent): void => {
       if (event.kind === "phase") this.onChange();
@@ -103,14 +113,16 @@ export class Supervision {
     };
     const warn = (why = ""): void => this.#watches.get(stop.id)?.warn(`The stop is repeated. ${why}`);
     const isStopped = (): Promise<boolean> =>
-      requestStop(dekuper, stop, { signal, onEvent }).then(
+      sendStop(dekuper, stop, { signal, onEvent }).then(
         () => true,
         (error: Error) => {
           warn(error.message);
           return false;
         },
       );
-    poll(isStopped, { everyMs: AGAIN_MS, signal }).then(this.onChange, () => undefined); // the next page goes on
+    this.#sending.add(stop);
+    await poll(isStopped, { everyMs: AGAIN_MS, signal }).then(this.onChange, () => undefined); // the next page goes on
+    this.#sending.delete(stop);
   }
 
   /** Stops a run that has no provider yet. */
@@ -118,8 +130,14 @@ export class Supervision {
     this.stop({ consumer: run.consumer, id: idOf(run), now: true });
   }
 
-  /** Repeats the stops that a closed page has left. */
+  /** Takes up the stops that other tabs have left, now and for as long as this one is open. */
   repeatStops(): void {
-    for (const stop of openStops(this.dekuper)) this.stop(stop);
+    const takeUp = async (): Promise<false> => {
+      for (const stop of openStops(this.dekuper))
+        if (![...this.#sending].some(({ id, now }) => id === stop.id && now === stop.now))
+          void this.#send(stop);
+      return false;
+    };
+    poll(takeUp, { everyMs: AGAIN_MS, signal: this.signal }).catch(() => undefined);
   }
 }
