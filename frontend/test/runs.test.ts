@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { after, before, describe, it } from "node:test";
 import { deriveSpendingKey, walletClientOf } from "@dekuper/client";
-import { paymentEscrowAbi } from "@dekuper/protocol";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { bytesToHex, type Hex } from "viem";
 import { startPublicRpc } from "../../packages/client/test/public-rpc.ts";
@@ -204,7 +203,8 @@ describe("runs in a browser, against a node's real peer", () => {
 
   it("withdraws the balance and opens no other wallet window after the first run", async () => {
     await page.getByLabel("Amount to withdraw").fill("5");
-    await page.getByRole("button", { name: "Withdraw", exact: true }).click();
+    await button(page, "Review withdrawal").click();
+    await button(page, "Withdraw 5.00 dUSD").click();
     await page.getByText("Withdrawn.").waitFor();
     assert.deepEqual(windows, ["connect", "sign", "sign", "batch"]);
   });
@@ -265,23 +265,14 @@ describe("runs in a browser, against a node's real peer", () => {
   });
 
   /** Opens the sign-in dialog in a new browser with a wallet. */
-  async function visitor(key: Hex, isFickle = false, url = dapp.url) {
+  async function visitor(key: Hex, url: string) {
     const profile = await newProfile(browser);
-    await injectWallet(profile, { network: market.network, key, batches: true, isFickle });
+    await injectWallet(profile, { network: market.network, key, batches: true });
     const page = await profile.newPage();
     await page.goto(`${url}/account`);
     await page.getByRole("main").getByRole("button", { name: "Sign in" }).click();
     return { page, dialog: page.getByRole("dialog"), [Symbol.asyncDispose]: () => profile.close() };
   }
-
-  it("takes no money from a wallet that signs differently each time, until the key is saved", async () => {
-    await using user = await visitor(await market.newAccount(TOKENS), true);
-    await user.dialog.getByRole("button", { name: "Browser wallet" }).click();
-    await user.dialog.getByText("Save the key of your balance as a file before you add money.").waitFor();
-    assert.equal(await user.page.getByRole("button", { name: /^Add 20/ }).count(), 0);
-    await user.dialog.getByRole("button", { name: "Save key as a file" }).click();
-    await user.dialog.getByRole("button", { name: /^Add 20/ }).waitFor();
-  });
 
   it("opens an account of release 0.1.0, and reads its payments from a chosen day behind a public RPC", async (t) => {
     const { key, market: payer } = await market.account({ wallet: 7 });
@@ -293,8 +284,9 @@ describe("runs in a browser, against a node's real peer", () => {
     const rpc = await startPublicRpc(t, market.rpcUrl, { logBlocks: 10 });
     const site = await serveDapp({ ...market.network, rpcUrls: [rpc.url] });
     t.after(() => site.stop());
-    await using user = await visitor(bytesToHex(key.reveal()), false, site.url);
+    await using user = await visitor(bytesToHex(key.reveal()), site.url);
     const { page, dialog } = user;
+    await dialog.getByText("Cannot find your account?").click();
     await dialog.getByLabel("My wallet has an account from Dekuper 0.1.0").check();
     await looksRight(page, "sign-in");
     await dialog.getByRole("button", { name: "Browser wallet" }).click();
@@ -315,28 +307,6 @@ describe("runs in a browser, against a node's real peer", () => {
     await orderRun(visitor, dapp.url, { wallet: "Browser wallet" });
     assert.deepEqual(opened, ["connect", "sign", "sign", "sign", "transaction"]);
     await other.close();
-  });
-
-  it("names chain and coin where it asks for money, and warns of a lack of gas before the order", async (t) => {
-    const chain = { name: "Campus", coin: "CAM", explorer: "https://scan.test" };
-    const site = await serveDapp({ ...market.network, chain });
-    t.after(() => site.stop());
-    await using user = await visitor(await market.newAccount(TOKENS), false, site.url);
-    const { page, dialog } = user;
-    await dialog.getByRole("button", { name: "Browser wallet" }).click();
-    await dialog.getByText(/^Your wallet also sends [\d.]+ CAM/).waitFor();
-    await looksRight(page, "add-with-gas");
-    await dialog.getByRole("button", { name: /^Add 20/ }).click();
-    await page.getByText("Balance: 20.00 dUSD").waitFor();
-    const { paymentEscrow: address } = market.network.deployment;
-    const deposits = { address, abi: paymentEscrowAbi, eventName: "Deposited", fromBlock: 0n } as const;
-    const { account } =
-      (await market.deployer.market.publicClient.getContractEvents(deposits)).at(-1)?.args ?? {};
-    await market.control.setBalance({ address: account ?? assert.fail(), value: 0n });
-    await page.keyboard.press("Escape");
-    await openDraft(page, site.url, {});
-    await page.getByText(new RegExp(`Send [\\d.]+ CAM to ${account} on Campus`)).waitFor();
-    await looksRight(page, "short-gas");
   });
 
   it("throws nothing on any page", () => {

@@ -281,7 +281,7 @@ describe("the key in localStorage", () => {
     page.evaluate((secret) => app.keepKey(app.deployment, { secret, isSafe: true }), secret);
   const signOut = (page: Page) => page.evaluate(() => app.keepKey(app.deployment, undefined));
 
-  it("keeps unknown fields, and is gone after signing out", async (t) => {
+  it("keeps unknown fields, and moves to the keyring at a sign-out", async (t) => {
     const page = await (await profile(t))("/app");
     await setKeyText(page, JSON.stringify({ secret, isSafe: false, label: "laptop" }));
     await signIn(page);
@@ -291,7 +291,9 @@ describe("the key in localStorage", () => {
       label: "laptop",
     });
     await signOut(page);
-    assert.deepEqual(await localTexts(page), {});
+    const texts = await localTexts(page);
+    assert.equal(texts[KEY_SLOT], undefined);
+    assert.deepEqual(Object.values(texts), [JSON.stringify({ version: 1, secret, isSafe: true })]);
   });
 
   it("can be used but is not overwritten if a newer app wrote it", async (t) => {
@@ -303,7 +305,7 @@ describe("the key in localStorage", () => {
     await setKeyText(page, sealed);
     await signIn(page);
     await signOut(page);
-    assert.deepEqual(await localTexts(page), { [KEY_SLOT]: sealed });
+    assert.equal((await localTexts(page))[KEY_SLOT], sealed);
   });
 
   it("is backed up before a sign-in replaces a damaged one", async (t) => {

@@ -5,5 +5,7 @@ import { isAddress } from "viem";
 export function addressProblem(text: string): string | undefined {
   if (hasWrongChecksum(text))
     return "This address has a wrong checksum, so it is probably mistyped. Copy it again.";
-  return text === "" || isAddress(text) ? undefined : "Enter an address: 0x and 40 hex digits.";
+  return text === "" || isAddress(text, { strict: false })
+    ? undefined
+    : "Enter an address: 0x and 40 hex digits.";
 }

@@ -1,18 +1,18 @@
 import type { SpendingKey } from "@dekuper/client";
-import { useState } from "react";
+import { Fragment, useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Card, Empty, PageHeader } from "../../ui/page.tsx";
 import { shortHex } from "../../ui/short-hex.ts";
 import { useKey } from "../key/key-provider.tsx";
 import { SignInDialog } from "../key/sign-in-dialog.tsx";
-import { useAccountInfo, useToken } from "../market/market-queries.ts";
+import { useFunds, useToken } from "../market/market-queries.ts";
 import { Wallets } from "../wallet/wallets.tsx";
 import styles from "./account.module.css";
 import { AddMoney } from "./add-money.tsx";
 import { Allowances } from "./allowances.tsx";
 import { BalanceFigures } from "./balance-figures.tsx";
-import { KeyCard } from "./key-card.tsx";
+import { KeyCard, SignedOutCard } from "./key-card.tsx";
 import { Spending } from "./spending.tsx";
 import { StatementSection } from "./statement-section.tsx";
 import { Withdraw } from "./withdraw.tsx";
@@ -22,32 +22,33 @@ export function AccountPage() {
   const { key } = useKey();
   const [open, setOpen] = useState(false);
   return (
-    <>
+    <Wallets>
       <PageHeader title="Balance" lead="It pays for your runs: by the second, at least 1 minute." />
       {key === undefined ? (
-        <Empty
-          title="Sign in to see your balance"
-          action={
-            <Button variant="primary" onClick={() => setOpen(true)}>
-              Sign in
-            </Button>
-          }
-        >
-          Signing in costs nothing and moves no money.
-        </Empty>
+        <div className="stack">
+          <Empty
+            title="Sign in to see your balance"
+            action={
+              <Button variant="primary" onClick={() => setOpen(true)}>
+                Sign in
+              </Button>
+            }
+          >
+            Signing in costs nothing and moves no money.
+          </Empty>
+          <SignedOutCard />
+        </div>
       ) : (
-        <Wallets>
-          <Account spendingKey={key} />
-        </Wallets>
+        <Account spendingKey={key} />
       )}
       <SignInDialog open={open} onAdded={() => setOpen(false)} onClose={() => setOpen(false)} />
-    </>
+    </Wallets>
   );
 }
 
 function Account({ spendingKey }: { spendingKey: SpendingKey }) {
   const token = useToken();
-  const { data: account, error, refetch } = useAccountInfo();
+  const { data: account, error, refetch } = useFunds();
   const { former } = useKey();
   const { address } = spendingKey.account;
   const others = former.map((key) => key.account.address);
@@ -57,19 +58,22 @@ function Account({ spendingKey }: { spendingKey: SpendingKey }) {
       <Card className={styles.balances}>
         <BalanceFigures />
       </Card>
-      {token !== undefined && account !== undefined && (
-        <div className={styles.forms}>
-          <Card>
-            <h2 className={styles.title}>Add money</h2>
-            <AddMoney token={token} />
-          </Card>
-          <Card>
-            <h2 className={styles.title}>Withdraw</h2>
-            <Withdraw free={account.free} token={token} />
-          </Card>
-        </div>
-      )}
-      <KeyCard newest={spendingKey} />
+      <div className={styles.forms}>
+        {token !== undefined && account !== undefined && (
+          <Fragment key={address}>
+            <Card className={styles.adding}>
+              <h2 className={styles.title}>Add money</h2>
+              <AddMoney spendingKey={spendingKey} token={token} />
+            </Card>
+            <Card>
+              <h2 className={styles.title}>Withdraw</h2>
+              <Withdraw funds={account} token={token} />
+            </Card>
+          </Fragment>
+        )}
+        <KeyCard newest={spendingKey} />
+      </div>
+      <SignedOutCard />
       {token !== undefined && <Allowances token={token} />}
       {token !== undefined && <Spending token={token} />}
       <StatementSection title="Statement" account={address} token={token} />

@@ -1,111 +1,137 @@
-import { createMarket } from "@dekuper/client";
+import type { SpendingKey } from "@dekuper/client";
 import { formatCost, formatMoney, type Token } from "@dekuper/protocol";
 import { formatCoinNeeded } from "@dekuper/protocol/internal";
 import { type FormEvent, useState } from "react";
 import { formatUnits } from "viem";
-import { type Connector, useConfig, useConnection } from "wagmi";
-import { connect } from "wagmi/actions";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { TextField } from "../../ui/field.tsx";
 import { KeyReminder } from "../key/key-file.tsx";
 import { useKey } from "../key/key-provider.tsx";
-import { useMarket } from "../market/market-provider.tsx";
-import { useAccountInfo } from "../market/market-queries.ts";
+import { useFunds } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
-import { ConnectList } from "../wallet/connect-list.tsx";
-import { walletOn } from "../wallet/wallet-on.ts";
+import { useNetwork } from "../network/network-provider.tsx";
+import { useWallet } from "../wallet/use-wallet.ts";
+import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import styles from "./account.module.css";
-import { amountOf, problemOf } from "./amount.ts";
+import { amountOf, formatExactly, problemOf } from "./amount.ts";
+import { Arrival } from "./arrival.tsx";
 import { useCoinToAdd } from "./balance-figures.tsx";
-import { Receive } from "./receive.tsx";
+import { Transfer } from "./transfer.tsx";
 
 /** Suggested first deposit, in tokens. */
 const FIRST_AMOUNT = "20";
 
-/** Moves money from a wallet into the balance. Only the balance can be spent without confirmation. */
-export function AddMoney(props: {
-  token: Token;
+/** What the page that asks for money needs. */
+export interface Need {
   /** Amount that is missing for a run, in token base units. */
-  missing?: bigint | undefined;
-  isExact?: boolean | undefined;
-  onAdded?: (() => void) | undefined;
-}) {
-  const { token, missing = 0n, onAdded } = props;
-  const config = useConfig();
-  const market = useMarket();
-  const { key, isSafe } = useKey();
-  const { address } = useConnection();
-  const { data: wallet } = useAccountInfo(address);
+  readonly missing?: bigint | undefined;
+  /** True to suggest just that amount, because a button has named it. */
+  readonly isExact?: boolean | undefined;
+  /** True if only gas is missing. */
+  readonly isGasOnly?: boolean | undefined;
+  /** Called once the connected wallet has paid. */
+  readonly onAdded?: (() => void) | undefined;
+}
+
+type Props = Need & { spendingKey: SpendingKey; token: Token };
+
+/** Brings money into the balance, from the connected wallet or by a transfer from anywhere. */
+export function AddMoney(props: Props) {
+  return useKey().isSafe ? <Payment {...props} /> : <KeyReminder />;
+}
+
+function Payment({ spendingKey, token, missing = 0n, isExact, isGasOnly, onAdded }: Props) {
+  const to = spendingKey.account.address;
+  const network = useNetwork();
+  const wallet = useWallet();
+  const { data: inWallet } = useFunds(wallet.address);
   const [text, setText] = useState(() =>
-    props.isExact
+    isExact
       ? (formatCost(missing, token).split(" ")[0] ?? "").replaceAll(",", "")
       : suggested(missing, token),
   );
-  const amount = amountOf(text, token);
-  const { chainId } = market.network.deployment;
-  const connecting = useAction((connector: Connector) => connect(config, { connector, chainId }));
+  const amount = isGasOnly ? 0n : amountOf(text, token);
   const coin = useCoinToAdd();
-  const adding = useAction(async (amount: bigint) => {
-    if (key === undefined) return;
-    const { network, publicClient } = market;
-    const payer = createMarket({ network, publicClient, wallet: await walletOn(config, chainId) });
-    await payer.deposit(amount, { to: key.account.address, coin, mints: network.local });
+  const adding = useAction(async (paid: { amount: bigint; coin: bigint }) => {
+    await (await wallet.market()).deposit(paid.amount, { to, coin: paid.coin, mints: network.local });
   }, onAdded);
+  const isConnected = wallet.address !== undefined;
+  const mistake = isGasOnly ? undefined : problemOf(amount, undefined, token);
   // On a local network, the app mints missing tokens.
-  const limit = market.network.local ? undefined : wallet?.tokens;
-  const problem = problemOf(amount, limit, token);
+  const limit = isConnected && !network.local ? inWallet?.tokens : undefined;
+  const canPay =
+    !mistake &&
+    amount !== undefined &&
+    coin !== undefined &&
+    amount + coin > 0n &&
+    amount <= (limit ?? amount);
   const submit = (event: FormEvent) => {
     event.preventDefault();
-    if (amount !== undefined && problem === undefined && coin !== undefined) adding.mutate(amount);
+    if (isConnected && canPay) adding.mutate({ amount, coin });
   };
-  if (!isSafe) return <KeyReminder />;
-  if (address === undefined) {
-    return (
-      <div className="stack">
-        <Receive token={token} onAdded={onAdded} />
-        <ConnectList
-          busy={connecting.isPending ? connecting.variables : undefined}
-          error={connecting.error}
-          onChoose={connecting.mutate}
-        />
-      </div>
-    );
-  }
+  const sums = [amount && formatExactly(amount, token), coin && formatCoinNeeded(coin, network)].filter(
+    Boolean,
+  );
+  const transfer = coin !== undefined && (
+    <Transfer to={to} amount={mistake ? undefined : amount} coin={coin} token={token} />
+  );
   return (
     <form className={styles.form} onSubmit={submit} noValidate>
-      <TextField
-        label="Amount to add"
-        inputMode="decimal"
-        value={text}
-        suffix={token.symbol}
-        error={text === "" ? undefined : problem}
-        hint={
-          market.network.local
-            ? "This is a local network, so its money is worthless."
-            : wallet !== undefined && `In your wallet: ${formatMoney(wallet.tokens, token)}`
-        }
-        onChange={(event) => setText(event.target.value)}
-      />
-      {coin !== undefined && coin > 0n && (
-        <p className="muted">
-          Your wallet also sends {formatCoinNeeded(coin, market.network)}, for the gas of your runs.
-        </p>
+      {!isGasOnly && (
+        <TextField
+          label="Amount to add"
+          inputMode="decimal"
+          value={text}
+          suffix={token.symbol}
+          error={text === "" ? undefined : mistake}
+          hint={
+            network.local
+              ? "This is a local network, so its money is worthless."
+              : "Runs are paid from it by the second. You can withdraw what they leave."
+          }
+          onChange={(event) => setText(event.target.value)}
+        />
       )}
-      <div className={styles.buttons}>
-        <Button
-          type="submit"
-          variant="primary"
-          busy={adding.isPending}
-          disabled={problem !== undefined || coin === undefined}
-        >
-          Add {amount === undefined ? "money" : formatMoney(amount, token)}
-        </Button>
-        <p className={styles.done} role="status">
-          {adding.isSuccess && "Added."}
-        </p>
-      </div>
-      {adding.error !== null && <ErrorNotice error={adding.error} />}
+      <Arrival token={token} />
+      {isConnected ? (
+        <>
+          {limit !== undefined && !isGasOnly && (
+            <p className="muted">Your wallet has {formatMoney(limit, token)}.</p>
+          )}
+          {Boolean(coin) && (
+            <p className="muted">
+              Your wallet {!isGasOnly && "also "}sends {sums.at(-1)}, for the gas of your runs. You can
+              withdraw what they leave.
+            </p>
+          )}
+          <div className={styles.buttons}>
+            <Button
+              type="submit"
+              variant="primary"
+              className={styles.wraps}
+              busy={adding.isPending}
+              disabled={!canPay}
+            >
+              Add {canPay ? sums.join(" and ") : "money"}
+            </Button>
+            <p className={styles.done} role="status">
+              {adding.isSuccess && "Added."}
+            </p>
+          </div>
+          {adding.error !== null && <ErrorNotice error={adding.error} />}
+          <WalletConnection />
+          <details className={styles.folded}>
+            <summary>Or send it from an exchange or a phone</summary>
+            {transfer}
+          </details>
+        </>
+      ) : (
+        <>
+          {transfer}
+          <WalletConnection lead="Or pay with a wallet in this browser:" />
+        </>
+      )}
     </form>
   );
 }

@@ -1,4 +1,4 @@
-import { formatMoney, parseAmount, type Token } from "@dekuper/protocol";
+import { formatAmount, formatMoney, parseAmount, type Token } from "@dekuper/protocol";
 
 /** Reads a typed amount as token base units. Undefined if it is not an amount. */
 export function amountOf(text: string, token: Token): bigint | undefined {
@@ -7,6 +7,12 @@ export function amountOf(text: string, token: Token): bigint | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Shows an amount that moves with all its digits, and with cents as elsewhere. */
+export function formatExactly(amount: bigint, token: Token): string {
+  const isInCents = amount % 10n ** BigInt(token.decimals - 2) === 0n;
+  return isInCents ? formatMoney(amount, token) : formatAmount(amount, token);
 }
 
 /** Returns why an amount cannot be moved. `limit` is the available amount, in token base units. */

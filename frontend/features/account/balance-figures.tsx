@@ -1,25 +1,26 @@
 import { formatNumber, formatSeconds, type Token } from "@dekuper/protocol";
+import { roundCoinUp } from "@dekuper/protocol/internal";
 import { useQuery } from "@tanstack/react-query";
 import { counted } from "../../ui/count.ts";
 import { Figures } from "../../ui/facts.tsx";
 import { Skeleton } from "../../ui/page.tsx";
 import { useMarket } from "../market/market-provider.tsx";
-import { useAccountInfo, useCommitments, useToken } from "../market/market-queries.ts";
+import { useAccountInfo, useCommitments, useFunds, useToken } from "../market/market-queries.ts";
 
 /** Number of orders whose gas a deposit covers. */
 const ORDERS = 20;
 
 /** Returns the coin that `ORDERS` orders may cost, in wei. */
-export function useGasOfOrders(): bigint | undefined {
+function useGasOfOrders(): bigint | undefined {
   const market = useMarket();
   return useQuery({ queryKey: ["gas"], queryFn: () => market.coinFor(ORDERS), staleTime: 60_000 }).data;
 }
 
 /** Returns the coin that a deposit from a wallet brings along, in wei: none while half of `ORDERS` are paid for. */
 export function useCoinToAdd(): bigint | undefined {
-  const [gas, coin] = [useGasOfOrders(), useAccountInfo().data?.coin];
+  const [gas, coin] = [useGasOfOrders(), useFunds().data?.coin];
   if (gas === undefined || coin === undefined) return undefined;
-  return coin * 2n > gas ? 0n : gas - coin;
+  return coin * 2n > gas ? 0n : roundCoinUp(gas - coin);
 }
 
 /** Returns for how many seconds the money would pay all that runs now. Undefined if nothing runs. */

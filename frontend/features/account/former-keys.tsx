@@ -1,5 +1,6 @@
 import {
   createMarket,
+  type MarketWallet,
   type MovedBalance,
   moveBalance,
   rotateKey,
@@ -7,18 +8,15 @@ import {
   walletClientOf,
 } from "@dekuper/client";
 import { formatMoney } from "@dekuper/protocol";
-import { type Connector, useConfig } from "wagmi";
-import { connect, getConnection } from "wagmi/actions";
 import { HexText } from "../../ui/address.tsx";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";
-import { useAccountInfo, useNodes, useToken } from "../market/market-queries.ts";
+import { useFunds, useNodes, useToken } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
-import { ConnectList } from "../wallet/connect-list.tsx";
-import { walletOn } from "../wallet/wallet-on.ts";
+import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import styles from "./account.module.css";
 
 /** Returns the function that gives a key the money and the allowances of one that it replaces. */
@@ -35,29 +33,22 @@ function useMove(): (from: SpendingKey, to: SpendingKey) => Promise<MovedBalance
 
 /** Derives the next key from a wallet, and moves the balance there once that key can be restored. */
 export function ReplaceKey({ current, onDone }: { current: SpendingKey; onDone: () => void }) {
-  const config = useConfig();
   const market = useMarket();
   const move = useMove();
   const { former, setKey } = useKey();
-  const replacing = useAction(async (connector: Connector) => {
-    const { chainId } = market.network.deployment;
-    if (getConnection(config).connector?.uid !== connector.uid) await connect(config, { connector, chainId });
-    const place = { market, wallet: await walletOn(config, chainId), origin: location.origin };
-    const { key, isRecoverable } = await rotateKey(place, current);
+  const replace = async (wallet: MarketWallet): Promise<void> => {
+    const { key, isRecoverable } = await rotateKey({ market, wallet, origin: location.origin }, current);
     setKey(key, isRecoverable, [...former, current]);
     if (isRecoverable) await move(current, key);
-  }, onDone);
+    onDone();
+  };
   return (
     <div className={styles.formHead}>
       <p>
         If somebody may have your key, your wallet makes a new one, and your balance moves to it. The old key
         keeps what running tasks need, and still stops and fetches its runs.
       </p>
-      <ConnectList
-        busy={replacing.isPending ? replacing.variables : undefined}
-        error={replacing.error}
-        onChoose={replacing.mutate}
-      />
+      <WalletConnection onWallet={replace} />
     </div>
   );
 }
@@ -68,7 +59,7 @@ export function FormerKey({ former }: { former: SpendingKey }) {
   const token = useToken();
   const { key, isSafe } = useKey();
   const { address } = former.account;
-  const { free = 0n, tokens = 0n } = useAccountInfo(address).data ?? {};
+  const { free = 0n, tokens = 0n } = useFunds(address).data ?? {};
   const moving = useAction(async () => key && move(former, key));
   const nodes = useNodes().data?.filter(({ owner, isRetired }) => owner === address && !isRetired) ?? [];
   const kept = moving.data?.kept ?? 0n;

@@ -2,52 +2,63 @@ import type { SpendingKey } from "@dekuper/client";
 import { useState } from "react";
 import { HexText } from "../../ui/address.tsx";
 import { Button } from "../../ui/button.tsx";
-import { Notice } from "../../ui/notice.tsx";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Card } from "../../ui/page.tsx";
 import { SaveKeyButton } from "../key/key-file.tsx";
 import { useKey } from "../key/key-provider.tsx";
+import { SignedOutKeys } from "../key/signed-out-keys.tsx";
+import { useAction } from "../market/use-action.ts";
 import styles from "./account.module.css";
 import { FormerKey, ReplaceKey } from "./former-keys.tsx";
 
 /** Explains the browser's spending key, what it can lose, and how to save or replace it. */
 export function KeyCard({ newest }: { newest: SpendingKey }) {
   const { former, isSafe, setKey } = useKey();
-  const [asksToLeave, setAsksToLeave] = useState(false);
   const [isReplacing, setIsReplacing] = useState(false);
+  const leaving = useAction(async () => setKey(undefined));
   return (
-    <Card className={styles.key}>
+    <Card>
       <div className={styles.form}>
         <div className={styles.formHead}>
           <h2>Your key</h2>
           <p>
             This browser keeps the key of your balance,{" "}
-            <HexText value={newest.account.address} label="account address" />. It can lose only the money
-            that you add.
+            <HexText value={newest.account.address} label="account address" />. Whoever has it can spend that
+            balance, and read your runs.
           </p>
         </div>
-        {asksToLeave && (
-          <Notice tone="warning" alert>
-            You have not saved the key yet. If your wallet cannot recreate it, your balance is lost.
-          </Notice>
-        )}
         <div className={styles.buttons}>
-          {isSafe && <SaveKeyButton />}
+          <SaveKeyButton spendingKey={newest} />
           {isSafe && (
             <Button variant="ghost" onClick={() => setIsReplacing(!isReplacing)}>
               Replace key
             </Button>
           )}
-          <Button
-            variant={asksToLeave ? "danger" : "ghost"}
-            onClick={() => (isSafe || asksToLeave ? setKey(undefined) : setAsksToLeave(true))}
-          >
-            {asksToLeave ? "Sign out without saving" : "Sign out"}
+          <Button variant="ghost" onClick={() => leaving.mutate()}>
+            Sign out
           </Button>
         </div>
+        {leaving.error !== null && <ErrorNotice error={leaving.error} />}
         {isReplacing && <ReplaceKey current={newest} onDone={() => setIsReplacing(false)} />}
         {former.map((key) => (
           <FormerKey key={key.account.address} former={key} />
         ))}
+      </div>
+    </Card>
+  );
+}
+
+/** Says that a sign-out has left the key in this browser. */
+export function SignedOutCard() {
+  if (useKey().signedOut.length === 0) return null;
+  return (
+    <Card className={styles.key}>
+      <div className={styles.form}>
+        <div className={styles.formHead}>
+          <h2>Signed out, but still in this browser</h2>
+          <p>Whoever uses this browser can sign in with these keys. On a shared computer, erase yours.</p>
+        </div>
+        <SignedOutKeys canErase />
       </div>
     </Card>
   );

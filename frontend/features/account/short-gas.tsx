@@ -1,31 +1,43 @@
-import type { Address } from "@dekuper/protocol";
-import { coinSymbol, sendCoinWords } from "@dekuper/protocol/internal";
+import { coinSymbol } from "@dekuper/protocol/internal";
 import { useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+import { Button } from "../../ui/button.tsx";
 import { Notice } from "../../ui/notice.tsx";
+import { SignInDialog } from "../key/sign-in-dialog.tsx";
 import { useMarket } from "../market/market-provider.tsx";
-import { usePolled } from "../market/market-queries.ts";
-import { useGasOfOrders } from "./balance-figures.tsx";
+import { useFunds } from "../market/market-queries.ts";
 
-/** Warns before an order if the account has too little coin for it. */
-export function ShortGas({ account }: { account: Address }) {
+/** Tells whether the key has the coin to order a run and to stop it. Undefined until that is known. */
+export function useHasGas(): boolean | undefined {
   const market = useMarket();
-  const { data: coin } = usePolled(
-    ["coin", account],
-    () => market.publicClient.getBalance({ address: account }),
-    2_000,
-    12_000,
-  );
-  const { data: least } = useQuery({
+  const coin = useFunds().data?.coin;
+  const { data: least, isError } = useQuery({
     queryKey: ["gas", 1],
     queryFn: () => market.coinFor(1),
     staleTime: 60_000,
   });
-  const advised = useGasOfOrders();
-  if (coin === undefined || least === undefined || advised === undefined || coin >= least) return null;
+  if (coin === undefined) return undefined;
+  // If the RPC names no price, the order itself finds out.
+  return least === undefined ? isError || undefined : coin >= least;
+}
+
+/** Says that the key has too little coin for an order, and offers to add it. */
+export function ShortGas() {
+  return useHasGas() === false && <AddGas />;
+}
+
+function AddGas() {
+  const { network } = useMarket();
+  const [open, setOpen] = useState(false);
   return (
     <Notice tone="warning">
-      You have too little {coinSymbol(market.network)} for gas.{" "}
-      {sendCoinWords(advised, account, market.network)}
+      <div className="row spread">
+        <p>Your key has too little {coinSymbol(network)} for gas, to order and stop a run.</p>
+        <Button size="small" onClick={() => setOpen(true)}>
+          Add gas
+        </Button>
+      </div>
+      <SignInDialog open={open} isGasOnly onClose={() => setOpen(false)} />
     </Notice>
   );
 }

@@ -1,68 +1,101 @@
+import { type Funds, receiverProblem } from "@dekuper/client";
 import { formatMoney, type Token } from "@dekuper/protocol";
+import { formatCoin } from "@dekuper/protocol/internal";
 import { type FormEvent, useState } from "react";
-import { formatUnits, isAddress } from "viem";
-import { useConnection } from "wagmi";
+import { formatUnits, getAddress } from "viem";
 import { addressProblem } from "../../ui/address-problem.ts";
 import { Button } from "../../ui/button.tsx";
-import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { TextField } from "../../ui/field.tsx";
-import { useMarket } from "../market/market-provider.tsx";
-import { useAction } from "../market/use-action.ts";
+import { useCommitments } from "../market/market-queries.ts";
+import { useNetwork } from "../network/network-provider.tsx";
+import { useWallet } from "../wallet/use-wallet.ts";
 import styles from "./account.module.css";
 import { amountOf, problemOf } from "./amount.ts";
+import { type Withdrawal, WithdrawalReview } from "./withdrawal-review.tsx";
 
-/** Sends money from the balance to any address: the connected wallet's, unless another is entered. */
-export function Withdraw({ free, token }: { free: bigint; token: Token }) {
-  const market = useMarket();
-  const { address } = useConnection();
+/** Sends money from the balance to any address, after a review: the connected wallet's, unless another is entered. */
+export function Withdraw({ funds, token }: { funds: Funds; token: Token }) {
+  const { free, coin } = funds;
+  const network = useNetwork();
+  const { address } = useWallet();
+  const isIdle = useCommitments().data?.leases.length === 0;
   const [text, setText] = useState("");
-  const [receiver, setReceiver] = useState<string>();
-  const to = receiver ?? address ?? "";
-  const amount = amountOf(text, token);
-  const problem = problemOf(amount, free, token);
-  const action = useAction(
-    ({ amount, to }: { amount: bigint; to: `0x${string}` }) => market.withdraw(amount, to),
-    () => setText(""),
-  );
-  const submit = (event: FormEvent) => {
+  const [typed, setTyped] = useState<string>();
+  const [isTicked, setTicked] = useState(false);
+  const [reviewed, setReviewed] = useState<Withdrawal>();
+  const [isDone, setDone] = useState(false);
+  const to = (typed ?? address ?? "").trim();
+  const withGas = isTicked && isIdle && coin > 0n;
+  const amount = withGas && text === "" ? 0n : amountOf(text, token);
+  const wrongAmount = withGas && amount === 0n ? undefined : problemOf(amount, free, token);
+  const wrongReceiver = addressProblem(to) ?? receiverProblem(network, to);
+  const isReady = amount !== undefined && to !== "" && (wrongAmount ?? wrongReceiver) === undefined;
+  const review = (event: FormEvent) => {
     event.preventDefault();
-    if (amount !== undefined && problem === undefined && isAddress(to)) action.mutate({ amount, to });
+    setDone(false);
+    if (isReady) setReviewed({ amount, to: getAddress(to), withGas });
+  };
+  const onSent = (rest: Withdrawal | undefined): void => {
+    setText("");
+    setTicked(rest !== undefined);
+    setReviewed((open) => open && rest);
+    setDone(rest === undefined);
   };
   return (
-    <form className={styles.form} onSubmit={submit} noValidate>
-      <TextField
-        label="Amount to withdraw"
-        inputMode="decimal"
-        placeholder="0.00"
-        value={text}
-        suffix={token.symbol}
-        error={text === "" ? undefined : problem}
-        hint={`Balance: ${formatMoney(free, token)}`}
-        onChange={(event) => setText(event.target.value)}
+    <>
+      <form className={styles.form} onSubmit={review} noValidate>
+        <TextField
+          label="Amount to withdraw"
+          inputMode="decimal"
+          placeholder="0.00"
+          value={text}
+          suffix={token.symbol}
+          error={text === "" ? undefined : wrongAmount}
+          hint={`Balance: ${formatMoney(free, token)}`}
+          onChange={(event) => setText(event.target.value)}
+        />
+        <TextField
+          label="To"
+          value={to}
+          placeholder="0x…"
+          error={wrongReceiver}
+          onChange={(event) => setTyped(event.target.value)}
+        />
+        {coin > 0n && (
+          <label className="muted">
+            <input
+              type="checkbox"
+              checked={withGas}
+              disabled={!isIdle}
+              onChange={({ target }) => setTicked(target.checked)}
+            />{" "}
+            With the unused gas, {formatCoin(coin, network)}
+            {!isIdle && ", once nothing runs"}
+          </label>
+        )}
+        <div className={styles.buttons}>
+          <Button type="submit" disabled={!isReady}>
+            Review withdrawal
+          </Button>
+          <Button
+            variant="ghost"
+            disabled={free === 0n}
+            onClick={() => setText(formatUnits(free, token.decimals))}
+          >
+            Maximum
+          </Button>
+          <p className={styles.done} role="status">
+            {isDone && text === "" && "Withdrawn."}
+          </p>
+        </div>
+      </form>
+      <WithdrawalReview
+        withdrawal={reviewed}
+        funds={funds}
+        token={token}
+        onSent={onSent}
+        onClose={() => setReviewed(undefined)}
       />
-      <TextField
-        label="To"
-        value={to}
-        placeholder="0x…"
-        error={addressProblem(to)}
-        onChange={(event) => setReceiver(event.target.value)}
-      />
-      <div className={styles.buttons}>
-        <Button type="submit" busy={action.isPending} disabled={problem !== undefined || !isAddress(to)}>
-          Withdraw
-        </Button>
-        <Button
-          variant="ghost"
-          disabled={free === 0n}
-          onClick={() => setText(formatUnits(free, token.decimals))}
-        >
-          Maximum
-        </Button>
-        <p className={styles.done} role="status">
-          {action.isSuccess && text === "" && "Withdrawn."}
-        </p>
-      </div>
-      {action.error !== null && <ErrorNotice error={action.error} />}
-    </form>
+    </>
   );
 }

@@ -1,19 +1,38 @@
-import { newSpendingKey, readKeyFile, type SpendingKey, writeKeyFile } from "@dekuper/client";
+import { readKeyFile, type SpendingKey, writeKeyFile } from "@dekuper/client";
+import { DekuperError } from "@dekuper/protocol";
 import { type ChangeEvent, useId } from "react";
 import { stringToBytes } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { saveAs } from "../../ui/save-as.ts";
+import { shortHex } from "../../ui/short-hex.ts";
 import { useAction } from "../market/use-action.ts";
 import styles from "./key-file.module.css";
 import { useKey } from "./key-provider.tsx";
 
-/** Loads a saved key, also from the command line. */
-export function KeyFilePicker() {
+/** Only this much of a file is read, because the user may choose any. */
+const MOST_BYTES = 65_536;
+
+const fileNameOf = (key: SpendingKey): string => `dekuper-key-${key.account.address.slice(0, 10)}.txt`;
+
+/** Starts the download of a key's file, which the command takes too. A page cannot know whether the browser has saved it. */
+export function saveKey(key: SpendingKey): void {
+  saveAs(fileNameOf(key), stringToBytes(writeKeyFile(key)));
+}
+
+/** Makes the error for a backup that holds `found` in the place of `wanted`. */
+export function anotherKey(found: SpendingKey, wanted: SpendingKey): DekuperError {
+  const [is, isNot] = [found, wanted].map(({ account }) => shortHex(account.address));
+  return new DekuperError("KEYSTORE_INVALID", `That gives the key of ${is}, not of ${isNot}.`, {
+    hint: `The app saves this key as ${fileNameOf(wanted)}.`,
+  });
+}
+
+/** Reads a saved key, also one of the command. It shows what `onKey` throws. */
+export function KeyFilePicker({ label, onKey }: { label: string; onKey: (key: SpendingKey) => void }) {
   const id = useId();
-  const { setKey } = useKey();
-  const open = useAction(async (file: File) => setKey(readKeyFile(await file.text()), true));
+  const open = useAction(async (file: File) => onKey(readKeyFile(await file.slice(0, MOST_BYTES).text())));
   const choose = (event: ChangeEvent<HTMLInputElement>) => {
     const file = event.target.files?.[0];
     if (file !== undefined) open.mutate(file);
@@ -21,66 +40,36 @@ export function KeyFilePicker() {
   };
   return (
     <div className={styles.picker}>
-      <label htmlFor={id}>Or open a key file, also one from another site</label>
+      <label htmlFor={id}>{label}</label>
       <input id={id} type="file" accept=".txt,.key,text/plain" onChange={choose} />
       {open.error !== null && <ErrorNotice error={open.error} />}
     </div>
   );
 }
 
-function saveKey(key: SpendingKey): void {
-  saveAs(`dekuper-key-${key.account.address.slice(0, 10)}.txt`, stringToBytes(writeKeyFile(key)));
+export function SaveKeyButton({ spendingKey }: { spendingKey: SpendingKey }) {
+  return <Button onClick={() => saveKey(spendingKey)}>Save key as a file</Button>;
 }
 
-/** Makes a random key, and saves its file. */
-export function StartWithoutWallet() {
-  const { setKey } = useKey();
-  const start = () => {
-    const key = newSpendingKey();
-    saveKey(key);
-    setKey(key, true);
+/** Asks for the key's file until the user has shown a backup. Until then, the app takes no money. */
+export function KeyReminder() {
+  const { key: spendingKey, isSafe, setKey } = useKey();
+  if (spendingKey === undefined || isSafe) return null;
+  const confirm = (found: SpendingKey): void => {
+    if (found.account.address !== spendingKey.account.address) throw anotherKey(found, spendingKey);
+    setKey(spendingKey, true);
   };
   return (
-    <>
-      <Button size="large" onClick={start}>
-        Start without a wallet
-      </Button>
-      <p className="muted">
-        This makes a key, and saves it as a file. Keep that file: nothing else can bring your balance back.
-      </p>
-    </>
-  );
-}
-
-/** Saves the key as a file, which the command line takes too. */
-export function SaveKeyButton() {
-  const { key, former, setKey } = useKey();
-  if (key === undefined) return null;
-  return (
-    <Button
-      onClick={() => {
-        saveKey(key);
-        setKey(key, true, former);
-      }}
-    >
-      Save key as a file
-    </Button>
-  );
-}
-
-/** Says why the key takes no money: nobody knows that it can be restored. */
-export function KeyReminder() {
-  const { key, isSafe } = useKey();
-  if (key === undefined || isSafe) return null;
-  return (
-    <Notice tone="warning">
-      <p>
-        Save the key of your balance as a file before you add money. Your wallet has not shown that signing in
-        again would bring it back.
-      </p>
-      <div>
-        <SaveKeyButton />
+    <div className="stack">
+      <Notice tone="warning">
+        Confirm your key's backup before you add money. If this browser loses its data, only the file{" "}
+        {fileNameOf(spendingKey)} brings your balance back.
+      </Notice>
+      <KeyFilePicker label="Open the saved file, to show that you have it" onKey={confirm} />
+      <div className="row">
+        <span className="muted">No such file?</span>
+        <SaveKeyButton spendingKey={spendingKey} />
       </div>
-    </Notice>
+    </div>
   );
 }

@@ -1,18 +1,23 @@
 import { type SpendingKey, spendingKeyOf } from "@dekuper/client";
-import { createContext, type ReactNode, use, useMemo, useState } from "react";
+import type { Deployment } from "@dekuper/protocol";
+import { createContext, type ReactNode, use, useEffect, useMemo, useState } from "react";
 import { bytesToHex } from "viem";
 import { useNetwork } from "../network/network-provider.tsx";
-import { type KeptKey, keepKey, readKey } from "./kept-key.ts";
+import { eraseKey, isKeySlot, type KeptKey, keepKey, readKey, readSignedOutKeys } from "./kept-key.ts";
 
 interface KeyOfPage {
   /** Orders, reads logs and files, and stops runs without asking a wallet. Undefined before sign-in. */
   readonly key: SpendingKey | undefined;
   /** The keys that it has replaced, oldest first. */
   readonly former: readonly SpendingKey[];
-  /** True if the key can be restored: its wallet has given it twice, or its file was saved. */
+  /** True if the key can be restored: its wallet has given it twice, or its file was opened. */
   readonly isSafe: boolean;
-  /** Spends with another key from now on; undefined signs out. */
+  /** The other keys that this browser keeps. */
+  readonly signedOut: readonly SpendingKey[];
+  /** Spends with another key from now on, in all tabs; undefined signs out. The browser keeps the key that was signed in. */
   setKey(key: SpendingKey | undefined, isSafe?: boolean, former?: readonly SpendingKey[]): void;
+  /** Deletes keys that are signed out. */
+  erase(keys: readonly SpendingKey[]): void;
 }
 
 const KeyContext = createContext<KeyOfPage | undefined>(undefined);
@@ -25,25 +30,42 @@ export function useKey(): KeyOfPage {
 
 const secretOf = (key: SpendingKey) => bytesToHex(key.reveal());
 
-/** The spending key of this browser. It stays over a reload. */
+const withOthers = (deployment: Deployment, current: KeptKey | undefined) => ({
+  current,
+  others: readSignedOutKeys(deployment, current),
+});
+
+/** The spending key of this browser. It stays over a reload, and follows the other tabs. */
 export function KeyProvider({ children }: { children: ReactNode }) {
   const { deployment } = useNetwork();
-  const [kept, setKept] = useState(() => readKey(deployment));
-  const secret = kept?.secret;
+  const [{ current, others }, setKept] = useState(() => withOthers(deployment, readKey(deployment)));
+  useEffect(() => {
+    const follow = (): void => setKept(withOthers(deployment, readKey(deployment)));
+    const gone = new AbortController();
+    const { signal } = gone;
+    addEventListener("storage", ({ key }) => isKeySlot(key) && follow(), { signal });
+    // A page in the cache of the Back button hears no events.
+    addEventListener("pageshow", ({ persisted }) => persisted && follow(), { signal });
+    return () => gone.abort();
+  }, [deployment]);
+  const secret = current?.secret;
   const key = useMemo(() => (secret === undefined ? undefined : spendingKeyOf(secret)), [secret]);
   const value = useMemo(
     (): KeyOfPage => ({
       key,
-      former: (kept?.former ?? []).map(spendingKeyOf),
-      isSafe: kept?.isSafe === true,
+      former: (current?.former ?? []).map(spendingKeyOf),
+      isSafe: current?.isSafe === true,
+      signedOut: others.map((other) => spendingKeyOf(other.secret)),
       setKey: (next, isSafe = false, former = []) => {
-        const more = former.length > 0 ? { former: former.map(secretOf) } : {};
-        const record: KeptKey | undefined = next && { secret: secretOf(next), isSafe, ...more };
-        keepKey(deployment, record);
-        setKept(record);
+        const record = next && { secret: secretOf(next), isSafe, former: former.map(secretOf) };
+        setKept(withOthers(deployment, keepKey(deployment, record)));
+      },
+      erase: (keys) => {
+        for (const one of keys) eraseKey(deployment, secretOf(one));
+        setKept((now) => withOthers(deployment, now.current));
       },
     }),
-    [key, kept, deployment],
+    [key, current, others, deployment],
   );
   return <KeyContext value={value}>{children}</KeyContext>;
 }

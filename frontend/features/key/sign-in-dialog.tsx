@@ -3,21 +3,21 @@ import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { Empty, Skeleton } from "../../ui/page.tsx";
+import type { Need } from "../account/add-money.tsx";
 import { useKey } from "./key-provider.tsx";
-import type { SignInProps } from "./sign-in-steps.tsx";
 
 const SignInSteps = dynamic(async () => (await import("./sign-in-steps.tsx")).SignInSteps, {
   loading: () => <Skeleton height="10rem" />,
 });
 
 /** Signs in if necessary, and then adds money. */
-export function SignInDialog({
-  open,
-  onClose,
-  ...steps
-}: SignInProps & { open: boolean; onClose: () => void }) {
+export function SignInDialog({ open, onClose, ...steps }: Need & { open: boolean; onClose: () => void }) {
   return (
-    <Dialog open={open} title={useKey().key === undefined ? "Sign in" : "Add money"} onClose={onClose}>
+    <Dialog
+      open={open}
+      title={useKey().key === undefined ? "Sign in" : steps.isGasOnly ? "Add gas" : "Add money"}
+      onClose={onClose}
+    >
       <SignInSteps {...steps} />
     </Dialog>
   );

@@ -1,68 +1,50 @@
-import { useState } from "react";
+import { newSpendingKey } from "@dekuper/client";
+import { Button } from "../../ui/button.tsx";
 import { Skeleton } from "../../ui/page.tsx";
-import { AddMoney } from "../account/add-money.tsx";
+import { AddMoney, type Need } from "../account/add-money.tsx";
 import { useToken } from "../market/market-queries.ts";
-import { ConnectList } from "../wallet/connect-list.tsx";
-import styles from "../wallet/wallet.module.css";
 import { Wallets } from "../wallet/wallets.tsx";
-import { KeyFilePicker, StartWithoutWallet } from "./key-file.tsx";
+import { saveKey } from "./key-file.tsx";
 import { useKey } from "./key-provider.tsx";
-import { useSignIn } from "./use-sign-in.ts";
-
-export interface SignInProps {
-  /** Amount that is missing for a run, in token base units. */
-  readonly missing?: bigint | undefined;
-  /** True to suggest just that amount, because a button has named it. */
-  readonly isExact?: boolean | undefined;
-  /** Called once money has arrived. */
-  readonly onAdded?: (() => void) | undefined;
-}
+import { OpenKey } from "./open-key.tsx";
+import { SignedOutKeys } from "./signed-out-keys.tsx";
 
 /** The steps before the first run: sign in, then add money. */
-export function SignInSteps(props: SignInProps) {
+export function SignInSteps(need: Need) {
+  const { key } = useKey();
+  const token = useToken();
   return (
     <Wallets>
-      <Steps {...props} />
+      {key === undefined ? (
+        <SignIn />
+      ) : token === undefined ? (
+        <Skeleton height="6rem" />
+      ) : (
+        <AddMoney key={key.account.address} spendingKey={key} token={token} {...need} />
+      )}
     </Wallets>
   );
 }
 
-function Steps(props: SignInProps) {
-  const { key } = useKey();
-  const token = useToken();
-  const [isReleased, setIsReleased] = useState(false);
-  const signIn = useSignIn(isReleased);
-  return key === undefined ? (
-    <div className={styles.list}>
-      <p className={styles.small}>
-        Your wallet signs twice, to make a key for this browser and to check it. The key pays for your runs
-        without asking again, and can lose only the money that you add.
+function SignIn() {
+  const { setKey, signedOut } = useKey();
+  const start = (): void => {
+    const key = newSpendingKey();
+    setKey(key);
+    saveKey(key);
+  };
+  return (
+    <div className="stack">
+      <p className="muted">
+        Your account is a key that this browser keeps. It pays for your runs, and can spend only the money
+        that you add.
       </p>
-      <ConnectList
-        busy={signIn.isPending ? signIn.variables : undefined}
-        error={signIn.error}
-        onChoose={signIn.mutate}
-      />
-      <StartWithoutWallet />
-      <KeyFilePicker />
-      <label className={styles.small}>
-        <input
-          type="checkbox"
-          checked={isReleased}
-          onChange={(event) => setIsReleased(event.target.checked)}
-        />{" "}
-        My wallet has an account from Dekuper 0.1.0
-      </label>
-    </div>
-  ) : token === undefined ? (
-    <Skeleton height="6rem" />
-  ) : (
-    <div className={styles.list}>
-      <p className={styles.small}>
-        Runs are paid from your balance, by the second and for at least 1 minute. You can withdraw what is
-        left at any time.
-      </p>
-      <AddMoney token={token} {...props} />
+      <SignedOutKeys />
+      <Button size="large" variant={signedOut.length === 0 ? "primary" : "secondary"} onClick={start}>
+        Start without a wallet
+      </Button>
+      <p className="muted">This makes a new key, and saves it as a file.</p>
+      <OpenKey onKey={({ key, isRecoverable, former }) => setKey(key, isRecoverable, former)} />
     </div>
   );
 }

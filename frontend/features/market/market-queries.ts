@@ -46,7 +46,16 @@ export function useNodes() {
   return usePolled(["nodes"], () => market.nodes(), 3_000, 15_000);
 }
 
-/** What an account has in its wallet and in the market. Default: the spending key's. */
+/** An account's free balance, tokens and coin. Default: the spending key's. */
+export function useFunds(of?: Address) {
+  const market = useMarket();
+  const { key } = useKey();
+  const address = of ?? key?.account.address;
+  const read = address ? () => market.funds(address) : skipToken;
+  return usePolled(["account", address, "funds"], read, 2_000, 8_000);
+}
+
+/** `useFunds` with the money that is locked for runs. */
 export function useAccountInfo(of?: Address) {
   const market = useMarket();
   const { key } = useKey();

@@ -1,7 +1,13 @@
-import { useMutation, useQueryClient } from "@tanstack/react-query";
+import { type QueryClient, useMutation, useQueryClient } from "@tanstack/react-query";
 import { useRef } from "react";
 
 const CHANGING = ["account", "commitments", "runs", "run"];
+
+/** Reads money and runs again. */
+export async function readAgain(queries: QueryClient): Promise<void> {
+  await Promise.all(CHANGING.map((name) => queries.invalidateQueries({ queryKey: [name] })));
+  void queries.invalidateQueries({ queryKey: ["statement"] });
+}
 
 /** Runs an action that changes data, once at a time. It reports its progress, and reads money and runs again afterwards. */
 export function useAction<input = void, output = unknown>(
@@ -17,8 +23,7 @@ export function useAction<input = void, output = unknown>(
       isRunning.current = false;
     },
     onSuccess: async (output) => {
-      await Promise.all(CHANGING.map((name) => queries.invalidateQueries({ queryKey: [name] })));
-      void queries.invalidateQueries({ queryKey: ["statement"] });
+      await readAgain(queries);
       await onDone?.(output);
     },
   });

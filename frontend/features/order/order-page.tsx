@@ -43,15 +43,13 @@ export function OrderPage({ id }: { id: string }) {
       </Empty>
     );
   const rate = run.record?.terms?.ratePerHour;
+  const price = token && rate ? `${formatCost(BigInt(rate), token)} an hour` : undefined;
   return (
     <>
       <Title text={run.name} />
-      <PageHeader
-        title={run.name}
-        lead={token && rate && `At most ${formatCost(BigInt(rate), token)} an hour`}
-      />
+      <PageHeader title={run.name} lead={price && `At most ${price}`} />
       <Card className="stack">
-        {run.end && !ordered ? <NotOrdered {...run.end} /> : <Progress run={run} />}
+        {run.end && !ordered ? <NotOrdered {...run.end} /> : <Progress run={run} price={price} />}
       </Card>
     </>
   );
@@ -69,7 +67,7 @@ function NotOrdered({ error }: NonNullable<RunOverview["end"]>) {
   );
 }
 
-function Progress({ run }: { run: RunOverview }) {
+function Progress({ run, price }: { run: RunOverview; price: string | undefined }) {
   const supervision = useSupervision();
   const watch = useWatch(run);
   const { doing, error, phase = run.phase } = useRunView(run, false);
@@ -94,7 +92,7 @@ function Progress({ run }: { run: RunOverview }) {
         <div className="row">
           {isLeft(run) && (
             <Button variant="primary" onClick={() => watch?.follow()}>
-              Go on
+              Order it{price && ` for ${price}`}
             </Button>
           )}
           <Button busy={phase === "stopping"} onClick={() => supervision?.cancel(run)}>

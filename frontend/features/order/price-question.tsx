@@ -3,6 +3,7 @@ import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { type Fact, Facts } from "../../ui/facts.tsx";
 import { Notice } from "../../ui/notice.tsx";
+import { ShortGas, useHasGas } from "../account/short-gas.tsx";
 
 /** What the user agrees to. Amounts in token base units. */
 export interface Price {
@@ -59,12 +60,16 @@ export function priceOfExtension(proposal: ExtensionProposal, seconds: number, t
 export function PriceQuestion({
   price,
   token,
+  waitsForGas = false,
   onAgree,
 }: {
   price: Price;
   token: Token;
+  /** True for an order. An extension needs less gas, and cannot wait. */
+  waitsForGas?: boolean;
   onAgree: () => void;
 }) {
+  const hasGas = useHasGas();
   return (
     <div className="stack">
       <Facts facts={price.facts} />
@@ -73,7 +78,8 @@ export function PriceQuestion({
           {words}
         </Notice>
       ))}
-      <Button variant="primary" onClick={onAgree}>
+      <ShortGas />
+      <Button variant="primary" disabled={waitsForGas && !hasGas} onClick={onAgree}>
         Pay at most {formatCost(price.atMost, token)}
       </Button>
     </div>

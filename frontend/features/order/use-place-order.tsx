@@ -56,6 +56,7 @@ export function usePlaceOrder() {
           <PriceQuestion
             price={priceOfOrder(proposal, proposal.price)}
             token={proposal.token}
+            waitsForGas
             onAgree={() => price.asked?.answer()}
           />
         )}

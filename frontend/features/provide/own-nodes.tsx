@@ -1,10 +1,9 @@
-import { createMarket, type MarketNode } from "@dekuper/client";
+import type { MarketNode } from "@dekuper/client";
 import { formatCost, type Token } from "@dekuper/protocol";
 import { claimsIn, coinSpentOn, gasOf, readGasPrices } from "@dekuper/protocol/internal";
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import type { Address } from "viem";
-import { useConfig, useConnection } from "wagmi";
 import { HexText } from "../../ui/address.tsx";
 import { Badge } from "../../ui/badge.tsx";
 import { Button } from "../../ui/button.tsx";
@@ -21,7 +20,7 @@ import { useAccountInfo, usePolled, useStatement } from "../market/market-querie
 import { useAction } from "../market/use-action.ts";
 import { useLinks } from "../peers/links-provider.tsx";
 import type { PeerView } from "../peers/presence.ts";
-import { walletOn } from "../wallet/wallet-on.ts";
+import { useWallet } from "../wallet/use-wallet.ts";
 
 const DAY_SECONDS = 86_400;
 
@@ -35,18 +34,11 @@ interface MarketView {
 export function OwnNodes({ owner, ...view }: MarketView & { owner: Address }) {
   const { peers, token } = view;
   const market = useMarket();
-  const config = useConfig();
-  const isOwner = useConnection().address === owner;
+  const wallet = useWallet();
+  const isOwner = wallet.address === owner;
   const { data, error } = usePolled(["all nodes"], () => market.allNodes(), 5_000, 60_000);
   const free = useAccountInfo(owner).data?.free;
-  const withdrawing = useAction(async (amount: bigint) => {
-    const { network, publicClient } = market;
-    await createMarket({
-      network,
-      publicClient,
-      wallet: await walletOn(config, network.deployment.chainId),
-    }).withdraw(amount);
-  });
+  const withdrawing = useAction(async (amount: bigint) => (await wallet.market()).withdraw(amount));
   if (data === undefined) return error ? <ErrorNotice error={error} /> : <Skeleton height="8rem" />;
   const nodes = data.filter((node) => node.owner === owner && !node.isRetired);
   const none = nodes.length === 0 && (

@@ -1,9 +1,7 @@
 import { formatCost } from "@dekuper/protocol";
 import { useRouter } from "next/router";
 import { useState } from "react";
-import { getAddress, isAddress } from "viem";
-import { type Connector, useConfig, useConnection } from "wagmi";
-import { connect } from "wagmi/actions";
+import { getAddress } from "viem";
 import { addressProblem } from "../../ui/address-problem.ts";
 import { Snippet } from "../../ui/copy.tsx";
 import { Facts } from "../../ui/facts.tsx";
@@ -11,9 +9,9 @@ import { TextField } from "../../ui/field.tsx";
 import { Card, Cards, PageHeader } from "../../ui/page.tsx";
 import { modelsOf } from "../gpus/models.ts";
 import { useNodes, useToken } from "../market/market-queries.ts";
-import { useAction } from "../market/use-action.ts";
 import { usePresence } from "../peers/presence.ts";
-import { ConnectList } from "../wallet/connect-list.tsx";
+import { useWallet } from "../wallet/use-wallet.ts";
+import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import { Wallets } from "../wallet/wallets.tsx";
 import { OwnNodes } from "./own-nodes.tsx";
 
@@ -29,15 +27,13 @@ export function ProvidePage() {
 
 function Provide() {
   const { query } = useRouter();
-  const config = useConfig();
-  const { address } = useConnection();
+  const { address } = useWallet();
   const token = useToken();
   const peers = usePresence();
   const models = modelsOf(useNodes().data ?? [], peers.presence).filter(({ model }) => model !== "");
   const [typed, setTyped] = useState<string>();
   const text = (typed ?? query.owner ?? address ?? "").toString().trim();
-  const owner = isAddress(text) ? getAddress(text) : undefined;
-  const connecting = useAction((connector: Connector) => connect(config, { connector }));
+  const owner = text !== "" && !addressProblem(text) ? getAddress(text) : undefined;
   const install = [
     "helm install dekuper CHART -n dekuper-system --create-namespace --wait",
     "--set-file network=network.json",
@@ -56,13 +52,7 @@ function Provide() {
             error={addressProblem(text)}
             onChange={({ target }) => setTyped(target.value)}
           />
-          {address === undefined && (
-            <ConnectList
-              busy={connecting.isPending ? connecting.variables : undefined}
-              error={connecting.error}
-              onChoose={connecting.mutate}
-            />
-          )}
+          <WalletConnection />
         </Card>
         <Card className="stack">
           <h2>Today's prices</h2>

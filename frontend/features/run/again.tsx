@@ -47,9 +47,9 @@ export function Again({ run, view, spec, words }: Shown & { words: RunWords }) {
       <div className="row">
         {remedy && button(remedy.label, (draft) => withCause(remedy.apply(draft), cause), true)}
         {hasFailed && button("Fix and run again", (draft) => withCause(draft, cause), !remedy)}
-        {button("Run again", undefined, !hasFailed)}
+        {button("Run again", undefined)}
         {!hasFailed && button("Change and run", (draft) => draft)}
-        {hasSaved && button("Resume", (draft) => ({ ...draft, resume: run.id as Hex }))}
+        {hasSaved && !run.allowance && button("Resume", (draft) => ({ ...draft, resume: run.id as Hex }))}
       </div>
       {error !== null && <ErrorNotice error={error} />}
       {dialogs}

@@ -26,7 +26,7 @@ async function ownDraft(access: Access, { id, taskId, record }: RunOverview): Pr
 
 /**
  * Proposes a run again. It opens the form instead if it gets a change, if the balance is short, or if the run
- * was resumed or ordered elsewhere.
+ * has added files, was resumed, or was ordered elsewhere.
  */
 export function useAgain(run: RunOverview, spec: TaskSpec | undefined) {
   const access = useSupervision()?.dekuper.account.access();
@@ -41,7 +41,8 @@ export function useAgain(run: RunOverview, spec: TaskSpec | undefined) {
           ...run.order,
           ratePerHour,
         });
-      if (own && !own.resume && change === undefined && !(await isShort())) return place({ draft: own });
+      if (own?.files.length === 0 && !own.resume && change === undefined && !(await isShort()))
+        return place({ draft: own });
       const draft = own ?? (spec && draftOfSpec(spec, access.market.network));
       if (draft === undefined)
         throw new DekuperError(

@@ -53,7 +53,7 @@ export function AppShell({ children }: { children: ReactNode }) {
         {children}
       </main>
       <footer className={styles.footer}>
-        <p>This page talks to the chain and to the providers directly. There is no server in between.</p>
+        <p>This page talks to the chain's RPC and to the providers. It has no server of its own.</p>
       </footer>
     </div>
   );

@@ -15,6 +15,7 @@ import { TOOLS_ID } from "./app-shell.tsx";
 import { HeaderTools } from "./header-tools.tsx";
 
 const Background = dynamic(async () => (await import("./background.tsx")).Background);
+const Arrival = dynamic(async () => (await import("../account/arrival.tsx")).ArrivalAbovePage);
 
 /** Gives pages the market. It stays while the user goes from page to page. */
 export function Connected({ children }: { children: ReactNode }) {
@@ -46,6 +47,7 @@ function Content({ children }: { children: ReactNode }) {
       {tools && createPortal(<HeaderTools />, tools)}
       <NetworkCheck />
       <StorageNotice />
+      {key && <Arrival />}
       <ErrorBoundary key={useRouter().pathname}>{children}</ErrorBoundary>
       {key && <Background />}
     </>

@@ -1,5 +1,6 @@
 import { InlineCode } from "../../ui/inline-code.tsx";
 import { Card, Cards, PageHeader } from "../../ui/page.tsx";
+import styles from "./app-shell.module.css";
 
 const TOPICS: Readonly<Record<string, readonly string[]>> = {
   "Your script": [
@@ -14,15 +15,15 @@ const TOPICS: Readonly<Record<string, readonly string[]>> = {
   Money: [
     "You pay by the second, at least 1 minute. Preparing a machine is free; installing packages is not.",
     "A contract holds your balance. A run locks its next hour, and you get back what it does not use.",
-    "Orders also cost a little of the chain's coin, for gas.",
+    "Each order also costs a little gas. This market's coin is named below.",
   ],
   Risks: [
-    "The provider that you hire can read your files and secrets while the run goes on.",
-    "There is no arbiter: you pay a provider until you stop it, even if it does nothing.",
+    "The provider that you hire can read your files and secrets, and could keep them.",
+    "There is no arbiter: you pay a provider until the run ends or you stop it, even if it does nothing.",
   ],
   "Closing the page": [
-    "A run goes on without it. The provider keeps the result for 7 days, or for one day after you have fetched all of it.",
-    "Only an open page finishes an order, replaces a lost provider, stops a silent run, or notifies you.",
+    "A run goes on without it. The provider keeps the result for 7 days, or for one day after you have downloaded all of it.",
+    "Only an open page finishes an order, replaces a lost provider, stops a silent run, or notifies you. A run of the command with `--managed` replaces providers without one.",
   ],
   "The command": [
     "It reads the same `task.yaml`, and adds ssh, ports, buckets, private repositories and private images.",
@@ -32,11 +33,8 @@ const TOPICS: Readonly<Record<string, readonly string[]>> = {
 
 export function DocsPage() {
   return (
-    <>
-      <PageHeader
-        title="Docs"
-        lead="What to know before the first run. Dekuper's repository has the whole manual."
-      />
+    <div className={styles.docs}>
+      <PageHeader title="Docs" lead="What to know before the first run." />
       <Cards>
         {Object.entries(TOPICS).map(([title, paragraphs]) => (
           <Card key={title} className="stack">
@@ -49,6 +47,6 @@ export function DocsPage() {
           </Card>
         ))}
       </Cards>
-    </>
+    </div>
   );
 }

@@ -4,7 +4,7 @@ import { useEffect, useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { ShortBalance } from "../account/short-balance.tsx";
-import { ShortGas } from "../account/short-gas.tsx";
+import { ShortGas, useHasGas } from "../account/short-gas.tsx";
 import type { Draft } from "../draft/draft.ts";
 import { useKey } from "../key/key-provider.tsx";
 import { SignInDialog } from "../key/sign-in-dialog.tsx";
@@ -30,7 +30,9 @@ export function RunButton({ draft, plan }: { draft: Draft; plan: Plan }) {
   const shortfall = demand && shortfallOf(commitments ?? { free: 0n, leases: [] }, demand);
   const ahead = demand && costOf(demand.ratePerHour, demand.prepaid);
   const isShort = commitments !== undefined && ahead !== undefined && commitments.free < ahead;
-  const isPaid = key !== undefined && commitments !== undefined && !isShort;
+  const isFunded = key !== undefined && commitments !== undefined && !isShort;
+  const hasGas = useHasGas();
+  const isPaid = isFunded && hasGas === true;
   const isVoid = clicked?.draft !== draft || ratePerHour === undefined;
   useEffect(() => {
     if (clicked === undefined || !(isVoid || (isPaid && supervision))) return;
@@ -38,7 +40,8 @@ export function RunButton({ draft, plan }: { draft: Draft; plan: Plan }) {
     if (!isVoid) place(clicked);
   }, [clicked, isVoid, isPaid, supervision, place]);
   const [isAsking, setAsking] = useState(false);
-  const mustAsk = clicked !== undefined && !isPaid && (isAsking || key === undefined || isShort);
+  const mustAsk =
+    clicked !== undefined && !isPaid && (isAsking || key === undefined || isShort || hasGas === false);
   if (mustAsk !== isAsking) setAsking(mustAsk);
   const verb = found?.hires === 0 ? "Wait, then run" : runs > 1 ? `Run all ${runs}` : "Run";
   return (
@@ -49,13 +52,13 @@ export function RunButton({ draft, plan }: { draft: Draft; plan: Plan }) {
           {shortfall && ` Add ${formatCost(shortfall.missing, token)} to reach its time limit.`}
         </Notice>
       )}
-      {token && isPaid && shortfall && <ShortBalance shortfall={shortfall} token={token} />}
-      {key && isPaid && <ShortGas account={key.account.address} />}
+      {token && isFunded && shortfall && <ShortBalance shortfall={shortfall} token={token} />}
+      {isFunded && <ShortGas />}
       <Button
         variant="primary"
         size="large"
         busy={isPlacing || clicked !== undefined}
-        disabled={demand === undefined || !isCurrent}
+        disabled={demand === undefined || !isCurrent || (isFunded && hasGas === false)}
         onClick={() => setClicked({ draft, shownRate: demand?.ratePerHour })}
       >
         {demand && token ? `${verb} for ${formatCost(demand.ratePerHour, token)} an hour` : "Run"}

@@ -159,7 +159,9 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
       await openPage(page, url, "Balance");
       await field(page, "Amount to withdraw").fill("1");
       await field(page, "To").fill(address);
-      await button(page, "Withdraw").evaluate((element) => [1, 2].map(() => element.click()));
+      await button(page, "Review withdrawal").click();
+      await button(page, "Withdraw 1.00 dUSD").click({ trial: true });
+      await button(page, "Withdraw 1.00 dUSD").evaluate((element) => [1, 2].map(() => element.click()));
       await page.getByText("Withdrawn.").waitFor();
       await openDraft(page, url, { resources: { gpu: "H100", duration: "3h" } });
       const named = await button(page, /^Add \d/).innerText();
@@ -187,13 +189,12 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
       await openDraft(page, url, {});
       await button(page, "Only this: Oslo").click();
       await button(page, RUN).click();
-      const { address } = readKeyFile(
-        readFileSync(await download(page, "Start without a wallet"), "utf8"),
-      ).account;
+      const file = await download(page, "Start without a wallet");
+      const { address } = readKeyFile(readFileSync(file, "utf8")).account;
+      await page.getByLabel("Open the saved file").setInputFiles(file);
       await page.getByText(address).waitFor();
       await mint(network, address, 5);
       await chain.control.setBalance({ address, value: parseEther("0.1") });
-      await button(page, "Add 5.00 dUSD").click();
       assert.equal(await endOfRun(page), "Done");
       await page.getByText("1 vCPU at Oslo").waitFor();
     });

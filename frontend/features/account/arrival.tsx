@@ -1,0 +1,74 @@
+import { isDekuperError, type Token } from "@dekuper/protocol";
+import { coinSymbol } from "@dekuper/protocol/internal";
+import { skipToken, useQuery, useQueryClient } from "@tanstack/react-query";
+import { useRouter } from "next/router";
+import type { Address } from "viem";
+import { Button, LinkButton } from "../../ui/button.tsx";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import { useMarket } from "../market/market-provider.tsx";
+import { useFunds, useToken } from "../market/market-queries.ts";
+import { readAgain, useAction } from "../market/use-action.ts";
+import styles from "./account.module.css";
+import { formatExactly } from "./amount.ts";
+import { depositArrived } from "./deposit-arrived.ts";
+
+/** Time between two tries of a deposit, in milliseconds. */
+const AGAIN_MS = 15_000;
+
+/** Deposits the tokens that arrive at the key's address, and says what holds them up. `linksToGas`: the page does not ask for gas itself. */
+export function Arrival({ token, linksToGas = false }: { token: Token; linksToGas?: boolean }) {
+  const market = useMarket();
+  const queries = useQueryClient();
+  const { address, tokens = 0n, coin = 0n } = useFunds().data ?? {};
+  const deposit = async (to: Address): Promise<boolean> => {
+    const isDeposited = await depositArrived(market, to);
+    if (isDeposited) await readAgain(queries);
+    return isDeposited;
+  };
+  const { isFetching, error } = useQuery({
+    // Each transaction of the key changes its coin, so this sees each new nonce.
+    queryKey: ["arrival", address, `${tokens} ${coin}`],
+    queryFn: address && coin > 0n ? () => deposit(address) : skipToken,
+    refetchInterval: ({ state }) => state.error !== null && AGAIN_MS,
+    gcTime: 0,
+  });
+  const adding = useAction((amount: bigint) => market.deposit(amount));
+  if (tokens === 0n) return null;
+  const sum = formatExactly(tokens, token);
+  if (coin === 0n || isDekuperError(error, "INSUFFICIENT_GAS"))
+    return (
+      <Notice tone="warning">
+        <div className="row spread" role="status">
+          {sum} have arrived. They wait for {coinSymbol(market.network)} for gas, to reach your balance.
+          {linksToGas && (
+            <LinkButton size="small" href="/account">
+              Add gas
+            </LinkButton>
+          )}
+        </div>
+      </Notice>
+    );
+  return (
+    <Notice tone="info">
+      <div className="row spread" role="status">
+        {sum} are at your key's address, and not in your balance yet.
+        <Button size="small" busy={isFetching || adding.isPending} onClick={() => adding.mutate(tokens)}>
+          Move to the balance
+        </Button>
+      </div>
+      {(error ?? adding.error) !== null && <ErrorNotice error={error ?? adding.error} />}
+    </Notice>
+  );
+}
+
+/** `Arrival` above every page. The Balance page has its own, beside the transfer. */
+export function ArrivalAbovePage() {
+  const token = useToken();
+  if (useRouter().pathname === "/account" || token === undefined) return null;
+  return (
+    <div className={styles.abovePage}>
+      <Arrival token={token} linksToGas />
+    </div>
+  );
+}

@@ -1,0 +1,35 @@
+import type { Market } from "@dekuper/client";
+import { type Address, erc20Abi } from "viem";
+import { keepText, readText } from "../storage/kept-text.ts";
+
+/**
+ * Deposits the tokens that others have sent to the key's address. Returns true if there were any.
+ *
+ * A key also withdraws to its own address: on its owner's wish, and on the way to an allowance or a new key, perhaps in another program.
+ * Those tokens must stay. So only what has arrived while the key's nonce stood still is deposited.
+ */
+export function depositArrived(market: Market, address: Address): Promise<boolean> {
+  const { publicClient: client, network } = market;
+  const { chainId, token } = network.deployment;
+  const slot = `dekuper.undeposited.${chainId}.${token}.${address}`;
+  const nonceAt = (blockNumber: bigint) => client.getTransactionCount({ address, blockNumber });
+  return navigator.locks.request(slot, async () => {
+    const blockNumber = await client.getBlockNumber();
+    const [nonce, tokens] = await Promise.all([
+      nonceAt(blockNumber),
+      client.readContract({
+        address: token,
+        abi: erc20Abi,
+        functionName: "balanceOf",
+        args: [address],
+        blockNumber,
+      }),
+    ]);
+    const [, seenNonce = "0", seenTokens = "0"] = /^(\d+) (\d+)$/.exec(readText(slot) ?? "") ?? [];
+    const left = BigInt(seenTokens);
+    const isNew = nonce === Number(seenNonce) && tokens > left;
+    const sent = isNew && (await market.deposit(tokens - left));
+    keepText(slot, sent ? `${await nonceAt(sent.block)} ${left}` : `${nonce} ${tokens}`);
+    return isNew;
+  });
+}

@@ -1,0 +1,80 @@
+import { formatMoney, type Token } from "@dekuper/protocol";
+import { coinSymbol, formatCoinNeeded } from "@dekuper/protocol/internal";
+import dynamic from "next/dynamic";
+import { useState } from "react";
+import type { Address } from "viem";
+import { Choices } from "../../ui/choices.tsx";
+import { Snippet } from "../../ui/copy.tsx";
+import { Facts } from "../../ui/facts.tsx";
+import { useFunds } from "../market/market-queries.ts";
+import { useNetwork } from "../network/network-provider.tsx";
+import { ContractLink, networkWords } from "../network/network-words.tsx";
+import styles from "./account.module.css";
+import { formatExactly } from "./amount.ts";
+
+const QrCode = dynamic(async () => (await import("../../ui/qr-code.tsx")).QrCode);
+
+interface Props {
+  readonly to: Address;
+  /** Token base units. Zero asks only for gas; undefined leaves the amount to the sender. */
+  readonly amount: bigint | undefined;
+  /** The gas that the key lacks, in wei. */
+  readonly coin: bigint;
+  readonly token: Token;
+}
+
+/** Asks for a transfer to the key's own address, in words and as a payment request (ERC-681). */
+export function Transfer({ to, amount, coin, token }: Props) {
+  const network = useNetwork();
+  const { chainId, token: contract } = network.deployment;
+  const { data: funds } = useFunds();
+  const [before, setBefore] = useState<bigint>();
+  if (funds !== undefined && (before === undefined || funds.free < before)) setBefore(funds.free);
+  const hasArrived = Boolean(funds?.tokens);
+  // A choice holds until the tokens arrive. Then the gas is next.
+  const [choice, setChoice] = useState<{ isGas: boolean; hasArrived: boolean }>();
+  const isGas =
+    amount === 0n || (coin > 0n && (choice?.hasArrived === hasArrived ? choice.isGas : hasArrived));
+  if (isGas && coin === 0n) return null;
+  const tokens = amount === undefined ? token.symbol : formatExactly(amount, token);
+  const gas = formatCoinNeeded(coin, network);
+  const request = isGas
+    ? `ethereum:${to}@${chainId}?value=${coin}`
+    : `ethereum:${contract}@${chainId}/transfer?address=${to}${amount ? `&uint256=${amount}` : ""}`;
+  return (
+    <div className={styles.transfer}>
+      {coin > 0n && amount !== 0n && (
+        <Choices
+          label="Transfer"
+          options={{ tokens: `First ${tokens}`, gas: `Then ${gas}` }}
+          value={isGas ? "gas" : "tokens"}
+          onChange={(value) => setChoice({ isGas: value === "gas", hasArrived })}
+        />
+      )}
+      <a className={styles.code} href={request} title="Scan it, or open it in a wallet app">
+        <QrCode text={request} label={`QR code that asks a wallet app for ${isGas ? gas : tokens}`} />
+      </a>
+      <Facts
+        facts={[
+          ["Send", <strong key="sum">{isGas ? gas : tokens}</strong>],
+          ["Only on", networkWords(network)],
+          isGas
+            ? ["Coin", `${coinSymbol(network)}, which pays for transactions there`]
+            : ["Token contract", <ContractLink key="token" address={contract} />],
+        ]}
+      />
+      <div className={styles.formHead}>
+        <p>To your address. Check that your wallet shows it; for an exchange, copy it.</p>
+        <Snippet text={to} />
+      </div>
+      <p className="muted" role="status">
+        {funds && before !== undefined && funds.free > before ? (
+          <strong className={styles.done}>Your balance is now {formatMoney(funds.free, token)}.</strong>
+        ) : (
+          !isGas &&
+          `${coin > 0n ? `The ${coinSymbol(network)} is for gas. ` : ""}While this site is open, what arrives goes into your balance by itself.`
+        )}
+      </p>
+    </div>
+  );
+}

@@ -1,0 +1,114 @@
+import { type Funds, neededBy, sendAllCoin } from "@dekuper/client";
+import { formatCost, type Token } from "@dekuper/protocol";
+import { formatCoin } from "@dekuper/protocol/internal";
+import { skipToken, useQuery } from "@tanstack/react-query";
+import type { Address } from "viem";
+import { Button } from "../../ui/button.tsx";
+import { Dialog } from "../../ui/dialog.tsx";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { type Fact, Facts } from "../../ui/facts.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import { useMarket } from "../market/market-provider.tsx";
+import { useCommitments } from "../market/market-queries.ts";
+import { useAction } from "../market/use-action.ts";
+import { networkWords } from "../network/network-words.tsx";
+import { useWallet } from "../wallet/use-wallet.ts";
+import styles from "./account.module.css";
+import { formatExactly } from "./amount.ts";
+
+export interface Withdrawal {
+  /** Token base units. */
+  readonly amount: bigint;
+  readonly to: Address;
+  /** True if the key's coin follows, in a second transaction. */
+  readonly withGas: boolean;
+}
+
+interface Props {
+  /** Undefined closes the dialog. */
+  readonly withdrawal: Withdrawal | undefined;
+  readonly funds: Funds;
+  readonly token: Token;
+  /** Called after each transaction with what is still to be sent, so that a second try repeats nothing. */
+  readonly onSent: (rest: Withdrawal | undefined) => void;
+  readonly onClose: () => void;
+}
+
+/** Shows a withdrawal in full, with what speaks against it, and sends it on a click. A failure shows also after it was closed. */
+export function WithdrawalReview({ withdrawal, funds, token, onSent, onClose }: Props) {
+  const market = useMarket();
+  const { network, publicClient } = market;
+  const wallet = useWallet();
+  const needed = neededBy(useCommitments().data?.leases ?? []);
+  const address = withdrawal?.to;
+  const { data: isContract, isLoading } = useQuery({
+    queryKey: ["is contract", address],
+    queryFn: address ? async () => (await publicClient.getCode({ address })) !== undefined : skipToken,
+  });
+  const sending = useAction(async ({ amount, to, withGas }: Withdrawal) => {
+    if (amount > 0n) await market.withdraw(amount, to);
+    if (withGas) {
+      onSent({ amount: 0n, to, withGas });
+      await sendAllCoin(market, to);
+    }
+    onSent(undefined);
+  });
+  const error = sending.error !== null && <ErrorNotice error={sending.error} />;
+  const { amount = 0n, withGas = false } = withdrawal ?? {};
+  const rest = funds.free - amount;
+  const sum = amount > 0n ? formatExactly(amount, token) : "the gas";
+  const facts: (Fact | false)[] = [
+    amount > 0n && ["Amount", sum],
+    withGas && ["Unused gas", `${formatCoin(funds.coin, network)}, less the fees`],
+    [
+      "To",
+      <code key="to" className={styles.name}>
+        {address}
+      </code>,
+    ],
+    ["On", networkWords(network)],
+  ];
+  const warnings = [
+    address === funds.address &&
+      "That is your key's own address. The tokens leave the balance, but reach no wallet of yours.",
+    isContract &&
+      address !== wallet.address &&
+      "That address is a contract. If it cannot pass tokens on, they are lost.",
+    amount > 0n &&
+      rest < needed &&
+      `Your runs need ${formatCost(needed, token)} of the balance to reach their time limits. They may end early.`,
+    withGas &&
+      rest > 0n &&
+      "Without gas, the rest of your balance can be neither spent nor withdrawn, until you add some.",
+  ];
+  return (
+    <>
+      <Dialog open={withdrawal !== undefined} title="Send this withdrawal?" onClose={onClose}>
+        <div className="stack">
+          <Facts facts={facts.filter((fact) => fact !== false)} />
+          {warnings.filter(Boolean).map((words) => (
+            <Notice key={`${words}`} tone="warning">
+              {words}
+            </Notice>
+          ))}
+          <p className="muted">
+            {address === wallet.address
+              ? "That is the connected wallet."
+              : `Check the address, and that its owner takes ${token.symbol} on this network.`}{" "}
+            Nobody can undo a withdrawal.
+          </p>
+          {error}
+          <Button
+            variant="primary"
+            busy={sending.isPending}
+            disabled={isLoading}
+            onClick={() => withdrawal && sending.mutate(withdrawal)}
+          >
+            Withdraw {sum}
+          </Button>
+        </div>
+      </Dialog>
+      {withdrawal === undefined && error}
+    </>
+  );
+}

@@ -1,0 +1,93 @@
+import { isUsed, type SignedIn, type SpendingKey } from "@dekuper/client";
+import { formatMoney } from "@dekuper/protocol";
+import { useState } from "react";
+import { HexText } from "../../ui/address.tsx";
+import { Button } from "../../ui/button.tsx";
+import { counted } from "../../ui/count.ts";
+import { Dialog } from "../../ui/dialog.tsx";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { shortHex } from "../../ui/short-hex.ts";
+import { useMarket } from "../market/market-provider.tsx";
+import { useCommitments, useFunds, useToken } from "../market/market-queries.ts";
+import { useAction } from "../market/use-action.ts";
+import { anotherKey, SaveKeyButton } from "./key-file.tsx";
+import { useKey } from "./key-provider.tsx";
+import { OpenKey } from "./open-key.tsx";
+
+/** The keys that this browser keeps after a sign-out, each with its money. */
+export function SignedOutKeys({ canErase = false }: { canErase?: boolean }) {
+  const { signedOut } = useKey();
+  if (signedOut.length === 0) return null;
+  return (
+    <ul className="stack" aria-label="Signed-out keys">
+      {signedOut.map((key) => (
+        <SignedOutKey key={key.account.address} spendingKey={key} canErase={canErase} />
+      ))}
+    </ul>
+  );
+}
+
+function SignedOutKey({ spendingKey, canErase }: { spendingKey: SpendingKey; canErase: boolean }) {
+  const { address } = spendingKey.account;
+  const { setKey } = useKey();
+  const token = useToken();
+  const { data: funds } = useFunds(address);
+  const running = new Set(useCommitments(address).data?.leases.map(({ taskId }) => taskId)).size;
+  const switching = useAction(async () => setKey(spendingKey));
+  return (
+    <li className="row spread">
+      <span>
+        <HexText value={address} label="signed-out account address" />{" "}
+        {funds && token && formatMoney(funds.free + funds.tokens, token)}
+        {running > 0 && `, and pays for ${counted(running, "run")}`}
+      </span>
+      <span className="row">
+        <Button size="small" onClick={() => switching.mutate()}>
+          Use this key
+        </Button>
+        {canErase && <EraseKey spendingKey={spendingKey} />}
+      </span>
+      {switching.error !== null && <ErrorNotice error={switching.error} />}
+    </li>
+  );
+}
+
+/** Erases a key that was never used. Any other one goes only when the user has restored it from a wallet or a file. */
+function EraseKey({ spendingKey }: { spendingKey: SpendingKey }) {
+  const { address } = spendingKey.account;
+  const market = useMarket();
+  const { erase } = useKey();
+  const [isAsking, setAsking] = useState(false);
+  const erasing = useAction(async () => {
+    // Without the chain's answer, it counts as used.
+    if (await isUsed({ market }, address).catch(() => true)) setAsking(true);
+    else erase([spendingKey]);
+  });
+  const eraseRestored = ({ key, former }: SignedIn): void => {
+    const restored = [...former, key];
+    const at = restored.findIndex(({ account }) => account.address === address);
+    if (at < 0) throw anotherKey(key, spendingKey);
+    erase(restored.slice(0, at + 1));
+  };
+  return (
+    <>
+      <Button size="small" variant="ghost" busy={erasing.isPending} onClick={() => erasing.mutate()}>
+        Erase
+      </Button>
+      <Dialog
+        open={isAsking}
+        title={`Erase the key of ${shortHex(address)}?`}
+        onClose={() => setAsking(false)}
+      >
+        <div className="stack">
+          <p>
+            Its money and its runs are lost without it. So show that you can restore it, with its wallet or
+            its file. This browser then erases its copy.
+          </p>
+          <OpenKey onKey={eraseRestored} />
+          <SaveKeyButton spendingKey={spendingKey} />
+        </div>
+      </Dialog>
+    </>
+  );
+}

@@ -1,0 +1,37 @@
+import { coinSymbol } from "@dekuper/protocol/internal";
+import { Facts } from "../../ui/facts.tsx";
+import { Card, Section } from "../../ui/page.tsx";
+import { useToken } from "../market/market-queries.ts";
+import { useNetwork } from "../network/network-provider.tsx";
+import { ContractLink, networkWords } from "../network/network-words.tsx";
+
+/** The part of the Docs page that the network file decides. */
+export function MarketFacts() {
+  const network = useNetwork();
+  const { paymentEscrow, token } = network.deployment;
+  return (
+    <Section title="This market">
+      <Card>
+        <Facts
+          facts={[
+            ["Network", networkWords(network)],
+            [
+              "Runs are paid in",
+              <span key="token">
+                {useToken()?.symbol} <ContractLink address={token} />
+              </span>,
+            ],
+            ["Gas is paid in", coinSymbol(network)],
+            ["Balances are held by", <ContractLink key="escrow" address={paymentEscrow} />],
+            [
+              "For the command",
+              <a key="file" href="/network.json" download>
+                network.json
+              </a>,
+            ],
+          ]}
+        />
+      </Card>
+    </Section>
+  );
+}

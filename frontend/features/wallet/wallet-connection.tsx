@@ -1,0 +1,70 @@
+import type { MarketWallet } from "@dekuper/client";
+import { type Connector, useConnectors } from "wagmi";
+import { HexText } from "../../ui/address.tsx";
+import { Button } from "../../ui/button.tsx";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { useAction } from "../market/use-action.ts";
+import { BURNER_ID } from "./burner-connector.ts";
+import { useWallet } from "./use-wallet.ts";
+import styles from "./wallet.module.css";
+
+const nameOf = ({ id, name }: Connector): string => (id === "injected" ? "Browser wallet" : name);
+
+/** Names the connected wallet, or offers those that can be connected. */
+export function WalletConnection(props: {
+  /** Stands above the wallets, if there are any. */
+  lead?: string;
+  /** Works with the wallet that the user chooses. Then the connected one is offered too. */
+  onWallet?: (wallet: MarketWallet) => Promise<void>;
+}) {
+  const { lead, onWallet } = props;
+  const wallet = useWallet();
+  const usable = useUsableConnectors();
+  const choosing = useAction(async (connector: Connector) => {
+    const chosen = await wallet.open(connector);
+    await onWallet?.(chosen);
+  });
+  const leaving = useAction(wallet.disconnect);
+  const offered = onWallet !== undefined || wallet.address === undefined ? usable : [];
+  const error = choosing.error ?? leaving.error;
+  return (
+    <div className={styles.list}>
+      {offered.length > 0 && lead && <p className="muted">{lead}</p>}
+      {offered.map((connector) => (
+        <Button
+          key={connector.uid}
+          size="large"
+          className={styles.choice}
+          busy={choosing.isPending && choosing.variables.uid === connector.uid}
+          disabled={choosing.isPending}
+          onClick={() => choosing.mutate(connector)}
+        >
+          <span>{nameOf(connector)}</span>
+          <small>{connector.id === BURNER_ID ? "Its money is worthless" : "In this browser"}</small>
+        </Button>
+      ))}
+      {wallet.address !== undefined && wallet.connector !== undefined ? (
+        <div className="row spread">
+          <span className="muted">
+            Connected: {nameOf(wallet.connector)} <HexText value={wallet.address} label="wallet's address" />
+          </span>
+          <Button size="small" variant="ghost" busy={leaving.isPending} onClick={() => leaving.mutate()}>
+            Disconnect
+          </Button>
+        </div>
+      ) : (
+        !usable.some(({ type }) => type === "injected") && (
+          <p className="muted">No wallet was found in this browser.</p>
+        )
+      )}
+      {error !== null && <ErrorNotice error={error} />}
+    </div>
+  );
+}
+
+/** Returns the wallets that announce themselves (EIP-6963), else `window.ethereum`, and the local test account. */
+function useUsableConnectors(): Connector[] {
+  const connectors = useConnectors();
+  const isAnnounced = connectors.some(({ type, id }) => type === "injected" && id !== "injected");
+  return connectors.filter(({ id }) => id !== "injected" || (!isAnnounced && "ethereum" in globalThis));
+}
