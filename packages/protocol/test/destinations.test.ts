@@ -88,6 +88,13 @@ describe("a provider that limits what tasks reach", () => {
       misfit && refusalWords(misfit),
       "needs to reach wandb on the Internet, the node allows nothing",
     );
-    assert.equal(closedTo(["mirror"])?.needs, "mirror");
+  });
+
+  it("names the sets that a node knows if a word is neither one of them nor a host", () => {
+    const misfit = closedTo(["huggingfce"], ["*", "mirror"]);
+    assert.equal(
+      misfit && refusalWords(misfit),
+      "huggingfce is neither a host's name nor one of the sets conda, github, huggingface, nvidia, pytorch, wandb, mirror",
+    );
   });
 });

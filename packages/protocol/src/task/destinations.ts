@@ -56,6 +56,10 @@ export function closedTo(
     return !allowed.includes(word) && (names.length === 0 || !names.every(isOpen));
   });
   if (closed === undefined) return undefined;
+  if (namesOf([closed]).length === 0) {
+    const sets = new Set([...Object.keys(destinationSets), ...allowed.filter((word) => !/[.*]/.test(word))]);
+    return { reason: "host-set", needs: closed, has: [...sets].join(", ").slice(0, 128) };
+  }
   return { reason: "network", needs: closed, has: allowed.join(", ").slice(0, 128) || "nothing" };
 }
 

@@ -68,7 +68,8 @@ export interface Misfit {
     | "memory"
     | "storage"
     | "workers"
-    | "network";
+    | "network"
+    | "host-set";
   readonly needs: string;
   readonly has: string;
 }

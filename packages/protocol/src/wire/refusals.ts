@@ -17,6 +17,7 @@ const words: Readonly<Record<string, string>> = {
   storage: "needs {needs} of storage, its largest machine has {has}",
   workers: "has room for {has} of your {needs} workers",
   network: "needs to reach {needs} on the Internet, the node allows {has}",
+  "host-set": "{needs} is neither a host's name nor one of the sets {has}",
   "no-volumes": "needs volumes, and the node keeps none for this account now",
   disk: "needs {needs} of the node's own disk, which has {has}; lower `storage`, which counts twice for each worker",
   "disk-reserved": "the node's disk is reserved for other runs; less `storage` may fit",
