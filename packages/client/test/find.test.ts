@@ -4,6 +4,7 @@ import { findOffers, type MarketNode, type ProviderChoice } from "@dekuper/clien
 import {
   type AnswerOf,
   DekuperError,
+  type ErrorCode,
   type NodeOffer,
   type RequestOf,
   type TaskSpec,
@@ -20,6 +21,8 @@ interface Node {
   readonly paid?: bigint;
   /** If undefined, the node never answers. */
   readonly answer?: AnswerOf<"offer"> | Error | undefined;
+  /** Why it does not measure a link. */
+  readonly unmeasured?: Error;
 }
 
 /** Searches among these nodes. A node's address follows from its index. */
@@ -39,7 +42,8 @@ async function search(
   });
   const links = {
     isSilent: () => false,
-    ask: (node: Address, _kind: string, { envelope }: RequestOf<"offer">, signal?: AbortSignal) => {
+    ask: (node: Address, kind: string, { envelope }: RequestOf<"offer">, signal?: AbortSignal) => {
+      if (kind === "measure") return Promise.reject(nodes[Number(node)]?.unmeasured);
       asked.push(Number(node));
       wanted.push(envelope.workers);
       const { answer } = nodes[Number(node)] ?? {};
@@ -61,6 +65,16 @@ const offered = (ratePerHour: bigint, workers = 1) => ({ workers, ratePerHour, h
 const cheap = (gpuHour: bigint) => ({ rates: { gpuHour, vCpuHour: 0n } });
 
 describe("findOffers", () => {
+  it("prices a run at two providers that measure their link only for an account with a balance", async () => {
+    const nodes = [{ answer: offered(1n) }, { answer: offered(2n) }];
+    const spec = { workers: 2, providers: 2 };
+    const refusing = (code: ErrorCode) =>
+      nodes.map((node) => ({ ...node, unmeasured: new DekuperError(code, "No.") }));
+    const { hires, ways } = await search(refusing("INSUFFICIENT_FUNDS"), spec);
+    deepEqual({ hires, ways }, { hires: 2, ways: [] });
+    equal((await search(refusing("PEER_UNREACHABLE"), spec)).hires, 0);
+  });
+
   it("does not believe a stranger's claim of a TEE", async () => {
     const spec = { resources: { ...aSpec().resources, isolation: "tee" as const } };
     const nodes = [{ offer: { isolation: "tee" as const }, answer: offered(1n) }];

@@ -52,7 +52,7 @@ export interface FoundOffers {
   readonly offers: readonly FoundOffer[];
   /** Number of providers that the run would hire together. */
   readonly hires: number;
-  /** The measured connections between them. */
+  /** The measured connections between them. Nodes measure none for an account without a balance. */
   readonly ways: readonly Way[];
   readonly declined: readonly DeclinedOffer[];
 }
@@ -101,7 +101,17 @@ async function choose(
   { offers, declined }: Pick<FoundOffers, "offers" | "declined">,
 ): Promise<FoundOffers> {
   const token = await market.token();
-  const { chosen, ways, apart } = await connect({ links, task, token, offers, most, members, signal });
+  const isQuote = members === undefined; // the order measures again
+  const { chosen, ways, apart } = await connect({
+    links,
+    task,
+    token,
+    offers,
+    most,
+    members,
+    isQuote,
+    signal,
+  });
   const refused = apart.map(({ offer, reason }) => ({ ...nameOf(offer), ...reason }));
   if (chosen.length >= Math.max(1, fewest)) {
     const others = offers.filter(

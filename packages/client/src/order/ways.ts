@@ -36,6 +36,8 @@ export async function connect(from: {
   readonly offers: readonly FoundOffer[];
   readonly most: number;
   readonly members?: readonly Address[] | undefined;
+  /** Nodes measure only for accounts with a balance. With this, others get offers as if the nodes reached each other, and no `ways`. */
+  readonly isQuote?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }): Promise<Connected> {
   const { task, token, offers } = from;
@@ -50,7 +52,7 @@ export async function connect(from: {
 }
 
 async function gather(
-  { links, task, token, most, members = [], signal }: Parameters<typeof connect>[0],
+  { links, task, token, most, members = [], isQuote = false, signal }: Parameters<typeof connect>[0],
   offers: readonly FoundOffer[],
 ): Promise<Connected> {
   const chosen: FoundOffer[] = [];
@@ -64,25 +66,32 @@ async function gather(
       continue;
     }
     const others = [...members, ...chosen.map(({ node }) => node)];
-    const found = await Promise.all(others.map((node) => measure(links, [offer.node, node], signal)));
+    const found = await Promise.all(
+      others.map((node) => measure(links, [offer.node, node], isQuote, signal)),
+    );
     const problem = found.find((way) => typeof way === "string");
     if (problem !== undefined) {
       apart.push({ offer, reason: { words: problem, isForNow: false } });
       continue;
     }
     chosen.push(offer);
-    ways.push(...found.filter((way) => typeof way !== "string"));
+    ways.push(...found.filter((way) => typeof way === "object"));
   }
   return { chosen, ways, apart };
 }
 
-/** Measures the connection between two nodes. It is enough if one of them can dial the other. Returns the reason if neither can. */
+/**
+ * Measures the connection between two nodes. It is enough if one of them can dial the other. Returns the reason if neither can, and
+ * for a quote undefined if one does not try it for this account.
+ */
 async function measure(
   links: Pick<Links, "ask">,
   between: readonly [Address, Address],
+  isQuote: boolean,
   signal: AbortSignal | undefined,
-): Promise<Way | string> {
+): Promise<Way | string | undefined> {
   let words = "";
+  let isUntried = false;
   for (const [node, other] of [between, between.toReversed() as [Address, Address]]) {
     const timeout = AbortSignal.timeout(MEASURE_MS);
     const until = signal ? AbortSignal.any([signal, timeout]) : timeout;
@@ -94,7 +103,8 @@ async function measure(
       signal?.throwIfAborted();
       if (!isDekuperError(error)) throw error;
       words ||= error.message;
+      isUntried ||= error.code === "INSUFFICIENT_FUNDS" || error.code === "NOT_ALLOWED";
     }
   }
-  return words;
+  return isQuote && isUntried ? undefined : words;
 }
