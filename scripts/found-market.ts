@@ -63,6 +63,7 @@ async function found(wish: Founding): Promise<void> {
     deployment,
     images,
     ...(Object.keys(imageCuda).length > 0 && { imageCuda }),
+    ...(wish.chart?.startsWith("oci://") && { chart: wish.chart }),
     ...(providers.length > 0 && { providers }),
   };
   const facts = await createMarket({ network: { ...network, rpcUrls: own } }).inspect();

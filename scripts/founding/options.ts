@@ -4,7 +4,7 @@ import { Command } from "commander";
 import type { Address } from "viem";
 import { readAddress } from "../../cli/src/arguments.ts";
 import { checkedName } from "../../cli/src/market/join.ts";
-import { marketImages } from "../images/images-file.ts";
+import { marketImages, readImagesFile } from "../images/images-file.ts";
 import type { MarketTerms } from "./ignite.ts";
 
 /** What the founder asks for. */
@@ -20,6 +20,8 @@ export interface Founding {
   readonly keyFile: string | undefined;
   readonly terms: MarketTerms;
   readonly images: Readonly<Record<string, string>>;
+  /** The Helm chart that was built with the images. */
+  readonly chart?: string | undefined;
   readonly providers: readonly Address[];
 }
 
@@ -75,6 +77,7 @@ export function readFounding(args: readonly string[], cwd: string): Founding {
       ...(options.images && marketImages(resolve(cwd, options.images))),
       ...Object.fromEntries((options.image ?? []).map(readImage)),
     },
+    chart: options.images && readImagesFile(resolve(cwd, options.images)).chart,
     providers: (options.provider ?? []).map((text: string) => readAddress(text, "--provider")),
   };
 }

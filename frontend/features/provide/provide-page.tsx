@@ -12,6 +12,7 @@ import { Card, Cards, PageHeader } from "../../ui/page.tsx";
 import { modelsOf } from "../gpus/models.ts";
 import { useNodes, useToken } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
+import { useNetwork } from "../network/network-provider.tsx";
 import { usePresence } from "../peers/presence.ts";
 import { ConnectList } from "../wallet/connect-list.tsx";
 import { Wallets } from "../wallet/wallets.tsx";
@@ -32,6 +33,7 @@ function Provide() {
   const config = useConfig();
   const { address } = useConnection();
   const token = useToken();
+  const { chart } = useNetwork();
   const peers = usePresence();
   const models = modelsOf(useNodes().data ?? [], peers.presence).filter(({ model }) => model !== "");
   const [typed, setTyped] = useState<string>();
@@ -39,7 +41,7 @@ function Provide() {
   const owner = isAddress(text) ? getAddress(text) : undefined;
   const connecting = useAction((connector: Connector) => connect(config, { connector }));
   const install = [
-    "helm install dekuper CHART -n dekuper-system --create-namespace --wait",
+    `helm install dekuper ${chart ?? "CHART"} -n dekuper-system --create-namespace --wait`,
     "--set-file network=network.json",
     `--set owner=${owner ?? "YOUR_WALLET"},rates.gpuHour=2.00,rates.vCpuHour=0.05`,
   ].join(" \\\n  ");
@@ -85,8 +87,14 @@ function Provide() {
           <a href="/network.json" download>
             network.json
           </a>
-          . The market's founder names the <code>CHART</code>. You need no open port.
+          . You need no open port.
         </p>
+        {chart === undefined && (
+          <p>
+            This market names no published chart. Ask its founder for the <code>CHART</code>, or build one
+            with <code>npm run images</code> in Dekuper's repository.
+          </p>
+        )}
         <Snippet text={install} />
         <p>Send gas to the address that this shows. The node then tests your cluster, and sells.</p>
         <Snippet text="kubectl exec -n dekuper-system deploy/dekuper -- dekuper node status" />

@@ -44,6 +44,11 @@ export const networkSchema = z.object({
   images: z.record(z.string(), z.string()),
   /** The CUDA versions of those images that have one, by their short names. */
   imageCuda: z.record(z.string(), z.string().regex(/^\d{1,3}\.\d{1,3}$/)).optional(),
+  /** The Helm chart that the market's providers install, if its founder has published one. */
+  chart: z
+    .string()
+    .regex(/^oci:\/\/[\w./:@+-]{1,256}$/)
+    .optional(),
   /** The nodes of a closed market: clients hire no others. Missing if the market is open. */
   providers: z.array(typedAddress).max(256).optional(),
   /** As `HOST:PORT`. They tell peers behind NAT their public address: see `rtcConfigurationOf`. */
