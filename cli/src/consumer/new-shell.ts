@@ -1,5 +1,6 @@
 /** `dekuper shell --gpu H100`: a machine with the project, for as long as the shell is open. */
 import { posix } from "node:path";
+import { SHELL_TASK } from "@dekuper/client";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
@@ -13,11 +14,6 @@ import { type TaskFlags, taskOptionsOf } from "../running/task-flags.ts";
 import { runIn } from "./session-streams.ts";
 import { reachWorker } from "./worker.ts";
 
-/** The task's command writes its variables here, once the setup is over. */
-const VARIABLES = "/tmp/.dekuper-shell";
-const HOLD = `export -p >${VARIABLES}.new && mv ${VARIABLES}.new ${VARIABLES}; while :; do sleep 3600; done`;
-const AWAIT = ["sh", "-c", `until [ -e ${VARIABLES} ]; do sleep 0.2; done`];
-
 export async function newShell(
   context: CommandContext,
   command: readonly string[],
@@ -26,8 +22,8 @@ export async function newShell(
   const { out, progress } = context;
   const here = process.cwd();
   const found = await commandTask(command.length > 0 ? command : ["bash"], { ...flags, name: "shell" }, here);
-  const file = found.file && { ...found.file, command: HOLD };
-  const options = { ...context.options, duration: flags.duration ?? "2h" };
+  const file = found.file && { ...found.file, command: SHELL_TASK.command };
+  const options = { ...context.options, duration: flags.duration ?? SHELL_TASK.duration };
   const task = await taskOptionsOf({ env: context.env, options }, { ...found, ...(file && { file }) });
   const commandText = command.length > 0 ? command.map(quoted).join(" ") : "your shell, until you leave it";
   const inferred = { hasFile: false, warnings: [], ...task.file?.inferred, commandText };
@@ -52,7 +48,7 @@ export async function newShell(
       progress.step("setting up", `dekuper logs ${name} -f shows that`);
       const waiting = await worker.session.links.shell(
         worker.node,
-        { ...worker.place, command: AWAIT },
+        { ...worker.place, command: ["sh", "-c", SHELL_TASK.awaitSetup] },
         context.signal,
       );
       let exitCode: number | undefined;
@@ -60,7 +56,7 @@ export async function newShell(
       waiting.close();
       if (exitCode !== 0) throw new DekuperError("WRONG_STATE", "The run has ended.");
       const folder = quoted(posix.join("/input", projectAt(here).folder ?? ""));
-      const start = `. ${VARIABLES}; cd ${folder} && ${command.length > 0 ? 'exec "$@"' : 'exec "$(command -v bash || echo sh)"'}`;
+      const start = `${SHELL_TASK.takeVariables}; cd ${folder} && ${command.length > 0 ? 'exec "$@"' : SHELL_TASK.shell}`;
       const words = command.length === 1 && /\s/.test(command[0] ?? "") ? ["sh", "-c", ...command] : command;
       return runIn(context, worker, ["sh", "-c", start, "sh", ...words]);
     };

@@ -1,5 +1,4 @@
-import { createHmac } from "node:crypto";
-import { inferTask, placeOf, poll, type RunOverview } from "@dekuper/client";
+import { inferTask, NOTEBOOK_TASK, notebookTokenOf, placeOf, poll, type RunOverview } from "@dekuper/client";
 import { forwardPort, originOf, projectRootOf } from "@dekuper/client/node";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
@@ -20,8 +19,7 @@ interface Options extends TaskFlags {
 }
 
 const FILE = "notebook.task.yaml";
-const PORT = 8888;
-const COMMAND = `jupyter lab --ip 127.0.0.1 --port ${PORT} --no-browser --allow-root --notebook-dir /input`;
+const { port: PORT } = NOTEBOOK_TASK;
 
 /** `dekuper notebook` */
 export const notebook: Handler<Options> = async (context, _args, options) => {
@@ -37,10 +35,7 @@ export const notebook: Handler<Options> = async (context, _args, options) => {
       run.state === "running" && run.isActive && run.name === name && run.record?.origin.project === project,
   );
   const session = running ? sessionFor(await context.session(), running.consumer) : await context.session();
-  // Other users of this machine can reach the port. The token is the same each time, so that the command can connect again.
-  const token = createHmac("sha256", session.key.reveal())
-    .update(`dekuper notebook ${project}`)
-    .digest("hex");
+  const token = notebookTokenOf(session.key, project);
   const run =
     running ??
     (await start(context, wanted, { ...options, env: [...(options.env ?? []), `JUPYTER_TOKEN=${token}`] }));
@@ -128,18 +123,18 @@ async function taskFor(gpu: string | undefined): Promise<NamedTask & Required<Pi
   const { root, ...place } = projectAt(here);
   const { file: made } = await inferTask({
     ...place,
-    command: COMMAND.split(" "),
+    command: NOTEBOOK_TASK.command.split(" "),
     name: "notebook",
     taskFolder: place.folder,
     gpu: gpu ?? saved?.file.resources.gpu?.toString() ?? "1",
-    extra: ["jupyterlab"],
+    extra: NOTEBOOK_TASK.packages,
   });
   const loose = async () =>
     (await place.files.list("")).flatMap((from) => (/\.(py|ipynb)$/.test(from) ? { from } : []));
   const file = {
     ...made,
     ...(projectRootOf(here) === undefined && { inputs: await loose() }),
-    resources: { ...made.resources, duration: "2h" },
+    resources: { ...made.resources, duration: NOTEBOOK_TASK.duration },
     inferred: { warnings: made.inferred?.warnings ?? [], hasFile: true },
   };
   const text = generatedText(file, "dekuper notebook");

@@ -28,9 +28,11 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
   const options = await taskOptionsOf(context, wanted);
   // A plan refuses what the sweep would refuse.
   if (trials && flags.metric !== undefined) goalOf(flags.metric);
-  if (trials?.[0]) taskOfTrial(options.file ?? (await readTaskFile(wanted.path)), 1, trials[0]);
+  const file = trials && (options.file ?? (await readTaskFile(wanted.path)));
+  const swept = file && { file: { ...file, swept: taskOfTrial(file, 1, trials[0] ?? {}).swept ?? [] } };
   const proposal = await session.dekuper.plan(wanted.path, {
     ...options,
+    ...swept,
     resume,
     earlier,
     wait,
@@ -53,7 +55,7 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
     exitCode: proposal.offers.length === 0 ? 1 : 0,
     print: (out) => {
       printPlan(out, proposal, wanted.again);
-      for (const words of trials?.[0] ? sweepWords(proposal, trials[0]) : []) out.paragraph(`\n${words}`);
+      for (const words of trials ? sweepWords(proposal) : []) out.paragraph(`\n${words}`);
       const others = namesakes.filter(({ id }) => id !== warm?.run.id);
       if (others.length > 0) out.paragraph("\nStill running under this name:", "yellow");
       for (const run of others) out.paragraph(runLine(session, run));

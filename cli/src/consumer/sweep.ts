@@ -43,11 +43,11 @@ export async function sweep(
   if (flags.metric !== undefined) goalOf(flags.metric);
   const session = await context.session();
   const reporter = new Reporter(context);
-  const [values = {}] = trialsOf(flags.sweep);
+  const values = trialsOf(flags.sweep);
   let isSubmitted = false;
   const runs = await session.dekuper
     .sweep(wanted.path, flags.sweep, {
-      ...questionsOf(context, session, flags, reporter, (proposal) => sweepWords(proposal, values)),
+      ...questionsOf(context, session, flags, reporter, sweepWords),
       ...(await taskOptionsOf(context, wanted)),
       to: flags.to,
       onEvent: (event) => (isSubmitted ? undefined : reporter.show(event)),
@@ -67,7 +67,7 @@ export async function sweep(
       if (proposal?.controller) await first.start();
       if (flags.detach) return detachedTrials(context, runs, sweepName, flags.metric, told);
       onFollowing();
-      return followTrials(context, runs, flags.metric, { told, values: trialsOf(flags.sweep) });
+      return followTrials(context, runs, flags.metric, { told, values });
     },
   );
 }

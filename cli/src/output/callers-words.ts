@@ -29,7 +29,7 @@ export interface Caller {
   readonly hasFile: boolean;
 }
 
-export const callerOf = (env: NodeJS.ProcessEnv, options: object): Caller => ({
+export const callerOf = (env: NodeJS.Dict<string>, options: object): Caller => ({
   isPython: env[CALLER] === "python",
   flags: Object.keys(options).map(
     (name) => `--${name.replace(/[A-Z]/g, (first) => `-${first.toLowerCase()}`)}`,

@@ -158,13 +158,21 @@ export type { EnvFiles } from "./env/task-variables.ts";
 /** @internal */
 export { isKeyPath } from "./inputs/key-files.ts";
 /** @internal */
-export { layOutPicked } from "./inputs/picked.ts";
+export { exclusionsIn, layOutPicked, pickedProject } from "./inputs/picked.ts";
+/** @internal */
+export { affordableSeconds } from "./order/limits.ts";
 /** @internal */
 export { wasOrdered } from "./order/mining.ts";
 /** @internal */
 export { quotedArgument, splitAtArguments } from "./project/command-text.ts";
 /** @internal */
-export { listedFiles } from "./project/files.ts";
+export {
+  interactiveKindOf,
+  NOTEBOOK_TASK,
+  notebookPortOf,
+  notebookTokenOf,
+  SHELL_TASK,
+} from "./project/interactive.ts";
 /** @internal */
 export { SCRIPT } from "./project/sources.ts";
 /** @internal */

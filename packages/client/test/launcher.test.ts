@@ -38,6 +38,20 @@ describe("a task with several GPUs or workers", () => {
     );
   });
 
+  it("gets a warning that names dekuper.torch at several providers, unless its script imports that", async () => {
+    const warningsOf = async (fields: string, script: string) =>
+      (await prepared(`${fields}\ncommand: python3 a.py`, { inputs: { "a.py": script } })).warnings?.map(
+        ({ message }) => message,
+      );
+    const separate =
+      "command: the 2 providers train separate models. `dekuper.torch` joins them in two lines";
+    deepEqual(await warningsOf("providers: 2", PLAIN), [`${separate}.`]);
+    deepEqual(await warningsOf("providers: 2\ngpu: 8", DDP), [
+      `${separate}, with \`torchrun\` for each provider's processes.`,
+    ]);
+    deepEqual(await warningsOf("providers: 2", `${PLAIN}import dekuper.torch`), []);
+  });
+
   it("gets none if its command has a launcher, or starts a program that cannot be read", async () => {
     const inputs = { "train.py": DDP, "go.sh": "set -e\ntorchrun train.py" };
     for (const command of [

@@ -22,3 +22,4 @@ export {
   readFees,
   readGasPrices,
 } from "./chain/gas.ts";
+export { taskFileProblemsOf } from "./task-file/problem.ts";

@@ -53,9 +53,11 @@ const HARMLESS =
  */
 export async function missingLauncher(
   text: string,
-  { resources: { gpus }, workers, shareBytes }: Pick<TaskSpec, "resources" | "workers" | "shareBytes">,
+  spec: Pick<TaskSpec, "resources" | "workers" | "providers" | "shareBytes">,
   inputs: SourceFolder | undefined,
 ): Promise<TaskWarning[]> {
+  const { workers, providers = 1, shareBytes } = spec;
+  const { gpus } = spec.resources;
   if (gpus < 2 && workers < 2) return [];
   const shellScripts = (await namedScripts(text, inputs)).filter(({ path }) => path.endsWith(".sh"));
   const shell = [text, ...shellScripts.map((script) => script.text)].map(codeOf).join("\n");
@@ -71,6 +73,11 @@ export async function missingLauncher(
   const isRepeated =
     workers > 1 && shareBytes === undefined && !KNOWS_RANK.test(shell + code) && !importsDekuperTorch(code);
   if (!isIdle && !isRepeated) return [];
+  if (isRepeated && providers > 1) {
+    const remedy = `\`dekuper.torch\` joins them in two lines${isIdle || workers > providers ? ", with `torchrun` for each provider's processes" : ""}.`;
+    const message = `command: the ${providers} providers train separate models. ${remedy}`;
+    return [{ kind: "separate-models", message }];
+  }
   const faults = [
     isIdle && `it uses 1 of ${workers > 1 ? "each worker's" : "its"} ${gpus} GPUs`,
     isRepeated && `the ${workers} workers do not train together`,

@@ -2,6 +2,7 @@ import { DekuperError, isRemote, type TaskFile } from "@dekuper/protocol";
 import ignore, { type Ignore } from "ignore";
 import { parentsOf } from "../data/layout.ts";
 import { blobFile } from "../data/sources.ts";
+import { joined, type Location, listedFiles, type ProjectFiles } from "../project/files.ts";
 import type { WrittenInput } from "../sources/source.ts";
 import { emptyFoldersOf, withEmptyFolders } from "./empty-folders.ts";
 import { holdsKey, isKeyPath, mayHoldKey } from "./key-files.ts";
@@ -15,11 +16,15 @@ import { commandNames, usesOf } from "./uses.ts";
 export interface PickedFile {
   readonly path: string;
   readonly blob: Blob;
+  /** @internal Git ignores it, so it is uploaded only if an input names it. */
+  readonly isIgnored?: true | undefined;
 }
 
 const TOOLS = /(^|\/)(\.git|node_modules|\.dekuper|__pycache__)(\/|$)/;
 /** What identifies a virtual environment, or the result of an earlier run. */
 const MADE_HERE = /^(.+)\/(pyvenv\.cfg$|conda-meta\/|\.dekuper\/)/;
+/** Git often ignores these, but the task needs them. */
+const LOCK_FILE = /(^|\/)(uv|poetry)\.lock$/;
 const OWN_RULES = [".skyignore", ".dstackignore", ".dekuperignore"];
 const nameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
 
@@ -35,10 +40,12 @@ export async function choosePicked(
   readonly kept: readonly PickedFile[];
   readonly leftOut: readonly string[];
   readonly folders: readonly PickedFile[];
+  /** @internal The lock files among those that git ignores. */
+  readonly locks: readonly PickedFile[];
 }> {
   const made = new Set(files.flatMap(({ path }) => MADE_HERE.exec(path)?.[1] ?? []));
   const own = files.filter(({ path }) => !TOOLS.test(path) && !parentsOf(path).some((one) => made.has(one)));
-  const isIgnored = await rulesIn(own, [...(isProject ? [".gitignore"] : []), ...OWN_RULES]);
+  const isIgnored = await exclusionsIn(own, isProject);
   const kept: PickedFile[] = [];
   const leftOut = new Set(made);
   const pointers: string[] = [];
@@ -55,7 +62,36 @@ export async function choosePicked(
     throw lfsPointersError(pointers, "Run `git lfs pull` there, and add the folder again.");
   const isExcluded = await rulesIn(own, OWN_RULES);
   const ignored = [...leftOut].filter((path) => path.endsWith("/") && !isExcluded(path));
-  return { kept, leftOut: [...leftOut], folders: await emptyFoldersAmong(files, ignored) };
+  const locks = own
+    .filter(({ path }) => LOCK_FILE.test(path) && leftOut.has(path) && !isExcluded(path))
+    .map((file) => ({ ...file, isIgnored: true as const }));
+  return { kept, leftOut: [...leftOut], folders: await emptyFoldersAmong(files, ignored), locks };
+}
+
+/** Returns a test for the paths that the rules among these files exclude. A folder's path ends with a slash. */
+export async function exclusionsIn(
+  files: readonly PickedFile[],
+  isProject: boolean,
+): Promise<(path: string) => boolean> {
+  const isIgnored = await rulesIn(files, [...(isProject ? [".gitignore"] : []), ...OWN_RULES]);
+  return (path) => TOOLS.test(path) || isIgnored(path);
+}
+
+/** Opens picked files for `inferTask`. */
+export function pickedProject(files: readonly PickedFile[]): ProjectFiles {
+  const listed = listedFiles(
+    files.filter(({ path }) => !path.endsWith("/")),
+    async ({ blob }, most) => new Uint8Array(await blob.slice(0, most).arrayBuffer()),
+  );
+  const locate = async (typed: string, folder: string): Promise<Location> => {
+    const path = normalPath(joined(folder, typed));
+    if (/^[/~]/.test(typed) || /^\.\.(\/|$)/.test(path))
+      return { path: undefined, exists: false, isIgnored: false };
+    const file = files.find((one) => one.path === path);
+    const exists = file !== undefined || (await listed.list(path)).length > 0;
+    return { path, exists, isIgnored: file?.isIgnored === true };
+  };
+  return { ...listed, locate };
 }
 
 async function emptyFoldersAmong(
@@ -121,8 +157,9 @@ export async function layOutPicked(
     entries: files
       .filter(({ path }) => root === "" || path === root || path.startsWith(`${root}/`))
       .filter(
-        ({ path }) =>
-          path === normalPath(written.from) || !(isKeyPath(path, false) || envFiles.includes(path)),
+        ({ path, isIgnored }) =>
+          path === normalPath(written.from) ||
+          !(isIgnored || isKeyPath(path, false) || envFiles.includes(path)),
       )
       .map((one) => ({
         kind: "file",

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { basename, dirname, parse, relative, resolve } from "node:path";
 import {
   DekuperError,
@@ -15,6 +16,7 @@ import { readImageConfig, registryOf, resolveImage, threadSealer } from "@dekupe
 import type { Hex } from "viem";
 import type { SpendingKey } from "../account/keys.ts";
 import type { TokenInfo } from "../chain/account.ts";
+import { slipsIn } from "../command/slips.ts";
 import { variablesOf } from "../env/task-variables.ts";
 import { excludedPathWarnings } from "../project/excluded-paths.ts";
 import { cudaInConfig, cudaOfImage } from "../task/image-cuda.ts";
@@ -31,7 +33,6 @@ import { chooseProject, existingVolumes, type KnownProjects } from "./project-na
 import { checkTarget } from "./results.ts";
 import { readSettingsFile, whyUnreadable } from "./settings-file.ts";
 import { fetchedInputsOf } from "./sources/fetched-inputs.ts";
-import { unsentScripts } from "./unsent-scripts.ts";
 
 /** File names that say nothing about a task. The folder's name is used instead. */
 const GENERIC = /^(task|dekuper|job|config)$/i;
@@ -135,7 +136,7 @@ export async function loadTask(from: {
         ...(task.warnings ?? []),
         ...(inputs.warnings ?? []),
         ...(project?.warnings ?? []),
-        ...unsentScripts(read, folder, inputs),
+        ...(await slipsIn(read, inputs, (script) => existsSync(resolve(folder, script)))),
         ...(read.inferred
           ? await excludedPathWarnings(String(read.command), inputs, typedIn(read, folder))
           : []),

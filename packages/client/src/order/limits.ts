@@ -26,6 +26,10 @@ export function tooDear(
   return undefined;
 }
 
+/** Returns the longest time limit that a budget pays for at this hourly price, in seconds. It is negative if saving the result may cost more. */
+export const affordableSeconds = (spec: Limits["spec"], budget: bigint, rate: bigint): number =>
+  Number((budget * 3600n) / rate) - leaseSeconds({ ...spec, duration: 0 });
+
 /** Returns why an offer is declined, if its hourly price breaks a limit. `before` begins the words. */
 export function priceRefusal(
   task: Limits,

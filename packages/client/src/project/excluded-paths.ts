@@ -18,13 +18,14 @@ const MAX_LINE_LENGTH = 1_000;
 
 /**
  * Warns of paths that are not uploaded although a task's code or its settings name them, or a file in them. The user
- * decides: what git ignores may be private. `typed` returns a path of the project as the user would type it.
+ * decides: what git ignores may be private. `inTerminal` returns a path of the project as the user would type it in a terminal.
  */
 export async function excludedPathWarnings(
   command: string,
   inputs: SourceFolder & { readonly leftOut: readonly string[] },
-  typed: (path: string) => string,
+  inTerminal?: (path: string) => string,
 ): Promise<TaskWarning[]> {
+  const typed = inTerminal ?? String;
   const excluded = inputs.leftOut.filter((path) => !NO_INPUT.test(path) && !isKeyPath(path, false));
   if (excluded.length === 0) return [];
   const code = [command, ...(await sourcesOf({ text: command, words: [] }, inputs))];
@@ -67,6 +68,7 @@ export async function excludedPathWarnings(
     found.length === 1
       ? `${typed(first)}, which is`
       : `${typed(first)} and ${found.length - 1} more, which are`;
-  const message = `The code names ${paths} not uploaded. If the run reads that, add --input ${input}.`;
+  const remedy = inTerminal ? `--input ${input}` : `${input} by itself`;
+  const message = `The code names ${paths} not uploaded. If the run reads that, add ${remedy}.`;
   return [{ kind: "excluded-path-named", message }];
 }

@@ -2,11 +2,13 @@ import { DekuperError, type TaskFile } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { SpendingKey } from "../account/keys.ts";
 import type { Market } from "../chain/market.ts";
+import { slipsIn } from "../command/slips.ts";
 import { parseEnvFiles } from "../env/env-files.ts";
 import { variablesOf } from "../env/task-variables.ts";
 import { normalPath } from "../inputs/layout.ts";
 import { layOutPicked, notPicked, type PickedFile } from "../inputs/picked.ts";
 import type { Links } from "../peer/links.ts";
+import { excludedPathWarnings } from "../project/excluded-paths.ts";
 import type { RunStore } from "../runs/run.ts";
 import { earlierRunSource } from "../sources/earlier-run.ts";
 import { hubSource } from "../sources/hub.ts";
@@ -33,6 +35,8 @@ export async function loadPickedTask(from: {
   readonly file: TaskFile;
   /** The files beside the task file. */
   readonly files: readonly PickedFile[];
+  /** @internal The paths that `choosePicked` has excluded. */
+  readonly leftOut?: readonly string[] | undefined;
   /** Values for the names in `env` that have none. */
   readonly env?: Readonly<Record<string, string>> | undefined;
   readonly market: Market;
@@ -77,5 +81,14 @@ export async function loadPickedTask(from: {
     project,
     salt,
   });
-  return { ...(await locateVolumes(task, from)), warnings: [...(task.warnings ?? []), ...warnings] };
+  const leftOut = from.leftOut?.map((path) => path.replace(/\/$/, "")) ?? [];
+  return {
+    ...(await locateVolumes(task, from)),
+    warnings: [
+      ...(task.warnings ?? []),
+      ...warnings,
+      ...(await slipsIn(file, inputs, (script) => files.some(({ path }) => path === normalPath(script)))),
+      ...(file.inferred ? await excludedPathWarnings(String(file.command), { ...inputs, leftOut }) : []),
+    ],
+  };
 }

@@ -19,13 +19,17 @@ export function trialsOf(sweeps: readonly string[]): readonly TrialValues[] {
   for (const sweep of sweeps) {
     const [, name = "", list = ""] = SWEEP.exec(sweep) ?? [];
     const values = list.match(isOverride(name) ? OVERRIDE_VALUE : /[^,]+/g) ?? [];
-    if (values.length === 0)
-      throw new DekuperError("USAGE", `--sweep: got ${JSON.stringify(sweep)}, expected lr=1e-3,1e-4.`);
+    if (values.length === 0) throw wrongSweep(JSON.stringify(sweep), "lr=1e-3,1e-4");
     trials = trials.flatMap((trial) => values.map((value) => ({ ...trial, [name]: value })));
   }
   if (trials.length <= MAX_TRIALS) return trials;
-  throw new DekuperError("USAGE", `--sweep: got ${trials.length} trials, expected at most ${MAX_TRIALS}.`);
+  throw wrongSweep(`${trials.length} trials`, `at most ${MAX_TRIALS}`);
 }
+
+const wrongSweep = (got: string, expected: string): DekuperError =>
+  new DekuperError("USAGE", `--sweep: got ${got}, expected ${expected}.`, {
+    details: { field: "sweep", got, expected },
+  });
 
 /** The task of one trial, from 1. `lr` sets the variable LR if the file has one of that name. Throws `USAGE`. */
 export function taskOfTrial(file: TaskFile, number: number, values: TrialValues): TaskFile {
@@ -57,7 +61,7 @@ export function taskOfTrial(file: TaskFile, number: number, values: TrialValues)
     file,
     overrides.map((override) => override.join("=")),
   );
-  return { ...task, env, name: `${file.name.slice(0, 58)}-${number}` };
+  return { ...task, env, swept: [...swept], name: `${file.name.slice(0, 58)}-${number}` };
 }
 
 /** `lr=1e-3 epochs=4` */

@@ -13,6 +13,7 @@ export interface TaskFileProblem {
 
 /** Maximum number of problems in one error. */
 const SHOWN = 5;
+const problemsOfError = new WeakMap<Error, readonly TaskFileProblem[]>();
 
 /** `TASK_FILE_INVALID` with a line for each problem. */
 export function invalidFile(
@@ -26,11 +27,17 @@ export function invalidFile(
     const what = expected === "" ? got : `got ${got}, expected ${expected}`;
     return `${fileName}:${line}: ${field === "" ? "" : `${field}: `}${what}`;
   });
-  return new DekuperError("TASK_FILE_INVALID", lines.join("\n"), {
+  const error = new DekuperError("TASK_FILE_INVALID", lines.join("\n"), {
     details: { ...first },
     ...(hint === undefined ? {} : { hint }),
   });
+  problemsOfError.set(error, sorted);
+  return error;
 }
+
+/** Returns all mistakes behind an error of `parseTaskFile`, whose details hold only the first. */
+export const taskFileProblemsOf = (error: Error): readonly TaskFileProblem[] | undefined =>
+  problemsOfError.get(error);
 
 /** Shortens a text to the beginning of its first line. */
 export function shortened(text: string): string {

@@ -335,6 +335,8 @@ export type TaskFile = z.infer<typeof taskFileSchema> & {
     /** Variables whose values are part of its paths or its image. */
     readonly expanded?: readonly string[];
   };
+  /** @internal Set for a trial of a sweep: the variables in which the trials differ. */
+  swept?: readonly string[];
   /** Set for a task that `inferTask` has made. */
   inferred?: {
     /** False if no task file holds it. */

@@ -49,5 +49,9 @@ const DISTRIBUTIONS: ReadonlyMap<string, string> = new Map([
 
 export const isStandard = (module: string): boolean => module.startsWith("_") || STANDARD.has(module);
 
+/** Tells whether a word is the name of a well-known package, or of its module. */
+export const isWellKnown = (name: string): boolean =>
+  /^(torch(vision)?|numpy)$/.test(name) || [...DISTRIBUTIONS].flat().includes(name);
+
 /** Undefined unless the module is well known. */
 export const distributionOf = (module: string): string | undefined => DISTRIBUTIONS.get(module);
