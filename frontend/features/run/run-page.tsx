@@ -23,10 +23,11 @@ import { Goodput } from "./goodput.tsx";
 import styles from "./run.module.css";
 import { RunHead } from "./run-head.tsx";
 import { RunMap } from "./run-map.tsx";
+import { tabsOf } from "./run-tabs.ts";
 import { useSpec } from "./use-spec.ts";
 
 const ShellTab = dynamic(async () => (await import("../workers/shell-tab.tsx")).ShellTab);
-const TABS = ["Overview", "Log", "Charts", "Shell", "Files", "Details"] as const;
+const NotebookTab = dynamic(async () => (await import("../notebook/notebook-tab.tsx")).NotebookTab);
 
 /** One run, by its task id; or the order that will become one. */
 export function RunPage() {
@@ -64,9 +65,10 @@ function ShownRun({ run, token }: { run: RunOverview; token: Token }) {
   const view = useRunView(run);
   const watch = useWatch(run);
   const shown = { run, view, spec: useSpec(run) };
-  const tab = TABS.find((name) => name.toLowerCase() === query.tab) ?? "Overview";
+  const tabs = tabsOf(shown.spec);
+  const tab = tabs.find((name) => name.toLowerCase() === query.tab) ?? tabs[0];
   const [rank, setRank] = useState<number>();
-  // A shell stays open behind the other tabs.
+  // A shell stays open behind the other tabs, and so does JupyterLab.
   const [hasShell, setHasShell] = useState(false);
   if (tab === "Shell" && !hasShell) setHasShell(true);
   const onChoose = (rank: number | undefined) => {
@@ -90,10 +92,10 @@ function ShownRun({ run, token }: { run: RunOverview; token: Token }) {
     <div className="stack">
       <RunHead {...shown} token={token} />
       <nav className={styles.tabs} aria-label="Run">
-        {TABS.map((name) => (
+        {tabs.map((name) => (
           <Link
             key={name}
-            href={`/runs/${run.id}${name === "Overview" ? "" : `?tab=${name.toLowerCase()}`}`}
+            href={`/runs/${run.id}${name === tabs[0] ? "" : `?tab=${name.toLowerCase()}`}`}
             shallow
             aria-current={name === tab ? "page" : undefined}
           >
@@ -127,6 +129,11 @@ function ShownRun({ run, token }: { run: RunOverview; token: Token }) {
       {hasShell && (
         <div hidden={tab !== "Shell"}>
           <ShellTab {...shown} />
+        </div>
+      )}
+      {tabs[0] === "JupyterLab" && (
+        <div hidden={tab !== "JupyterLab"}>
+          <NotebookTab {...shown} />
         </div>
       )}
       {tab === "Files" && <FilesTab {...shown} />}

@@ -1,5 +1,5 @@
 import "@xterm/xterm/css/xterm.css";
-import { type LeaseAt, placeOf } from "@dekuper/client";
+import { interactiveKindOf, type LeaseAt, placeOf, SHELL_TASK } from "@dekuper/client";
 import { FitAddon } from "@xterm/addon-fit";
 import { Terminal } from "@xterm/xterm";
 import { useEffect, useRef, useState } from "react";
@@ -12,30 +12,42 @@ import type { Shown } from "../run/use-spec.ts";
 import styles from "./log.module.css";
 import { WorkerSelect } from "./worker-select.tsx";
 
-/** A shell in any worker. Ports are left to the command: a task's page must not run in the origin that holds the key. */
-export function ShellTab({ run, view: { status } }: Shown) {
+const { awaitSetup, takeVariables, shell } = SHELL_TASK;
+/** The shell of a run that exists for it, with what its setup has installed. */
+const AFTER_SETUP = [
+  "sh",
+  "-c",
+  `echo "Waiting for the setup. The log shows it."; ${awaitSetup}; ${takeVariables}; ${shell}`,
+];
+
+/** A shell in any worker. */
+export function ShellTab({ run, view: { status }, spec }: Shown) {
   const [rank = 0, setRank] = useState<number>();
   const [session, setSession] = useState(0);
   if (run.state !== "running" || (status?.phase !== "running" && status?.keepsUntil === undefined))
     return <Empty title="No shell now">There is one while the command runs.</Empty>;
   return (
     <div className="stack">
-      <Shell key={session} {...placeOf(run, rank, status.workers.length)} />
+      <Shell
+        key={session}
+        {...placeOf(run, rank, status.workers.length)}
+        awaitsSetup={spec !== undefined && interactiveKindOf(spec.command) === "shell"}
+      />
       <div className="row">
         <WorkerSelect count={status.workers.length} rank={rank} onChoose={setRank} />
         <Button size="small" onClick={() => setSession(session + 1)}>
           New shell
         </Button>
         <p className="muted">
-          Shift and Tab leave the shell. For a port, such as Jupyter's, use the command:
+          Shift and Tab leave the shell. For a port, such as TensorBoard's, use the command:
         </p>
       </div>
-      <Snippet text={`dekuper forward ${run.taskId.slice(0, 10)} 8888`} />
+      <Snippet text={`dekuper forward ${run.taskId.slice(0, 10)} 6006`} />
     </div>
   );
 }
 
-function Shell({ node, taskId, index, rank }: LeaseAt & { rank: number }) {
+function Shell({ node, taskId, index, rank, awaitsSetup }: LeaseAt & { rank: number; awaitsSetup: boolean }) {
   const links = useLinks();
   const box = useRef<HTMLDivElement>(null);
   useEffect(() => {
@@ -58,7 +70,13 @@ function Shell({ node, taskId, index, rank }: LeaseAt & { rank: number }) {
     const say = (words: string) => closed.signal.aborted || terminal.writeln(`\r\n[${words}]`);
     const talk = async () => {
       const size = () => ({ columns: terminal.cols, rows: terminal.rows });
-      const request = { taskId, index, rank, command: [], terminal: { ...size(), type: "xterm-256color" } };
+      const request = {
+        taskId,
+        index,
+        rank,
+        command: awaitsSetup ? AFTER_SETUP : [],
+        terminal: { ...size(), type: "xterm-256color" },
+      };
       const session = await links.shell(node, request, closed.signal, (isCut) =>
         say(isCut ? "The connection broke. Trying again." : "Connected again."),
       );
@@ -79,7 +97,7 @@ function Shell({ node, taskId, index, rank }: LeaseAt & { rank: number }) {
       resized.disconnect();
       terminal.dispose();
     };
-  }, [links, node, taskId, index, rank]);
+  }, [links, node, taskId, index, rank, awaitsSetup]);
   return (
     <section className={styles.terminal} aria-label="Shell">
       <div ref={box} className={styles.tall} />

@@ -1,0 +1,86 @@
+import { DekuperError, type WorkerSession } from "@dekuper/protocol";
+import { concatBytes } from "viem";
+
+/** A TCP connection to a worker's port, as `links.dial` gives it. */
+export type Dialed = Pick<WorkerSession, "write" | "pieces" | "close">;
+
+/** The most that a page holds of one answer or message. */
+export const MAX_MESSAGE_BYTES = 256 * 2 ** 20;
+const MAX_LINE_BYTES = 64 * 1024;
+const NEWLINE = 10;
+
+export const malformed = (what: string): DekuperError =>
+  new DekuperError("MESSAGE_INVALID", `The worker's port has sent ${what}.`);
+
+/** Reads a connection by lines and by lengths. Each read throws `PEER_UNREACHABLE` if it ends too early. */
+export class Connection {
+  readonly #session: Dialed;
+  readonly #pieces: ReturnType<Dialed["pieces"]>;
+  #unread: Uint8Array = new Uint8Array();
+  /** Bytes that have come so far. */
+  received = 0;
+
+  constructor(session: Dialed) {
+    this.#session = session;
+    this.#pieces = session.pieces();
+  }
+
+  write(...parts: readonly Uint8Array[]): Promise<void> {
+    return this.#session.write(concatBytes(parts));
+  }
+
+  close(): void {
+    this.#session.close();
+  }
+
+  /** Returns the next line, without its end. */
+  async line(): Promise<string> {
+    const parts: Uint8Array[] = [];
+    for (let size = 0; size <= MAX_LINE_BYTES; ) {
+      await this.#need();
+      const end = this.#unread.indexOf(NEWLINE);
+      parts.push(this.#take(end < 0 ? this.#unread.length : end + 1));
+      if (end >= 0) return new TextDecoder("latin1").decode(concatBytes(parts)).trimEnd();
+      size += parts.at(-1)?.length ?? 0;
+    }
+    throw malformed("too long a line");
+  }
+
+  async bytes(length: number): Promise<Uint8Array<ArrayBuffer>> {
+    if (!Number.isInteger(length) || length < 0 || length > MAX_MESSAGE_BYTES)
+      throw malformed("too large a message");
+    const whole = new Uint8Array(length);
+    for (let at = 0; at < length; ) {
+      await this.#need();
+      const part = this.#take(length - at);
+      whole.set(part, at);
+      at += part.length;
+    }
+    return whole;
+  }
+
+  /** Returns some of the next bytes, and none at the end. */
+  async some(): Promise<Uint8Array> {
+    await this.#fill();
+    return this.#take(this.#unread.length);
+  }
+
+  #take(most: number): Uint8Array {
+    const taken = this.#unread.subarray(0, most);
+    this.#unread = this.#unread.subarray(taken.length);
+    return taken;
+  }
+
+  async #fill(): Promise<void> {
+    if (this.#unread.length > 0) return;
+    const { value } = await this.#pieces.next();
+    if (value !== undefined && "bytes" in value) this.#unread = value.bytes;
+    this.received += this.#unread.length;
+  }
+
+  async #need(): Promise<void> {
+    await this.#fill();
+    if (this.#unread.length === 0)
+      throw new DekuperError("PEER_UNREACHABLE", "The worker's port has closed the connection.");
+  }
+}

@@ -1,0 +1,108 @@
+import { fetchSpec, notebookPortOf, notebookTokenOf, placeOf, poll } from "@dekuper/client";
+import { isDekuperError } from "@dekuper/protocol";
+import Link from "next/link";
+import { useEffect, useEffectEvent, useRef, useState } from "react";
+import { Button } from "../../ui/button.tsx";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { Empty } from "../../ui/page.tsx";
+import type { Shown } from "../run/use-spec.ts";
+import type { Access } from "../supervisor/access.ts";
+import { useAccess } from "../supervisor/supervision-provider.tsx";
+import styles from "./notebook.module.css";
+import { PortHttp } from "./port-http.ts";
+import { SANDBOX, serveFrame } from "./serve-frame.ts";
+
+const ASK_MS = 1_000;
+
+/** The JupyterLab of a run's first worker. */
+export function NotebookTab(shown: Shown) {
+  const { run, view, spec } = shown;
+  const access = useAccess(run);
+  const port = spec && notebookPortOf(spec.command);
+  const [attempt, setAttempt] = useState(0);
+  if (run.state !== "running")
+    return <Empty title="JupyterLab has ended">What you have saved is under Files.</Empty>;
+  if (view.status?.phase !== "running" || access === undefined || port === undefined)
+    return <Empty title="No JupyterLab now">It opens here while the run's command runs.</Empty>;
+  // A worker that has started again has a new server.
+  const key = `${run.taskId} ${view.status.attempt} ${attempt}`;
+  return (
+    <Notebook key={key} {...shown} access={access} port={port} onRetry={() => setAttempt(attempt + 1)} />
+  );
+}
+
+function Notebook({
+  run,
+  view,
+  access,
+  port,
+  onRetry,
+}: Shown & { access: Access; port: number; onRetry: () => void }) {
+  const frame = useRef<HTMLIFrameElement>(null);
+  const [state, setState] = useState<"waiting" | "open" | Error>("waiting");
+  const open = useEffectEvent(async (signal: AbortSignal): Promise<void> => {
+    const { node, taskId, index, rank } = placeOf(run, 0, view.status?.workers.length ?? 1);
+    const dial = () => access.links.dial(node, { taskId, index, rank, port }, signal);
+    const listens = () =>
+      dial().then(
+        (session) => {
+          session.close();
+          return true;
+        },
+        (error: unknown) => (isDekuperError(error) && error.retryable ? false : Promise.reject(error)),
+      );
+    await poll(listens, { everyMs: ASK_MS, signal });
+    // This browser's record of the run has no secrets, and a node of release 0.1.0 returns no spec.
+    const spec = await fetchSpec({ ...access, lease: { node, taskId, index }, order: run.order, signal });
+    const token = spec?.env.JUPYTER_TOKEN ?? notebookTokenOf(access.key, run.name);
+    signal.throwIfAborted();
+    const http = new PortHttp(dial, [
+      ["host", `localhost:${port}`],
+      ["authorization", `token ${token}`],
+    ]);
+    signal.addEventListener("abort", () => http.close());
+    serveFrame(frame.current as HTMLIFrameElement, http, signal);
+    setState("open");
+  });
+  useEffect(() => {
+    const closed = new AbortController();
+    open(closed.signal).catch((error: Error) => closed.signal.aborted || setState(error));
+    return () => closed.abort();
+  }, []);
+  return (
+    <div className="stack">
+      {state === "waiting" && (
+        <Empty
+          title="Waiting for JupyterLab"
+          action={<Link href={`/runs/${run.id}?tab=log`}>Show the log</Link>}
+        >
+          The run installs its packages first.
+        </Empty>
+      )}
+      {state instanceof Error && <ErrorNotice error={state} onRetry={onRetry} />}
+      <iframe
+        ref={frame}
+        className={styles.frame}
+        title="JupyterLab"
+        sandbox={SANDBOX}
+        allow="clipboard-write *"
+        hidden={state !== "open"}
+        src={state === "open" ? "/port.html#/lab" : undefined}
+      />
+      {state === "open" && (
+        <div className="row">
+          <Button size="small" onClick={() => void frame.current?.requestFullscreen()}>
+            Full screen
+          </Button>
+          <Button size="small" onClick={onRetry}>
+            Load it again
+          </Button>
+          <p className="muted">
+            The provider serves this frame. What you save comes back under Files. You pay until you stop the
+            run.
+          </p>
+        </div>
+      )}
+    </div>
+  );
+}

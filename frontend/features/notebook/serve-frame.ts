@@ -1,0 +1,55 @@
+/**
+ * The app's side of `public/port.js`. A worker's page runs in a frame without an origin, so it cannot reach the key. All that it can
+ * ask of the app is a request or a WebSocket to its own port.
+ */
+import type { PortHttp } from "./port-http.ts";
+import { openSocket } from "./port-socket.ts";
+
+/** Without `allow-same-origin`, which would give the frame the key. */
+export const SANDBOX = "allow-scripts allow-forms allow-modals allow-downloads";
+/** A node allows a consumer a few dozen streams, and logs and shells need some. */
+const MOST_SOCKETS = 24;
+
+/** Answers a frame until the signal. Each of its messages brings a channel for the answers. */
+export function serveFrame(frame: HTMLIFrameElement, http: PortHttp, signal: AbortSignal): void {
+  let sockets = 0;
+  const answer = async (asked: Record<string, unknown>, channel: MessagePort): Promise<void> => {
+    const path = String(asked.path);
+    if (asked.kind !== "socket") {
+      const headers = [...new Headers(asked.headers as HeadersInit)];
+      const body = asked.body instanceof Uint8Array ? asked.body : undefined;
+      return channel.postMessage(await http.fetch({ method: String(asked.method), path, headers, body }));
+    }
+    if (sockets === MOST_SOCKETS) throw new Error("Too many sockets are open.");
+    sockets++;
+    await relaySocket(http, path, [asked.protocols].flat().map(String), channel).finally(() => sockets--);
+  };
+  const onMessage = ({ source, data, ports: [channel] }: MessageEvent): void => {
+    if (source !== frame.contentWindow || channel === undefined) return;
+    void answer(Object(data), channel)
+      .catch((error: Error) => channel.postMessage({ error: error.message }))
+      .finally(() => channel.close());
+  };
+  addEventListener("message", onMessage, { signal });
+}
+
+async function relaySocket(
+  http: PortHttp,
+  path: string,
+  protocols: readonly string[],
+  channel: MessagePort,
+): Promise<void> {
+  const socket = await openSocket(http, path, protocols);
+  channel.onmessage = ({ data }) => {
+    // Reading reports a broken connection.
+    if (typeof data === "string" || data instanceof Uint8Array) socket.send(data).catch(() => undefined);
+    else socket.close();
+  };
+  channel.postMessage({ protocol: socket.protocol });
+  try {
+    for await (const message of socket.messages()) channel.postMessage({ message });
+    channel.postMessage({ isClosed: true });
+  } finally {
+    socket.close();
+  }
+}
