@@ -1,44 +1,21 @@
 import assert from "node:assert/strict";
-import { cpSync, globSync, readFileSync, writeFileSync } from "node:fs";
-import { join, relative } from "node:path";
+import { cpSync, globSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
-import { newSpendingKey } from "@dekuper/client";
+import { notebookTokenOf } from "@dekuper/client";
 import { loadTask } from "@dekuper/client/node";
 import { taskFileSchema } from "@dekuper/protocol";
-import { aNetwork } from "../../packages/client/test/builders.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { withFiles } from "../features/draft/add-files.ts";
 import { type Draft, newDraft, taskFileOf } from "../features/draft/draft.ts";
 import { fieldOf, withFields, withGpu } from "../features/draft/edit.ts";
 import { EXAMPLES } from "../features/draft/examples.ts";
 import { ALL_FIELDS, problemsOf } from "../features/draft/fields.ts";
 import { draftOfSpec } from "../features/draft/from-spec.ts";
 import { draftInLink, linkTo } from "../features/draft/link.ts";
-import { loadDraft } from "../features/draft/load.ts";
 import { withoutSecrets } from "../features/draft/secrets.ts";
 import { remedyFor } from "../features/run/remedies.ts";
+import { digest, filesIn, inApp, key, network, picked, salt, token, withFiles } from "./drafts.ts";
 
-const digest = `sha256:${"7".repeat(64)}`;
-const network = {
-  ...aNetwork(),
-  images: { torch: `example.org/torch@${digest}`, busybox: `example.org/busybox@${digest}` },
-};
-const [key, token, salt] = [
-  newSpendingKey(),
-  { symbol: "dUSD", decimals: 6 },
-  `0x${"5".repeat(64)}` as const,
-];
-const market = {
-  network,
-  token: async () => token,
-  nodes: async () => [{ address: key.account.address, offer: { name: "Halle" } }],
-};
-const inApp = (draft: Draft, answer: object = { digest }) =>
-  loadDraft({ key, market, links: { isSilent: () => false, ask: async () => answer } } as never, draft, {
-    salt,
-  });
-const picked = (files: Record<string, string>) =>
-  Object.entries(files).map(([path, text]) => ({ path, blob: new Blob([text]) }));
 const machine = (gpuModel: string, gpuMemoryMiB: number) => ({
   gpus: 8,
   gpuModel,
@@ -65,24 +42,15 @@ async function assertSameSpec(t: TestContext, draft: Draft, folder: string) {
   assert.deepEqual([ours.spec, filesOf(ours), ours.budget], [theirs.spec, filesOf(theirs), theirs.budget]);
 }
 
-async function dropped(folder: string): Promise<Draft> {
-  const files = globSync(["**", "**/.*"], { cwd: folder, withFileTypes: true }).filter((entry) =>
-    entry.isFile(),
-  );
-  const paths = files.map(({ parentPath, name }) => join(parentPath, name));
-  return withFiles(
-    EXAMPLES.Script,
-    paths.map((path) => ({
-      path: `project/${relative(folder, path)}`,
-      blob: new Blob([readFileSync(path)]),
-    })),
-  );
-}
+const dropped = (folder: string): Promise<Draft> => withFiles(EXAMPLES.Script, filesIn(folder));
 
 describe("the app and the command make the same spec", () => {
   for (const [name, draft] of Object.entries(EXAMPLES))
     it(`of the app's example ${name}, which has a GPU`, async (t) => {
-      await assertSameSpec(t, draft, scratchFolder(draft.texts));
+      const env = name === "Notebook" ? { JUPYTER_TOKEN: notebookTokenOf(key, "notebook") } : undefined;
+      const folder = scratchFolder(draft.texts);
+      await assertSameSpec(t, withFields(draft, { env }), folder);
+      assert.equal((await inApp(draft)).spec.env.JUPYTER_TOKEN, env?.JUPYTER_TOKEN);
       assert.equal(taskFileOf(draft).resources.gpu, 1);
     });
 
@@ -173,6 +141,13 @@ timeout: 2h
       image: "pyton:3: the image does not exist, or is not public.",
     });
     assert.match(Object(await problems({ inputs: ["hf://buckets/mine"] })).inputs, /not a bucket/);
+    assert.deepEqual(await problems({ env: { NODE_RANK: 1 } }), {
+      env: "NODE_RANK: Dekuper sets this variable itself.",
+    });
+    const wrong = Object.fromEntries(
+      ["idle", "grace", "keep", "prepaid", "workers", "providers"].map((path) => [path, "x"]),
+    );
+    assert.deepEqual(Object.keys(await problems(wrong)), Object.keys(wrong));
   });
 
   it("replaces an example's script by the user's, and installs its requirements", async () => {

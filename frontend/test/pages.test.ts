@@ -5,7 +5,7 @@ import { aNetwork } from "../../packages/client/test/builders.ts";
 import { launchBrowser, looksRight, newProfile } from "./browser.ts";
 import { serveDapp } from "./dapp-server.ts";
 import { firstViewKb } from "./scripts-size.ts";
-import { button, field } from "./task-path.ts";
+import { button, field, unfold } from "./task-path.ts";
 
 /** Its RPC does not answer. */
 const NETWORK = { ...aNetwork(), burnerKey: `0x${"6".repeat(64)}` };
@@ -47,8 +47,8 @@ describe("the dApp while the chain does not answer", () => {
     const file = { name: "words.txt", mimeType: "text/plain", buffer: Buffer.from("forty-two") };
     await page.getByLabel("Add files").setInputFiles([file]);
     await button(page, "Remove words.txt").waitFor();
-    await page.getByRole("radio", { name: "Shell" }).click();
-    await field(page, "run.sh").waitFor();
+    await page.getByRole("radio", { name: "Fine-tune" }).click();
+    await field(page, "tune.py").waitFor();
     await page.evaluate(STALL_DRAFTS);
     await field(page, "Command").fill("echo another");
     await page.reload();
@@ -67,7 +67,7 @@ describe("the dApp while the chain does not answer", () => {
   });
 
   it("names each mistake at its field", async () => {
-    await page.getByText("More options").click();
+    await unfold(page);
     await field(page, "Memory").fill("lots");
     await field(page, "Stop after").fill("soon");
     await page.getByText("Expected a size such as 500Mi or 64Gi.", { exact: true }).waitFor();

@@ -34,7 +34,7 @@ import type { TestChain } from "../../packages/client/test/chain.ts";
 import { anOffer, registerNode } from "../../packages/client/test/operator.ts";
 import { filesOf, type StartData, storeCheckpoint, storeOutput } from "./simulated-data.ts";
 import { startWorker } from "./simulated-run.ts";
-import { simulatedSessions } from "./simulated-sessions.ts";
+import { measuredFor, simulatedSessions } from "./simulated-sessions.ts";
 
 const POLL_MS = 300;
 /** How often to look whether the files of a running command have changed, milliseconds. */
@@ -155,7 +155,7 @@ export async function startSimulatedNode(
       lease.stopped.abort();
       return statusOf(taskId, lease);
     },
-    measure: async () => ({ bytesPerSecond: 12_500_000, roundTripMs: 50 }),
+    measure: (_, { consumer }) => measuredFor(market, consumer),
     spec: async () => ({ digests: [] }),
     resolve: async () => ({ digest: `sha256:${"7".repeat(64)}` }),
     kept: async () => ({}),

@@ -2,7 +2,9 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { Duplex } from "node:stream";
-import { DekuperError, sessionFrame, sessionStreams } from "@dekuper/protocol";
+import type { Market } from "@dekuper/client";
+import { DekuperError, type Measured, sessionFrame, sessionStreams } from "@dekuper/protocol";
+import type { Address } from "viem";
 import type { Sessions } from "../../oracle/src/peer/peer.ts";
 
 const { stdin: STDIN, stdout: STDOUT, stderr: STDERR, end: END, got: GOT } = sessionStreams;
@@ -36,6 +38,13 @@ export const simulatedSessions: Sessions = {
     return session;
   },
 };
+
+/** The link to another node. Like the daemon, it measures only for an account with a balance. */
+export async function measuredFor(market: Market, consumer: Address | undefined): Promise<Measured> {
+  if (consumer === undefined || (await market.account(consumer)).free === 0n)
+    throw new DekuperError("INSUFFICIENT_FUNDS", `The node measures nothing: ${consumer} has no balance.`);
+  return { bytesPerSecond: 12_500_000, roundTripMs: 50 };
+}
 
 /** The worker's end of a session. */
 class Frames extends Duplex {

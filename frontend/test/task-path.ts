@@ -25,6 +25,22 @@ export async function openPage(page: Page, url: string, name: string): Promise<v
 export const openTab = (page: Page, name: string): Promise<void> =>
   openPage(page, new URL(page.url()).origin, name);
 
+/** Unfolds all fields of the form. */
+export async function unfold(page: Page): Promise<void> {
+  await page.getByText("Variables, secrets and sweep").waitFor();
+  await page.evaluate('for (const group of document.querySelectorAll("main details")) group.open = true');
+}
+
+/** Drops a folder of this machine on the form, as the file manager does. The page gets a handle for it. */
+export async function dropFolder(page: Page, folder: string): Promise<void> {
+  const { x = 0, y = 0 } = (await page.getByText("or drop them here").boundingBox()) ?? {};
+  const session = await page.context().newCDPSession(page);
+  const data = { items: [], files: [folder], dragOperationsMask: 1 };
+  for (const type of ["dragEnter", "dragOver", "drop"] as const)
+    await session.send("Input.dispatchDragEvent", { type, x: x + 5, y: y + 5, data });
+  await session.detach();
+}
+
 /** A small task in the image `busybox`. Other fields are those of a task file. */
 export interface SmallTask {
   readonly name?: string;

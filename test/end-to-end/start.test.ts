@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { runHere } from "../../cli/test/run-command.ts";
 import { launchBrowser, newProfile } from "../../frontend/test/browser.ts";
-import { endOfRun, field, openTab, runDraft } from "../../frontend/test/task-path.ts";
+import { endOfRun, field, openDraft, openTab, runDraft } from "../../frontend/test/task-path.ts";
 import { start } from "../lib/command-line.ts";
 import { leftOf } from "../lib/leftovers.ts";
 
@@ -32,8 +32,10 @@ it("npm start trains the sample, serves the app, and Ctrl-C stops everything", a
         .first()
         .waitFor();
       await page.getByRole("link", { name: "Use L40S" }).click();
-      await page.getByRole("radio", { name: "Shell" }).click();
-      await field(page, "run.sh").waitFor();
+      await page.getByRole("radio", { name: "task.yaml" }).click();
+      await field(page, "task.yaml").getByText("1x L40S").waitFor();
+      const script = `echo step 5 loss 0.2; echo '{"steps": 5}' > /output/metrics.json`;
+      await openDraft(page, url, { script, resources: { gpu: "L40S" } });
       await runDraft(page, "Local test account");
       assert.equal(await endOfRun(page), "Done");
       await page.getByText("1 × L40S").waitFor();

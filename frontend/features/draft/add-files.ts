@@ -1,111 +1,172 @@
-import {
-  choosePicked,
-  inferTask,
-  isKeyPath,
-  listedFiles,
-  listedPaths,
-  type PickedFile,
-} from "@dekuper/client";
-import { MAX_TASK_FILE_BYTES, tooLargeError } from "@dekuper/protocol";
-import { allFilesOf, type Draft, TASK_FILE } from "./draft.ts";
-import { gpuOf, gpuText, listOf, withFields, withItems } from "./edit.ts";
-import { isExampleText } from "./examples.ts";
+/** Turns added files into a draft's project, inputs and script. */
+import { isKeyPath, type PickedFile, SCRIPT } from "@dekuper/client";
+import { type Draft, isTaskFile, sourceOf, TASK_FILE, topOf } from "./draft.ts";
+import { commandOf, fieldOf, interactiveKindOfDraft, listOf, withFields, withItems } from "./edit.ts";
+import { EXAMPLES, isExampleText } from "./examples.ts";
+import type { Picked } from "./picked.ts";
+import { withOpened, withoutSource, withoutStart, withSource } from "./sources.ts";
 
-const SCRIPT = /^[^/]+\.(py|sh|ipynb)$/;
-const TASK = /^([^/]*\.)?(task|dstack|sky)\.ya?ml$/;
 const ENV_FILE = /^[^/]*\.env(\.\w+)?$/;
-/** A folder with one of these is a project, and stands for the task file's folder. */
-const PROJECT = /^[^/]+\/(task\.yaml|train\.py|requirements\.txt|pyproject\.toml|\.git\/.*)$/;
-const MAX_EDITED_BYTES = 128 * 1024;
+/** A folder with one of these is a project, whatever else the draft has. */
+const PROJECT =
+  /^[^/]+\/(task\.yaml|train\.py|requirements\.txt|pyproject\.toml|setup\.py|environment\.ya?ml|\.git\/.*)$/;
+/** Scripts that nobody starts as a run. */
+const NO_START = /(^|\/)(\.[^/]*\/|tests?\/|(__init__|setup|conftest|test_[^/]*)\.py$)/;
+const USUAL_START = /^((scripts|src|tools)\/)?(train|main|run)\.\w+$/;
 
-export const topOf = (path: string): string => path.replace(/\/.*/s, "");
-
-/** Adds files and folders. A task file replaces the draft's, and a script replaces that of an example. */
-export async function withFiles(draft: Draft, picked: readonly PickedFile[]): Promise<Draft> {
-  const isProject =
-    new Set(picked.map(({ path }) => topOf(path))).size === 1 &&
-    picked.some(({ path }) => PROJECT.test(path));
-  const single = picked.filter(({ path }) => !path.includes("/"));
-  const inFolders = picked
-    .filter(({ path }) => path.includes("/"))
-    .map(({ path, blob }) => ({ path: isProject ? path.replace(/^[^/]+\//, "") : path, blob }));
-  const { kept, leftOut, folders } = await choosePicked(inFolders, isProject);
-  const all = [...single, ...kept, ...folders];
-  const task = all.find(({ path }) => path === TASK_FILE) ?? all.find(({ path }) => TASK.test(path));
-  const added = all.filter((file) => file !== task);
-  const scripts = added.filter(({ path }) => SCRIPT.test(path));
-  const main =
-    scripts.find(({ path }) => /^(train|main|run)\./.test(path)) ??
-    added.find(({ path }) => /^[^/]+\/(train|main)\.py$/.test(path) && isProject) ??
-    scripts[0];
-  const examples = Object.entries(draft.texts).flatMap(([path, text]) => (isExampleText(text) ? path : []));
-  const replaces = main !== undefined && examples.some((path) => SCRIPT.test(path));
-
-  const paths = new Set(added.map(({ path }) => path));
-  let next =
-    replaces || task ? examples.filter((path) => !paths.has(path)).reduce(withoutFile, draft) : draft;
-  const texts = new Map(Object.entries(next.texts).filter(([path]) => !paths.has(path)));
-  for (const file of added) {
-    const isEdited = file === main || Object.hasOwn(draft.texts, file.path) || isKeyPath(file.path, false);
-    const text = isEdited && file.blob.size <= MAX_EDITED_BYTES ? await textOf(file.blob) : "\0";
-    if (!/[\0\ufffd]/.test(text)) texts.set(file.path, text);
+/** Adds files and folders, and chooses the script if that is plain. Call `withInferred` afterwards. */
+export async function withPicked(before: Draft, picked: readonly Picked[], now = Date.now()): Promise<Draft> {
+  let draft = before;
+  let isNewProject = false;
+  for (const { name, isFolder, handle, list } of picked) {
+    const known = draft.sources?.find((source) => source.name === name);
+    const listed = await list(true);
+    const isProject = isFolder && (known?.isProject ?? (picked.length === 1 && isProjectFor(draft, listed)));
+    if (isProject && known === undefined) {
+      isNewProject = true;
+      draft = withRoomFor(draft, listed);
+    }
+    const own = isProject || !isFolder ? listed : await list(false);
+    const paths = new Set(own.map(({ path }) => (isProject ? path.slice(name.length + 1) : path)));
+    const editedHere = draft.editedHere?.filter((path) => !paths.has(path));
+    draft = await withSource({ ...draft, editedHere }, { name, isProject, handle, addedAt: now }, own);
   }
-  next = {
-    ...next,
-    texts: Object.fromEntries(texts),
-    files: [
-      ...next.files.filter(({ path }) => !paths.has(path)),
-      ...added.filter(({ path }) => !texts.has(path)),
-    ],
-    note:
-      leftOut.length > 0
-        ? `Left out, as ignored or secret: ${listedPaths(leftOut)}. To send one, add it by itself.`
-        : undefined,
-  };
-  if (task !== undefined) {
-    if (task.blob.size > MAX_TASK_FILE_BYTES) throw tooLargeError(task.path);
-    return { ...next, yaml: await textOf(task.blob), fitted: undefined };
-  }
-  const envFiles = single.flatMap(({ path }) => (ENV_FILE.test(path) ? path : []));
-  const named = listOf(next, "inputs").map((input) => topOf(String(Object(input).from ?? input)));
-  const inputs = isProject
-    ? ["."]
-    : [...paths].map(topOf).filter((path) => !named.includes(".") || isKeyPath(path, false));
-  next = withItems(
-    withItems(next, "envFile", envFiles),
-    "inputs",
-    inputs.filter((path) => ![...envFiles, ...named].includes(path)),
+  const names = picked.map(({ name }) => name);
+  const isAdded = (path: string): boolean => names.includes(sourceOf(draft, path)?.name ?? "");
+  const starts = startsOf(draft).filter(isAdded);
+  if (draft.start && isAdded(draft.start) && isTaskFile(draft.start)) return draft;
+  const tasks = draft.start && isAdded(draft.start) ? [] : starts.filter(isTaskFile);
+  const task = tasks.includes(TASK_FILE) ? TASK_FILE : onlyOne(tasks);
+  if (task !== undefined) return withStart(draft, task);
+  if (starts.length === 0 || !wantsScript(before, isNewProject)) return withInputs(draft, names);
+  const script =
+    tasks.length > 0
+      ? undefined
+      : (onlyOne(starts) ?? onlyOne(starts.filter((path) => USUAL_START.test(path))));
+  return script === undefined
+    ? withInputs(withoutStart(withoutExample(draft)), names)
+    : withStart(draft, script);
+}
+
+const onlyOne = (paths: readonly string[]): string | undefined => (paths.length === 1 ? paths[0] : undefined);
+
+/** Beside a script of the user, a plain folder with code is one of its packages. */
+function isProjectFor(draft: Draft, listed: readonly PickedFile[]): boolean {
+  if (listed.some(({ path }) => PROJECT.test(path))) return true;
+  const hasOwnScript = Object.entries(draft.texts).some(
+    ([path, text]) => SCRIPT.test(path) && !isExampleText(text),
   );
-  return withInferred(next, replaces ? main.path : undefined);
+  return !hasOwnScript && startsOf(draft).length === 0 && listed.some(({ path }) => SCRIPT.test(path));
 }
 
-/** Windows saves some files in UTF-16. */
-async function textOf(blob: Blob): Promise<string> {
-  const bytes = new Uint8Array(await blob.arrayBuffer());
-  return new TextDecoder(
-    { "255,254": "utf-16le", "254,255": "utf-16be" }[bytes.subarray(0, 2).join()],
-  ).decode(bytes);
+/** A project takes the place of the last one, of an example's files, and of added files with the same names. */
+function withRoomFor(draft: Draft, listed: readonly PickedFile[]): Draft {
+  const names = new Set(listed.flatMap(({ path }) => path.match(/^[^/]+\/([^/]+)$/)?.[1] ?? []));
+  const replaced = (draft.sources ?? []).filter(
+    ({ name, isProject }) => isProject || (names.has(name) && !isKeyPath(name, false)),
+  );
+  const next = withoutExampleFiles(replaced.reduce(withoutSource, draft));
+  // These are the user's own, and no part of the folder.
+  return {
+    ...next,
+    editedHere: Object.keys(next.texts).filter((path) => sourceOf(next, path) === undefined),
+  };
 }
 
-/** Takes what the command would make of these files: for a new script its start, and the project's packages unless there is a setup. */
-async function withInferred(draft: Draft, script: string | undefined): Promise<Draft> {
-  const written = listOf(draft, "command").join(" ").trim();
-  if (script === undefined && (written === "" || listOf(draft, "setup").length > 0)) return draft;
-  const { file, warnings } = await inferTask({
-    files: listedFiles(
-      allFilesOf(draft),
-      async ({ blob }, most) => new Uint8Array(await blob.slice(0, most).arrayBuffer()),
-    ),
-    command: [script ?? `${written} `],
-    gpu: gpuText(gpuOf(draft))?.toString(),
-  });
-  const { template, command, setup, network = [] } = file;
-  const next = withFields(draft, {
-    ...(script !== undefined && { template, command }),
-    ...(setup && { setup }),
-  });
-  const note = [draft.note, ...warnings.map(({ message }) => message)].filter(Boolean).join(" ") || undefined;
-  return { ...(network.length > 0 ? withItems(next, "network", network) : next), note };
+/** Tells whether added scripts should replace the draft's command. */
+function wantsScript(draft: Draft, isNewProject: boolean): boolean {
+  if (interactiveKindOfDraft(draft) !== undefined) return false;
+  const isExample = Object.values(EXAMPLES).some((example) => commandOf(example) === commandOf(draft));
+  if (isNewProject) return isExample || draft.start !== undefined || commandOf(draft) === "";
+  if (draft.start !== undefined) return draft.start === "" && commandOf(draft) === "";
+  return (
+    isExample && Object.entries(draft.texts).some(([path, text]) => SCRIPT.test(path) && isExampleText(text))
+  );
+}
+
+/** Returns the added task files and scripts with which a run can start, the likeliest first. */
+export function startsOf(draft: Draft): string[] {
+  const { start, texts, files } = draft;
+  const paths = new Set([...(start ? [start] : []), ...Object.keys(texts), ...files.map(({ path }) => path)]);
+  const rankOf = (path: string): number =>
+    isTaskFile(path) ? 0 : USUAL_START.test(path) ? 1 : 1 + path.split("/").length;
+  return [...paths]
+    .filter((path) => isTaskFile(path) || (SCRIPT.test(path) && !NO_START.test(path)))
+    .filter((path) => sourceOf(draft, path) !== undefined)
+    .sort((one, other) => rankOf(one) - rankOf(other) || one.localeCompare(other));
+}
+
+/** Lets a draft run one of `startsOf`. Call `withInferred` afterwards. */
+export async function withStart(before: Draft, start: string): Promise<Draft> {
+  const draft = withoutExample(withClosedStart(before));
+  if (isTaskFile(start)) return withOpened({ ...draft, start, taskDigest: undefined }, start);
+  const asked = withFields(withoutStart(draft), { command: undefined });
+  return withOpened(
+    {
+      ...withInputs(
+        asked,
+        (draft.sources ?? []).map(({ name }) => name),
+      ),
+      start,
+    },
+    start,
+  );
+}
+
+/** Moves the last start out of the editor, unless the user has edited it. A task file leaves its settings behind. */
+function withClosedStart(draft: Draft): Draft {
+  const { start = "", editedHere = [] } = draft;
+  const { [start]: text = isTaskFile(start) ? draft.yaml : undefined, ...texts } = draft.texts;
+  if (text === undefined || editedHere.includes(start)) return draft;
+  return {
+    ...draft,
+    ...(isTaskFile(start) && { yaml: EXAMPLES.Script.yaml }),
+    texts,
+    files: [...draft.files, { path: start, blob: new File([text], start) }],
+  };
+}
+
+/** Names these sources in the task file, unless it has them through another input. */
+function withInputs(draft: Draft, names: readonly string[]): Draft {
+  const added = (draft.sources ?? []).filter(({ name }) => names.includes(name));
+  const loose = added.flatMap(({ name, isProject }) => (isProject ? [] : name));
+  const envFiles = loose.filter((name) => ENV_FILE.test(name));
+  const project = added.length > loose.length ? ["."] : [];
+  const named = [
+    ...project,
+    ...listOf(draft, "inputs").map((input) => topOf(String(Object(input).from ?? input))),
+  ];
+  const inputs = loose.filter(
+    (name) => ![...envFiles, ...named].includes(name) && (!named.includes(".") || isKeyPath(name, false)),
+  );
+  return withItems(withItems(draft, "envFile", envFiles), "inputs", [...project, ...inputs]);
+}
+
+function withoutExampleFiles(draft: Draft): Draft {
+  const isExamples = (path: string): boolean =>
+    isExampleText(draft.texts[path] ?? "") && !sourceOf(draft, path);
+  const next = Object.keys(draft.texts).filter(isExamples).reduce(withoutFile, draft);
+  const ofExamples = Object.values(EXAMPLES).flatMap((example) =>
+    listOf(example, "inputs").map((one) => JSON.stringify(one)),
+  );
+  const isOwn = (input: unknown): boolean =>
+    !ofExamples.includes(JSON.stringify(input)) || Object.hasOwn(next.texts, String(input));
+  return withFields(next, { inputs: listOf(next, "inputs").filter(isOwn) });
+}
+
+/** Removes an example's files and command. Its other fields follow the user's files from now on. */
+function withoutExample(draft: Draft): Draft {
+  const isExamples = (path: string): boolean =>
+    Object.values(EXAMPLES).some(
+      (example) => JSON.stringify(fieldOf(example, path)) === JSON.stringify(fieldOf(draft, path)),
+    );
+  if (draft.inferred?.fields.name !== undefined) return draft;
+  const paths = ["name", "template", "command", "setup", "network", "resources.duration"].filter(isExamples);
+  const fields = Object.fromEntries(paths.map((path) => [path, fieldOf(draft, path)]));
+  return {
+    ...withoutExampleFiles(draft),
+    inferred: { fields: { ...fields, ...draft.inferred?.fields }, warnings: [] },
+  };
 }
 
 /** Adds a line that installs packages. It opens all of the Internet, because an index sends on to hosts that are not known before. */
@@ -116,7 +177,7 @@ export function withSetup(draft: Draft, line: string): Draft {
     : withFields(draft, { setup: `${setup}\n${line}`.trimStart(), network: "*" });
 }
 
-/** Removes a file or a folder, also from the task file. */
+/** Removes a file or a folder that belongs to no source, also from the task file. */
 export function withoutFile(draft: Draft, name: string): Draft {
   const without = (path: string) => listOf(draft, path).filter((item) => item !== name);
   return {

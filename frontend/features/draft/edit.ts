@@ -1,3 +1,4 @@
+import { interactiveKindOf } from "@dekuper/client";
 import { type GpuWish, isDekuperError, parseGpu, taskDocumentOf } from "@dekuper/protocol";
 import { isCollection, isMap, isNode, isScalar } from "yaml";
 import type { Draft } from "./draft.ts";
@@ -32,6 +33,15 @@ export function fieldOf(draft: Draft, path: string): unknown {
 }
 
 export const listOf = (draft: Draft, path: string): unknown[] => [fieldOf(draft, path) ?? []].flat();
+
+export const commandOf = (draft: Draft): string => listOf(draft, "command").join(" ").trim();
+
+/** True while the page asks which script to run. */
+export const lacksScript = (draft: Draft): boolean =>
+  draft.start === "" && hasForm(draft) && commandOf(draft) === "";
+
+export const interactiveKindOfDraft = (draft: Draft): ReturnType<typeof interactiveKindOf> =>
+  interactiveKindOf(commandOf(draft));
 
 /** Changes fields, and keeps the file's comments. Undefined removes a field. */
 export function withFields(draft: Draft, fields: Readonly<Record<string, unknown>>): Draft {

@@ -1,3 +1,4 @@
+import { NOTEBOOK_TASK, SHELL_TASK } from "@dekuper/client";
 import { type Draft, newDraft } from "./draft.ts";
 
 const TRAIN = `import os
@@ -49,12 +50,28 @@ A provider runs the task on its own cluster.
 A contract holds the money, and nobody stands in between.
 `;
 
-const SHELL = `set -e
-nvidia-smi 2>/dev/null || echo "No GPU driver here"
-for step in 1 2 3 4 5; do
-  awk "BEGIN { printf \\"step $step loss %.3f\\\\n\\", 1 / $step }"
-done
-echo '{"steps": 5}' > /output/metrics.json
+const ACROSS = `import dekuper.torch  # the first of two lines that join the providers
+import torch
+from torch import nn
+from torch.utils.data import DataLoader, TensorDataset
+
+torch.manual_seed(7)
+device = "cuda" if torch.cuda.is_available() else "cpu"
+model = nn.Sequential(nn.Linear(2, 64), nn.GELU(), nn.Linear(64, 1)).to(device)
+optimizer = torch.optim.AdamW(model.parameters(), lr=3e-3)
+points = torch.randn(65536, 2)
+loader = DataLoader(TensorDataset(points, points[:, :1].sin() * points[:, 1:]), 256, shuffle=True)
+
+loop = dekuper.torch.across(model, optimizer, loader, steps=2000)  # the second
+for x, y in loop:
+    loss = nn.functional.mse_loss(model(x.to(device)), y.to(device))
+    optimizer.zero_grad()
+    loss.backward()
+    optimizer.step()
+    if loop.own_steps % 10 == 0:
+        print(f"step {loop.step} loss {loss.item():.4f}")
+
+torch.save(model.state_dict(), "model.pt")  # the same weights at both
 `;
 
 const NOTEBOOK = {
@@ -73,17 +90,19 @@ const NOTEBOOK = {
   nbformat_minor: 5,
 };
 
-export const NOTEBOOK_SETUP = "pip install --quiet papermill ipykernel";
-/** `path` is quoted for the shell. */
-export const notebookCommand = (path: string): string =>
-  `papermill ${path} /output/${path} --log-output --no-progress-bar -k python3`;
-
-function example(fields: string, texts: Draft["texts"] = {}, fitted: Draft["fitted"] = {}): Draft {
-  const resources = Object.entries({ gpu: 1, ...fitted, duration: "30m" }).map(
+function example(
+  fields: string,
+  texts: Draft["texts"] = {},
+  { duration = "30m", ...fitted }: NonNullable<Draft["fitted"]> = {},
+): Draft {
+  const resources = Object.entries({ gpu: 1, ...fitted, duration }).map(
     ([name, value]) => `  ${name}: ${value}\n`,
   );
   return newDraft({ yaml: `${fields}\nresources:\n${resources.join("")}`, texts, fitted });
 }
+
+/** The packages of these two follow the files, like those of `dekuper shell` and `dekuper notebook`. */
+const interactive = (draft: Draft): Draft => ({ ...draft, inferred: { fields: {}, warnings: [] } });
 
 export const EXAMPLES = {
   Script: example("name: train\ntemplate: pytorch\ncommand: python3 train.py\ninputs: [train.py]", {
@@ -102,14 +121,9 @@ network: "*" # for the packages`,
     { "tune.py": TUNE, "lines.txt": LINES },
     { memory: "2Gi" }, // a simulated GPU's share may be smaller
   ),
-  Notebook: example(
-    `name: notebook
-template: pytorch
-setup: ${NOTEBOOK_SETUP}
-command: ${notebookCommand("train.ipynb")}
-inputs: [train.ipynb]
-network: "*" # for the packages`,
-    { "train.ipynb": JSON.stringify(NOTEBOOK, null, 1) },
+  "Two providers": example(
+    "name: two-providers\ntemplate: pytorch\ncommand: python3 train.py\ninputs: [train.py]\nproviders: 2",
+    { "train.py": ACROSS },
   ),
   Git: example(`name: nanogpt
 template: pytorch
@@ -123,7 +137,20 @@ network: "*" # for the code, its data and the packages`),
     "name: my-image\nimage: pytorch/pytorch:2.6.0-cuda12.4-cudnn9-runtime\ncommand: python3 train.py\ninputs: [train.py]",
     { "train.py": TRAIN },
   ),
-  Shell: example("name: shell\ntemplate: batch\ncommand: sh run.sh\ninputs: [run.sh]", { "run.sh": SHELL }),
+  Shell: interactive(
+    example(
+      `name: shell\ntemplate: pytorch\ncommand: ${SHELL_TASK.command}`,
+      {},
+      { duration: SHELL_TASK.duration },
+    ),
+  ),
+  Notebook: interactive(
+    example(
+      `name: notebook\ntemplate: pytorch\ncommand: ${NOTEBOOK_TASK.command}\ninputs: [train.ipynb]`,
+      { "train.ipynb": JSON.stringify(NOTEBOOK, null, 1) },
+      { duration: NOTEBOOK_TASK.duration },
+    ),
+  ),
 } as const;
 
 export type ExampleName = keyof typeof EXAMPLES;

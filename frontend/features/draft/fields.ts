@@ -1,4 +1,6 @@
-import { isolationClasses, templateNames, tryParseJson } from "@dekuper/protocol";
+import { isDekuperError, isolationClasses, templateNames, tryParseJson } from "@dekuper/protocol";
+import { taskFileProblemsOf } from "@dekuper/protocol/internal";
+import { TASK_FILE } from "./draft.ts";
 import { variablesIn } from "./edit.ts";
 
 /** How a field's value stands in a control. It checks nothing: the task file's reader does. */
@@ -71,35 +73,47 @@ const yesOrNo = (label: string, usual: "Yes" | "No"): Field => ({
   options: { "": `Default: ${usual.toLowerCase()}`, true: "Yes", false: "No" },
 });
 
-/** Every field of a task file, by its place on the page. */
+/** The fields that are always in view. */
 export const FIELDS = {
-  work: {
-    name: field("Name"),
-    image: field("Image", "That of the template"),
-    command: field("Command", "python3 train.py", script),
-    setup: field(
-      "Install",
-      "Nothing",
-      { ...lines, read: (text) => text },
-      "Such as pip install transformers",
-    ),
-    inputs: field(
-      "Data",
-      "",
-      lines,
-      "One on each line: your files, hf://org/model, run://name, s3://, git+https://",
-    ),
-    env: field("Variables", "", pairs, "NAME=value on each line. A name alone is a secret"),
-    network: field("Internet", "Nothing", list, "Hosts, sets such as huggingface, or * for all"),
-    "output.to": field("Save to", "Only this browser", word, "Also s3://bucket/results, or hf://org/name"),
-  },
+  work: { command: field("Command", "python3 train.py", script), name: field("Name") },
   machine: {
     workers: field("Workers", "1"),
     providers: field("Providers", "1"),
     "resources.duration": field("Stop after"),
     budget: field("Never more than", "No limit"),
   },
-  more: {
+} as const satisfies Record<string, Record<string, Field>>;
+
+/** All other fields of a task file, by the title under which they are folded. */
+export const GROUPS = {
+  "Packages and image": {
+    setup: field(
+      "Install",
+      "Nothing",
+      { ...lines, read: (text) => text },
+      "Such as pip install transformers",
+    ),
+    image: field("Image", "That of the template"),
+    template: oneOf("Template", "None", templateNames),
+    login: yesOrNo("Private image", "No"),
+  },
+  "Data and Internet": {
+    inputs: field(
+      "Data",
+      "",
+      lines,
+      "One on each line: your files, hf://org/model, run://name, s3://, git+https://",
+    ),
+    network: field("Internet", "Nothing", list, "Hosts, sets such as huggingface, or * for all"),
+    volumes: field("Volumes", "", pairs, "Such as data=/data"),
+    project: field("Project", "The name", word, "Its runs share volumes and caches"),
+    cache: yesOrNo("Keep caches at the provider", "Yes"),
+  },
+  "Variables, secrets and sweep": {
+    env: field("Variables", "", pairs, "NAME=value on each line. A name alone is a secret"),
+    envFile: field("Files with variables", "None", list),
+  },
+  Hardware: {
     "resources.gpu": field(
       "GPUs, in words",
       "None",
@@ -113,42 +127,59 @@ export const FIELDS = {
     "resources.cuda": field("CUDA, at least", "Any"),
     "resources.interconnect": oneOf("Interconnect", "TCP", ["rdma"]),
     "resources.isolation": oneOf("Isolation, at least", "Any", isolationClasses),
-    template: oneOf("Template", "None", templateNames),
+  },
+  "Providers and payment": {
     only: field("Only these providers", "All", list, "Their addresses"),
     never: field("Never these providers", "None", list, "Their addresses"),
     region: field("Regions", "All", list),
     rate: field("Most for an hour", "No limit", word, "With it, you can wait for a machine"),
     prepaid: field("Paid ahead", "1h", word, "You get the unused part back"),
-    idle: field("Stop when silent for", "Never"),
+    keep: field("Keep the machine for", "Not at all", word, "For the next run. You pay meanwhile"),
+  },
+  "Stops and restarts": {
+    idle: field("Stop when silent for", "Never", word, "Needs an open page"),
     grace: field("Time to save at a stop", "30s"),
     onRestart: field("Arguments at a restart", "None", script, "Such as --resume last.pt"),
     shards: oneOf("Shards at a restart", "Default: all", ["all", "own"]),
-    keep: field("Keep the machine for", "Not at all", word, "For the next run. You pay meanwhile"),
+    checkpoints: field("Bucket for checkpoints", "None", word, "s3://bucket/folder. Only with dekuper run"),
+  },
+  Results: {
+    "output.to": field(
+      "Copy to",
+      "Nowhere",
+      word,
+      "s3://bucket/results or hf://org/name. Only with dekuper run",
+    ),
     "output.maxSize": field("Largest output", "The storage"),
-    project: field("Project", "The name", word, "Its runs share volumes and caches"),
-    volumes: field("Volumes", "", pairs, "Such as data=/data"),
-    cache: yesOrNo("Keep caches at the provider", "Yes"),
-    envFile: field("Files with variables", "None", list),
-    checkpoints: field("Bucket for checkpoints", "None", word, "s3://bucket/folder"),
-    notify: field("Webhook", "None", word, "Needs an open page"),
-    login: yesOrNo("Private image", "No"),
     "output.publicLog": yesOrNo("Copy the log to a public place", "No"),
+    notify: field("Webhook", "None", word, "Needs an open page"),
   },
 } as const satisfies Record<string, Record<string, Field>>;
 
-export const ALL_FIELDS: Readonly<Record<string, Field>> = Object.assign({}, ...Object.values(FIELDS));
+export const ALL_FIELDS: Readonly<Record<string, Field>> = Object.assign(
+  {},
+  ...Object.values(FIELDS),
+  ...Object.values(GROUPS),
+);
 
-/** Sorts the lines of an error by the fields that they are about. */
+/** Returns what an error says about each field. */
 export function problemsOf(error: Error | null | undefined): Readonly<Record<string, string>> {
+  if (!isDekuperError(error)) return {};
+  const { field, line, expected } = error.details;
+  const problems = taskFileProblemsOf(error) ?? [
+    {
+      field: String(field),
+      expected: String(expected ?? ""),
+      got: error.message.replace(`${TASK_FILE}:${line}: `, "").replace(`${field}: `, ""),
+    },
+  ];
   const paths = [...Object.keys(ALL_FIELDS), "sweep"];
-  const found = (error?.message.split("\n") ?? []).flatMap((line) => {
-    const [, at = "", words = ""] = /^(?:task\.yaml:\d+: |--)?([\w.-]+): (.*?)\.?$/.exec(line) ?? [];
+  const found = problems.flatMap(({ field, got, expected }) => {
     const path =
-      at === "resources" ? "resources.duration" : paths.find((one) => `${at}.`.startsWith(`${one}.`));
-    const sentence = at.startsWith("env.")
-      ? `${at.slice(4)}: ${words}`
-      : words.replace(/^got .*?, expected /, "Expected ");
-    return path === undefined ? [] : [[path, `${sentence}.`]];
+      field === "resources" ? "resources.duration" : paths.find((one) => `${field}.`.startsWith(`${one}.`));
+    const variable = field.startsWith("env.") ? `${field.slice("env.".length)}: ` : "";
+    const sentence = variable + (expected === "" ? got : `Expected ${expected}`);
+    return path === undefined ? [] : [[path, sentence.replace(/\.?$/, ".")]];
   });
   return Object.fromEntries(found);
 }

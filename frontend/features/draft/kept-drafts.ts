@@ -1,18 +1,24 @@
-import type { RecordFormat } from "@dekuper/client";
+/** Keeps drafts over a reload. A tab never changes a draft that another tab is editing: its changes make a draft of their own. */
+import { type RecordFormat, type SpendingKey, taskKeyOf } from "@dekuper/client";
+import { bytesToHex, bytesToString, type Hex, hexToBytes, sha256, stringToBytes } from "viem";
 import { browserStore } from "../storage/browser-store.ts";
-import { keepRecord, readKeptRecord } from "../storage/kept-record.ts";
-import { keepText, readText } from "../storage/kept-text.ts";
-import { type Draft, newDraft } from "./draft.ts";
+import { forgetRecord, keepRecord, readKeptRecord } from "../storage/kept-record.ts";
+import { keepText, readText, slotsStartingWith } from "../storage/kept-text.ts";
+import { type Draft, newDraft, type Source, sourceOf } from "./draft.ts";
 import { EXAMPLES, type ExampleName } from "./examples.ts";
 import { releasedDrafts } from "./released-drafts.ts";
-import { withoutSecrets } from "./secrets.ts";
+import { withoutSecrets, withSecretsApart } from "./secrets.ts";
 
-/** Each example has a draft of its own. Links and earlier runs go to `Opened`, and what the user has changed there to `Previous`. */
-export type DraftName = ExampleName | "Opened" | "Previous";
+/**
+ * Each example has a draft of its own. Links and earlier runs go to `Opened`, and what the user has changed there to `Previous`. A
+ * second tab's draft gets a number, as in `Script 2`.
+ */
+export type DraftName = string;
 
-export const isExample = (name: DraftName): name is ExampleName => name in EXAMPLES;
+export const isExample = (name: DraftName): name is ExampleName => Object.hasOwn(EXAMPLES, name);
 
 const CURRENT = "dekuper.draft.3";
+const slotOf = (name: DraftName): string => `${CURRENT}.${name}`;
 /** The text is in localStorage, because a reload cancels unfinished writes to IndexedDB. */
 const TEXT: RecordFormat<Omit<Draft, "files" | "secrets">> = {
   name: "draft",
@@ -20,6 +26,11 @@ const TEXT: RecordFormat<Omit<Draft, "files" | "secrets">> = {
   fields: {
     yaml: "string",
     texts: "object",
+    sources: "array?",
+    start: "string?",
+    taskDigest: "string?",
+    inferred: "object?",
+    editedHere: "array?",
     sweep: "string?",
     duration: "string?",
     fitted: "object?",
@@ -29,51 +40,186 @@ const TEXT: RecordFormat<Omit<Draft, "files" | "secrets">> = {
   },
 };
 const keptFiles = browserStore<Draft["files"]>("drafts");
-/** The drafts with their secrets, until the page is closed. */
-const held = new Map<DraftName, Draft>();
-/** The files as this page has last stored them. */
-const written = new Map<DraftName, Draft["files"]>();
+/** Written after the files, so a source that is here has its copy. */
+const keptSources = browserStore<Pick<Source, "name" | "addedAt" | "handle">[]>("drafts");
+
+/** What this tab knows of a stored draft. */
+interface Known {
+  /** Its text, as this tab has last read or written it. */
+  readonly text: string | undefined;
+  /** True if another tab was editing it when this one opened it. */
+  readonly isTaken: boolean;
+  /** Set once this tab has written it: the draft with its secrets. */
+  readonly draft?: Draft;
+  /** The files and sources in IndexedDB. */
+  readonly stored?: readonly unknown[];
+}
+const known = new Map<DraftName, Known>();
+/** Each tab holds a lock for the drafts that it has written, until it is closed. */
+const claimed = new Set<DraftName>();
+
+function claim(name: DraftName): void {
+  if (claimed.has(name)) return;
+  claimed.add(name);
+  void navigator.locks.request(slotOf(name), { mode: "shared" }, () => new Promise(() => undefined));
+}
+
+/** Tells whether a change in this tab would overwrite another tab's work. */
+function isShared(name: DraftName): boolean {
+  const { text, isTaken = false } = known.get(name) ?? {};
+  return isTaken || text !== readText(slotOf(name));
+}
+
+/** The draft that is open in this tab. It outlasts a reload. */
+function ofThisTab(name?: DraftName): DraftName | undefined {
+  try {
+    if (name !== undefined) sessionStorage.setItem(CURRENT, name);
+    return sessionStorage.getItem(CURRENT) ?? undefined;
+  } catch {
+    return undefined; // storage is blocked
+  }
+}
+
+function markOpen(name: DraftName): void {
+  keepText(CURRENT, name);
+  ofThisTab(name);
+}
 
 export function draftNames(): DraftName[] {
-  return [
-    ...(Object.keys(EXAMPLES) as ExampleName[]),
-    ...(["Opened", "Previous"] as const).filter((name) => readText(`${CURRENT}.${name}`)),
-  ];
+  const stored = slotsStartingWith(slotOf("")).map((slot) => slot.slice(slotOf("").length));
+  const others = [...stored, ...known.keys()].filter((name) => !name.includes(".") && readText(slotOf(name)));
+  return [...new Set([...Object.keys(EXAMPLES), ...others.sort()])];
 }
 
-/** Opens a draft. Default: the one that was open last. */
-export async function openDraft(wanted?: DraftName): Promise<readonly [DraftName, Draft]> {
+/** Opens a draft, with the secrets that `key` has encrypted. Default: the one that was open last. */
+export async function openDraft(wanted?: DraftName, key?: SpendingKey): Promise<readonly [DraftName, Draft]> {
   const released = await releasedDrafts();
-  const name =
-    wanted ?? draftNames().find((one) => one === readText(CURRENT)) ?? released.current ?? "Script";
+  const last = [ofThisTab(), readText(CURRENT)].find(
+    (one) => one !== undefined && draftNames().includes(one),
+  );
+  const name = wanted ?? last ?? released.current ?? "Script";
   const example = isExample(name) ? name : "Script";
-  keepText(CURRENT, name);
-  return [name, held.get(name) ?? (await stored(name)) ?? released.drafts[example] ?? EXAMPLES[example]];
+  const draft = (await read(name, key)) ?? released.drafts[example] ?? EXAMPLES[example];
+  if (draft.isEdited && name === ofThisTab() && !isShared(name)) claim(name);
+  if (wanted !== undefined) markOpen(name);
+  return [name, draft];
 }
 
-async function stored(name: DraftName): Promise<Draft | undefined> {
-  const text = readKeptRecord(TEXT, `${CURRENT}.${name}`);
-  if (text === undefined) return undefined;
-  const files = (await keptFiles.get(`files of ${name}`)) ?? [];
-  written.set(name, files);
-  return newDraft({ ...text, files });
+async function read(name: DraftName, key?: SpendingKey): Promise<Draft | undefined> {
+  const own = known.get(name)?.draft;
+  if (own !== undefined && !isShared(name)) return own;
+  const { held = [] } = await navigator.locks.query();
+  const isTaken = held.filter((lock) => lock.name === slotOf(name)).length > Number(claimed.has(name));
+  const [text, record] = [readText(slotOf(name)), readKeptRecord(TEXT, slotOf(name))];
+  known.set(name, { text, isTaken });
+  if (record === undefined) return undefined;
+  const [files = [], stored = [], hidden] = await Promise.all([
+    keptFiles.get(`files of ${name}`),
+    keptSources.get(`sources of ${name}`),
+    key && readSecrets(name, key),
+  ]);
+  const sources = record.sources?.map((source) => {
+    const found = stored.find((one) => one.name === source.name && one.addedAt === source.addedAt);
+    return {
+      ...source,
+      handle: found?.handle,
+      isUnread: source.isUnread || !found || found.handle !== undefined,
+    };
+  });
+  const draft = newDraft({
+    ...record,
+    sources,
+    files,
+    secrets: hidden?.secrets ?? {},
+    texts: { ...record.texts, ...hidden?.texts },
+  });
+  known.set(name, { text, isTaken, stored: storedPartsOf(draft) });
+  return draft;
 }
 
-/** Keeps a draft over a reload, without its secrets, and makes it the open one. */
-export function keepDraft(name: DraftName, draft: Draft): void {
-  const { files, secrets: _, ...text } = withoutSecrets(draft);
-  const before = written.get(name);
-  held.set(name, draft);
-  keepText(CURRENT, name);
-  keepRecord(TEXT, `${CURRENT}.${name}`, text);
-  written.set(name, files);
-  if (before?.length !== files.length || files.some((file, at) => file !== before[at]))
-    void keptFiles.put(`files of ${name}`, files);
+/** A source with a handle needs no copy. */
+const copiesIn = (draft: Draft): Draft["files"] =>
+  draft.files.filter(({ path }) => !sourceOf(draft, path)?.handle);
+
+const storedPartsOf = (draft: Draft): unknown[] => [
+  ...copiesIn(draft),
+  ...(draft.sources ?? []).map(({ name, addedAt }) => `${name} ${addedAt}`),
+];
+
+/** Keeps a draft without its secrets, and makes it the open one. Returns its name, which is a new one if `isShared`. */
+export function keepDraft(wanted: DraftName, draft: Draft): DraftName {
+  const name = isShared(wanted) ? freeNameLike(wanted) : wanted;
+  const open = withoutSecrets(draft);
+  const { files: _, secrets: __, sources, ...text } = open;
+  const [before, stored] = [known.get(name)?.stored, storedPartsOf(open)];
+  keepRecord(TEXT, slotOf(name), {
+    ...text,
+    sources: sources?.map((source) => ({ ...source, handle: undefined })),
+  });
+  known.set(name, { text: readText(slotOf(name)), isTaken: false, draft, stored });
+  if (before?.length !== stored.length || stored.some((part, at) => part !== before[at])) {
+    void keptFiles.put(`files of ${name}`, copiesIn(open));
+    void keptSources.put(
+      `sources of ${name}`,
+      (sources ?? []).map(({ name, addedAt, handle }) => ({ name, addedAt, handle })),
+    );
+  }
+  markOpen(name);
+  claim(name);
+  return name;
 }
 
-/** Makes the draft of a link or of an earlier run the open one. */
-export async function keepOpened(draft: Draft): Promise<void> {
-  const before = held.get("Opened") ?? (await stored("Opened"));
-  if (before?.isEdited) keepDraft("Previous", before);
-  keepDraft("Opened", draft);
+function freeNameLike(name: DraftName): DraftName {
+  for (let number = 2; ; number++) {
+    const next = `${name.replace(/ \d+$/, "")} ${number}`;
+    if (readText(slotOf(next)) === undefined) return next;
+  }
+}
+
+/** Deletes a draft with its secrets and its copies of files. One that another tab is editing stays. */
+export async function forgetDraft(name: DraftName): Promise<void> {
+  if (isShared(name)) return;
+  forgetRecord(TEXT, slotOf(name));
+  keepText(secretsSlotOf(name), undefined);
+  known.delete(name);
+  await Promise.all([keptFiles.delete(`files of ${name}`), keptSources.delete(`sources of ${name}`)]);
+}
+
+/** Makes the draft of a link or of an earlier run the open one. Returns its name. */
+export async function keepOpened(draft: Draft): Promise<DraftName> {
+  const before = await read("Opened");
+  if (!isShared("Opened")) {
+    await read("Previous");
+    const previous = before?.isEdited && keepDraft("Previous", before);
+    if (previous) keepText(secretsSlotOf(previous), readText(secretsSlotOf("Opened")));
+    keepText(secretsSlotOf("Opened"), undefined); // a stranger's link must not get them
+  }
+  return keepDraft("Opened", draft);
+}
+
+type Hidden = Pick<Draft, "secrets" | "texts">;
+const secretsSlotOf = (name: DraftName): string => `${slotOf(name)}.secrets`;
+const SALT = sha256(stringToBytes("secrets of drafts"));
+
+/** Keeps the secrets and the key files of this tab's draft, encrypted with the spending key. */
+export async function keepSecrets(name: DraftName, key: SpendingKey): Promise<void> {
+  const { draft } = known.get(name) ?? {};
+  if (draft === undefined) return;
+  const open = withoutSecrets(draft);
+  const texts = Object.entries(draft.texts).filter(([path]) => !Object.hasOwn(open.texts, path));
+  const secrets = Object.entries(withSecretsApart(draft).secrets).filter(([name]) =>
+    open.yaml.includes(name),
+  );
+  const hidden: Hidden = { secrets: Object.fromEntries(secrets), texts: Object.fromEntries(texts) };
+  const { bytes } = await taskKeyOf(key, SALT).seal(stringToBytes(JSON.stringify(hidden)));
+  if (known.get(name)?.draft !== draft || isShared(name)) return;
+  keepText(secretsSlotOf(name), secrets.length + texts.length > 0 ? bytesToHex(bytes) : undefined);
+}
+
+/** Undefined if there are none, or if another key has encrypted them. */
+async function readSecrets(name: DraftName, key: SpendingKey): Promise<Hidden | undefined> {
+  const text = readText(secretsSlotOf(name));
+  const open = async () =>
+    JSON.parse(bytesToString(await taskKeyOf(key, SALT).open(hexToBytes(text as Hex))));
+  return text === undefined ? undefined : open().catch(() => undefined);
 }

@@ -1,8 +1,9 @@
-import { loadPickedTask, type PreparedTask } from "@dekuper/client";
+import { loadPickedTask, notebookTokenOf, type PreparedTask } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { Access } from "../supervisor/access.ts";
-import { allFilesOf, type Draft, TASK_FILE, taskFileOf } from "./draft.ts";
+import { allFilesOf, type Draft, sourceOf, TASK_FILE, taskFileOf, topOf } from "./draft.ts";
+import { fieldOf, interactiveKindOfDraft, lacksScript, variablesIn, withFields } from "./edit.ts";
 import { LEAST_SECRET, LEFT_OUT, secretNamesOf, withSecretsApart } from "./secrets.ts";
 
 /** Turns a draft into a task. It sends nothing of it to a provider. */
@@ -15,14 +16,15 @@ export async function loadDraft(
     signal,
   }: { trial?: number | undefined; salt?: Hex | undefined; signal?: AbortSignal | undefined },
 ): Promise<PreparedTask> {
-  const draft = withSecretsApart(written);
+  requireFiles(written);
+  const draft = withNotebookToken(withSecretsApart(written), access);
   const file = taskFileOf(draft, trial);
   const env = Object.fromEntries(Object.entries(draft.secrets).filter(([, value]) => value !== ""));
   const names = secretNamesOf(file);
   const empty = file.envFile === undefined ? names.find((name) => !Object.hasOwn(env, name)) : undefined;
   if (empty !== undefined)
     throw new DekuperError("ENV_MISSING", `The secret ${empty} has no value.`, {
-      hint: "Enter it under Secrets. Links and stored drafts hold none.",
+      hint: "Enter it under Secrets. A link holds none.",
     });
   const [cut] =
     Object.entries({ ...draft.texts, [TASK_FILE]: draft.yaml + draft.sweep }).find(([, text]) =>
@@ -33,8 +35,51 @@ export async function loadDraft(
       hint: "Add it under Secrets, and read it from that variable.",
     });
 
-  const from = { file, files: allFilesOf(draft), env, project: taskFileOf(draft).name };
-  const loaded = await loadPickedTask({ ...access, ...from, salt, signal });
+  const from = {
+    file,
+    files: allFilesOf(draft),
+    leftOut: leftOutOf(draft),
+    env,
+    project: taskFileOf(draft).name,
+  };
+  const loaded = await loadPickedTask({ ...access, ...from, salt, signal }).catch((cause: unknown) => {
+    if (!isStaleFile(cause)) throw cause;
+    throw new DekuperError("INPUT_MISSING", "A file has changed on your disk since the page has read it.", {
+      hint: "Add it again under Files.",
+      cause,
+    });
+  });
   const typed = names.filter((name) => (loaded.spec.env[name]?.length ?? 0) >= LEAST_SECRET);
   return { ...loaded, secrets: [...new Set([...(loaded.secrets ?? []), ...typed])] };
+}
+
+export const isStaleFile = (error: unknown): boolean =>
+  error instanceof DOMException && ["NotReadableError", "NotFoundError"].includes(error.name);
+
+/** Throws while the page waits for the user's files or script. */
+function requireFiles(draft: Draft): void {
+  const unread = draft.sources?.find(({ isUnread }) => isUnread);
+  if (unread !== undefined)
+    throw new DekuperError("INPUT_MISSING", `This page cannot read ${unread.name} now.`, {
+      hint: unread.handle ? "Allow it under Files, or add it again." : "Add it again under Files.",
+    });
+  if (lacksScript(draft))
+    throw new DekuperError("INPUT_MISSING", "The run has no script yet.", {
+      hint: "Choose one, or write a command.",
+    });
+}
+
+/** Returns the excluded paths, without those that the user has added by themselves. */
+export const leftOutOf = (draft: Draft): string[] =>
+  (draft.sources ?? []).flatMap((source) =>
+    source.leftOut.filter((path) => sourceOf(draft, topOf(path)) === source),
+  );
+
+function withNotebookToken(draft: Draft, { key }: Access): Draft {
+  const env = Object.fromEntries(variablesIn(fieldOf(draft, "env")));
+  if (interactiveKindOfDraft(draft) !== "notebook" || "JUPYTER_TOKEN" in env) return draft;
+  return {
+    ...withFields(draft, { env: { ...env, JUPYTER_TOKEN: null } }),
+    secrets: { ...draft.secrets, JUPYTER_TOKEN: notebookTokenOf(key, taskFileOf(draft).name) },
+  };
 }

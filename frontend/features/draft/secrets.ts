@@ -1,6 +1,7 @@
 import { hasSecretName, isKeyPath, isSecret, tokensIn } from "@dekuper/client";
+import type { TaskFile } from "@dekuper/protocol";
 import type { Draft } from "./draft.ts";
-import { fieldOf, listOf, variablesIn, withFields } from "./edit.ts";
+import { fieldOf, hasForm, listOf, variablesIn, withFields } from "./edit.ts";
 
 /** Stands where a text had a secret. No run starts with it. */
 export const LEFT_OUT = "SECRET_LEFT_OUT";
@@ -20,6 +21,12 @@ export function secretNamesOf({
   const names = variablesIn(env).flatMap(([name, value]) => (value === null ? name : []));
   return [...new Set([...names, ...(String(notify).match(/(?<=^\$)\w+$/) ?? [])])];
 }
+
+/** The same for a draft, also while it has mistakes. `file`: what a file of another tool translates to. */
+export const secretNamesIn = (draft: Draft, file: TaskFile | undefined): string[] =>
+  secretNamesOf(
+    hasForm(draft) ? { env: fieldOf(draft, "env"), notify: fieldOf(draft, "notify") } : (file ?? {}),
+  );
 
 /** Moves the secrets that are written under `env` and `notify` to `secrets`. The task stays the same. */
 export function withSecretsApart(draft: Draft): Draft {
@@ -63,6 +70,11 @@ export function withoutSecrets(whole: Draft): Draft {
     files: draft.files.filter(({ path }) => isOpen(path)),
     sweep: draft.sweep && clean(draft.sweep),
     note: draft.note && clean(draft.note),
+    inferred:
+      draft.inferred &&
+      JSON.parse(JSON.stringify(draft.inferred), (_, value) =>
+        typeof value === "string" ? clean(value) : value,
+      ),
     secrets: {},
   };
 }

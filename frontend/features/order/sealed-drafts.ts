@@ -1,13 +1,11 @@
 import { type RunRecord, type SpendingKey, taskKeyOf } from "@dekuper/client";
 import { bytesToString, concatBytes, type Hex, sha256, stringToBytes } from "viem";
-import type { Draft } from "../draft/draft.ts";
+import { type Draft, sourceOf } from "../draft/draft.ts";
 import { releasedDraftOf } from "../draft/released-drafts.ts";
 import { withoutSecrets } from "../draft/secrets.ts";
-import { browserStore } from "../storage/browser-store.ts";
+import { withUnread } from "../draft/sources.ts";
 import type { Access } from "../supervisor/access.ts";
-
-const sealed = browserStore<{ readonly text: Uint8Array; readonly files: Hex }>("drafts");
-const fileSets = browserStore<Draft["files"]>("drafts");
+import { COPIES_LOCK, fileSets, sealedDrafts } from "./stored-copies.ts";
 
 const nameOf = (key: SpendingKey, value: unknown): Hex =>
   sha256(concatBytes([key.reveal(), stringToBytes(JSON.stringify(value))]));
@@ -17,7 +15,8 @@ const nameOf = (key: SpendingKey, value: unknown): Hex =>
  * provider. Orders with the same files share one copy of them.
  */
 export async function sealDraft(key: SpendingKey, draft: Draft): Promise<Hex> {
-  const { yaml, secrets, sweep, duration, resume } = draft;
+  const { yaml, secrets, sweep, duration, resume, sources, start, taskDigest, inferred, fitted, editedHere } =
+    draft;
   const open = new Set(withoutSecrets(draft).files);
   const secretFiles = draft.files
     .filter((file) => !open.has(file))
@@ -29,6 +28,7 @@ export async function sealDraft(key: SpendingKey, draft: Draft): Promise<Hex> {
     sweep,
     duration,
     resume,
+    ...{ start, taskDigest, inferred, fitted, editedHere },
     files: await Promise.all(secretFiles),
   };
   const files = nameOf(
@@ -36,24 +36,28 @@ export async function sealDraft(key: SpendingKey, draft: Draft): Promise<Hex> {
     [...open].map(({ path, blob }) => [path, blob.size, (blob as File).lastModified]),
   );
   const name = nameOf(key, [text, files]);
-  if ((await fileSets.get(`files ${files}`)) === undefined) await fileSets.put(`files ${files}`, [...open]);
-  await sealed.put(`sealed ${name}`, {
-    text: (await taskKeyOf(key, name).seal(stringToBytes(JSON.stringify(text)))).bytes,
-    files,
+  const { bytes: sealed } = await taskKeyOf(key, name).seal(stringToBytes(JSON.stringify(text)));
+  // Files without a source cannot be asked for again, so they take no room, and stay.
+  const bytes = [...open].reduce((sum, { path, blob }) => sum + (sourceOf(draft, path) ? blob.size : 0), 0);
+  await navigator.locks.request(COPIES_LOCK, async () => {
+    if ((await fileSets.get(`files ${files}`)) === undefined) await fileSets.put(`files ${files}`, [...open]);
+    await sealedDrafts.put(`sealed ${name}`, { text: sealed, files, sources, bytes, sealedAt: Date.now() });
   });
   return name;
 }
 
 /** Returns undefined if the draft is missing, or none of the keys has sealed it. */
 export async function unsealDraft(keys: readonly SpendingKey[], name: Hex): Promise<Draft | undefined> {
-  const record = await sealed.get(`sealed ${name}`);
+  const record = await sealedDrafts.get(`sealed ${name}`);
   const opened =
     record &&
     (await Promise.any(keys.map((key) => taskKeyOf(key, name).open(record.text))).catch(() => undefined));
   if (record === undefined || opened === undefined) return undefined;
   const text: Omit<Draft, "files"> & { files: [string, number[]][] } = JSON.parse(bytesToString(opened));
   const secretFiles = text.files.map(([path, bytes]) => ({ path, blob: new Blob([Uint8Array.from(bytes)]) }));
-  return { ...text, files: [...((await fileSets.get(`files ${record.files}`)) ?? []), ...secretFiles] };
+  const copy = await fileSets.get(`files ${record.files}`);
+  const draft = { ...text, sources: record.sources, files: [...(copy ?? []), ...secretFiles] };
+  return copy === undefined ? withUnread(draft, () => true) : draft;
 }
 
 /** Returns the draft of a run, if this browser has ordered it. The current key seals it, also if a former one orders. */

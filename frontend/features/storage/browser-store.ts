@@ -37,11 +37,15 @@ export function browserStore<Value>(name: (typeof stores)[number]) {
       ...(await ask("readonly", (store) => store.getAll()).catch(() => [])),
     ],
     startingWith: async (prefix: string): Promise<Value[]> => [
-      ...(await ask("readonly", (store) => store.getAll(IDBKeyRange.bound(prefix, `${prefix}\uffff`))).catch(
-        () => [],
-      )),
+      ...(await ask("readonly", (store) => store.getAll(rangeOf(prefix))).catch(() => [])),
       ...[...held].flatMap(([key, value]) => (key.startsWith(prefix) ? [value] : [])),
     ],
+    keysStartingWith: async (prefix: string): Promise<string[]> =>
+      (await ask("readonly", (store) => store.getAllKeys(rangeOf(prefix))).catch(() => [])).map(String),
+    delete: async (key: string): Promise<void> => {
+      held.delete(key);
+      await ask("readwrite", (store) => store.delete(key)).catch(() => undefined); // a blocked store holds nothing
+    },
     put: async (key: string, value: Value) => {
       await ask("readwrite", (store) => store.put(value, key)).then(
         () => held.delete(key),
@@ -50,6 +54,8 @@ export function browserStore<Value>(name: (typeof stores)[number]) {
     },
   };
 }
+
+const rangeOf = (prefix: string): IDBKeyRange => IDBKeyRange.bound(prefix, `${prefix}\uffff`);
 
 let database: Promise<IDBDatabase> | undefined;
 let problem: DekuperError | undefined;

@@ -1,10 +1,15 @@
 import type { PickedFile } from "@dekuper/client";
+import { type Picked, pickedOfFiles, pickedOfHandle } from "../draft/picked.ts";
 
-/** Reads what was dropped, with the contents of folders. Call it during the event. */
-export async function droppedFiles({ items }: DataTransfer): Promise<PickedFile[]> {
-  const found = [...items].map((item) => {
+type WithHandle = DataTransferItem & { getAsFileSystemHandle?(): Promise<FileSystemHandle | null> };
+
+/** Returns what was dropped. Call it during the event. */
+export async function dropped({ items }: DataTransfer): Promise<Picked[]> {
+  const found = [...items].map(async (item: WithHandle) => {
     const [entry, blob] = [item.webkitGetAsEntry(), item.getAsFile()];
-    return entry ? filesOf(entry) : blob ? [{ path: blob.name, blob }] : [];
+    const handle = await item.getAsFileSystemHandle?.().catch(() => undefined);
+    if (handle) return pickedOfHandle(handle);
+    return pickedOfFiles(entry ? await filesOf(entry) : blob ? [{ path: blob.name, blob }] : []);
   });
   return (await Promise.all(found)).flat();
 }

@@ -1,60 +1,94 @@
-import type { PickedFile } from "@dekuper/client";
-import { formatBytes } from "@dekuper/protocol";
 import { useMutation } from "@tanstack/react-query";
 import dynamic from "next/dynamic";
 import { type DragEvent, useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Choices } from "../../ui/choices.tsx";
-import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
-import { topOf, withFiles, withoutFile } from "../draft/add-files.ts";
-import { TASK_FILE } from "../draft/draft.ts";
-import { droppedFiles } from "./dropped.ts";
+import { SelectField } from "../../ui/field.tsx";
+import { startsOf, withoutFile, withPicked, withStart } from "../draft/add-files.ts";
+import { sourceOf, TASK_FILE } from "../draft/draft.ts";
+import { interactiveKindOfDraft, lacksScript } from "../draft/edit.ts";
+import type { Picked } from "../draft/picked.ts";
+import { AddedFiles } from "./added-files.tsx";
+import { dropped } from "./dropped.ts";
 import styles from "./files-editor.module.css";
-import type { Editing } from "./use-draft.ts";
+import { Picker } from "./picker.tsx";
+import type { Editing, FilesChange } from "./use-draft.ts";
 
 const CodeEditor = dynamic(async () => (await import("../../ui/code-editor.tsx")).CodeEditor);
-/** Maximum number of files and folders to list. */
-const SHOWN = 100;
+/** Maximum number of scripts to choose from. Any other can be named in the command. */
+const MOST_STARTS = 500;
 
-/** Edits the scripts and task.yaml, and takes more files. */
-export function FilesEditor({ draft, onChange }: Editing) {
+/** Takes files and folders, asks which script to run, and edits that and task.yaml. */
+export function FilesEditor({
+  draft,
+  onChange,
+  changeFiles,
+}: Editing & { changeFiles(change: FilesChange): Promise<unknown> }) {
   const texts: Record<string, string> = { ...draft.texts, [TASK_FILE]: draft.yaml };
   const paths = Object.keys(texts);
   const [chosen, choose] = useState("");
-  const path = paths.includes(chosen) ? chosen : (paths[0] as string);
-  const adding = useMutation({
-    mutationFn: async (picked: PickedFile[] | Promise<PickedFile[]>) =>
-      onChange(await withFiles(draft, await picked)),
-  });
+  const path = [chosen, draft.start ?? ""].find((one) => paths.includes(one)) ?? (paths[0] as string);
+  const {
+    mutate: change,
+    isPending,
+    error,
+  } = useMutation({ mutationFn: changeFiles, networkMode: "always" });
+  const onPick = (picked: Promise<Picked[]>): void => change(async (now) => withPicked(now, await picked));
   const drop = (event: DragEvent) => {
     if (!event.dataTransfer.types.includes("Files")) return;
     event.preventDefault();
     event.stopPropagation();
-    if (event.type === "drop") adding.mutate(droppedFiles(event.dataTransfer));
+    if (event.type === "drop") onPick(dropped(event.dataTransfer));
   };
-  const others = [...Map.groupBy(draft.files, (file) => topOf(file.path))];
-  const remove = (name: string) => (
-    <Button
-      size="small"
-      variant="ghost"
-      aria-label={`Remove ${name}`}
-      onClick={() => onChange(withoutFile(draft, name))}
-    >
-      Remove
-    </Button>
-  );
+  const starts = interactiveKindOfDraft(draft) ? [] : startsOf(draft).slice(0, MOST_STARTS);
   return (
     <>
       <section className={styles.files} aria-label="Files" onDragOverCapture={drop} onDropCapture={drop}>
-        <div className={`row spread ${styles.bar}`}>
+        <div className={`row muted ${styles.bar}`}>
+          <Picker label="Add a folder" isFolder onPick={onPick} />
+          <Picker label="Add files" isFolder={false} onPick={onPick} />
+          <span role="status">{isPending ? "Reading" : "or drop them here"}</span>
+        </div>
+        <AddedFiles draft={draft} change={change} onPick={onPick} />
+        {starts.length > 0 && (
+          <div className={styles.start} data-asking={lacksScript(draft)}>
+            <SelectField
+              label="Which script?"
+              value={draft.start ?? ""}
+              onChange={({ target: { value } }) => change((now) => withStart(now, value))}
+            >
+              {!draft.start && (
+                <option value="">{lacksScript(draft) ? "Choose one" : "That of the command"}</option>
+              )}
+              {starts.map((start) => (
+                <option key={start} value={start}>
+                  {start}
+                </option>
+              ))}
+            </SelectField>
+          </div>
+        )}
+        <div className={`row spread ${styles.bar} ${styles.tabs}`}>
           <Choices
             label="Open file"
             options={Object.fromEntries(paths.map((one) => [one, one]))}
             value={path}
             onChange={choose}
           />
-          {path !== TASK_FILE && remove(path)}
+          <span className={`muted ${styles.keys}`}>Esc, then Tab leaves the editor</span>
+          {path !== TASK_FILE &&
+            (sourceOf(draft, path) === undefined ||
+              (path !== draft.start && draft.editedHere?.includes(path))) && (
+              <Button
+                size="small"
+                variant="ghost"
+                aria-label={`Remove ${path}`}
+                onClick={() => change((now) => withoutFile(now, path))}
+              >
+                Remove
+              </Button>
+            )}
         </div>
         <div className={styles.editor}>
           <CodeEditor
@@ -69,60 +103,8 @@ export function FilesEditor({ draft, onChange }: Editing) {
             }
           />
         </div>
-        {others.length > 0 && (
-          <ul className={styles.others}>
-            {others.slice(0, SHOWN).map(([name, files]) => (
-              <li key={name}>
-                <code className="one-line">
-                  {files[0]?.path === name
-                    ? name
-                    : `${name}/ (${counted(files.filter(({ path }) => !path.endsWith("/")).length, "file")})`}
-                </code>
-                <span className="muted">
-                  {formatBytes(files.reduce((sum, { blob }) => sum + blob.size, 0))}
-                </span>
-                {remove(name)}
-              </li>
-            ))}
-            {others.length > SHOWN && <li className="muted">{others.length - SHOWN} more</li>}
-          </ul>
-        )}
-        <div className={`row muted ${styles.bar}`}>
-          <Picker label="Add files" onPick={adding.mutate} />
-          <Picker label="Add a folder" isFolder onPick={adding.mutate} />
-          <span role="status">{adding.isPending ? "Reading" : "or drop them here"}</span>
-          <span className={styles.keys}>Esc, then Tab leaves the editor</span>
-        </div>
       </section>
-      {adding.error !== null && <ErrorNotice error={adding.error} />}
+      {error !== null && <ErrorNotice error={error} />}
     </>
-  );
-}
-
-function Picker({
-  label,
-  isFolder,
-  onPick,
-}: {
-  label: string;
-  isFolder?: true;
-  onPick: (files: PickedFile[]) => void;
-}) {
-  return (
-    <label className={styles.picker}>
-      {label}
-      <input
-        type="file"
-        multiple
-        className="visually-hidden"
-        {...(isFolder && { webkitdirectory: "" })}
-        onChange={({ target }) => {
-          onPick(
-            [...(target.files ?? [])].map((blob) => ({ path: blob.webkitRelativePath || blob.name, blob })),
-          );
-          target.value = "";
-        }}
-      />
-    </label>
   );
 }

@@ -1,11 +1,11 @@
-import { commandWords, type FoundOffer, sizedSpec, warningsOf } from "@dekuper/client";
-import { costOf, formatCost, handOverSeconds, isDekuperError, type Token } from "@dekuper/protocol";
+import { type FoundOffer, sizedSpec, warningsOf } from "@dekuper/client";
+import { formatCost, handOverSeconds, isDekuperError, type Token } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { InlineCode } from "../../ui/inline-code.tsx";
 import { Notice } from "../../ui/notice.tsx";
-import { hasForm, listOf, withFields, withItems } from "../draft/edit.ts";
+import { hasForm, lacksScript, listOf, withFields, withItems } from "../draft/edit.ts";
 import { gigabytes } from "../gpus/models.ts";
 import { useToken } from "../market/market-queries.ts";
 import styles from "./submit.module.css";
@@ -18,7 +18,7 @@ const OTHERS = 4;
 
 type Props = Editing & { plan: Plan };
 
-/** What the run would cost, who would get it, and what may go wrong. */
+/** What may go wrong with a run, and who would get it. */
 export function PlanPanel(props: Props) {
   const { draft, onChange, plan } = props;
   const resumed = plan.task?.resumed;
@@ -27,7 +27,7 @@ export function PlanPanel(props: Props) {
       {draft.resume && (
         <Notice tone="info">
           <p>
-            It goes on from{" "}
+            It resumes from{" "}
             {resumed ? counted(resumed.files + resumed.checkpointFiles, "saved file") : "the saved files"} of
             the earlier run.{" "}
             {resumed?.changedInputs.length
@@ -40,7 +40,7 @@ export function PlanPanel(props: Props) {
           </Button>
         </Notice>
       )}
-      <Price {...props} />
+      <Offers {...props} />
       {listOf(draft, "only").length > 0 && (
         <Button size="small" onClick={() => onChange(withFields(draft, { only: undefined }))}>
           Allow all providers
@@ -50,9 +50,10 @@ export function PlanPanel(props: Props) {
   );
 }
 
-function Price({ plan, draft, onChange }: Props) {
+function Offers({ plan, draft, onChange }: Props) {
   const token = useToken();
-  const { task, found, ratePerHour, runs, logins, error } = plan;
+  const { task, found, ratePerHour, logins, error } = plan;
+  if (lacksScript(draft)) return null;
   if (logins.length > 0)
     return (
       <>
@@ -69,40 +70,14 @@ function Price({ plan, draft, onChange }: Props) {
         onRetry={plan.file && !isDekuperError(error, "ENV_MISSING") ? plan.retry : undefined}
       />
     );
-  if (task === undefined || found === undefined || token === undefined)
-    return (
-      <p className="muted" role="status">
-        Asking providers for their price.
-      </p>
-    );
+  if (task === undefined || found === undefined || token === undefined) return null;
   const { offers, hires, declined } = found;
   const { missingNetwork, secrets = [] } = task;
-  const { resources, output } = sizedSpec(task, offers.slice(0, hires));
-  const { vCpus, memoryMiB, storageMiB } = resources;
+  const { output } = sizedSpec(task, offers.slice(0, hires));
   const { network } = task.spec;
   const canChoose = hires === 1 && offers.length > 1 && hasForm(draft);
   return (
     <>
-      <div role="status">
-        {hires === 0 && (
-          <p className={styles.cost}>
-            {declined.some(({ isForNow }) => isForNow) ? "Nobody has this free" : "No provider fits"}
-          </p>
-        )}
-        {ratePerHour !== undefined && (
-          <>
-            <p className={styles.cost}>
-              At most {formatCost(costOf(ratePerHour, task.order.duration) * BigInt(runs), token)}
-              {runs > 1 && ` for ${runs} runs`}
-            </p>
-            <p className="muted">
-              With up to {Math.ceil(handOverSeconds(task.spec) / 60)} min to save the result. By the second,
-              at least 1 minute, plus gas.
-              {task.budget === undefined && " Without a limit, replacing a lost provider can cost more."}
-            </p>
-          </>
-        )}
-      </div>
       {missingNetwork && (
         <Notice tone="warning">
           <p>
@@ -142,7 +117,7 @@ function Price({ plan, draft, onChange }: Props) {
           ))}
         </ul>
         {declined.length > 0 && (
-          <details open={hires === 0}>
+          <details open={hires === 0 && plan.overBudget === undefined}>
             <summary>{counted(declined.length, "provider")} cannot take it</summary>
             {declined.slice(0, 20).map(({ node, provider, words }) => (
               <p key={node}>
@@ -152,18 +127,16 @@ function Price({ plan, draft, onChange }: Props) {
           </details>
         )}
       </div>
-      {network && (
-        <p className="muted">
-          It can reach {network.includes("*") ? "all of the Internet" : network.join(", ")}.
-        </p>
+      {hires > 1 && found.ways.length === 0 && (
+        <p className="muted">The link between these providers is measured once you have a balance.</p>
       )}
-      <figure className="muted">
-        <figcaption>
-          Each worker has {counted(vCpus, "vCPU")}, {gigabytes(memoryMiB)} of memory and{" "}
-          {gigabytes(storageMiB)} of disk. It returns up to {gigabytes(output.maxBytes / 2 ** 20)}, and runs:
-        </figcaption>
-        <pre className={styles.command}>{commandWords(task)}</pre>
-      </figure>
+      <p className="muted">
+        {network && `It can reach ${network.includes("*") ? "all of the Internet" : network.join(", ")}. `}
+        Each worker returns up to {gigabytes(output.maxBytes / 2 ** 20)}.
+        {ratePerHour !== undefined &&
+          ` The price includes up to ${Math.ceil(handOverSeconds(task.spec) / 60)} min to save that. You pay by the second, at least 1 minute, plus gas.`}
+        {task.budget === undefined && " Without a limit, replacing a lost provider can cost more."}
+      </p>
     </>
   );
 }

@@ -9,18 +9,25 @@ import type { Draft } from "../draft/draft.ts";
 import { useKey } from "../key/key-provider.tsx";
 import { SignInDialog } from "../key/sign-in-dialog.tsx";
 import { useCommitments, useToken } from "../market/market-queries.ts";
-import { type Clicked, usePlaceOrder } from "../order/use-place-order.tsx";
+import type { Clicked } from "../order/use-place-order.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
+import { usePlaceFiles } from "./use-place-files.tsx";
 import type { Plan } from "./use-plan.ts";
 
+interface Props {
+  readonly draft: Draft;
+  readonly plan: Plan;
+  readFiles(): Promise<Draft | undefined>;
+}
+
 /** Orders at the price that it shows, after sign-in and a deposit where they are missing. */
-export function RunButton({ draft, plan }: { draft: Draft; plan: Plan }) {
+export function RunButton({ draft, plan, readFiles }: Props) {
   const { task, found, ratePerHour, runs, isCurrent } = plan;
   const token = useToken();
   const { key } = useKey();
   const supervision = useSupervision();
   const { data: commitments } = useCommitments();
-  const { place, isPlacing, dialogs } = usePlaceOrder();
+  const { place, isPlacing, dialogs } = usePlaceFiles(readFiles);
   /** It waits for a key and enough money. A change of the draft takes it back. */
   const [clicked, setClicked] = useState<Clicked>();
   const demand =

@@ -3,15 +3,17 @@ import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { TextField } from "../../ui/field.tsx";
 import { fieldOf, hasForm, variablesIn, withFields } from "../draft/edit.ts";
-import { secretNamesOf } from "../draft/secrets.ts";
+import { secretNamesIn } from "../draft/secrets.ts";
+import { useKey } from "../key/key-provider.tsx";
 import styles from "./submit.module.css";
 import type { Editing } from "./use-draft.ts";
 
 /** Takes the values of the variables that the task file only names. */
 export function SecretFields({ draft, onChange, file }: Editing & { file: TaskFile | undefined }) {
+  const { key } = useKey();
   const [name, setName] = useState("");
   const env = fieldOf(draft, "env");
-  const names = secretNamesOf(hasForm(draft) ? { env, notify: fieldOf(draft, "notify") } : (file ?? {}));
+  const names = secretNamesIn(draft, file);
   const canAdd = hasForm(draft) && isVariableName(name);
   const add = () => {
     onChange(withFields(draft, { env: Object.fromEntries([...variablesIn(env), [name, null]]) }));
@@ -23,10 +25,10 @@ export function SecretFields({ draft, onChange, file }: Editing & { file: TaskFi
         <TextField
           label="Secrets"
           placeholder="A name, such as HF_TOKEN"
-          hint="Stored only with an order, and encrypted"
+          hint={key ? "Stored in this browser, encrypted with your key" : "Not stored until you sign in"}
           value={name}
           onChange={({ target }) => setName(target.value.trim())}
-          onKeyDown={({ key }) => key === "Enter" && canAdd && add()}
+          onKeyDown={(event) => event.key === "Enter" && canAdd && add()}
         />
         <Button aria-label="Add the secret" disabled={!canAdd} onClick={add}>
           Add

@@ -1,4 +1,5 @@
-import { useState } from "react";
+import { SHELL_TASK } from "@dekuper/client";
+import { useEffect, useEffectEvent, useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Choices } from "../../ui/choices.tsx";
 import { CopyButton } from "../../ui/copy.tsx";
@@ -6,16 +7,18 @@ import { Dialog } from "../../ui/dialog.tsx";
 import { TextField } from "../../ui/field.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { PageHeader, Skeleton } from "../../ui/page.tsx";
-import { hasForm } from "../draft/edit.ts";
+import { commandOf, hasForm } from "../draft/edit.ts";
 import { FIELDS, problemsOf } from "../draft/fields.ts";
-import { draftNames } from "../draft/kept-drafts.ts";
+import { draftNames, isExample } from "../draft/kept-drafts.ts";
 import { linkTo } from "../draft/link.ts";
+import { isStaleFile } from "../draft/load.ts";
 import { FilesEditor } from "./files-editor.tsx";
+import { FoldedFields } from "./folded-fields.tsx";
 import { Fields, GpuFields } from "./form-fields.tsx";
 import { PlanPanel } from "./plan-panel.tsx";
 import { RunButton } from "./run-button.tsx";
-import { SecretFields } from "./secret-fields.tsx";
 import styles from "./submit.module.css";
+import { Summary } from "./summary.tsx";
 import { useDraft } from "./use-draft.ts";
 import { usePlan } from "./use-plan.ts";
 import { WithCommand } from "./with-command.tsx";
@@ -39,17 +42,20 @@ export function SubmitPage() {
           open && <Choices label="Start from" options={names} value={open.name} onChange={open.choose} />
         }
       />
-      {open ? <DraftForm key={open.name} {...open} /> : <Skeleton height="20rem" />}
+      {open ? <DraftForm key={open.number} {...open} /> : <Skeleton height="20rem" />}
     </>
   );
 }
 
-function DraftForm({ draft, onChange, reset }: OpenDraft) {
+function DraftForm({ name, draft, onChange, changeFiles, readFiles, discard }: OpenDraft) {
   const plan = usePlan(draft);
+  const onStale = useEffectEvent(() => void readFiles().catch(() => undefined)); // the plan shows its error
+  useEffect(() => void (isStaleFile(plan.error?.cause) && onStale()), [plan.error]);
   const problems = problemsOf(plan.error);
   const editing = { draft, onChange, problems };
   const isForm = hasForm(draft);
-  const [dialog, setDialog] = useState<"command" | "reset">();
+  const [dialog, setDialog] = useState<"command" | "discard">();
+  const discarding = isExample(name) ? "Back to the example" : "Delete this draft";
   const close = () => setDialog(undefined);
   return (
     <div className={styles.layout}>
@@ -59,41 +65,24 @@ function DraftForm({ draft, onChange, reset }: OpenDraft) {
             <p className={styles.note}>{draft.note}</p>
           </Notice>
         )}
-        <FilesEditor {...editing} />
-        <div className={styles.pairs}>
-          {isForm && <Fields fields={FIELDS.work} {...editing} />}
-          <SecretFields file={plan.file} {...editing} />
-          <TextField
-            label="Sweep"
-            placeholder="One run"
-            hint="A run for each value of a variable: LR=1e-3,1e-4"
-            value={draft.sweep ?? ""}
-            error={problems.sweep}
-            onChange={({ target }) => onChange({ ...draft, sweep: target.value })}
-          />
-        </div>
+        <FilesEditor {...editing} changeFiles={changeFiles} />
         {isForm && (
-          <details
-            ref={(details) => {
-              if (details && Object.keys(problems).some((path) => path in FIELDS.more)) details.open = true;
-            }}
-          >
-            <summary>More options</summary>
-            <div className={styles.more}>
-              <Fields fields={FIELDS.more} {...editing} />
-            </div>
-          </details>
+          <div className={styles.work}>
+            <Fields
+              fields={commandOf(draft) === SHELL_TASK.command ? { name: FIELDS.work.name } : FIELDS.work}
+              {...editing}
+            />
+          </div>
         )}
+        <FoldedFields file={plan.file} {...editing} />
         <div className="row">
           <CopyButton label="Copy link" text={() => location.origin + linkTo(draft)} />
           <Button size="small" onClick={() => setDialog("command")}>
             Use the command
           </Button>
-          {reset && (
-            <Button size="small" variant="ghost" onClick={() => setDialog("reset")}>
-              Back to the example
-            </Button>
-          )}
+          <Button size="small" variant="ghost" onClick={() => setDialog("discard")}>
+            {discarding}
+          </Button>
         </div>
         <p className="muted">A link holds the files that the editor shows, without your secrets.</p>
       </div>
@@ -113,18 +102,19 @@ function DraftForm({ draft, onChange, reset }: OpenDraft) {
           </div>
           <PlanPanel plan={plan} {...editing} />
         </div>
+        <Summary plan={plan} {...editing} />
         <div className={styles.action}>
-          <RunButton draft={draft} plan={plan} />
+          <RunButton draft={draft} plan={plan} readFiles={readFiles} />
         </div>
       </section>
       <Dialog open={dialog === "command"} title="Use the command" onClose={close}>
         <WithCommand draft={draft} />
       </Dialog>
-      <Dialog open={dialog === "reset"} title="Back to the example?" onClose={close}>
+      <Dialog open={dialog === "discard"} title={`${discarding}?`} onClose={close}>
         <Button
           variant="danger"
           onClick={() => {
-            reset?.();
+            void discard();
             close();
           }}
         >

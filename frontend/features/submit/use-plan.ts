@@ -1,4 +1,5 @@
 import {
+  affordableSeconds,
   type Dekuper,
   type FoundOffers,
   findOffers,
@@ -14,6 +15,7 @@ import { useMemo } from "react";
 import { useSettled } from "../../ui/use-settled.ts";
 import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
 import { useMarket } from "../market/market-provider.tsx";
+import { useCommitments } from "../market/market-queries.ts";
 import { submissionsOf } from "../order/place-order.ts";
 import { useLinksOfPage } from "../peers/links-provider.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
@@ -37,6 +39,8 @@ export interface Plan {
   readonly found: FoundOffers | undefined;
   /** Of one run, in token base units per hour. If it must wait for a machine, the task's own limit. */
   readonly ratePerHour: bigint | undefined;
+  /** Set if only its budget is in the way: the hourly price without that, and the seconds for which the budget pays. */
+  readonly overBudget: { readonly ratePerHour: bigint; readonly seconds: number } | undefined;
   /** False while a change may still alter the price. */
   readonly isCurrent: boolean;
   readonly error: Error | null;
@@ -74,18 +78,28 @@ export function usePlan(typed: Draft): Plan {
     staleTime: Number.POSITIVE_INFINITY,
   });
   const task = canLoad ? loaded.data?.task : undefined;
+  // Nodes measure their links only for an account with a balance.
+  const hasBalance = Boolean(useCommitments().data?.free);
+  const wish = task && toJson([envelopeOf(task.spec), task.sizing, task.choice, task.rateCap, task.budget]);
   const asked = useQuery({
     ...lasting,
-    queryKey: [
-      "offers",
-      task && toJson([envelopeOf(task.spec), task.sizing, task.choice, task.rateCap, task.budget]),
-      account,
-    ],
+    queryKey: ["offers", wish, account, hasBalance && task?.spec.workers !== 1],
     queryFn: task ? ({ signal }) => findOffers({ market, links, task, signal }) : skipToken,
     staleTime: AGAIN_MS,
     refetchInterval: ({ state }) => (state.data?.offers.length ? AGAIN_MS : SOON_MS),
   });
   const found = task && asked.data;
+  const budget =
+    found?.hires === 0 && found.declined.some(({ exceedsLimit }) => exceedsLimit) ? task?.budget : undefined;
+  const { data: unlimited } = useQuery({
+    queryKey: ["offers without a budget", wish, account],
+    queryFn:
+      task && budget !== undefined
+        ? ({ signal }) => findOffers({ market, links, task: { ...task, budget: undefined }, signal })
+        : skipToken,
+    staleTime: AGAIN_MS,
+  });
+  const rate = unlimited?.hires ? rateOfAll(unlimited.offers.slice(0, unlimited.hires)) : undefined;
   const mayWait = found?.declined.some(({ isForNow }) => isForNow);
   const isSame = (["yaml", "sweep", "duration"] as const).every(
     (part) => loaded.data?.draft[part] === typed[part],
@@ -96,6 +110,10 @@ export function usePlan(typed: Draft): Plan {
       ? rateOfAll(found.offers.slice(0, found.hires))
       : mayWait
         ? task?.rateCap
+        : undefined,
+    overBudget:
+      task && budget !== undefined && rate !== undefined
+        ? { ratePerHour: rate, seconds: affordableSeconds(task.spec, budget, rate) }
         : undefined,
     isCurrent: isSame && !asked.isPlaceholderData,
     error: mistake ?? loaded.error ?? (found ? null : asked.error),

@@ -1,6 +1,7 @@
 /** The app in Chromium, with a chain and real pods. test/provider/guide.slow.test.ts runs it over https. */
 import { after } from "node:test";
 import { openAppMarket } from "./app-market.ts";
+import { describeExamples } from "./examples.ts";
 import { describeLosses } from "./losses.ts";
 import { describeOrders } from "./orders.ts";
 import { describeResults } from "./results.ts";
@@ -15,5 +16,6 @@ const market = await openAppMarket(stack, [
 
 describeOrders(market);
 describeResults(market);
+describeExamples(market);
 describeUpgrade(market);
 describeLosses(market);

@@ -18,6 +18,7 @@ import {
   runDraft,
   stopRun,
   storedText,
+  unfold,
 } from "../task-path.ts";
 import type { AppMarket } from "./app-market.ts";
 
@@ -81,6 +82,7 @@ echo '<svg xmlns="http://www.w3.org/2000/svg" id="hit" width="9" height="9"/>' >
 echo '{"step": 1, "${html}": 2}' > /output/metrics.jsonl
 echo "$WORDS, $HF_TOKEN, $API_KEY: \${#WORDS} \${#HF_TOKEN} \${#API_KEY}"`;
       await openDraft(page, url, { name: "=1+1 <b>", script, resources: { gpu: "H100" } });
+      await unfold(page);
       await field(page, "Variables").fill(`HF_TOKEN=${secrets[1]}`);
       await field(page, "Secrets").fill("WORDS");
       await button(page, "Add the secret").click();
@@ -140,7 +142,7 @@ printf ' at 7' > $CHECKPOINT_DIR/step; printf "$(cat data/*)" > saved.txt; sleep
       });
       await openPage(page, url, "New run");
       await page.getByLabel("Add a folder").setInputFiles(project);
-      await page.getByText("Left out, as ignored or secret: data/notes.private").waitFor();
+      await page.getByText("Excluded, as ignored or secret: data/notes.private").waitFor();
       await runDraft(page);
       await openTab(page, "Files");
       await page.getByText("1 file, 9 B").waitFor();
@@ -149,7 +151,7 @@ printf ' at 7' > $CHECKPOINT_DIR/step; printf "$(cat data/*)" > saved.txt; sleep
       await stopRun(page);
       await page.getByText(/ in all, at/).waitFor();
       await button(page, "Resume").click();
-      await page.getByText("It goes on from 2 saved files").waitFor();
+      await page.getByText("It resumes from 2 saved files").waitFor();
       await runDraft(page);
       await page.getByRole("log").getByText("found forty-two at 7").waitFor();
       await until("the title", async () => (await page.title()).startsWith("mine: Done"));
@@ -161,7 +163,7 @@ printf ' at 7' > $CHECKPOINT_DIR/step; printf "$(cat data/*)" > saved.txt; sleep
       await looksRight(page, "earlier-save");
       await page.goto(byPrefix);
       await button(page, "Change and run").click();
-      await page.getByText("It goes on from 2 saved files").waitFor();
+      await page.getByText("It resumes from 2 saved files").waitFor();
       await orderRun(page, url, { script: "cat saved.txt", inputs: ["run://mine/saved.txt"] });
       await page.getByRole("log").getByText("forty-two").waitFor();
     });

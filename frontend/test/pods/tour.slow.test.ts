@@ -14,6 +14,7 @@ import {
   orderRun,
   RUN,
   runDraft,
+  unfold,
   untilRunning,
 } from "../task-path.ts";
 import { injectWallet } from "../test-wallet.ts";
@@ -89,10 +90,12 @@ describe("at 390 and 1280 px, light and dark", () => {
     await button(page, RUN).click({ trial: true });
     await page.getByText("import torch").waitFor();
     await look("new-run", button(page, RUN));
-    await page
-      .getByLabel("Add files")
-      .setInputFiles({ name: "train.py", mimeType: "text/plain", buffer: Buffer.from("import timm\n") });
-    await page.getByText("import timm").waitFor();
+    await page.getByLabel("Add files").setInputFiles({
+      name: "train.py",
+      mimeType: "text/plain",
+      buffer: Buffer.from("__import__('timm')\n"),
+    });
+    await page.getByText("__import__('timm')").waitFor();
     await field(page, "Name").fill("Vision transformer on all of ImageNet, second attempt");
     await byKeyboard(button(page, RUN));
     assert.equal(await endOfRun(page), "Failed");
@@ -100,7 +103,7 @@ describe("at 390 and 1280 px, light and dark", () => {
     await look("failed");
     await byKeyboard(button(page, "Install timm"));
     assert.equal(await field(page, "Install").inputValue(), "pip install timm");
-    await page.getByText("More options").click();
+    await unfold(page);
     await page.getByText(/^(No provider fits|At most)/).waitFor(); // only some machines have a way to the Internet
     await look("more-options");
   });
@@ -120,6 +123,7 @@ describe("at 390 and 1280 px, light and dark", () => {
 
   it("My runs, with a sweep whose best run is first", async () => {
     await openDraft(page, url, { name: "learning-rate", script: CURVES, resources: { gpu: "H100" } });
+    await unfold(page);
     await field(page, "Sweep").fill("LR=1e-3,1e-2,3e-3");
     await button(page, /^Run all 3/).click();
     const sweep = page.getByRole("article", { name: "learning-rate", exact: true });

@@ -1,0 +1,114 @@
+/** Lets a draft's task follow its files, as the command's task does: both come from `inferTask`. */
+import { inferTask, NOTEBOOK_TASK, pickedProject, SCRIPT, type TaskRequest } from "@dekuper/client";
+import { isDekuperError, type TaskFile } from "@dekuper/protocol";
+import { allFilesOf, type Draft, isTaskFile } from "./draft.ts";
+import {
+  commandOf,
+  fieldOf,
+  gpuOf,
+  gpuText,
+  hasForm,
+  interactiveKindOfDraft,
+  listOf,
+  withFields,
+} from "./edit.ts";
+
+type Fields = Record<string, unknown>;
+
+const isSame = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
+
+/**
+ * Returns a draft with the command, packages, hosts and machine of its files. What the user has changed stays. It returns the same
+ * draft if nothing follows. `images`: the names of the market's images.
+ */
+export async function withInferred(draft: Draft, images?: readonly string[]): Promise<Draft> {
+  const { start = "", sources = [], inferred } = draft;
+  if (!hasForm(draft) || isTaskFile(start) || sources.some(({ isUnread }) => isUnread)) return draft;
+  const before = inferred?.fields ?? {};
+  const typed = commandOf(draft);
+  const known = String(before.command ?? "");
+  // Arguments behind our command are the user's.
+  const followsScript =
+    SCRIPT.test(start) && (typed === known || (known !== "" && typed.startsWith(`${known} `)));
+  const isImageFit = fieldOf(draft, "template") !== "batch" || followsScript;
+  if ((sources.length === 0 && inferred === undefined) || (typed === "" && !followsScript) || !isImageFit)
+    return draft;
+
+  const file = await inferTask({
+    files: pickedProject(allFilesOf(draft)),
+    ...(followsScript ? { command: [start] } : requestOf(draft)),
+    gpu: gpuText(gpuOf(draft))?.toString(),
+    workers: fieldOf(draft, "workers")?.toString(),
+    images,
+  }).then(
+    ({ file }) => file,
+    (error: unknown) => {
+      if (!isDekuperError(error)) throw error;
+    },
+  );
+  if (file === undefined) return draft; // the plan names a field that is half typed
+
+  const followsSetup = isSame(fieldOf(draft, "setup"), before.setup);
+  const fields: Fields = {
+    ...before,
+    ...(followsSetup && packagesOf(file)),
+    ...(followsScript && {
+      name: file.name,
+      template: file.template,
+      command: file.command,
+      "resources.duration": file.resources.duration,
+    }),
+  };
+  const changes = changesOf(draft, before, fields);
+  if (followsScript && fields.command !== known)
+    changes.command = `${fields.command}${typed.slice(known.length)}`;
+  const sized = SCRIPT.test(start) || interactiveKindOfDraft(draft) ? withSize(draft, file) : draft;
+  const next = {
+    ...(Object.keys(changes).length > 0 ? withFields(sized, changes) : sized),
+    inferred: { fields, warnings: followsSetup ? (file.inferred?.warnings ?? []) : [] },
+  };
+  return next.yaml === draft.yaml && isSame(next.inferred, inferred) ? draft : next;
+}
+
+function requestOf(draft: Draft): Pick<TaskRequest, "command" | "extra"> {
+  const kind = interactiveKindOfDraft(draft);
+  if (kind === "notebook")
+    return { command: NOTEBOOK_TASK.command.split(" "), extra: NOTEBOOK_TASK.packages };
+  return { command: [kind === "shell" ? "bash" : `${commandOf(draft)} `] };
+}
+
+/** The draft names its sources itself. The other inputs are those that git ignores. */
+const packagesOf = ({ setup, network, inputs = [], resources }: TaskFile): Fields => ({
+  setup,
+  network,
+  inputs: inputs.flatMap(({ from, to }) => (from === "." ? [] : to === undefined ? from : { from, to })),
+  "resources.cuda": resources.cuda,
+});
+
+/** A value follows if the user has left it alone. A list gains and loses only our items. */
+function changesOf(draft: Draft, before: Fields, now: Fields): Fields {
+  const changes: Fields = {};
+  for (const path of Object.keys(now).filter((path) => !isSame(now[path], before[path]))) {
+    if (path === "network" || path === "inputs") {
+      const isIn = (list: unknown) => (item: unknown) => [list].flat().some((other) => isSame(other, item));
+      const kept = listOf(draft, path).filter((item) => isIn(now[path])(item) || !isIn(before[path])(item));
+      const added = [now[path] ?? []].flat().filter((item) => !isIn(kept)(item) && !isIn(before[path])(item));
+      changes[path] = [...kept, ...added];
+    } else if (isSame(fieldOf(draft, path), before[path])) changes[path] = now[path];
+  }
+  return changes;
+}
+
+/** Without GPUs, a task names its vCPUs, memory and disk. With some, they follow the provider's machine. */
+function withSize(draft: Draft, { resources }: TaskFile): Draft {
+  const own = (["cpu", "memory", "storage"] as const).filter((name) =>
+    [undefined, draft.fitted?.[name]].includes(fieldOf(draft, `resources.${name}`) as string | undefined),
+  );
+  if (own.every((name) => fieldOf(draft, `resources.${name}`) === resources[name])) return draft;
+  return {
+    ...withFields(draft, Object.fromEntries(own.map((name) => [`resources.${name}`, resources[name]]))),
+    fitted: Object.fromEntries(
+      own.flatMap((name) => (resources[name] === undefined ? [] : [[name, resources[name]]])),
+    ),
+  };
+}

@@ -1,0 +1,132 @@
+import { listedPaths, type PickedFile } from "@dekuper/client";
+import { formatBytes } from "@dekuper/protocol";
+import type { ReactNode } from "react";
+import { Button } from "../../ui/button.tsx";
+import { counted } from "../../ui/count.ts";
+import { withoutFile } from "../draft/add-files.ts";
+import { allFilesOf, type Draft, type Source, sourceOf, topOf } from "../draft/draft.ts";
+import { leftOutOf } from "../draft/load.ts";
+import type { Picked } from "../draft/picked.ts";
+import { editedPathsOf, reread, withoutEdit, withoutSource } from "../draft/sources.ts";
+import styles from "./files-editor.module.css";
+import { Picker } from "./picker.tsx";
+import type { FilesChange } from "./use-draft.ts";
+
+/** Maximum number of rows. */
+const SHOWN = 100;
+
+interface Props {
+  readonly draft: Draft;
+  readonly change: (change: FilesChange) => void;
+  readonly onPick: (picked: Promise<Picked[]>) => void;
+}
+
+/** What the user has added, and how current each of it is. */
+export function AddedFiles({ draft, change, onPick }: Props) {
+  const { sources = [] } = draft;
+  const bySource = Map.groupBy(allFilesOf(draft), ({ path }) => sourceOf(draft, path));
+  const older = Map.groupBy(
+    draft.files.filter(({ path }) => sourceOf(draft, path) === undefined),
+    ({ path }) => topOf(path),
+  );
+  const again = (name: string, isFolder: boolean) => (
+    <Picker label="Add again" of={name} isFolder={isFolder} onPick={onPick} />
+  );
+  const rows = [
+    ...sources.map((source) => {
+      const { name, handle, isUnread } = source;
+      const files = bySource.get(source) ?? [];
+      const isFolder =
+        source.isProject || handle?.kind === "directory" || files.some(({ path }) => path !== name);
+      const remove = () =>
+        change((now) => withoutSource(now, now.sources?.find((one) => one.name === name) ?? source));
+      return (
+        <Row
+          key={`${name} ${source.isProject}`}
+          {...{ name, isFolder, files, remove }}
+          state={stateOf(source)}
+        >
+          {handle && isUnread && (
+            <Button size="small" variant="primary" onClick={() => change((now) => reread(now, true))}>
+              Allow reading
+            </Button>
+          )}
+          {(handle === undefined || isUnread) && again(name, isFolder)}
+        </Row>
+      );
+    }),
+    ...[...older].map(([name, files]) => {
+      const isFolder = files[0]?.path !== name;
+      const remove = () => change((now) => withoutFile(now, name));
+      return (
+        <Row key={name} {...{ name, isFolder, files, remove }} state="A copy from an earlier visit">
+          {again(name, isFolder)}
+        </Row>
+      );
+    }),
+  ];
+  const leftOut = leftOutOf(draft);
+  if (rows.length === 0) return null;
+  return (
+    <ul className={styles.others}>
+      {rows.slice(0, SHOWN)}
+      {rows.length > SHOWN && <li className="muted">{rows.length - SHOWN} more</li>}
+      {editedPathsOf(draft)
+        .filter((path) => sourceOf(draft, path)?.handle)
+        .map((path) => (
+          <li key={`edited ${path}`}>
+            <p className="muted">You have changed {path} here, so runs do not take it from your disk.</p>
+            <Button size="small" onClick={() => change((now) => reread(withoutEdit(now, path), true))}>
+              Take it from the disk
+            </Button>
+          </li>
+        ))}
+      {leftOut.length > 0 && (
+        <li>
+          <p className="muted">
+            Excluded, as ignored or secret: {listedPaths(leftOut)}. To upload one, add it by itself.
+          </p>
+        </li>
+      )}
+    </ul>
+  );
+}
+
+function stateOf({ handle, isUnread, addedAt }: Source): string {
+  if (handle) return isUnread ? "This page may not read it, or it has moved" : "Read anew for each run";
+  if (isUnread) return "It has changed, or its copy is gone";
+  const added = new Date(addedAt);
+  const day =
+    added.toDateString() === new Date().toDateString()
+      ? ""
+      : ` on ${added.toLocaleDateString("en", { dateStyle: "medium" })}`;
+  return `Copied${day} at ${added.toLocaleTimeString("en", { timeStyle: "short", hourCycle: "h23" })}. Later changes need Add again`;
+}
+
+function Row(props: {
+  name: string;
+  isFolder: boolean;
+  files: readonly PickedFile[];
+  state: string;
+  remove: () => void;
+  children: ReactNode;
+}) {
+  const { name, isFolder } = props;
+  const files = props.files.filter(({ path, isIgnored }) => !path.endsWith("/") && !isIgnored);
+  const size = formatBytes(files.reduce((sum, { blob }) => sum + blob.size, 0));
+  return (
+    <li>
+      <p>
+        <code>{isFolder ? `${name}/` : name}</code>{" "}
+        <span className="muted">
+          {files.length > 0 && `${isFolder ? `${counted(files.length, "file")}, ` : ""}${size}. `}
+          {props.state}.
+        </span>
+      </p>
+      {props.children}
+      <Button size="small" variant="ghost" aria-label={`Remove ${name}`} onClick={props.remove}>
+        Remove
+      </Button>
+    </li>
+  );
+}

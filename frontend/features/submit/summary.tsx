@@ -1,0 +1,112 @@
+import { commandWords, interactiveKindOf, sizedSpec, warningsOf } from "@dekuper/client";
+import {
+  costOf,
+  formatCost,
+  formatSeconds,
+  leaseSeconds,
+  type TaskSpec,
+  type Token,
+} from "@dekuper/protocol";
+import { Button } from "../../ui/button.tsx";
+import { counted } from "../../ui/count.ts";
+import { hasForm, lacksScript, withFields } from "../draft/edit.ts";
+import { gigabytes } from "../gpus/models.ts";
+import { useToken } from "../market/market-queries.ts";
+import styles from "./submit.module.css";
+import type { Editing } from "./use-draft.ts";
+import type { Plan } from "./use-plan.ts";
+
+type Props = Editing & { plan: Plan };
+
+const INTERACTIVE = {
+  shell: "A terminal, until you stop the run",
+  notebook: "JupyterLab, until you stop the run",
+} as const;
+const MINUTE = 60;
+
+/** What a click on Run buys: the machine, the command and the price. */
+export function Summary(props: Props) {
+  const token = useToken();
+  const { task, found, error, logins } = props.plan;
+  if (task === undefined || found === undefined || token === undefined || error !== null) {
+    const isStuck = error !== null || logins.length > 0;
+    const words = lacksScript(props.draft)
+      ? "Choose a script to see the price."
+      : isStuck
+        ? "There is no price yet: see above."
+        : "Asking providers for their price.";
+    return (
+      <p className={`muted ${styles.summary}`} role="status">
+        {words}
+      </p>
+    );
+  }
+  const hired = found.offers.slice(0, found.hires);
+  const kind = interactiveKindOf(task.spec.command);
+  const warnings = warningsOf(task, hired).length + Number(task.missingNetwork !== undefined);
+  return (
+    <div className={styles.summary}>
+      <figure>
+        <figcaption className="muted">{machineWords(sizedSpec(task, hired), found.hires)}</figcaption>
+        {kind ? <p>{INTERACTIVE[kind]}</p> : <pre className={styles.command}>{commandWords(task)}</pre>}
+      </figure>
+      <div className="row spread" role="status">
+        <Price {...props} token={token} />
+        {warnings > 0 && <span className={styles.warnings}>{counted(warnings, "warning")} above</span>}
+      </div>
+    </div>
+  );
+}
+
+function machineWords({ workers, resources }: TaskSpec, providers: number): string {
+  const { gpus, gpuModel, vCpus, memoryMiB, storageMiB } = resources;
+  const gpu = gpus === 0 ? "No GPU" : gpuModel === "" ? counted(gpus, "GPU") : `${gpus} × ${gpuModel}`;
+  const one = `${gpu}, ${counted(vCpus, "vCPU")}, ${gigabytes(memoryMiB)} memory, ${gigabytes(storageMiB)} disk`;
+  return workers === 1
+    ? one
+    : `${workers} workers${providers > 1 ? ` at ${providers} providers` : ""}. Each: ${one}`;
+}
+
+function Price({ plan, draft, onChange, token }: Props & { token: Token }) {
+  const { task, found, ratePerHour, overBudget, runs } = plan;
+  if (task === undefined || found === undefined) return null;
+  const isBusy = found.declined.some(({ isForNow }) => isForNow);
+  if (ratePerHour !== undefined)
+    return (
+      <p className={styles.cost}>
+        At most {formatCost(costOf(ratePerHour, task.order.duration) * BigInt(runs), token)}
+        {runs > 1 && ` for ${runs} runs`}
+        {found.hires === 0 && <small className="muted"> Nobody has this free</small>}
+      </p>
+    );
+  if (overBudget === undefined || task.budget === undefined)
+    return <p className={styles.cost}>{isBusy ? "Nobody has this free" : "No provider fits"}</p>;
+  const minutes = Math.floor(overBudget.seconds / MINUTE);
+  if (minutes < 1) {
+    const least = costOf(overBudget.ratePerHour, leaseSeconds({ ...task.spec, duration: MINUTE }));
+    return (
+      <p>Even one minute needs a limit of {formatCost(least, token)}, with the time to save the result.</p>
+    );
+  }
+  const time = formatSeconds(minutes * MINUTE);
+  const duration = `${minutes}m`;
+  return (
+    <>
+      <p>
+        {formatCost(task.budget, token)} pays for {time}.
+      </p>
+      <Button
+        size="small"
+        onClick={() =>
+          onChange(
+            hasForm(draft) && !draft.duration
+              ? withFields(draft, { "resources.duration": duration })
+              : { ...draft, duration },
+          )
+        }
+      >
+        Stop after {time}
+      </Button>
+    </>
+  );
+}

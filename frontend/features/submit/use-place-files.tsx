@@ -1,0 +1,33 @@
+import { useMutation } from "@tanstack/react-query";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import type { Draft } from "../draft/draft.ts";
+import { type Clicked, usePlaceOrder } from "../order/use-place-order.tsx";
+
+const taskOf = ({ yaml, inferred, sources = [] }: Draft): string =>
+  JSON.stringify([yaml, inferred?.warnings, sources.some(({ isUnread }) => isUnread)]);
+
+/** Places an order with the files as they are now. If they make another task than the page has shown, it orders nothing. */
+export function usePlaceFiles(readFiles: () => Promise<Draft | undefined>) {
+  const order = usePlaceOrder();
+  const { mutate, isPending, error, data } = useMutation({
+    mutationFn: async (clicked: Clicked) => {
+      const draft = await readFiles();
+      if (draft === undefined || taskOf(draft) !== taskOf(clicked.draft)) return "changed";
+      order.place({ ...clicked, draft });
+      return "placed";
+    },
+  });
+  const dialogs = (
+    <>
+      {data === "changed" && (
+        <Notice tone="warning" alert>
+          Nothing was ordered, because your files have changed the task. Check it, and run again.
+        </Notice>
+      )}
+      {error !== null && <ErrorNotice error={error} />}
+      {order.dialogs}
+    </>
+  );
+  return { ...order, place: mutate, isPlacing: isPending || order.isPlacing, dialogs };
+}

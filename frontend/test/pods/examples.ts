@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { button, endOfRun, openTab, runDraft, stopRun } from "../task-path.ts";
+import type { AppMarket } from "./app-market.ts";
+
+export function describeExamples({ url, visitor }: AppMarket): void {
+  describe("the app's example", () => {
+    it("Two providers trains one model", async () => {
+      await using user = await visitor(20);
+      const { page } = user;
+      await page.goto(`${url}/submit`);
+      await page.getByRole("radio", { name: "Two providers" }).click();
+      await page.getByText(/^2 workers at 2 providers/).waitFor();
+      await runDraft(page);
+      assert.equal(await endOfRun(page), "Done");
+      await openTab(page, "Files");
+      await button(page, /^Download .*model\.pt$/)
+        .first()
+        .waitFor();
+    });
+
+    it("Shell opens a terminal in the task's folder", async () => {
+      await using user = await visitor(20);
+      const { page } = user;
+      await page.goto(`${url}/submit`);
+      await page.getByRole("radio", { name: "Shell" }).click();
+      await page.getByText("A terminal, until you stop the run").waitFor();
+      await runDraft(page);
+      const shell = page.getByRole("region", { name: "Shell" });
+      await shell.getByText("Waiting for the setup").waitFor();
+      await shell.getByRole("textbox").pressSequentially("echo in=$PWD\n");
+      await shell.getByText("in=/input").waitFor();
+      assert.equal(await stopRun(page), "Stopped");
+    });
+  });
+}
