@@ -106,6 +106,9 @@
     return URL.createObjectURL(await answer.blob());
   }
 
+  /** @type {Promise<unknown>[]} Each ends when a script has run. */
+  const loading = [];
+
   // Scripts, styles and images get their content as a blob, and still say where it is from.
   const { setAttribute } = Element.prototype;
   for (const [{ prototype }, name] of /** @type {const} */ ([
@@ -124,6 +127,8 @@
       if (address === "" || pathOf(address) === undefined) return setAttribute.call(this, name, address);
       const { href } = new URL(address, start);
       addresses.set(this, href);
+      if (this instanceof HTMLScriptElement)
+        loading.push(new Promise((done) => ["load", "error"].map((type) => this.addEventListener(type, done))));
       blobAddressOf(href).then(
         (blob) => addresses.get(this) === href && setAttribute.call(this, name, blob),
         () => this.dispatchEvent(new Event("error")),
@@ -189,8 +194,13 @@
       if (address === null) copy.text = script.text;
       else copy.src = address;
       document.head.append(copy);
-      if (address !== null) await new Promise((done) => Object.assign(copy, { onload: done, onerror: done }));
+      await loading.at(-1);
     }
+    // As in any page, the scripts that these add delay its load.
+    do {
+      await Promise.all(loading.splice(0));
+      await new Promise((next) => setTimeout(next));
+    } while (loading.length > 0);
     dispatchEvent(new Event("load"));
   });
 })();
