@@ -41,7 +41,13 @@ export function useAgain(run: RunOverview, spec: TaskSpec | undefined) {
           ...run.order,
           ratePerHour,
         });
-      if (own?.files.length === 0 && !own.resume && change === undefined && !(await isShort()))
+      if (
+        own?.files.length === 0 &&
+        !own.sources?.length &&
+        !own.resume &&
+        change === undefined &&
+        !(await isShort())
+      )
         return place({ draft: own });
       const draft = own ?? (spec && draftOfSpec(spec, access.market.network));
       if (draft === undefined)
