@@ -58,7 +58,6 @@ describe("the example Notebook, with the real JupyterLab", () => {
     await lab.locator(".jp-OutputArea mjx-container").waitFor();
     await page.keyboard.press("Control+s");
     await lab.locator(".lm-TabBar-tab:not(.jp-mod-dirty)", { hasText: "train.ipynb" }).waitFor();
-    await looksRight(page, "jupyterlab");
   });
 
   it("gives the worker's scripts neither the app's storage, nor its page, nor the network", async () => {
@@ -90,6 +89,7 @@ describe("the example Notebook, with the real JupyterLab", () => {
       lab.getByRole("menuitem", { name: "Download", exact: true }).click(),
     ]);
     assert.match(readFileSync(await saved.path(), "utf8"), /answer 42/);
+    await looksRight(page, "jupyterlab");
     await stopRun(page);
     await openTab(page, "Files");
     assert.match(readFileSync(await download(page, "Download train.ipynb"), "utf8"), /answer 42/);

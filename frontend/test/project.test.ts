@@ -4,7 +4,8 @@ import { basename, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
 import { until } from "../../test/lib/until.ts";
-import { type Locator, looksRight, type Page } from "./browser.ts";
+import { looksRight, type Page } from "./browser.ts";
+import { copiesIn, example, logs, panelOf, shows } from "./form-page.ts";
 import { type GpuMarket, startGpuMarket } from "./gpu-market.ts";
 import {
   button,
@@ -32,18 +33,6 @@ const PROJECT = {
   "venv/pyvenv.cfg": "",
   "venv/bin/activate.py": "",
 };
-
-const panelOf = (page: Page): Locator => page.getByRole("region", { name: "Machine and price" });
-const shows = (page: Page, command: string): Promise<void> =>
-  panelOf(page).getByRole("figure").getByText(command, { exact: true }).waitFor();
-const logs = (page: Page, line: string): Promise<void> => page.getByRole("log").getByText(line).waitFor();
-const example = (page: Page, name: string): Promise<void> =>
-  page.getByRole("radio", { name, exact: true }).click();
-const copiesIn = (page: Page): Promise<string[]> =>
-  page.evaluate(`new Promise((done) => {
-    indexedDB.open("dekuper").onsuccess = ({ target }) =>
-      (target.result.transaction("drafts").objectStore("drafts").getAllKeys().onsuccess = ({ target }) => done(target.result));
-  })`);
 
 let market: GpuMarket;
 before(async () => {
