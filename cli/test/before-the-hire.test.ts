@@ -47,7 +47,10 @@ describe("before the hire", () => {
         stderr,
       );
       assert.equal(json<Told>().command, "false\necho finished");
-      assert.equal(json<Told>().warnings.length, 1);
+      assert.deepEqual(
+        json<Told>().warnings.map(({ kind }) => kind),
+        ["no-set-e", ...(args.includes("--sweep") ? ["sweep-not-read"] : [])],
+      );
     }
   });
 

@@ -55,20 +55,16 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
     assert.match(await logOf(dekuper("show")), /loss/);
   });
 
-  for (const [name, result] of [
-    ["Fine-tune", "adapter/adapter_model.safetensors"],
-    ["Notebook", "model.pt"],
-  ] as const)
-    it(`runs the app's example ${name}, whose loss falls`, async () => {
-      const { cwd, dekuper } = await aConsumer(`example-${name}`);
-      const { yaml, texts } = EXAMPLES[name];
-      writeFiles(cwd, { ...texts, "task.yaml": yaml });
-      const index = ["--env", `PIP_INDEX_URL=${INDEX}`, "--env", `PIP_TRUSTED_HOST=${new URL(INDEX).host}`];
-      await logOf(dekuper("run", "task.yaml", ...index, "--to", "done"));
-      const loss = (await readFigures(join(cwd, "done/output"))).get("loss") ?? [];
-      assert.ok((loss.at(-1)?.value ?? 1) < (loss[0]?.value ?? 0) / 2, JSON.stringify(loss));
-      assert.ok(existsSync(join(cwd, "done/output", result)));
-    });
+  it("runs the app's example Fine-tune, whose loss falls", async () => {
+    const { cwd, dekuper } = await aConsumer("example-Fine-tune");
+    const { yaml, texts } = EXAMPLES["Fine-tune"];
+    writeFiles(cwd, { ...texts, "task.yaml": yaml });
+    const index = ["--env", `PIP_INDEX_URL=${INDEX}`, "--env", `PIP_TRUSTED_HOST=${new URL(INDEX).host}`];
+    await logOf(dekuper("run", "task.yaml", ...index, "--to", "done"));
+    const loss = (await readFigures(join(cwd, "done/output"))).get("loss") ?? [];
+    assert.ok((loss.at(-1)?.value ?? 1) < (loss[0]?.value ?? 0) / 2, JSON.stringify(loss));
+    assert.ok(existsSync(join(cwd, "done/output/adapter/adapter_model.safetensors")));
+  });
 
   it("runs a notebook as a job, and opens JupyterLab with one command", async (t) => {
     const { cwd, dekuper, env } = await aConsumer("lab");

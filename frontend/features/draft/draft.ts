@@ -2,6 +2,12 @@ import { type PickedFile, type TaskWarning, taskOfTrial, trialsOf } from "@dekup
 import { parseTaskFile, type TaskFile } from "@dekuper/protocol";
 import type { Hex } from "viem";
 
+/** A `FileSystemHandle`. Programs without a browser's types read this file too. */
+export interface Handle {
+  readonly kind: "file" | "directory";
+  readonly name: string;
+}
+
 /** A file or a folder that the user has added. */
 export interface Source {
   readonly name: string;
@@ -10,7 +16,7 @@ export interface Source {
   /** When the user added it. Unix time, milliseconds. */
   readonly addedAt: number;
   /** With it, the page reads the disk anew for each run. Without it, the draft has a copy from `addedAt`. */
-  readonly handle?: FileSystemHandle | undefined;
+  readonly handle?: Handle | undefined;
   /** A digest of its paths, sizes and dates at the last reading. */
   readonly fingerprint?: string | undefined;
   /** The paths in it that are excluded. */

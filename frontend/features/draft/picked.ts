@@ -1,13 +1,13 @@
 /** What a browser gives for the files and folders that the user picks or drops. */
 import { exclusionsIn, type PickedFile } from "@dekuper/client";
-import { topOf } from "./draft.ts";
+import { type Handle, topOf } from "./draft.ts";
 
 /** One file or folder. */
 export interface Picked {
   readonly name: string;
   readonly isFolder: boolean;
   /** Only browsers with the File System Access API give one. */
-  readonly handle?: FileSystemHandle | undefined;
+  readonly handle?: Handle | undefined;
   /** Returns its files, whose paths begin with `name`. What it excludes may be incomplete and empty; a project excludes more. */
   list(isProject: boolean): Promise<PickedFile[]>;
 }
@@ -20,7 +20,7 @@ export const pickedOfFiles = (files: readonly PickedFile[]): Picked[] =>
     list: async () => own,
   }));
 
-export const pickedOfHandle = (handle: FileSystemHandle): Picked => ({
+export const pickedOfHandle = (handle: Handle): Picked => ({
   name: handle.name,
   isFolder: handle.kind === "directory",
   handle,
@@ -30,10 +30,9 @@ export const pickedOfHandle = (handle: FileSystemHandle): Picked => ({
       : [await fileAt(handle.name, handle)],
 });
 
-const isFolder = (handle: FileSystemHandle): handle is FileSystemDirectoryHandle =>
-  handle.kind === "directory";
+const isFolder = (handle: Handle): handle is FileSystemDirectoryHandle => handle.kind === "directory";
 
-const fileAt = async (path: string, handle: FileSystemHandle): Promise<PickedFile> => ({
+const fileAt = async (path: string, handle: Handle): Promise<PickedFile> => ({
   path,
   blob: await (handle as FileSystemFileHandle).getFile(),
 });
@@ -56,7 +55,7 @@ async function walk(
   path: string,
   outer: Exclusions,
 ): Promise<PickedFile[]> {
-  const entries: FileSystemHandle[] = [];
+  const entries: Handle[] = [];
   for await (const entry of folder.values()) entries.push(entry);
   if (path.includes("/") && entries.some(({ name }) => MADE_HERE.has(name)))
     return [{ path: `${path}/pyvenv.cfg`, blob: NOTHING }];
@@ -93,7 +92,7 @@ async function sketch(
   return found;
 }
 
-type WithPermission = FileSystemHandle &
+type WithPermission = Handle &
   Partial<Record<"queryPermission" | "requestPermission", () => Promise<PermissionState>>>;
 
 /** Tells whether the page may read a handle. A browser may forget that at a reload. `asks` needs a click. */
