@@ -66,6 +66,7 @@ async function found(wish: Founding): Promise<void> {
     deployment,
     images,
     ...(Object.keys(imageCuda).length > 0 && { imageCuda }),
+    ...(wish.chart?.startsWith("oci://") && { chart: wish.chart }),
     ...(providers.length > 0 && { providers }),
   };
   const market = createMarket({ network: { ...network, rpcUrls: own } });

@@ -24,3 +24,4 @@ export {
   readFees,
   readGasPrices,
 } from "./chain/gas.ts";
+export { taskFileProblemsOf } from "./task-file/problem.ts";
