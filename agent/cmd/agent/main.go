@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 
 	"dekuper.io/agent/internal/container"
@@ -77,7 +78,7 @@ func run(root paths.Root, peers string, words []string) (exitCode int, err error
 		userland.TakeExports(root.SetupDone())
 		return 0, sshd.Serve()
 	case command == "stats": // `serve` calls it where the task's devices are.
-		return 0, stats.Write(os.Stdout)
+		return 0, stats.Write(os.Stdout, !slices.Contains(words, "disk=false"))
 	case command == "gpus" && len(words) >= 1: // The same.
 		if len(words) == 2 && words[1] == "rdma" {
 			if err := userland.CheckRDMA(string(root)); err != nil {

@@ -90,9 +90,10 @@ func dial(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// stats returns the resource usage of the task's container. Only a program in that container can read it.
+// stats returns the resource usage of the task's container. Only a program in that container can read it. With
+// `disk=false`, it counts no files.
 func (s *server) stats(w http.ResponseWriter, r *http.Request) error {
-	streams, err := s.StartBeside(r.Context(), 0, []string{s.root.Agent(), "stats"}, nil, nil)
+	streams, err := s.StartBeside(r.Context(), 0, []string{s.root.Agent(), "stats", "disk=" + r.URL.Query().Get("disk")}, nil, nil)
 	if err != nil {
 		return err
 	}

@@ -353,8 +353,8 @@ export interface ClusterDriver {
   join(key: LeaseRef, rank: number, target: SessionTarget, signal: AbortSignal): Promise<Duplex>;
   /** @internal Makes a worker expect an ssh connection. Returns undefined if its address cannot be reached, or its agent is too old. */
   admitSsh?(key: LeaseRef, rank: number, signal: AbortSignal): Promise<SshWay | undefined>;
-  /** Returns the current resource usage of a worker's container. */
-  stats(key: LeaseRef, rank: number, signal: AbortSignal): Promise<WorkerStats>;
+  /** Returns the current resource usage of a worker's container. `disk`: false to save the count of its files. */
+  stats(key: LeaseRef, rank: number, signal: AbortSignal, disk?: boolean): Promise<WorkerStats>;
   /** Ends the agents, so that the pods complete and free their machines. Their data is lost. */
   release(key: LeaseRef, signal: AbortSignal): Promise<void>;
   /** Deletes all objects of a lease, and waits until they are gone. */

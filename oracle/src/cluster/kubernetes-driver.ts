@@ -262,10 +262,10 @@ class KubernetesDriver implements ClusterDriver {
     return link.direct?.admitSsh(link, signal);
   }
 
-  stats(key: LeaseRef, rank: number, signal: AbortSignal): Promise<WorkerStats> {
+  stats(key: LeaseRef, rank: number, signal: AbortSignal, disk = true): Promise<WorkerStats> {
     return this.guard("report the worker's resource usage", async () => {
       const link = await this.worker(key, rank, signal);
-      return workerStatsSchema.parse(await link.ask({ method: "GET", path: "/stats" }, signal));
+      return workerStatsSchema.parse(await link.ask({ method: "GET", path: `/stats?disk=${disk}` }, signal));
     });
   }
 

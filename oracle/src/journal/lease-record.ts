@@ -11,6 +11,7 @@ import type {
   VolumeKey,
   WorkerState,
 } from "@dekuper/protocol";
+import type { Usage } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 
 /**
@@ -187,6 +188,9 @@ export interface LeaseRecord {
   /** The last attempt whose commands were found in the middle of a save. */
   readonly tornAttempt?: number;
   readonly attempts?: readonly AttemptTime[];
+  readonly usage?: Usage;
+  /** The consumer's sealed note, in base64. */
+  readonly note?: string;
   readonly pause?: Pause | undefined;
   readonly stopCause?: StopCause;
   /** What the consumer gave as the reason for its stop. */

@@ -1,4 +1,5 @@
 import type { AttemptTime, Digest, EndReason, LeaseRef, Member, Refusal } from "@dekuper/protocol";
+import type { Usage } from "@dekuper/protocol/internal";
 import { type Address, getAddress } from "viem";
 import type { Database } from "./database.ts";
 import { fromJson, toJson } from "./json.ts";
@@ -135,6 +136,14 @@ export class LeaseJournal {
 
   recordAttempts(lease: LeaseRef, attempts: readonly AttemptTime[]): void {
     this.change(lease, () => ({ attempts }));
+  }
+
+  recordUsage(lease: LeaseRef, usage: Usage): void {
+    this.change(lease, () => ({ usage }));
+  }
+
+  recordNote(lease: LeaseRef, note: string | undefined): void {
+    if (note !== undefined) this.change(lease, () => ({ note }));
   }
 
   recordPause(lease: LeaseRef, change: Partial<Pause>): void {

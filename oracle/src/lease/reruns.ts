@@ -17,7 +17,7 @@ import type { Runs, RunsDeps } from "./runs.ts";
 
 export interface RerunsDeps extends Pick<RunsDeps, "termsOf" | "hurry"> {
   readonly runs: Pick<Runs, "find" | "status">;
-  readonly journal: Pick<LeaseJournal, "find" | "recordRound">;
+  readonly journal: Pick<LeaseJournal, "find" | "recordRound" | "recordNote">;
   readonly material: Pick<Material, "spec" | "keep">;
   readonly logs: Pick<LogCapture, "clear">;
   readonly reader: Pick<ChainReader, "now">;
@@ -40,7 +40,9 @@ export class Reruns implements Pick<Answers, "rerun"> {
     const record = runs.find({ taskId, index }, caller);
     const isRepeated = record.round?.specDigest === request.specDigest;
     const refused = isRepeated ? undefined : await this.begin(record, request);
-    return refused === undefined ? runs.status({ taskId, index }, caller) : { refused };
+    if (refused !== undefined) return { refused };
+    this.deps.journal.recordNote(record, request.note);
+    return runs.status({ taskId, index }, caller);
   }
 
   private async begin(

@@ -25,6 +25,7 @@ import type {
 import type { Answers, Caller } from "../peer/peer.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import { heldBy, savedAs } from "../store/pins.ts";
+import { deletionOf } from "./deletion.ts";
 import type { Extensions } from "./extensions.ts";
 import type { LogCapture } from "./log-capture.ts";
 import { differenceOf, type Material } from "./material.ts";
@@ -58,7 +59,7 @@ const KILLED = 128 + 9;
 
 /** Answers consumers' requests about their runs. */
 export class Runs
-  implements Pick<Answers, "start" | "status" | "spec" | "stop" | "pause" | "extend" | "kept">
+  implements Pick<Answers, "start" | "status" | "spec" | "note" | "stop" | "pause" | "extend" | "kept">
 {
   private readonly deps: RunsDeps;
 
@@ -77,6 +78,7 @@ export class Runs
     if (record.key === undefined && !isOver) {
       const { key: seed, salt, spec, inputs, checkpoint, output, reached, secrets: masked, volumes } = named;
       const saved = { checkpoint, output, reached };
+      this.deps.journal.recordNote(record, named.note);
       await this.take(record, { seed, salt, spec, inputs, ...saved, masked, volumes }, members);
     } else if (record.site !== undefined && !isDeepStrictEqual(record.members, members))
       this.deps.journal.recordMembers(record, record.site, members);
@@ -100,6 +102,7 @@ export class Runs
     const traffic = (run ?? this.deps.seen(lease))?.traffic;
     const wasKilled = this.deps.seen(lease)?.workers.some(({ exitCode }) => exitCode === KILLED);
     const drainAt = (result ?? left) === undefined ? this.deps.drainAt?.() : undefined;
+    const deletesAt = deletionOf(record);
     return {
       phase: phaseOf(record),
       ...(drainAt === undefined ? {} : { drainAt }),
@@ -118,6 +121,7 @@ export class Runs
       ...(record.earlier && { earlier: earlierOf(record, record.earlier) }),
       ...(envelope.providers === undefined ? {} : { links: [...this.deps.linksOf(lease)] }),
       ...(result === undefined ? {} : { result }),
+      ...(deletesAt && { deletesAt }),
       ...(left === undefined ? {} : { left }),
       ...(ended === undefined ? {} : { ended }),
       ...(record.pause?.sentAt !== undefined &&
@@ -132,6 +136,11 @@ export class Runs
     const specs = await this.deps.blobs.pins(savedAs(this.find(lease, caller), "spec"));
     specs.sort((one, other) => other.changedAt - one.changedAt);
     return { digests: specs.slice(0, MAX_SPECS).map(({ name }) => heldBy(name)) };
+  }
+
+  async note(lease: LeaseRef, caller: Caller): ReturnType<Answers["note"]> {
+    const { note } = this.find(lease, caller);
+    return note === undefined ? {} : { note };
   }
 
   /** Stops the commands. The node delivers their output so far, and keeps no pods. */

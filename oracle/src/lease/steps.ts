@@ -13,6 +13,7 @@ import { bytesAtStart, planLease } from "../plan/lease.ts";
 import { isClaimDue, moneyOf } from "../plan/money.ts";
 import type { LeaseAction, Plan } from "../plan/plan.ts";
 import type { AttemptTimes } from "../progress/attempt-times.ts";
+import type { UsageMeter } from "../progress/usage-meter.ts";
 import type { Ledger } from "../sales/ledger.ts";
 import type { Health } from "../service/health.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
@@ -38,6 +39,7 @@ export interface LeaseStepsDeps {
   readonly logs: Pick<LogCapture, "follow" | "forget">;
   readonly idle: Pick<IdleWatch, "consider" | "of" | "settled">;
   readonly times: Pick<AttemptTimes, "consider" | "forget">;
+  readonly usage: Pick<UsageMeter, "consider" | "forget" | "settled">;
   readonly snapshots: Pick<Snapshots, "consider" | "settled">;
   readonly progress: Pick<CopyProgress, "of" | "forget">;
   readonly volumes: Pick<LeaseVolumes, "consider" | "settled">;
@@ -97,13 +99,14 @@ export class LeaseSteps {
 
   /** Resolves when no step is in progress. */
   async settled(): Promise<void> {
-    const { snapshots, volumes, links, idle } = this.deps;
+    const { snapshots, volumes, links, idle, usage } = this.deps;
     await Promise.allSettled([
       ...this.busy.values(),
       snapshots.settled(),
       volumes.settled(),
       links?.settled(),
       idle.settled(),
+      usage.settled(),
     ]);
   }
 
@@ -177,6 +180,8 @@ export class LeaseSteps {
       record,
       isRestart || (seen?.stage === "ended" && seen.attempt === record.attempt),
     );
+    const isRunning = seen?.stage === "running" && record.steps.has("started");
+    this.deps.usage.consider(record, isRunning ? placesOf(seen)[0] : undefined, signal);
     if (plan.kind === "act") {
       this.busy.set(leaseName(record), this.take(plan.action, record, signal));
     } else if (plan.kind === "done") {
@@ -186,6 +191,7 @@ export class LeaseSteps {
       logs.forget(record);
       this.deps.progress.forget(record);
       this.deps.times.forget(record);
+      this.deps.usage.forget(record);
       links?.forget(record);
       this.warned.delete(leaseName(record));
       log.info({ taskId, index }, "lease-over");

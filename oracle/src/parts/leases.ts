@@ -16,6 +16,7 @@ import { Runs } from "../lease/runs.ts";
 import { Snapshots } from "../lease/snapshots.ts";
 import { LeaseSteps } from "../lease/steps.ts";
 import { AttemptTimes } from "../progress/attempt-times.ts";
+import { UsageMeter } from "../progress/usage-meter.ts";
 import { errorFields } from "../service/log.ts";
 import { keepUp } from "../service/upkeep.ts";
 import { LeaseVolumes } from "../volumes/lease-volumes.ts";
@@ -35,6 +36,7 @@ export function runLeases(
   readonly reruns: Reruns;
   readonly buckets: Buckets;
   readonly progress: CopyProgress;
+  readonly usage: UsageMeter;
 } {
   const { config, network, node, state, log, life } = base;
   const { driver, view } = cluster;
@@ -56,6 +58,7 @@ export function runLeases(
     signal,
   };
   const times = new AttemptTimes(journal, base.clock);
+  const usage = new UsageMeter(shared);
   let line: BucketLine | undefined;
   const buckets = new Buckets({
     ...shared,
@@ -103,6 +106,7 @@ export function runLeases(
     actions,
     idle,
     times,
+    usage,
     logs,
     snapshots,
     volumes,
@@ -140,5 +144,5 @@ export function runLeases(
     seen: (lease) => view.find(lease),
     linksOf: (lease) => nodeLinks?.links.statusOf(lease) ?? [],
   });
-  return { runs, buckets, progress, reruns: new Reruns({ ...asked, runs, wake: () => loop.wake() }) };
+  return { runs, buckets, progress, usage, reruns: new Reruns({ ...asked, runs, wake: () => loop.wake() }) };
 }

@@ -29,7 +29,7 @@ export async function openPeer(
   { queue, directory }: Chain,
   { driver }: Cluster,
   market: Market,
-  { runs, reruns, buckets, progress }: ReturnType<typeof runLeases>,
+  { runs, reruns, buckets, progress, usage }: ReturnType<typeof runLeases>,
   links: NodeLinks | undefined,
 ): Promise<PeerNode> {
   const { config, network, state, clock, log, life, metrics, health, ledger } = base;
@@ -75,6 +75,8 @@ export async function openPeer(
     probe: (request) => witness.probe(request),
     ping: (request, caller) => witness.ping(request, caller),
     spec: (request, caller) => runs.spec(request, caller),
+    note: (request, caller) => runs.note(request, caller),
+    usage: async (request, caller) => usage.of(runs.find(request, caller)),
     resolve: ({ image }) => tags.resolve(image),
     stop: (request, caller) => runs.stop(request, caller),
     extend: (request, caller) => runs.extend(request, caller),

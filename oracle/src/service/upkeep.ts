@@ -1,7 +1,7 @@
 import { setImmediate as yieldToOthers } from "node:timers/promises";
-import { KEPT_FETCHED_SECONDS, KEPT_SECONDS } from "@dekuper/protocol";
 import type { Clock } from "../chain/clock.ts";
 import { holdersOf, type LeaseJournal, type LeaseRecord } from "../journal/leases.ts";
+import { deletionOf } from "../lease/deletion.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import type { LogStore } from "../store/log-store.ts";
 import { deliveryOf, givenTo, heldBy, holderOf, SPARE, savedAs } from "../store/pins.ts";
@@ -55,13 +55,9 @@ export async function tidy({ blobs, logs, journal, holders, clock }: UpkeepDeps)
 
 /** Tells whether a lease needs one of its pins. While it is live, `Bundles` drops the trees that are superseded. */
 function isNeeded({ name }: Pin, record: LeaseRecord, now: number): boolean {
-  const { closedAt, fetchedAt = now / 1000, round, checkpoint, previousCheckpoint, output, earlier } = record;
+  const { closedAt, round, checkpoint, previousCheckpoint, output, earlier } = record;
   if (name.startsWith(givenTo(record))) return closedAt === undefined;
-  if (
-    closedAt !== undefined &&
-    (now - closedAt > KEPT_SECONDS * 1000 || now / 1000 - fetchedAt > KEPT_FETCHED_SECONDS)
-  )
-    return false;
+  if (closedAt !== undefined && now / 1000 > (deletionOf(record) as number)) return false;
   if (name.includes("/delivery/")) return name.startsWith(deliveryOf(record, round?.number));
   if (closedAt === undefined || name.startsWith(savedAs(record, "spec"))) return true;
   return holdersOf(checkpoint, previousCheckpoint, output, earlier?.checkpoint, earlier?.output).has(

@@ -52,6 +52,21 @@ describe("a consumer who hands over the task's key", () => {
     assert.equal(hurry.mock.callCount(), 2);
   });
 
+  it("gets its note back after the end, and hears when the result goes", async (t) => {
+    const { journal, runs, caller, request } = await start(t);
+    await runs.start({ ...request, note: "bm90ZQ==" }, caller);
+    assert.equal((await runs.status(lease, caller)).deletesAt, undefined);
+    journal.recordResult(lease, aResult());
+    journal.close(lease);
+    assert.deepEqual(await runs.note(lease, caller), { note: "bm90ZQ==" });
+    await assert.rejects(runs.note(lease, { ...caller, consumer: address(4) }), { code: "NOT_FOUND" });
+    const daysLeft = async () =>
+      Math.round((((await runs.status(lease, caller)).deletesAt ?? 0) - Date.now() / 1000) / 86_400);
+    assert.equal(await daysLeft(), 7);
+    await runs.kept({ ...lease, checkpoint: aResult().statement.delivery }, caller);
+    assert.equal(await daysLeft(), 1);
+  });
+
   it("is told which data is missing, and can send it again", async (t) => {
     const { journal, runs, caller, request } = await start(t);
     await assert.rejects(runs.start({ ...request, inputs: bytes32(9) }, caller), { code: "BLOB_NOT_FOUND" });

@@ -122,7 +122,7 @@ export class MemoryCluster implements ClusterDriver {
   addresses = async () => [];
   gpuLoads = async () => [];
   join = async () => assert.fail("This cluster has no sessions.");
-  stats = this.join;
+  stats = async () => ({ at: Date.now(), memoryBytes: 2 ** 30 });
   start = () => Promise.resolve();
   stop = () => Promise.resolve();
 

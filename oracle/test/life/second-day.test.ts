@@ -10,6 +10,21 @@ import { said, startOracle, until } from "./running-oracle.ts";
 const always = { from: 0, until: 2 ** 40 };
 
 describe("a node on its second day", () => {
+  it("still knows what a run has used, and when its result goes", async (t) => {
+    const daemon = await startOracle(t);
+    const { node } = daemon;
+    const consumer = await startConsumer(t);
+    const lease = { taskId: await consumer.run(node), index: 0 };
+    const usage = () => consumer.links.ask(node, "usage", lease);
+    await until("it has a sample", async () => (await usage()).samples.length > 0);
+    await consumer.links.ask(node, "stop", lease);
+    await until("the run is over", () => consumer.isOver(node, lease.taskId));
+    daemon.kill();
+    await daemon.revive();
+    await until("it has the sample again", async () => (await usage()).samples[0]?.[4] === 1024);
+    assert.ok(((await consumer.status(node, lease.taskId)).deletesAt ?? 0) > Date.now() / 1000 + 6 * 86_400);
+  });
+
   it("follows its settings and its capacity, drains, and knows what it has earned", async (t) => {
     const daemon = await startOracle(t, { gpus: 8, config: { rates: { gpuHour: "2", vCpuHour: "0" } } });
     const { node, cluster, settings } = daemon;

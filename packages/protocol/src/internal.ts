@@ -22,3 +22,8 @@ export {
   readFees,
   readGasPrices,
 } from "./chain/gas.ts";
+export { thinned } from "./task/curves/curves.ts";
+export { tidyCurves } from "./task/curves/libraries.ts";
+export { LogCurves } from "./task/curves/log.ts";
+export { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "./task/note.ts";
+export { USAGE_GAP_SECONDS, type Usage, type UsageSample, withStats } from "./wire/usage.ts";

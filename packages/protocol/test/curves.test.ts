@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { findCurves } from "../src/index.ts";
+import { LogCurves, tidyCurves } from "../src/internal.ts";
 
 async function curves(files: Record<string, string | Uint8Array>, log = "", wanted: string[] = []) {
   const found = await findCurves(
@@ -90,8 +91,62 @@ describe("the curves of a script that knows nothing of Dekuper", () => {
       ["step 1 loss 3e-05\nstep 2 loss=tensor(1E+30)\nstep 3 loss: NaN", ["loss 1:0.00003 2:1e+30 3:NaN"]],
       ["loss inf\nloss -inf\nloss info", ["loss 1:Infinity 2:-Infinity"]],
       ["{'loss': 0.0, 'grad_norm': 0.0}\n{'loss': 0.0, 'grad_norm': nan}", ["loss 1:0 2:NaN"]],
+      ["step 10 loss 1.0\nstep 20 loss 2.0\nstep 30 loss 3.0\nstep 20 loss 4.0", ["loss 10:1 20:4 30:3"]],
+      ["step 10 loss 1.0\nstep 20 loss 2.0\nstep 10 loss 3.0", ["loss 1:1 2:2 3:3"]],
+      ["first loss 9.0\nstep 10 loss 1.0\nstep 20 loss 2.0", ["loss 0:9 10:1 20:2"]],
       ["loss_scale 1.0, aux_loss=0.1, the loss is low, loss 2", []],
     ] as const)
       assert.deepEqual(await curves({}, log), found, log);
+  });
+});
+
+describe("all metrics of a log", () => {
+  function found(lines: Iterable<string>, most?: number) {
+    const log = new LogCurves(undefined, most);
+    for (const line of lines) log.read(line);
+    return { curves: tidyCurves(log.figures()), progress: log.progress };
+  }
+  const namesIn = (line: string) => [...found([line, line.replace("10", "20")]).curves.keys()];
+
+  it("are found without their names, but no dates, counters, settings or prose", () => {
+    for (const [line, names] of [
+      ["step 10/5000 loss 2.5 acc 0.31 lr 3e-4", ["loss", "acc", "lr"]],
+      ["iter 10: loss 4.2, time 9.1ms, mfu 45.20%", ["loss", "time", "mfu"]],
+      [
+        "{'loss': 5.06, 'grad_norm': 1.5, 'learning_rate': 5e-05, 'epoch': 0.10}",
+        ["loss", "grad_norm", "learning_rate"],
+      ],
+      [
+        "Epoch 10: 50%| 3/6 [00:01<00:01, 2.5it/s, train/loss=0.5, val acc=0.9, tok/s: 1234]",
+        ["train_loss", "val_acc", "tok/s"],
+      ],
+      ["date: 2026-12-29 time: 12:30:10 torch 2.4.1 rank=0 step 10 done in 1.5 s, batch: 3/10", []],
+      ["Downloading torch 10.5 MB", []],
+    ] as const)
+      assert.deepEqual(namesIn(line), names, line);
+    assert.equal(found(["steps=5000 lr=0.1"]).curves.size, 0);
+  });
+
+  it("keep their beginning, their peak and their steps in a log of 100,000 lines, in bounded room", () => {
+    const lines = Array.from(
+      { length: 100_000 },
+      (_, step) => `step ${step}/200000 loss ${step === 77 ? "99.0" : "1.0"} x${step} 0.5`,
+    );
+    const { curves, progress } = found(lines, 200);
+    const loss = curves.get("loss") ?? [];
+    assert.deepEqual([...curves.keys()], ["loss"]);
+    assert.ok(loss.length <= 400 && loss.some(({ step, value }) => step === 77 && value === 99));
+    assert.ok(
+      loss.every(({ step }, at) => step - (loss[at - 1]?.step ?? 0) <= 5_000),
+      "no stretch is left out",
+    );
+    assert.deepEqual(progress, { step: 99_999, total: 200_000 });
+  });
+
+  it("are named to somebody who asks for one that is not there", async () => {
+    assert.deepEqual(await curves({}, "step 1 loss 2.0 acc 0.1\nstep 2 loss 1.0 acc 0.2", ["f1"]), [
+      "loss 1:2 2:1",
+      "acc 1:0.1 2:0.2",
+    ]);
   });
 });

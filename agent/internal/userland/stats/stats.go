@@ -21,11 +21,11 @@ type Stats struct {
 	GPUs             []GPU `json:"gpus,omitempty"`
 }
 
-// Write writes the container's figures as one line of JSON.
-func Write(out io.Writer) error {
+// Write writes the container's figures as one line of JSON. Counting the files on its disk can take seconds.
+func Write(out io.Writer, withDisk bool) error {
 	now := Stats{At: time.Now().UnixMilli(), GPUs: readGPUs()}
 	now.readGroup("/sys/fs/cgroup")
-	if mounts, err := os.ReadFile("/proc/self/mountinfo"); err == nil {
+	if mounts, err := os.ReadFile("/proc/self/mountinfo"); err == nil && withDisk {
 		now.DiskBytes = diskUse(volumes(string(mounts)))
 	}
 	return json.NewEncoder(out).Encode(now)

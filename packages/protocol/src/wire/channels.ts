@@ -6,10 +6,12 @@ import { MAX_LEASES, orderSchema } from "../chain/order.ts";
 import { quoteSchema } from "../chain/quote.ts";
 import { MAX_SEALED_BYTES } from "../sealed/task-key.ts";
 import { destinationSchema, destinationsSchema, MAX_DESTINATIONS } from "../task/destinations.ts";
+import { sealedNoteSchema } from "../task/note.ts";
 import { inputLinksSchema, MAX_LINK_BYTES, wantedLinksSchema } from "../task/remote-inputs.ts";
 import { envelopeSchema } from "../task/spec.ts";
 import { featuresSchema } from "./features.ts";
 import { heartbeatsChannel } from "./heartbeats-channel.ts";
+import { historyChannels } from "./history.ts";
 import { longRunChannels } from "./long-runs.ts";
 import { bytes, endReason, lease, onlyFor, reached, refusal, runStatus } from "./run-status.ts";
 import { doorSchema, linksOfferSchema, measuredSchema, memberSchema } from "./sites.ts";
@@ -50,6 +52,8 @@ const handOver = {
   secrets: z.array(z.string().max(128)).max(MAX_SECRETS).optional(),
   /** Keys of the volumes that the run uses. */
   volumes: volumeKeysSchema.optional(),
+  /** See the channel `note`. */
+  note: sealedNoteSchema.optional(),
 };
 
 /** Who may send a request. */
@@ -369,6 +373,7 @@ export const channels = {
   heartbeats: heartbeatsChannel,
   ...volumeChannels,
   ...longRunChannels,
+  ...historyChannels,
 } as const satisfies Record<string, ChannelDefinition>;
 
 export type ChannelKind = keyof typeof channels;

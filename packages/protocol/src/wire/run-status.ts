@@ -130,6 +130,8 @@ export const runStatus = z.object({
   result: z
     .object({ statement: resultStatementSchema, signature: hexOf(65), deliveryBytes: bytes })
     .optional(),
+  /** Unix time from which the node may delete the result and the saved files. Set once the run is over. */
+  deletesAt: unixSeconds.optional(),
   /** Why the node left without a result. */
   left: refusal.optional(),
   /** What the consumer gave with `stop`, or why the node ended the commands. */

@@ -26,6 +26,25 @@ export function curvesOf(figures: Iterable<Figure>): Curves {
   );
 }
 
+/** Leaves about `most` points: both ends, and the lowest and the highest of each equal stretch of steps. */
+export function thinned<Point extends MetricPoint>(points: readonly Point[], most: number): readonly Point[] {
+  const [first, last] = [points[0], points.at(-1)];
+  if (points.length <= most || first === undefined || last === undefined) return points;
+  const width = (2 * (last.step - first.step) * (1 + 1 / points.length)) / most;
+  const stretches = new Map<number, [lowest: Point, highest: Point]>();
+  for (const point of points) {
+    if (!Number.isFinite(point.value)) continue;
+    const at = Math.floor((point.step - first.step) / width);
+    const [lowest, highest] = stretches.get(at) ?? [point, point];
+    stretches.set(at, [
+      point.value < lowest.value ? point : lowest,
+      point.value > highest.value ? point : highest,
+    ]);
+  }
+  const kept = new Set([first, last, ...[...stretches.values()].flat()]);
+  return points.filter((point) => kept.has(point));
+}
+
 /** Returns the figures of an object that has a `step`. */
 export function figuresIn(row: unknown): Figure[] {
   const { step, ...values } = Object(row) as Record<string, unknown>;

@@ -38,7 +38,7 @@ export async function findCurves(
 ): Promise<Curves> {
   const curves = new Map(own);
   const add = (figures: readonly Figure[]): void => {
-    for (const [name, points] of tidy(figures)) if (!curves.has(name)) curves.set(name, points);
+    for (const [name, points] of tidyCurves(figures)) if (!curves.has(name)) curves.set(name, points);
   };
   const missing = () => wanted.filter((name) => curveNamed(curves.keys(), name) === undefined);
   const isComplete = () => [...curves.keys()].some((name) => /loss/i.test(name)) && missing().length === 0;
@@ -49,7 +49,11 @@ export async function findCurves(
     for (const path of inOrder) if (source.name.test(path)) figures.push([...source.read(await read(path))]);
     add(figures.flat());
   }
-  if (!isComplete()) add(logFigures(await readLog(), missing()));
+  if (isComplete()) return curves;
+  const log = await readLog();
+  add(logFigures(log, missing()));
+  // Whoever has named a metric that is not there wants to know which are.
+  if (missing().length > 0) add(logFigures(log));
   return curves;
 }
 
@@ -75,7 +79,8 @@ function withHiddenLosses(figures: readonly Figure[]): readonly Figure[] {
   ]);
 }
 
-function tidy(figures: readonly Figure[]): Curves {
+/** Sorts figures into curves, the losses first. */
+export function tidyCurves(figures: readonly Figure[]): Curves {
   const rankOf = (name: string) => (/^(train\W?_?)?loss$/i.test(name) ? 0 : /loss/i.test(name) ? 1 : 2);
   const curves = [...curvesOf(withHiddenLosses(figures))].filter(
     ([name]) => !/(^|\/)(epoch|hp_metric|global_step)$/.test(name),

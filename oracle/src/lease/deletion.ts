@@ -1,0 +1,12 @@
+import { KEPT_FETCHED_SECONDS, KEPT_SECONDS } from "@dekuper/protocol";
+import type { LeaseRecord } from "../journal/leases.ts";
+
+/**
+ * Returns the Unix time after which a lease's result and saved files go. For a lease that is not closed yet, that is the earliest such
+ * time. Undefined while its commands may still write.
+ */
+export function deletionOf({ closedAt, result, fetchedAt }: LeaseRecord): number | undefined {
+  const overAt = closedAt === undefined ? result?.statement.endedAt : Math.floor(closedAt / 1000);
+  if (overAt === undefined) return undefined;
+  return Math.min(overAt + KEPT_SECONDS, (fetchedAt ?? Number.POSITIVE_INFINITY) + KEPT_FETCHED_SECONDS);
+}

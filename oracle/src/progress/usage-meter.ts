@@ -1,0 +1,103 @@
+import { isDekuperError, type LeaseRef } from "@dekuper/protocol";
+import { type Usage, withStats } from "@dekuper/protocol/internal";
+import type { Clock } from "../chain/clock.ts";
+import { leaseName } from "../chain/leases.ts";
+import type { ClusterDriver } from "../cluster/driver.ts";
+import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
+import { errorFields, type OracleLog } from "../service/log.ts";
+
+export interface UsageMeterDeps {
+  readonly driver: Pick<ClusterDriver, "stats">;
+  readonly journal: Pick<LeaseJournal, "recordUsage">;
+  readonly clock: Pick<Clock, "now">;
+  readonly log: Pick<OracleLog, "warn">;
+}
+
+/** The pause between two samples grows by a tenth of the run's age, from the first to the last of these. In seconds. */
+const PAUSE = { first: 5, last: 60 } as const;
+/** Interval between writes of a running lease's history, in seconds. */
+const WRITE_SECONDS = 300;
+const ANSWER_MS = 20_000;
+
+/** The history of one run. Times in Unix seconds. */
+interface Entry {
+  readonly round: number | undefined;
+  readonly since: number;
+  usage: Usage | undefined;
+  written: Usage | undefined;
+  writtenAt: number;
+  dueAt: number;
+  busy?: Promise<void> | undefined;
+}
+
+/** Samples what the first worker of each lease uses, so that its consumer sees that also later, and on any machine. */
+export class UsageMeter {
+  private readonly deps: UsageMeterDeps;
+  private readonly entries = new Map<string, Entry>();
+
+  constructor(deps: UsageMeterDeps) {
+    this.deps = deps;
+  }
+
+  /** Measures in the background if that is due. Call it before each step of a hired lease. `rank`: of its first worker, while that runs. */
+  consider(record: LeaseRecord, rank: number | undefined, signal: AbortSignal): void {
+    const now = this.now();
+    const isOver = (record.run ?? record.left) !== undefined;
+    const entry = this.entryOf(record) ?? (rank === undefined || isOver ? undefined : this.begin(record));
+    if (entry === undefined) return;
+    if (entry.usage && entry.usage !== entry.written && (isOver || now >= entry.writtenAt + WRITE_SECONDS)) {
+      this.deps.journal.recordUsage(record, entry.usage);
+      [entry.written, entry.writtenAt] = [entry.usage, now];
+    }
+    if (rank === undefined || isOver || now < entry.dueAt || entry.busy !== undefined) return;
+    entry.dueAt = now + Math.min(PAUSE.last, PAUSE.first + (now - entry.since) / 10);
+    entry.busy = this.measure(entry, record, rank, signal).finally(() => {
+      entry.busy = undefined;
+    });
+  }
+
+  of(record: LeaseRecord): Usage {
+    return this.entryOf(record)?.usage ?? record.usage ?? { samples: [] };
+  }
+
+  forget(lease: LeaseRef): void {
+    this.entries.delete(leaseName(lease));
+  }
+
+  async settled(): Promise<void> {
+    await Promise.all([...this.entries.values()].map(({ busy }) => busy));
+  }
+
+  private async measure(entry: Entry, lease: LeaseRef, rank: number, signal: AbortSignal): Promise<void> {
+    const { driver, log } = this.deps;
+    const until = AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS)]);
+    try {
+      const stats = await driver.stats(lease, rank, until, false);
+      entry.usage = withStats(entry.usage, stats, this.now());
+    } catch (error) {
+      // A pod may go at any time, and the history then has a gap.
+      if (!until.aborted && !isDekuperError(error))
+        log.warn({ lease: leaseName(lease), error: errorFields(error) }, "usage-unknown");
+    }
+  }
+
+  /** The next run on a kept machine has a history of its own. */
+  private entryOf(record: LeaseRecord): Entry | undefined {
+    const entry = this.entries.get(leaseName(record));
+    return entry?.round === record.round?.number ? entry : undefined;
+  }
+
+  /** The first sample waits, so that it does not slow the command's start. */
+  private begin(record: LeaseRecord): Entry {
+    const { usage, round } = record;
+    const now = this.now();
+    const times = { since: usage?.samples[0]?.[0] ?? now, writtenAt: now, dueAt: now + PAUSE.first };
+    const entry = { round: round?.number, usage, written: usage, ...times };
+    this.entries.set(leaseName(record), entry);
+    return entry;
+  }
+
+  private now(): number {
+    return Math.floor(this.deps.clock.now() / 1000);
+  }
+}

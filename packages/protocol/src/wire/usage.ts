@@ -1,0 +1,81 @@
+import { z } from "zod";
+import { count, printable, unixSeconds } from "../base/codecs.ts";
+import type { WorkerStats } from "./worker-stats.ts";
+
+/** So many samples fit into an answer. */
+export const MAX_USAGE_SAMPLES = 280;
+/** The newest samples are never merged. */
+const FRESH_SAMPLES = 40;
+/** After a longer pause between two samples, nobody knows what the worker did. In seconds. */
+export const USAGE_GAP_SECONDS = 150;
+const MAX_MIB = 2 ** 30;
+
+const mib = count(MAX_MIB).nullable();
+/** What a worker used in the `seconds` up to the Unix time `at`: the mean load of its GPUs, and the peaks of memory. Null: unknown. */
+const sample = z.tuple([unixSeconds, unixSeconds, z.number().min(0).max(100).nullable(), mib, mib]);
+export type UsageSample = [
+  at: number,
+  seconds: number,
+  gpuPercent: number | null,
+  gpuMiB: number | null,
+  memoryMiB: number | null,
+];
+
+/** What a lease's first worker has used over time. Of several GPUs, the memory is that of the fullest. */
+export const usageSchema = z.object({
+  /** As its driver names it. */
+  gpu: z.object({ name: printable(64), memoryMiB: count(MAX_MIB) }).optional(),
+  /** The oldest first. */
+  samples: z.array(sample).max(MAX_USAGE_SAMPLES),
+});
+export type Usage = z.output<typeof usageSchema>;
+
+const mibOf = (bytes: number): number => Math.min(MAX_MIB, Math.round(bytes / 2 ** 20));
+const tenths = (percent: number): number => Math.round(10 * percent) / 10;
+
+/** Adds a measurement at a Unix time. A history that is full gets coarser, evenly over its whole time. */
+export function withStats(
+  usage: Usage | undefined,
+  { gpus = [], memoryBytes }: WorkerStats,
+  at: number,
+): Usage {
+  const before = usage?.samples ?? [];
+  const pause = at - (before.at(-1)?.[0] ?? 0);
+  if (usage !== undefined && pause <= 0) return usage;
+  const [fullest] = gpus.toSorted((one, other) => other.memoryBytes - one.memoryBytes);
+  const gpu = fullest ? { name: fullest.name, memoryMiB: mibOf(fullest.memoryLimitBytes) } : usage?.gpu;
+  const newest: UsageSample = [
+    at,
+    pause > USAGE_GAP_SECONDS ? 1 : pause,
+    fullest ? tenths(gpus.reduce((sum, { loadPercent }) => sum + loadPercent, 0) / gpus.length) : null,
+    fullest ? mibOf(fullest.memoryBytes) : null,
+    memoryBytes === undefined ? null : mibOf(memoryBytes),
+  ];
+  return { ...(gpu && { gpu }), samples: fitted([...before, newest]) };
+}
+
+/** Merges the two neighbours that cover the least time. */
+function fitted(samples: UsageSample[]): UsageSample[] {
+  if (samples.length <= MAX_USAGE_SAMPLES) return samples;
+  const spans = samples.slice(1, -FRESH_SAMPLES).map(([at], before) => {
+    const [earlier, seconds] = samples[before] as UsageSample;
+    return at - earlier + seconds;
+  });
+  const first = spans.indexOf(Math.min(...spans));
+  return samples.toSpliced(
+    first,
+    2,
+    merged(samples[first] as UsageSample, samples[first + 1] as UsageSample),
+  );
+}
+
+function merged(one: UsageSample, other: UsageSample): UsageSample {
+  const seconds = one[1] + other[1];
+  const peak = (field: 3 | 4): number | null =>
+    one[field] === null ? other[field] : Math.max(one[field], other[field] ?? 0);
+  const load =
+    one[2] === null || other[2] === null
+      ? (one[2] ?? other[2])
+      : tenths((one[2] * one[1] + other[2] * other[1]) / seconds);
+  return [other[0], seconds, load, peak(3), peak(4)];
+}
