@@ -63,7 +63,10 @@ export function printResult(out: Terminal, result: Delivery, id: string, words?:
     ["output", `${out.bold(outputPath)}`],
     ["log", logPath],
     ["earlier", result.earlierLogsPath],
-    ["old save", result.earlier && earlierWords(out, result.earlier, id)],
+    [
+      "old save",
+      result.earlier && !result.isEarlierPassed ? earlierWords(out, result.earlier, id) : undefined,
+    ],
     ["copy", copiedTo],
     ["missing", missing.length > 0 ? `the result of ${plural(missing.length, "provider")}` : undefined],
     [

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import {
   endKindOf,
   endWords,
+  isEarlierPassed,
   type LeaseAt,
   lineWords,
   type PayLine,
@@ -97,6 +98,9 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   const logPath = folder !== undefined && record?.isDelivered ? join(folder, "log") : undefined;
   const advice = await adviceFor(context.out.caller, { record, kind, logPath, token });
   const earlier = statuses.find((one) => one?.earlier)?.earlier;
+  const needed = statuses.find(
+    (one, site) => one?.earlier && !isEarlierPassed(record?.run ?? run, site, one),
+  )?.earlier;
   const undelivered = record?.isDelivered ? undefined : record?.retries.deliver?.error;
   const diskProblem =
     undelivered?.code === "DISK_FULL"
@@ -155,7 +159,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
         ["time limit", timeLimitAt === undefined || warmUntil ? undefined : formatTime(timeLimitAt)],
         ["extended", extendedSeconds > 0 ? `by ${formatSeconds(extendedSeconds)}` : undefined],
         ["restarts", restarts > 0 ? `${restarts}` : undefined],
-        ["old save", earlier && earlierWords(out, earlier, idOf(run))],
+        ["old save", needed && earlierWords(out, needed, idOf(run))],
         [
           run.isActive ? "cost" : "paid",
           run.leases.length === 0
@@ -218,8 +222,14 @@ function linkFields(
       .map(({ site: other, isUp, sent, received, roundTripMs, problem }) => {
         const delay = roundTripMs === undefined ? "" : `, ${roundTripMs} ms`;
         const state = isUp ? `up${delay}` : `down${problem === undefined ? "" : `: ${problem}`}`;
+        const isOver = [status, statuses[other]].some(
+          (one) => one?.phase === "ending" || one?.phase === "over",
+        );
         const bytes = `${formatBytes(sent)} sent, ${formatBytes(received)} received`;
-        return ["link", `${nameAt(site)} to ${nameAt(other)}: ${state}; ${bytes}`] as [string, string];
+        return ["link", `${nameAt(site)} to ${nameAt(other)}: ${isOver ? "" : `${state}; `}${bytes}`] as [
+          string,
+          string,
+        ];
       }),
   );
 }

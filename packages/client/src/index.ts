@@ -180,6 +180,8 @@ export { decodeRecord, encodeRecord, isUnreadable, type RecordFormat } from "./r
 /** @internal */
 export { placeOf } from "./runs/run.ts";
 /** @internal */
+export { isEarlierPassed } from "./runs/steps.ts";
+/** @internal */
 export { type RunSpending, type Spending, spendingCsv, spendingOf } from "./statement/spending.ts";
 /** @internal */
 export { Dekuper } from "./supervisor/dekuper.ts";
@@ -187,6 +189,8 @@ export { Dekuper } from "./supervisor/dekuper.ts";
 export { findIn } from "./supervisor/find-run.ts";
 /** @internal */
 export type { Host } from "./supervisor/host.ts";
+/** @internal */
+export { readNote } from "./supervisor/note.ts";
 /** @internal */
 export { newRecord, type RunRecord, stopOf } from "./supervisor/record.ts";
 /** @internal */

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { goodputOf, goodputWords } from "@dekuper/client";
+import { goodputOf, goodputWords, isEarlierPassed } from "@dekuper/client";
 import type { AttemptTime } from "@dekuper/protocol";
 
 /** An attempt that makes a step each second, from ten seconds after its start. */
@@ -50,6 +50,11 @@ describe("a run's goodput", () => {
     deepEqual([words.share, words.rest[0]?.[0]], ["66 % of the paid time made new steps", "repeated steps"]);
   });
 
+  it("names the rest of the minimum minute, which no ending has taken", () => {
+    const lease = { paid: [0, 60] as [number, number], attempts: [attempt(1, 18, 0, 5)] };
+    deepEqual(usesOf(999, lease), { starting: 11, steps: 5, ending: 2, minimum: 42 });
+  });
+
   it("counts both providers while a run moves, and a lost one until its clock stops", () => {
     const uses = usesOf(
       500,
@@ -82,5 +87,20 @@ describe("a run's goodput", () => {
 
   it("never has more time than was paid, whatever a provider's clock says", () => {
     deepEqual(usesOf(999, { paid: [100, 200], attempts: [attempt(0, 900, 0, 800)] }), { steps: 100 });
+  });
+});
+
+describe("the save from before a start", () => {
+  const isPassed = (earlier: object, attempts: AttemptTime[], taskId = "0x1") =>
+    isEarlierPassed({ taskId: "0x1", leases: [{ taskId }] } as never, 0, { earlier, attempts } as never);
+
+  it("is worth no word after a clean resume, but if the steps have begun again, or may have", () => {
+    const [resumed, noSteps] = [{ attempt: 0, step: 840 }, [{ attempt: 1, from: 0 }]];
+    deepEqual(
+      [isPassed(resumed, [attempt(0, 99, 841, 900)]), isPassed({ attempt: 0 }, noSteps)],
+      [true, true],
+    );
+    equal(isPassed(resumed, [attempt(0, 99, 1, 50)]), false);
+    deepEqual([isPassed({ attempt: 1 }, noSteps), isPassed({ attempt: 0 }, noSteps, "0x2")], [false, false]);
   });
 });

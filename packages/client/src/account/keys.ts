@@ -75,7 +75,12 @@ export function taskKeyOf(key: SpendingKey, salt: Hex): TaskKey {
   return new TaskKey(hkdf(sha256, key.reveal(), hexToBytes(salt), info, KEY_BYTES), salt);
 }
 
+/** The app lists every few seconds, and decrypting hundreds of names would hold up its frames. */
+const names = new WeakMap<SpendingKey, Map<string, string>>();
+
 /** Returns the name that the consumer gave a run. Only the spending key that ordered the run can read it. */
 export function runName(key: SpendingKey, order: Pick<Order, "label" | "specDigest">): string {
-  return showName(order.label, key.reveal(), order.specDigest);
+  const [known, id] = [names.get(key) ?? new Map<string, string>(), order.label + order.specDigest];
+  if (!known.has(id)) names.set(key, known.set(id, showName(order.label, key.reveal(), order.specDigest)));
+  return known.get(id) as string;
 }

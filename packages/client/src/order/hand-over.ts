@@ -1,6 +1,6 @@
 import { DekuperError } from "@dekuper/protocol";
 import { bytesToHex } from "viem";
-import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
+import { taskKeyOf } from "../account/keys.ts";
 import { grantBucket } from "../data/bucket-checkpoints.ts";
 import { ANSWER_MS, askStatus } from "../peer/status.ts";
 import { type HiredLease, type LeaseAt, membersFor, type Run } from "../runs/run.ts";
@@ -13,7 +13,10 @@ import type { StartOptions } from "./start-options.ts";
 /** Time for a hired node to accept the key, in milliseconds. */
 const HAND_OVER_MS = 180_000;
 
-type HandOverOptions = Pick<StartOptions, "market" | "links" | "key" | "onProgress" | "signal"> & {
+type HandOverOptions = Pick<
+  StartOptions,
+  "market" | "links" | "key" | "noteFor" | "onProgress" | "signal"
+> & {
   readonly run: Run;
   readonly otherKeys?: OtherKeys;
   readonly task?: Pick<StartOptions["task"], "bucket">;
@@ -55,7 +58,11 @@ async function hasKey({ links }: HandOverOptions, lease: LeaseAt): Promise<boole
 }
 
 /** Returns what the node of a lease needs to start the run's command. */
-export async function handOverOf(key: SpendingKey, run: Run, lease: HiredLease, otherKeys?: OtherKeys) {
+export async function handOverOf(
+  { key, otherKeys, noteFor }: Pick<HandOverOptions, "key" | "otherKeys" | "noteFor">,
+  run: Run,
+  lease: HiredLease,
+) {
   const { taskId, index, node, sealedSpec, volumes, inputs = run.inputs?.root } = lease;
   const { salt } = run.spec;
   return {
@@ -64,6 +71,7 @@ export async function handOverOf(key: SpendingKey, run: Run, lease: HiredLease, 
     ...(inputs && { inputs }),
     ...(run.secrets && { secrets: [...run.secrets] }),
     ...(volumes && { volumes: await volumeKeysOf(key, node, volumes, otherKeys) }),
+    ...(noteFor && { note: await noteFor(run, run.leases.indexOf(lease)) }),
   };
 }
 
@@ -72,16 +80,14 @@ export async function handOverOf(key: SpendingKey, run: Run, lease: HiredLease, 
  * node confirms, or its lease is over. Throws the node's error after three minutes. Safe to repeat: a node only
  * takes what is new.
  */
-export async function giveKey(
-  { market, links, key, otherKeys, run, onProgress, signal }: HandOverOptions,
-  site: number,
-): Promise<void> {
+export async function giveKey(options: HandOverOptions, site: number): Promise<void> {
+  const { market, links, run, onProgress, signal } = options;
   const lease = run.leases[site];
   if (lease === undefined) return;
   const { taskId, index, node, checkpoint, output, reached } = lease;
   const members = membersFor(run, site);
   const request = {
-    ...(await handOverOf(key, run, lease, otherKeys)),
+    ...(await handOverOf(options, run, lease)),
     ...(checkpoint && { checkpoint }),
     ...(output && { output }),
     ...(reached && { reached }),

@@ -5,7 +5,7 @@ import type { Signer } from "../account/signer.ts";
 import type { Market } from "../chain/market.ts";
 import type { Restoring } from "../data/restore.ts";
 import type { Links } from "../peer/links.ts";
-import type { HiredLease, RunStore } from "../runs/run.ts";
+import type { HiredLease, Run, RunStore } from "../runs/run.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { FoundOffer } from "./offer.ts";
 
@@ -53,6 +53,8 @@ export interface StartOptions {
   readonly confirmProvider?: ((offer: FoundOffer) => Promise<void>) | undefined;
   /** @internal The account's other keys, whose volumes count too. */
   readonly otherKeys?: readonly Signer[] | undefined;
+  /** @internal Returns the sealed note for the node of a site: see `runNoteSchema`. */
+  readonly noteFor?: ((run: Run, site: number) => Promise<string>) | undefined;
   /** @internal Called before the balance must suffice for an order or an extension. */
   readonly fund?: ((demand: Demand) => Promise<void>) | undefined;
   /** @internal Called if the order of a saved run will never be mined. */

@@ -16,6 +16,7 @@ import type { ResultSink } from "../data/sink.ts";
 import type { Links } from "../peer/links.ts";
 import { isCut } from "../peer/retries.ts";
 import type { HiredLease, LeaseAt, Run, RunRef } from "../runs/run.ts";
+import { isEarlierPassed } from "../runs/steps.ts";
 import { pause } from "../time/clock.ts";
 import { endWords } from "../watch/end-words.ts";
 import { decisive } from "../watch/whole-status.ts";
@@ -44,6 +45,8 @@ export interface FetchedRun extends Delivered, SignedResult {
   readonly round?: number | undefined;
   /** Set if a provider also keeps a save from before a restart, for as long as the result: see `fetchEarlier`. */
   readonly earlier?: { readonly step?: number | undefined } | undefined;
+  /** @internal True if the run has gone on from that save. */
+  readonly isEarlierPassed?: boolean | undefined;
 }
 
 type Result = NonNullable<RunStatus["result"]>;
@@ -122,7 +125,10 @@ export async function fetchRun(options: {
       ...(ended && { ended }),
       ...(keepsUntil && { keepsUntil }),
       ...(round && { round }),
-      ...(earlier && { earlier: { step: earlier.step } }),
+      ...(earlier && {
+        earlier: { step: earlier.step },
+        isEarlierPassed: found.every((one) => !one.earlier || isEarlierPassed(run, one.site, one)),
+      }),
     };
   } catch (error) {
     failed.abort(error);
@@ -175,6 +181,7 @@ async function resultsOf(
     readonly keepsUntil: number | undefined;
     readonly round: number | undefined;
     readonly earlier: RunStatus["earlier"];
+    readonly attempts: RunStatus["attempts"];
   }[]
 > {
   let silence: unknown;
@@ -197,8 +204,8 @@ async function resultsOf(
     states.find((each) => isMissing(each) && each.status.phase !== "over") ?? states.find(isMissing);
   if (missing !== undefined && (missing.status.phase !== "over" || states.every(isMissing)))
     throw noResult(missing.status);
-  return states.flatMap(({ site, lease, status: { result, ended, keepsUntil, round, earlier } }) =>
-    result ? { site, lease, result, ended, keepsUntil, round, earlier } : [],
+  return states.flatMap(({ site, lease, status: { result, ended, keepsUntil, round, earlier, attempts } }) =>
+    result ? { site, lease, result, ended, keepsUntil, round, earlier, attempts } : [],
   );
 }
 

@@ -1,4 +1,4 @@
-import { type AttemptTime, formatSeconds, type RunStatus } from "@dekuper/protocol";
+import { type AttemptTime, formatSeconds, MIN_SECONDS, type RunStatus } from "@dekuper/protocol";
 import type { RunSummary } from "../chain/runs.ts";
 import { type LeaseProgress, leasesAt, type Run, type RunRef } from "./run.ts";
 
@@ -11,6 +11,7 @@ const USES = {
   moving: "moving",
   stalled: "waiting between steps",
   ending: "ending",
+  minimum: "left of the minimum minute",
   silent: "no word from the provider",
 } as const;
 type Use = keyof typeof USES;
@@ -119,6 +120,13 @@ function* usesOf(tenures: readonly Tenure[]): Generator<readonly [Use, number]> 
       ];
       waiting = attempt === all.at(-1) && tenure === tenures.at(-1) ? "ending" : "restarts";
     }
+    // A lease that is paid for its first minute only has ended within it.
+    const commandsEnd = attemptsOf(tenure).at(-1)?.to;
+    if (waiting === "ending" && commandsEnd !== undefined && tenure.to === tenure.from + MIN_SECONDS)
+      yield* [
+        ["ending", until(commandsEnd)],
+        ["minimum", until(tenure.to)],
+      ];
     if (tenure.isMoved) yield ["moving", until(tenure.to)];
     yield* [
       [waiting, until(knownAt)],

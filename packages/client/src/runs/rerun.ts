@@ -29,7 +29,7 @@ import type { HiredLease, Run } from "./run.ts";
 export interface RerunOptions
   extends Pick<
     StartOptions,
-    "market" | "links" | "key" | "store" | "task" | "onProgress" | "otherKeys" | "fund" | "signal"
+    "market" | "links" | "key" | "store" | "task" | "onProgress" | "otherKeys" | "noteFor" | "fund" | "signal"
   > {
   /** The run whose machine is kept. Fetch its result first: the node keeps only the newest. */
   readonly run: Run;
@@ -112,7 +112,7 @@ export async function rerun(options: RerunOptions): Promise<Run> {
   const round = (run.round ?? 1) + 1;
   const next: Run = { ...run, leases: [hired], spec, sizing, inputs, secrets, budget, round, rerun: start };
   const request = {
-    ...(await handOverOf(key, next, hired, options.otherKeys)),
+    ...(await handOverOf(options, next, hired)),
     round,
     specDigest: specDigest(spec),
     setsUp: mustSetUp(run, next),

@@ -18,6 +18,21 @@ export function reachedBy(progress: LeaseProgress | undefined, before?: Reached)
   return { ...(step !== undefined && { step }), seconds };
 }
 
+/**
+ * Tells whether nobody needs to hear of the save that a site keeps from before its newest start: the steps have gone on from it. If the
+ * log names none, that holds for the save that a run was resumed from, which the earlier run has too.
+ */
+export function isEarlierPassed(
+  run: KnownRun,
+  site: number,
+  status: Pick<RunStatus, "attempts" | "earlier">,
+): boolean {
+  const { attempts, earlier } = status;
+  if (earlier?.step !== undefined && attempts?.at(-1)?.steps)
+    return setbackOf(run, site, status) === undefined;
+  return earlier?.attempt === 0 && run.leases[site]?.taskId === run.taskId;
+}
+
 /** A start that has not loaded what was saved before it. */
 export interface Setback {
   /** The first step of that start. */

@@ -7,6 +7,7 @@ import type { RunEvent, Watching } from "../watch/watch-options.ts";
 import type { Account } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
 import { isControlled } from "./managed/control.ts";
+import { sealNote } from "./note.ts";
 import { type Phase, type RunRecord, runOf, stopOf } from "./record.ts";
 import { copiesOf } from "./saved-work.ts";
 import { vacate } from "./steps/relocate.ts";
@@ -123,6 +124,7 @@ export class Observer {
       output: isCopying
         ? await files.output(placed).catch((error: unknown) => this.#withoutOutput(error))
         : undefined,
+      noteFor: (own, site) => sealNote(account, record, own, site),
       canReplace: canHire,
       canMove: canHire,
       onEvent: async (event) => {

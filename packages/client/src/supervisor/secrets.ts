@@ -16,6 +16,14 @@ const FINGERPRINTS = new RegExp(`${MARK}[0-9a-f]{58}`, "g");
 type Secrets = Readonly<Record<string, string>>;
 type Secretive = Pick<StoredTask, "spec" | "secrets" | "notify">;
 
+/** Tells whether a variable of a task is secret. */
+export const isSecretOf = ({ secrets }: Pick<Secretive, "secrets">, name: string, value: string): boolean =>
+  secrets?.includes(name) || hasSecretName(name) || isSecret(name, value);
+
+/** Puts a mask in the place of the tokens in a text, and of their fingerprints. */
+export const withTokensMasked = (text: string, mask: string): string =>
+  tokensIn(text).reduce((rest, token) => rest.replaceAll(token, mask), text.replace(FINGERPRINTS, mask));
+
 /** Returns a task or a run without its secrets, and adds them to `found`. */
 function conceal<Task extends Secretive>(task: Task, key: SpendingKey, found: Record<string, string>): Task {
   const hide = <Text extends string>(value: Text): Text => {
@@ -28,14 +36,12 @@ function conceal<Task extends Secretive>(task: Task, key: SpendingKey, found: Re
   const hideTokens = (text: string): string =>
     tokensIn(text).reduce((rest, token) => rest.replaceAll(token, hide(token)), text);
   const { env, command, setup, login, runInputs, remoteInputs } = task.spec;
-  const isHidden = (name: string, value: string) =>
-    task.secrets?.includes(name) || hasSecretName(name) || isSecret(name, value);
   const spec: TaskSpec = {
     ...task.spec,
     env: Object.fromEntries(
       Object.entries(env).map(([name, value]) => [
         name,
-        isHidden(name, value) ? hide(value) : hideTokens(value),
+        isSecretOf(task, name, value) ? hide(value) : hideTokens(value),
       ]),
     ),
     command: command.map(hideTokens),

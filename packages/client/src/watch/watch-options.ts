@@ -74,6 +74,7 @@ export interface Watching extends Omit<WatchOptions, "replace" | "move"> {
   readonly clock: Clock;
   /** The account's other keys, for volumes that come from them. */
   readonly otherKeys?: readonly { readonly key: SpendingKey }[] | undefined;
+  readonly noteFor?: ((run: Run, site: number) => Promise<string>) | undefined;
   /** False if another client looks after the run. Then the watch stops no provider that is lost or stands still. */
   readonly mayStop: boolean;
   readonly canReplace: boolean;

@@ -8,6 +8,7 @@ import type { RunWatch } from "../../watch/run-watch.ts";
 import type { Access, Account } from "../account.ts";
 import type { SupervisorEvent } from "../events.ts";
 import { requireSole } from "../managed/catch-up.ts";
+import { sealNote } from "../note.ts";
 import { type PendingOrder, type RunRecord, stopOf } from "../record.ts";
 
 /** The questions that a person can be asked while a run hires. */
@@ -84,6 +85,7 @@ export function ordering(
     store,
     task,
     signal,
+    noteFor: (run, site) => sealNote(doing.account, planned, run, site),
     confirmRate: doing.confirmRate,
     confirmProvider: async (offer: FoundOffer): Promise<void> => {
       await doing.confirmProvider?.(offer, task);
