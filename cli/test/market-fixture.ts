@@ -3,11 +3,8 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before } from "node:test";
 import { type LocalMarket, startLocalMarket } from "../../frontend/test/local-market.ts";
-import {
-  type SimulatedNode,
-  type SimulatedOptions,
-  startSimulatedNode,
-} from "../../frontend/test/simulated-node.ts";
+import { type SimulatedNode, startSimulatedNode } from "../../frontend/test/simulated-node.ts";
+import type { SimulatedOptions } from "../../frontend/test/simulated-options.ts";
 import { until } from "../../oracle/test/until.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import type { RunJson as Listed } from "../src/running/run-view.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { formatFigure, smoothed, thinned } from "../features/charts/curve.ts";
+import { thinned } from "@dekuper/protocol/internal";
+import { formatFigure, smoothed } from "../features/charts/curve.ts";
 
 const curve = (values: readonly number[]) => values.map((value, at) => ({ step: 10 * at, value }));
 

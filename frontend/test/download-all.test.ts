@@ -10,7 +10,7 @@ const read: Arguments[3] = async (bytes) => void (await new Response(bytes).blob
 /** Downloads the files of a run at three providers. Returns what the nodes were told. */
 async function toldAfter(view: object, save: Arguments[3]): Promise<unknown[]> {
   const told: unknown[] = [];
-  const links = { ask: async (...request: unknown[]) => told.push(request) };
+  const links = { ask: async (...request: unknown[]) => told.push(request.slice(0, 3)) };
   const leases = ["a", "b", "c"].map((node, index) => ({ node, taskId: "task", index }));
   const watch = { view, record: async () => ({ leases }) } as unknown as Arguments[1];
   const client = { links } as unknown as Arguments[0];

@@ -127,7 +127,7 @@ describe("runs in a browser, against a node's real peer", () => {
     await page.getByRole("radio", { name: /^worker-1 Running/ }).check();
     assert.doesNotMatch(await page.getByRole("log").innerText(), /rank 0/);
     await node.loseWorker(1, page.getByText("worker-1 was lost. Another one takes its place.").waitFor());
-    await page.getByText("Attempt 2 began: all workers go on from the last checkpoint.").waitFor();
+    await page.getByText("Attempt 2 began: all workers start again.").waitFor();
     await looksRight(page, "workers");
     await letGo("together");
     assert.equal(await endOfRun(page), "Failed");

@@ -8,6 +8,7 @@ import {
   sealTree,
   type TaskKey,
 } from "@dekuper/protocol";
+import { sealDelivery } from "../../oracle/src/result/delivery.ts";
 import type { BlobStore } from "../../oracle/src/store/blob-store.ts";
 import { openTree } from "../../oracle/test/trees.ts";
 import type { SimulatedWorker, WorkerFiles } from "./simulated-run.ts";
@@ -46,10 +47,29 @@ export interface PartStore {
   put(name: Digest, bytes: Uint8Array): Promise<void>;
 }
 
+export type Sealed = "checkpoint" | "output" | "delivery";
+
+/** Seals one folder of all workers as a bundle. A delivery has their output and their logs. */
+export async function sealFolders(
+  what: Sealed,
+  workers: readonly SimulatedWorker[],
+  store: PartStore,
+  limits: Parameters<typeof storeOutput>[2],
+  logOf: (rank: number) => AsyncIterable<Uint8Array>,
+) {
+  let hasFiles = false;
+  const resultOf = async (rank: number) => {
+    const tree = await (what === "checkpoint" ? storeCheckpoint : storeOutput)(workers[rank], store, limits);
+    hasFiles ||= tree !== null;
+    return { tree, log: what === "delivery" ? logOf(rank) : [] };
+  };
+  return { ...(await sealDelivery(store.key, workers.length, resultOf, store.put)), hasFiles };
+}
+
 const listed = (folder: string) => readInputs({ inputs: [{ from: "." }] } as never, folder);
 
 /** Seals what a worker has written to /output and its working folder. `marksWork`: it records which is which. */
-export async function storeOutput(
+async function storeOutput(
   worker: SimulatedWorker | undefined,
   store: PartStore,
   { maxBytes, marksWork }: { readonly maxBytes: number; readonly marksWork: boolean },
@@ -76,7 +96,7 @@ export async function storeOutput(
 }
 
 /** Seals what a worker has written to CHECKPOINT_DIR. */
-export async function storeCheckpoint(worker: SimulatedWorker | undefined, store: PartStore) {
+async function storeCheckpoint(worker: SimulatedWorker | undefined, store: PartStore) {
   return worker === undefined ? null : storeFolder(await listed(worker.checkpoint), store, []);
 }
 

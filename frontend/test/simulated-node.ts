@@ -25,14 +25,15 @@ import { type Address, bytesToHex, type Hex, hexToBytes, zeroHash } from "viem";
 import { openPartDesk } from "../../oracle/src/peer/part-desk.ts";
 import type { Answers, ReadPolicy } from "../../oracle/src/peer/peer.ts";
 import { createPeerNode } from "../../oracle/src/peer/peer-node.ts";
-import { sealDelivery } from "../../oracle/src/result/delivery.ts";
 import { signResult } from "../../oracle/src/result/statement.ts";
 import { createLogStore } from "../../oracle/src/store/log-store.ts";
 import { readableBy } from "../../oracle/src/store/pins.ts";
 import { openStore } from "../../oracle/test/stores.ts";
 import type { TestChain } from "../../packages/client/test/chain.ts";
-import { anOffer, registerNode } from "../../packages/client/test/operator.ts";
-import { filesOf, type StartData, storeCheckpoint, storeOutput } from "./simulated-data.ts";
+import { registerNode } from "../../packages/client/test/operator.ts";
+import { filesOf, type Sealed, type StartData, sealFolders } from "./simulated-data.ts";
+import { deletionOf, historyAnswers, type Remembered, sample } from "./simulated-history.ts";
+import { type SimulatedOptions, standardOffer } from "./simulated-options.ts";
 import { startWorker } from "./simulated-run.ts";
 import { simulatedSessions } from "./simulated-sessions.ts";
 
@@ -42,18 +43,7 @@ const OUTPUT_MS = 250;
 
 export type SimulatedNode = Awaited<ReturnType<typeof startSimulatedNode>>;
 
-export interface SimulatedOptions {
-  /** No run has a result. */
-  readonly isBroken?: boolean;
-  /** It has none of the features that came after release 0.1.0. */
-  readonly isReleased?: boolean;
-  /** Runs that it takes at once. */
-  readonly slots?: number;
-  /** Its commands do not start before this resolves. */
-  readonly mayStart?: Promise<void>;
-}
-
-interface Lease {
+interface Lease extends Remembered {
   /** Its position in the task. */
   readonly index: number;
   readonly consumer: Address;
@@ -61,24 +51,21 @@ interface Lease {
   /** Token base units. */
   readonly ratePerHour: bigint;
   readonly stopped: AbortController;
-  status: RunStatus;
-  /** How often its figures were asked for. */
-  looks: number;
 }
 
 const lacking = () => Promise.reject(new DekuperError("WRONG_STATE", "This node reaches no other node."));
-
-const standardOffer = anOffer({
-  name: "simulated.farm",
-  machines: [{ gpus: 0, gpuModel: "", vCpus: 16, memoryMiB: 65_536, storageMiB: 512_000, count: 1 }],
-  rates: { gpuHour: 2_000_000n, vCpuHour: 50_000n },
-});
 
 /** A node with the oracle's real peer, stores and results, whose cluster is child processes. */
 export async function startSimulatedNode(
   chain: TestChain,
   offer: Partial<NodeOffer> = {},
-  { isBroken = false, isReleased = false, slots = 64, mayStart }: SimulatedOptions = {},
+  {
+    isBroken = false,
+    isReleased = false,
+    isForgetful = isReleased,
+    slots = 64,
+    mayStart,
+  }: SimulatedOptions = {},
 ) {
   const { deployment } = chain.network;
   const dir = await mkdtemp(join(tmpdir(), "dekuper-node-"));
@@ -98,8 +85,13 @@ export async function startSimulatedNode(
   };
   const statusOf = async (taskId: Hex, lease: Lease): Promise<RunStatus> => {
     const log = await logStore.size({ taskId, index: lease.index, rank: 0 });
-    return { ...lease.status, ...(log?.writtenAt === undefined ? {} : { lastLogAt: log.writtenAt }) };
+    return {
+      ...lease.status,
+      ...(!isForgetful && deletionOf(lease)),
+      ...(log?.writtenAt === undefined ? {} : { lastLogAt: log.writtenAt }),
+    };
   };
+  const counts = { notes: 0, sentBytes: 0 };
   const rates = { ...standardOffer, ...offer }.rates;
 
   const answers: Answers = {
@@ -124,17 +116,30 @@ export async function startSimulatedNode(
       } as const;
       const stopped = new AbortController();
       if (!leases.has(taskId))
-        leases.set(taskId, { consumer, index, order, ratePerHour, stopped, status, looks: 0 });
+        leases.set(taskId, {
+          consumer,
+          index,
+          order,
+          ratePerHour,
+          stopped,
+          status,
+          looks: 0,
+          gpus: envelope.resources.gpus,
+        });
       return { isReady: true, doing: "ready", ratePerHour };
     },
     quote: async ({ taskId, index }, { consumer }) => {
       const { ratePerHour } = leaseOf(taskId, consumer);
       return { quote: await operator.quote(taskId, ratePerHour, { index }) };
     },
-    start: async ({ taskId, key, salt, spec, inputs, checkpoint, output }, { consumer }) => {
+    start: async ({ taskId, key, salt, spec, inputs, checkpoint, output, note }, { consumer }) => {
       const lease = leaseOf(taskId, consumer);
       if (lease.status.phase === "waiting") {
-        lease.status = { ...lease.status, phase: "starting" };
+        Object.assign(
+          lease,
+          { status: { ...lease.status, phase: "starting" }, note },
+          !isReleased && { spec },
+        );
         const work = run(taskId, lease, new TaskKey(hexToBytes(key), salt), spec, {
           inputs,
           checkpoint,
@@ -156,9 +161,7 @@ export async function startSimulatedNode(
       return statusOf(taskId, lease);
     },
     measure: async () => ({ bytesPerSecond: 12_500_000, roundTripMs: 50 }),
-    spec: async () => ({ digests: [] }),
     resolve: async () => ({ digest: `sha256:${"7".repeat(64)}` }),
-    kept: async () => ({}),
     // It keeps nothing between runs.
     rerun: async () => ({ refused: { reason: "not-kept" } }),
     volumes: async () => ({ volumes: [], hasMore: false }),
@@ -172,22 +175,9 @@ export async function startSimulatedNode(
       return { extension: await operator.extension(taskId, endsAt, index) };
     },
     parts: (_, { consumer }) => parts.access(consumer),
-    // Figures of a worker that keeps one and a half processors busy.
-    stats: async ({ taskId }, { consumer }) => {
-      const at = leaseOf(taskId, consumer).looks++ * 1_000 + 1_000;
-      return { at, cpuMs: at * 1.5, memoryBytes: 2 ** 20 };
-    },
-    ...{
-      copy: lacking,
-      link: lacking,
-      pause: lacking,
-      saving: lacking,
-      ssh: lacking,
-      grant: lacking,
-      pull: lacking,
-      probe: lacking,
-      ping: lacking,
-    },
+    ...historyAnswers(({ taskId }, { consumer }) => leaseOf(taskId, consumer), isForgetful, counts),
+    ...{ copy: lacking, link: lacking, pause: lacking, saving: lacking, ssh: lacking },
+    ...{ grant: lacking, pull: lacking, probe: lacking, ping: lacking },
   };
 
   async function run(
@@ -234,23 +224,15 @@ export async function startSimulatedNode(
     };
     const put = (name: Digest, bytes: Uint8Array) =>
       blobStore.put(readableBy(lease.consumer) + taskId, name, bytes);
-    const store = { key, blobs: blobStore, put };
-    const seal = async (what: "checkpoint" | "output" | "delivery") => {
-      const limits = { maxBytes: spec.output.maxBytes, marksWork: !isReleased };
-      let hasFiles = false;
-      const resultOf = async (rank: number) => {
-        const tree = await (what === "checkpoint" ? storeCheckpoint : storeOutput)(
-          workers[rank],
-          store,
-          limits,
-        );
-        hasFiles ||= tree !== null;
-        return { tree, log: what === "delivery" ? logStore.whole({ taskId, index, rank }) : [] };
-      };
-      return { ...(await sealDelivery(key, ranks.length, resultOf, put)), hasFiles };
-    };
+    await put(specName, await blobStore.read(specName));
+    const limits = { maxBytes: spec.output.maxBytes, marksWork: !isReleased };
+    const seal = (what: Sealed) =>
+      sealFolders(what, workers, { key, blobs: blobStore, put }, limits, (rank) =>
+        logStore.whole({ taskId, index, rank }),
+      );
     let sealedFiles = "";
     const snapshot = async () => {
+      sample(lease);
       const files = (await Promise.all(workers.map((worker) => worker.fingerprint()))).join();
       if (files === sealedFiles) return;
       sealedFiles = files;
@@ -340,6 +322,9 @@ export async function startSimulatedNode(
     logStore,
     readPolicy,
     log,
+    count: (event, by = 1) => {
+      if (event === "blob_bytes_out") counts.sentBytes += by;
+    },
   });
   await peer.start();
   const addresses = peer.multiaddrs.map((multiaddr) => multiaddr.replace(/\/p2p\/.*$/, ""));
@@ -363,6 +348,12 @@ export async function startSimulatedNode(
     /** Bytes of sealed parts that clients gave over TLS. */
     get received() {
       return received;
+    },
+    /** Questions for notes, and bytes of sealed parts that it gave to browsers. */
+    counts,
+    /** Changes what it says of the newest run. */
+    report: (change: Partial<RunStatus>) => {
+      for (const lease of [...leases.values()].slice(-1)) lease.status = { ...lease.status, ...change };
     },
     /** The status of the newest run. */
     lastStatus: () => [...leases.values()].at(-1)?.status,

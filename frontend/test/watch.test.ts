@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import type { UsageSample } from "@dekuper/protocol/internal";
 import { allFiles, oneFile, type Source } from "../features/files/transfer.ts";
 import { listingSink } from "../features/watch/copies.ts";
-import { figuresIn } from "../features/watch/figures.ts";
+import { deletionWords, mayBeDeleted } from "../features/watch/deletion.ts";
+import { figuresIn, joinedFigures } from "../features/watch/figures.ts";
 import { withStatus } from "../features/watch/history.ts";
 import { LogBook } from "../features/watch/log-book.ts";
 import { idleSeconds } from "../features/watch/usage.ts";
@@ -80,7 +82,7 @@ describe("the history of a run", () => {
       history = withStatus(history, { attempt, workers: [...workers] }, { time });
     assert.deepEqual(history?.moments, [
       { time: 1, words: "worker-1 was lost. Another one takes its place." },
-      { time: 3, words: "Attempt 2 began: all workers go on from the last checkpoint." },
+      { time: 3, words: "Attempt 2 began: all workers start again." },
     ]);
   });
 
@@ -89,18 +91,59 @@ describe("the history of a run", () => {
   });
 });
 
-it("GPUs count as idle after ten minutes that the page has seen", () => {
-  const usage = (loads: number[], step = 60) =>
-    loads.map((load, at) => ({ time: step * at, gpu: { load, bytes: 0, limit: 0 } }));
+it("GPUs count as idle after ten minutes of samples that reach up to now", () => {
+  const idle = (loads: number[], step = 60, late = 0) => {
+    const samples = loads.map((load, at): UsageSample => [step * at, Math.min(step, 60), load, 0, 0]);
+    return idleSeconds({ samples }, step * (loads.length - 1) + late);
+  };
   const zeros = (count: number) => Array(count).fill(0);
+  assert.equal(idle([90, ...zeros(10)]), 600);
   assert.deepEqual(
-    [
-      usage([90, ...zeros(11)]),
-      usage([90, ...zeros(10)]),
-      usage([...zeros(20), 90]),
-      usage(zeros(2), 3600),
-    ].map(idleSeconds),
-    [600, undefined, undefined, undefined],
+    [idle([90, ...zeros(9)]), idle([...zeros(20), 90]), idle(zeros(20), 3600), idle(zeros(20), 60, 900)],
+    [undefined, undefined, undefined, undefined],
+  );
+});
+
+describe("the curves of a run", () => {
+  it("begin at step 0 after the page has dropped those lines, and have each state of a progress bar", async () => {
+    const book = new LogBook(1_000);
+    for (let step = 0; step < 100; step++)
+      book.write(0, bytes(`\u001b[1mstep ${step}\u001b[0m loss ${step}.5\r`.replace(/(?<=9\.5)\r/, "\n")));
+    book.write(0, bytes("step 100 loss 0.1"));
+    const loss = (await figuresIn(new Map(), book)).get("loss") ?? [];
+    assert.deepEqual([loss.length, loss[0], loss.at(-1)?.step], [100, { step: 0, value: 0.5 }, 99]);
+  });
+
+  it("go on from those of the run that it resumes, without the steps that it has made again", () => {
+    const curves = (all: Record<string, number[]>, value: number) =>
+      new Map(Object.entries(all).map(([name, steps]) => [name, steps.map((step) => ({ step, value }))]));
+    const joined = (later: Record<string, number[]>) =>
+      [...joinedFigures(curves({ loss: [0, 10, 20], acc: [10, 20] }, 1), curves(later, 2))].map(
+        ([name, points]) => `${name} ${points.map(({ step, value }) => `${step}:${value}`).join(" ")}`,
+      );
+    assert.deepEqual(joined({ loss: [20, 30] }), ["loss 0:1 10:1 20:2 30:2", "acc 10:1"]);
+    assert.deepEqual(
+      joined({ loss: [0, 10] }),
+      ["loss 0:2 10:2"],
+      "a training that begins again has only its own",
+    );
+  });
+});
+
+it("the date of deletion is the first provider's, and only an upper bound at one of release 0.2.0", () => {
+  const [day, result] = [86_400, { statement: { endedAt: 0 } } as never];
+  const words = (now: number, ...times: (number | undefined)[]) =>
+    deletionWords(
+      times.map((deletesAt) => ({ result, deletesAt })),
+      now,
+    )?.replace(/ on .*\d(\s[AP]M)?/i, " on DATE");
+  assert.equal(words(0, 7 * day, day), "The provider deletes the files on DATE.");
+  assert.match(words(6.5 * day, undefined) ?? "", /on DATE, or one day after they are all downloaded\.$/);
+  assert.equal(words(day, day), "The provider has deleted the files.");
+  assert.equal(deletionWords([{}, undefined], 0), undefined);
+  assert.deepEqual(
+    [mayBeDeleted([{ result }], day), mayBeDeleted([{ result, deletesAt: 7 * day }], day)],
+    [true, false],
   );
 });
 

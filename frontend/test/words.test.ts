@@ -2,9 +2,11 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { RunStatus } from "@dekuper/protocol";
 import { formatCost, formatMoney } from "@dekuper/protocol";
+import { paceWords } from "../features/charts/pace.ts";
 import { gpuGigabytes } from "../features/gpus/models.ts";
 import { runWords } from "../features/run/run-words.ts";
 import { linksOf } from "../features/run/site-links.ts";
+import { labelsOf } from "../features/runs/labels.ts";
 import { endOf } from "../features/watch/run-view.ts";
 import { countWords } from "../features/workers/worker-words.ts";
 
@@ -77,6 +79,42 @@ describe("words that people read", () => {
     assert.equal(runWords(running, {}, 1_000).tone, "info");
     const { title, text, tone } = runWords(running, { status, silentSince: 880 }, 1_000);
     assert.deepEqual([title, text, tone], ["No answer for 2m", "You still pay.", "warning"]);
+  });
+
+  it("names a goal only if the log does, and says if the time limit comes first", () => {
+    const steps = { first: 0, last: 2_000, firstAt: 0, lastAt: 2_000, stalled: 0 };
+    const pace = (total?: number, timeLimitAt?: number, lastAt = 2_000) =>
+      paceWords({ steps: { ...steps, lastAt }, total, timeLimitAt, ratePerHour: 3_600_000n }, token);
+    assert.equal(pace(5_000, 9_000), "At this pace, about 50m and 3.00 USDC more to step 5,000.");
+    assert.equal(pace(5_000, 2_500), "At this pace, the time limit ends the run near step 2,500 of 5,000.");
+    assert.equal(pace(), "At this pace, 1,000 steps cost about 1.00 USDC.");
+    assert.deepEqual([pace(2_000), pace(5_000, 9_000, 30)], [undefined, undefined]);
+  });
+
+  it("tells compared runs of one name apart by their settings, their start, or their id", () => {
+    const run = (id: string, command: string, lr = "1", startedAt = 0) =>
+      ({
+        id,
+        name: "gpt",
+        startedAt,
+        note: {
+          command,
+          env: [
+            ["LR", lr],
+            ["KEY", null],
+          ],
+        },
+      }) as never;
+    assert.deepEqual(labelsOf([run("0xa", "train --depth 4"), run("0xb", "train --depth 8", "2")]), [
+      "gpt, LR=1 --depth 4",
+      "gpt, LR=2 --depth 8",
+    ]);
+    const [one, other, later] = labelsOf([
+      run("0xa", "train"),
+      run("0xb", "train"),
+      run("0xc", "train", "1", 86_400),
+    ]);
+    assert.deepEqual([one?.slice(-5), other?.slice(-5), later?.includes("0x")], [", 0xa", ", 0xb", false]);
   });
 
   it("gives GPUs the memory of their names", () => {

@@ -1,91 +1,92 @@
-import { formatCost, type Token } from "@dekuper/protocol";
+import type { Token } from "@dekuper/protocol";
+import type { UsageSample } from "@dekuper/protocol/internal";
 import { type ReactNode, useMemo, useState } from "react";
 import { formatUnits } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { Choices } from "../../ui/choices.tsx";
 import { Empty } from "../../ui/page.tsx";
 import type { Shown } from "../run/use-spec.ts";
-import { mainFigure } from "../watch/figures.ts";
-import type { Usage } from "../watch/usage.ts";
+import { type Figures, mainFigure } from "../watch/figures.ts";
+import { useWholeFigures } from "../watch/use-lineage.ts";
 import styles from "./charts.module.css";
 import { type ChartProps, LineChart } from "./line-chart.tsx";
+import { paceWords } from "./pace.ts";
 
 /** Number of charts to add with each click. */
 const PAGE = 12;
-const GB = 2 ** 30;
-const USAGE: Readonly<Record<string, (usage: Usage) => number | undefined>> = {
-  "GPU load, %": ({ gpu }) => gpu?.load,
-  "GPU memory, GB": ({ gpu }) => gpu && gpu.bytes / GB,
-  "Memory, GB": ({ memoryBytes }) => memoryBytes && memoryBytes / GB,
-};
+/** The name of each chart of usage, its field in a sample, and that field's units in one of the chart's. */
+const USAGE = [
+  ["GPU load, %", 2, 1],
+  ["GPU memory, GB", 3, 1024],
+  ["Memory, GB", 4, 1024],
+] as const;
+const MISSING = "Earlier steps are missing: a former provider does not give its log.";
 
 type Props = Shown & { token: Token };
 
-/** The cost of a run, spread evenly over the steps of its main curve. */
-function paceOf({ run, view: { figures, moments } }: Shown) {
-  const name = mainFigure(figures) ?? "";
-  const points = figures.get(name) ?? [];
-  const [first = 0, second = first, last = 0] = [0, 1, -1].map((at) => points.at(at)?.step);
-  // A resumed run does not begin at step 0.
-  const start = Math.max(0, 2 * first - second);
-  const { cost } = run;
-  return {
-    name,
-    points,
-    start,
-    last,
-    cost,
-    steps: Math.max(1, Math.round(last - start)),
-    marks: moments.flatMap(({ step }) => step ?? []),
-  };
+/** Returns the steps at which a run has started again, or has taken over from an earlier one. */
+function marksOf({ figures: own, moments }: Shown["view"], whole: Figures): number[] {
+  const name = mainFigure(own) ?? "";
+  const [start = 0, first = 0] = [own, whole].map((figures) => figures.get(name)?.[0]?.step);
+  return [...(start > first ? [start] : []), ...moments.flatMap(({ step }) => step ?? [])];
 }
 
 /** A run's loss, and what more steps would cost. */
-export function MainChart({ token, ...shown }: Props) {
-  const { name, points, last, cost, steps, marks } = paceOf(shown);
-  const series = useMemo(() => [{ points }], [points]);
-  if (points.length === 0) return null;
-  const goal = 10 ** Math.ceil(Math.log10(Math.max(1, last) + 1));
-  // The first minutes pay mostly for the start.
-  const canTell =
-    shown.run.state === "running" &&
-    points.length > 1 &&
-    goal < 1e15 &&
-    Date.now() / 1000 - shown.run.startedAt > 120;
+export function MainChart({ run, view, token }: Props) {
+  const { figures, earlier } = useWholeFigures(run, view.figures);
+  const name = mainFigure(figures) ?? "";
+  const points = figures.get(name);
+  const series = useMemo(() => [{ points: points ?? [] }], [points]);
+  if (points === undefined) return null;
+  const isRunning = run.state === "running" && view.status?.phase === "running";
+  const steps = isRunning ? view.sites?.[0]?.attempts?.at(-1)?.steps : undefined;
+  const pace = paceWords({ ...run, steps, total: view.log.curves.progress?.total }, token);
   return (
-    <LineChart name={name} series={series} marks={marks}>
-      {canTell && (
-        <p>
-          At this pace, about {formatCost((cost * BigInt(Math.round(goal - last))) / BigInt(steps), token)}{" "}
-          more to step {goal.toLocaleString("en")}.
-        </p>
-      )}
+    <LineChart name={name} series={series} marks={marksOf(view, figures)}>
+      {pace && <p>{pace}</p>}
+      {earlier?.isWhole === false && <p>{MISSING}</p>}
     </LineChart>
   );
 }
 
-/** All curves of a run, and what its first worker has used while this page was open. */
-export function RunCharts({ token, ...shown }: Props) {
-  const { run, view } = shown;
-  const [unit, setUnit] = useState("step");
-  const { start, cost, steps, marks } = paceOf(shown);
-  const xOf = (step: number) =>
-    unit === "step" ? step : ((step - start) * Number(formatUnits(cost, token.decimals))) / steps;
-  const own = [...view.figures].map(([name, points]) => ({
-    ...{ name, unit, marks: marks.map(xOf) },
-    series: [
-      { points: unit === "step" ? points : points.map(({ step, value }) => ({ step: xOf(step), value })) },
-    ],
-  }));
-  const used = Object.entries(USAGE).flatMap(([name, read]) => {
-    const points = view.usage.flatMap((usage) =>
-      [read(usage) ?? []]
-        .flat()
-        .map((value) => ({ step: Number(((usage.time - run.orderedAt) / 60).toFixed(2)), value })),
+function usageCharts(samples: readonly UsageSample[], startedAt: number): ChartProps[] {
+  const start = Math.min(startedAt, samples[0]?.[0] ?? startedAt);
+  const [unit, seconds] = (samples.at(-1)?.[0] ?? 0) - start > 4 * 3600 ? ["hour", 3600] : ["minute", 60];
+  // Two providers work at once during a move, and their clocks differ.
+  const inOrder = [
+    ...new Map(samples.map((sample) => [Math.round((100 * (sample[0] - start)) / seconds) / 100, sample])),
+  ].sort(([one], [other]) => one - other);
+  return USAGE.flatMap(([name, field, units]) => {
+    const points = inOrder.flatMap(([step, { [field]: value }]) =>
+      value === null ? [] : { step, value: value / units },
     );
-    return points.length === 0 ? [] : { name, unit: "minute", series: [{ points }], isLog: false };
+    return points.length === 0 ? [] : { name, unit, series: [{ points }], isLog: false };
   });
-  if (own.length + used.length === 0)
+}
+
+/** All curves of a run, and what its first worker has used. */
+export function RunCharts({ run, view, token }: Props) {
+  const [unit, setUnit] = useState("step");
+  const { figures, earlier } = useWholeFigures(run, view.figures);
+  // The run's cost is spread evenly over the steps that its providers have timed, or else over those of its own curve.
+  const own = view.figures.get(mainFigure(view.figures) ?? "") ?? [];
+  const timed = [...(run.record?.run?.former ?? []).map(({ progress }) => progress), view.sites?.[0]];
+  const [first = 0, last = 0] = [
+    timed.flatMap((one) => one?.attempts ?? []).find(({ steps }) => steps)?.steps?.first ?? own[0]?.step,
+    own.at(-1)?.step,
+  ];
+  const costEach = Number(formatUnits(run.cost, token.decimals)) / Math.max(1, last - first);
+  const xOf = (step: number): number => (unit === "step" ? step : (step - first) * costEach);
+  const marks = marksOf(view, figures).map(xOf);
+  const curves = [...figures].flatMap(([name, all]) => {
+    const points =
+      unit === "step"
+        ? all
+        : all.flatMap(({ step, value }) => (step < first ? [] : { step: xOf(step), value }));
+    return points.length === 0 ? [] : { name, unit, marks, series: [{ points }] };
+  });
+  const samples = [...(earlier?.usage ?? []), view.usage].flatMap((usage) => usage?.samples ?? []);
+  if (figures.size + samples.length === 0)
     return (
       <Empty title="No curves">
         Print lines such as <code>step 10 loss 0.4</code>, or write <code>metrics.jsonl</code>. TensorBoard's,
@@ -93,30 +94,34 @@ export function RunCharts({ token, ...shown }: Props) {
       </Empty>
     );
   return (
-    <ChartGrid charts={[...own, ...used]}>
-      <Choices
-        label="X axis"
-        options={{ step: "By step", cost: `By cost in ${token.symbol}` }}
-        value={unit}
-        onChange={setUnit}
-      />
-    </ChartGrid>
+    <>
+      <ChartGrid
+        charts={[
+          ...curves.slice(0, PAGE - USAGE.length),
+          ...usageCharts(samples, run.startedAt),
+          ...curves.slice(PAGE - USAGE.length),
+        ]}
+      >
+        <Choices
+          label="X axis"
+          options={{ step: "By step", cost: `By cost in ${token.symbol}` }}
+          value={unit}
+          onChange={setUnit}
+        />
+      </ChartGrid>
+      {samples.length > 0 && (view.status?.workers.length ?? 1) > 1 && (
+        <p className="muted">Load and memory are those of worker-0.</p>
+      )}
+      {earlier?.isWhole === false && <p className="muted">{MISSING}</p>}
+    </>
   );
 }
 
-/** Charts with the controls that they share. `first`: how many to show before a click. */
-export function ChartGrid({
-  charts,
-  first = PAGE,
-  children,
-}: {
-  charts: readonly ChartProps[];
-  first?: number;
-  children?: ReactNode;
-}) {
+/** Charts with the controls that they share. */
+export function ChartGrid({ charts, children }: { charts: readonly ChartProps[]; children?: ReactNode }) {
   const [smoothing, setSmoothing] = useState(0);
   const [isLog, setLog] = useState(false);
-  const [count, setCount] = useState(first);
+  const [count, setCount] = useState(PAGE);
   return (
     <>
       <div className={`muted ${styles.controls}`}>

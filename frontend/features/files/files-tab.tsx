@@ -1,6 +1,6 @@
 import { fetchCheckpoint, fetchEarlier, listedPaths, type Skipped, skipWords } from "@dekuper/client";
 import { formatBytes } from "@dekuper/protocol";
-import { useMutation } from "@tanstack/react-query";
+import { useQuery } from "@tanstack/react-query";
 import { useMemo, useState } from "react";
 import { VList } from "virtua";
 import { Button } from "../../ui/button.tsx";
@@ -15,8 +15,9 @@ import { useAccess } from "../supervisor/supervision-provider.tsx";
 import { useWatch } from "../watch/use-watch.ts";
 import styles from "./files.module.css";
 import { Preview } from "./preview.tsx";
-import { allFiles, downloadAll, oneFile, outputOf, type Source } from "./transfer.ts";
+import { allFiles, oneFile, outputOf, type Source } from "./transfer.ts";
 import { rowsOf } from "./tree.ts";
+import { asZip, useDownload } from "./use-download.ts";
 
 const listed = (skipped: readonly Skipped[]): string =>
   listedPaths(skipped.map((one) => `${one.path} (${skipWords(one)})`));
@@ -25,20 +26,19 @@ const listed = (skipped: readonly Skipped[]): string =>
 export function FilesTab({ run, view }: Shown) {
   const access = useAccess(run);
   const watch = useWatch(run);
-  const { files, status, sites = [status], result, leftOut, isSettled } = view;
+  const { files, status, sites = [status], result, leftOut, isSettled, isDeleted } = view;
   const [open, setOpen] = useState<ReadonlySet<string>>(new Set());
   const [chosen, choose] = useState("metrics.json");
-  const [percent, setPercent] = useState(0);
   const [heldBack, setHeldBack] = useState<readonly Skipped[]>([]);
   const rows = useMemo(() => rowsOf(files, open), [files, open]);
-  const saving = useMutation({
-    mutationFn: (save: () => Promise<void>) => save(),
-    onMutate: () => setPercent(0),
+  const saving = useDownload({ run, view });
+  const { data: isPersistent } = useQuery({
+    queryKey: ["persistent storage", result !== undefined],
+    queryFn: async () => (await navigator.storage?.persisted?.()) ?? false,
   });
   if (access === undefined || watch === undefined) return null;
 
-  const onProgress = (done: number, total: number) =>
-    setPercent(Math.floor((100 * done) / Math.max(1, total)));
+  const { onProgress, bytes } = saving;
   const output = outputOf(access, watch, onProgress);
   const checkpoint: Source = async (sink) =>
     setHeldBack((await fetchCheckpoint({ ...access, run: await watch.record(), sink, onProgress })).skipped);
@@ -46,9 +46,6 @@ export function FilesTab({ run, view }: Shown) {
     const saved = await fetchEarlier({ ...access, run: await watch.record(), sink, onProgress });
     setHeldBack(saved.checkpoint?.skipped ?? []);
   };
-  const asZip = (name: string, size: number) => (stream: ReadableStream<Uint8Array>) =>
-    saveStream(`${name}.zip`, stream, size);
-  const bytes = files.reduce((sum, { size }) => sum + size, 0);
   const checkpointBytes = sites.reduce((sum, site) => sum + (site?.checkpoint?.size ?? 0), 0);
   const saves = sites.flatMap((site) => site?.earlier ?? []);
   const earlierBytes = saves.reduce(
@@ -57,51 +54,46 @@ export function FilesTab({ run, view }: Shown) {
   );
   const shown = files.find(({ path }) => path === chosen);
   const where = result
-    ? "This browser keeps a copy."
+    ? `This browser keeps a copy.${isPersistent === false ? " It may clear that when it needs space." : ""}`
     : status?.result
-      ? "The provider keeps them for 7 days, or for one after a whole download."
+      ? ""
       : "As the provider last copied them.";
   return (
     <>
       <div className="row spread">
         <p className="muted" role="status">
-          {saving.isPending
-            ? `Downloading: ${percent} %. Keep this site open.`
-            : files.length > 0 && `${counted(files.length, "file")}, ${formatBytes(bytes)}. ${where}`}
+          {saving.words ??
+            (files.length > 0 && `${counted(files.length, "file")}, ${formatBytes(bytes)}. ${where}`)}
         </p>
         <div className="row">
-          {saves.length > 0 && (
+          {saves.length > 0 && !isDeleted && (
             <Button
               disabled={saving.isPending}
               onClick={() =>
-                saving.mutate(() => allFiles(earlier, asZip(`${run.name}-earlier`, earlierBytes)))
+                saving.start(() => allFiles(earlier, asZip(`${run.name}-earlier`, earlierBytes)))
               }
             >
               Download the earlier save
             </Button>
           )}
-          {checkpointBytes > 0 && (
+          {checkpointBytes > 0 && !isDeleted && (
             <Button
               disabled={saving.isPending}
               onClick={() =>
-                saving.mutate(() => allFiles(checkpoint, asZip(`${run.name}-checkpoint`, checkpointBytes)))
+                saving.start(() => allFiles(checkpoint, asZip(`${run.name}-checkpoint`, checkpointBytes)))
               }
             >
               Download the checkpoint
             </Button>
           )}
           {(files.length > 0 || leftOut) && (
-            <Button
-              variant="primary"
-              disabled={saving.isPending}
-              onClick={() => saving.mutate(() => downloadAll(access, watch, output, asZip(run.name, bytes)))}
-            >
+            <Button disabled={saving.isPending} onClick={saving.startAll}>
               Download all
             </Button>
           )}
         </div>
       </div>
-      {saving.error !== null && saving.error.name !== "AbortError" && <ErrorNotice error={saving.error} />}
+      {saving.error !== null && <ErrorNotice error={saving.error} />}
       {leftOut && leftOut.skipped.length > 0 && (
         <Notice tone="warning">
           The provider has left out {counted(leftOut.skipped.length + leftOut.unnamed, "file")}:{" "}
@@ -111,7 +103,9 @@ export function FilesTab({ run, view }: Shown) {
       {heldBack.length > 0 && <Notice tone="warning">The checkpoint lacks {listed(heldBack)}.</Notice>}
       {files.length === 0 ? (
         <Empty title={isSettled ? "No files" : "No files yet"}>
-          What the script writes beside itself, or to /output, appears here.
+          {isDeleted
+            ? "A provider keeps them for 7 days at most."
+            : "What the script writes beside itself, or to /output, appears here."}
         </Empty>
       ) : (
         <div className={styles.panes}>
@@ -135,7 +129,7 @@ export function FilesTab({ run, view }: Shown) {
                       variant="ghost"
                       aria-label={`Download ${path}`}
                       onClick={() =>
-                        saving.mutate(() => oneFile(output, path, (stream) => saveStream(path, stream, size)))
+                        saving.start(() => oneFile(output, path, (stream) => saveStream(path, stream, size)))
                       }
                     >
                       Download

@@ -19,6 +19,8 @@ type Bytes = ReadableStream<Uint8Array>;
 /** Takes the bytes of a transfer, as fast as it can store them. */
 type Consumer<Result> = (bytes: Bytes) => Promise<Result>;
 
+/** How long to wait for a node to take the confirmation of a download, in milliseconds. */
+const CONFIRM_MS = 5_000;
 /** The type bits of a symbolic link. */
 const LINK_MODE = 0o120777;
 
@@ -61,12 +63,12 @@ export async function downloadAll(
   const { status, sites = [status] } = watch.view;
   await allFiles(source, save);
   if (status?.result === undefined) return;
-  for (const [site, { node, taskId, index }] of (await watch.record()).leases.entries()) {
-    const delivery = sites[site]?.result?.statement.delivery;
-    if (delivery === undefined) continue;
-    // A node that does not hear it only keeps the result longer.
-    void links.ask(node, "kept", { taskId, index, checkpoint: delivery }).catch(() => undefined);
-  }
+  const told = (await watch.record()).leases.map(async ({ node, taskId, index }, site) => {
+    const checkpoint = sites[site]?.result?.statement.delivery;
+    if (checkpoint)
+      await links.ask(node, "kept", { taskId, index, checkpoint }, AbortSignal.timeout(CONFIRM_MS));
+  });
+  await Promise.allSettled(told); // a node that does not hear it only keeps the result longer
   await watch.noteDelivered();
 }
 

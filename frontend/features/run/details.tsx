@@ -1,5 +1,5 @@
-import { commandWords } from "@dekuper/client";
 import { formatBytes, formatSeconds } from "@dekuper/protocol";
+import type { RunNote } from "@dekuper/protocol/internal";
 import { HexText } from "../../ui/address.tsx";
 import { Snippet } from "../../ui/copy.tsx";
 import { counted } from "../../ui/count.ts";
@@ -8,6 +8,7 @@ import { Card, Cards } from "../../ui/page.tsx";
 import { isolationNames } from "../gpus/isolation-names.ts";
 import { gigabytes } from "../gpus/models.ts";
 import type { RunView } from "../watch/run-view.ts";
+import { useNote } from "../watch/use-lineage.ts";
 import styles from "./run.module.css";
 import { machineWords, type Shown } from "./use-spec.ts";
 
@@ -15,7 +16,8 @@ import { machineWords, type Shown } from "./use-spec.ts";
 const MOMENTS = 5;
 
 /** What was ordered, and what the chain knows. */
-export function Details({ run, view, spec }: Shown) {
+export function Details({ run, view }: Shown) {
+  const note = useNote(run);
   const { result, traffic } = view.status ?? {};
   const hexes = (label: string, values: readonly (string | undefined)[]) => {
     const shown = values.flatMap((value) =>
@@ -31,27 +33,30 @@ export function Details({ run, view, spec }: Shown) {
   };
   return (
     <Cards>
-      {spec && (
+      {note && (
         <Card className="stack">
           <h2>Task</h2>
-          <Snippet text={commandWords({ spec })} />
+          <Snippet text={note.command} />
           <Facts
             facts={[
-              ["Machine", `${machineWords(spec)} in ${counted(spec.workers, "worker")}`],
+              [
+                "Machine",
+                `${machineWords(note, view.usage?.gpu?.name)} in ${counted(note.workers, "worker")}`,
+              ],
               [
                 "Each worker",
-                `${counted(spec.resources.vCpus, "vCPU")}, ${gigabytes(spec.resources.memoryMiB)} of memory, ${gigabytes(spec.resources.storageMiB)} of disk`,
+                `${counted(note.resources.vCpus, "vCPU")}, ${gigabytes(note.resources.memoryMiB)} of memory, ${gigabytes(note.resources.storageMiB)} of disk`,
               ],
-              ["Image", spec.image.replace(/@.*/, "")],
-              ["Install", spec.setup ?? "Nothing"],
-              ["Variables", Object.keys(spec.env).join(", ") || "None"],
+              ["Image", note.image],
+              ["Install", note.setup ?? "Nothing"],
               [
                 "Internet",
-                `${spec.network?.join(", ") ?? "Nothing"}${traffic ? ` (${formatBytes(traffic.sent + traffic.received)} used)` : ""}`,
+                `${note.network?.join(", ") ?? "Nothing"}${traffic ? ` (${formatBytes(traffic.sent + traffic.received)} used)` : ""}`,
               ],
-              ["Isolation, at least", isolationNames[spec.resources.isolation]],
+              ["Isolation, at least", isolationNames[note.resources.isolation]],
             ]}
           />
+          {note.env.length > 0 && <Variables {...note} />}
         </Card>
       )}
       <Card className="stack">
@@ -82,6 +87,18 @@ export function Details({ run, view, spec }: Shown) {
   );
 }
 
+function Variables({ env, moreEnv = 0 }: RunNote) {
+  const shown = (value: string | null) =>
+    value === null ? <span className="muted">hidden</span> : <code className={styles.value}>{value}</code>;
+  return (
+    <>
+      <h3>Variables</h3>
+      <Facts facts={env.map(([name, value]) => [name, shown(value)])} />
+      {moreEnv > 0 && <p className="muted">Only the machine that ordered the run has {moreEnv} more.</p>}
+    </>
+  );
+}
+
 /** Lists losses and restarts. */
 export function Moments({ moments }: Pick<RunView, "moments">) {
   if (moments.length === 0) return null;
@@ -91,7 +108,9 @@ export function Moments({ moments }: Pick<RunView, "moments">) {
         const date = new Date(time * 1000);
         return (
           <li key={`${time} ${words}`}>
-            <time dateTime={date.toISOString()}>{date.toLocaleTimeString()}</time>
+            <time dateTime={date.toISOString()}>
+              {date.toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" })}
+            </time>
             {words}
           </li>
         );

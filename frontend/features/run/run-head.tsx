@@ -1,5 +1,6 @@
 import { shortfallOfRunning } from "@dekuper/client";
 import { costOf, formatCost, formatSeconds, type Token } from "@dekuper/protocol";
+import { USAGE_GAP_SECONDS } from "@dekuper/protocol/internal";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
@@ -9,12 +10,15 @@ import { Card } from "../../ui/page.tsx";
 import { Title } from "../../ui/title.tsx";
 import { useNow } from "../../ui/use-now.ts";
 import { ShortBalance } from "../account/short-balance.tsx";
+import { Result } from "../files/result.tsx";
 import { gigabytes } from "../gpus/models.ts";
 import { useCommitments } from "../market/market-queries.ts";
 import { idleSeconds } from "../watch/usage.ts";
+import { useNote } from "../watch/use-lineage.ts";
 import { useWatch } from "../watch/use-watch.ts";
 import { Again } from "./again.tsx";
 import { ExtendButton } from "./extend-button.tsx";
+import { Origin } from "./origin.tsx";
 import styles from "./run.module.css";
 import { runWords } from "./run-words.ts";
 import { StopButton } from "./stop-button.tsx";
@@ -23,7 +27,8 @@ import { machineWords, type Shown } from "./use-spec.ts";
 
 /** A run's state, machine and money, and what the user can do. */
 export function RunHead({ token, ...shown }: Shown & { token: Token }) {
-  const { run, view, spec } = shown;
+  const { run, view } = shown;
+  const note = useNote(run);
   const watch = useWatch(run);
   const providers = useProviderNames(run);
   const now = useNow();
@@ -31,7 +36,8 @@ export function RunHead({ token, ...shown }: Shown & { token: Token }) {
   const words = runWords(run, view, now);
   const isPaid = run.state === "running";
   const keptUntil = run.isActive ? (run.warmUntil ?? view.status?.keepsUntil) : undefined;
-  const { gpu } = view.usage.at(-1) ?? {};
+  const { gpu, samples = [] } = view.usage ?? {};
+  const [sampledAt = 0, , percent = null, usedMiB] = samples.at(-1) ?? [];
   return (
     <>
       <Title text={`${run.name}: ${words.title.replace(/ for .*/, "")}`} />
@@ -46,6 +52,7 @@ export function RunHead({ token, ...shown }: Shown & { token: Token }) {
           </div>
         )}
       </div>
+      {isMine && <Origin run={run} note={note} />}
       <Card className={styles.state} padded={false}>
         <div className={styles.facts}>
           <div>
@@ -62,13 +69,15 @@ export function RunHead({ token, ...shown }: Shown & { token: Token }) {
             </p>
           </div>
           <p className="muted">
-            <strong>{spec ? machineWords(spec) : "Machine"}</strong> at {providers}
+            <strong>{note ? machineWords(note, gpu?.name) : "Machine"}</strong> at {providers}
             {gpu &&
+              percent !== null &&
               words.isLive &&
-              `. GPU ${Math.round(gpu.load)} %, ${gigabytes(gpu.bytes / 2 ** 20)} of ${gigabytes(gpu.limit / 2 ** 20)}`}
+              now - sampledAt <= USAGE_GAP_SECONDS &&
+              `. GPU ${Math.round(percent)} %, ${gigabytes(usedMiB ?? 0)} of ${gigabytes(gpu.memoryMiB)}`}
           </p>
           <p className="muted">
-            <strong>{formatCost(run.cost, token)}</strong> {isPaid ? "so far" : "in all"}, at{" "}
+            <strong>{formatCost(run.cost, token)}</strong> {run.isActive ? "so far" : "in all"}, at{" "}
             {formatCost(run.ratePerHour, token)} an hour
           </p>
         </div>
@@ -80,6 +89,7 @@ export function RunHead({ token, ...shown }: Shown & { token: Token }) {
         )}
         {view.notice !== undefined && <Notice tone="warning">{view.notice}</Notice>}
         {view.error !== undefined && <ErrorNotice error={view.error} onRetry={() => watch?.follow()} />}
+        {isMine && !words.isLive && <Result {...shown} isMain={!words.hasFailed} now={now} />}
         {isMine && !words.isLive && <Again {...shown} words={words} />}
       </Card>
     </>
@@ -91,7 +101,7 @@ function Outlook({ run, view, token, now }: Shown & { token: Token; now: number 
   const { data: commitments } = useCommitments(run.consumer);
   const [permission, setPermission] = useState(globalThis.Notification?.permission);
   const shortfall = commitments && shortfallOfRunning(commitments, run.leases);
-  const idle = idleSeconds(view.usage);
+  const idle = idleSeconds(view.usage, now);
   const savedAt = view.sites?.[0]?.checkpoint?.takenAt;
   const whoReplaces = run.supervisor?.isController
     ? "The run's controller replaces a lost provider."
@@ -115,7 +125,8 @@ function Outlook({ run, view, token, now }: Shown & { token: Token; now: number 
       {shortfall && <ShortBalance shortfall={shortfall} token={token} />}
       {idle && (
         <Notice tone="warning">
-          GPUs idle for {formatSeconds(idle)}: {formatCost(costOf(run.ratePerHour, idle), token)} spent.
+          {(view.status?.workers.length ?? 1) > 1 ? "The GPUs of worker-0" : "GPUs"} idle for{" "}
+          {formatSeconds(idle)}: {formatCost(costOf(run.ratePerHour, idle), token)} spent.
         </Notice>
       )}
       <div className="row spread">

@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import type { Token } from "@dekuper/protocol";
+import type { RunStatus, Token } from "@dekuper/protocol";
 import dynamic from "next/dynamic";
 import Link from "next/link";
 import { useRouter } from "next/router";
@@ -28,6 +28,9 @@ import { useSpec } from "./use-spec.ts";
 const ShellTab = dynamic(async () => (await import("../workers/shell-tab.tsx")).ShellTab);
 const TABS = ["Overview", "Log", "Charts", "Shell", "Files", "Details"] as const;
 
+/** The links of such a provider are down, and that is no fault. */
+const hasEnded = (site: RunStatus | undefined): boolean => site?.phase === "ending" || site?.phase === "over";
+
 /** One run, by its task id; or the order that will become one. */
 export function RunPage() {
   const { id } = useRouter().query;
@@ -47,7 +50,7 @@ function FoundRun({ id }: { id: string }) {
       <PageHeader title="Run" />
       {run === null ? (
         <Empty title="There is no such run" action={<Link href="/runs">My runs</Link>}>
-          The address of this page is not complete.
+          The address of this page names none of your runs.
         </Empty>
       ) : error === null ? (
         <Skeleton height="12rem" />
@@ -63,7 +66,7 @@ function ShownRun({ run, token }: { run: RunOverview; token: Token }) {
   const { query } = useRouter();
   const view = useRunView(run);
   const watch = useWatch(run);
-  const shown = { run, view, spec: useSpec(run) };
+  const shown = { run, view, spec: useSpec(run).spec };
   const tab = TABS.find((name) => name.toLowerCase() === query.tab) ?? "Overview";
   const [rank, setRank] = useState<number>();
   // A shell stays open behind the other tabs.
@@ -109,7 +112,7 @@ function ShownRun({ run, token }: { run: RunOverview; token: Token }) {
           </div>
           <Goodput run={run} view={view} />
           <Moments moments={view.moments} />
-          {run.state === "running" && run.leases.length > 1 && (
+          {run.state === "running" && run.leases.length > 1 && !view.sites?.some(hasEnded) && (
             <RunMap leases={run.leases} sites={view.sites ?? []} />
           )}
           {workers.length > 1 && (

@@ -52,7 +52,7 @@ export function runWords(run: Known, view: Partial<RunView>, now: number): RunWo
   const keepOpen = (text: string): string =>
     run.supervisor?.isController ? text : `${text} Keep this site open.`;
   if (phase === "waiting") return live("Waiting", "info");
-  if (phase === "hiring") return live("Hiring", "info", doing);
+  if (phase === "hiring") return live("Launching", "info", doing);
   if (phase === "moving") return live("Moving", "info", keepOpen(doing ?? "It goes to another provider."));
   if (phase === "replacing")
     return live(

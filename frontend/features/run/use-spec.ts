@@ -23,22 +23,26 @@ async function readSpec(access: Access, { order, leases: [lease] }: RunOverview)
 }
 
 /** Returns what a run was ordered with: from this browser's record, or else from its provider. */
-export function useSpec(run: RunOverview, isWanted = true): TaskSpec | undefined {
+export function useSpec(run: RunOverview): { spec: TaskSpec | undefined; isPending: boolean } {
   const access = useAccess(run);
   const own = run.record?.run?.spec;
-  const { data } = useQuery({
+  const { data, isPending } = useQuery({
     queryKey: ["spec", run.taskId, access !== undefined],
-    queryFn: isWanted && access && own === undefined ? () => readSpec(access, run) : skipToken,
+    queryFn: access && own === undefined ? () => readSpec(access, run) : skipToken,
     staleTime: Number.POSITIVE_INFINITY,
     // The node gets it after the order.
     refetchInterval: ({ state }) =>
       run.state === "running" && !state.data && state.dataUpdateCount < 20 && AGAIN_MS,
   });
-  return own ?? data ?? undefined;
+  return { spec: own ?? data ?? undefined, isPending: own === undefined && isPending };
 }
 
-/** Such as `16 × H100`, for all workers together. */
-export function machineWords({ workers, resources: { gpus, gpuModel, vCpus } }: TaskSpec): string {
+/** Such as `16 × H100`, for all workers together. `found`: the model that the run has got, as its driver names it. */
+export function machineWords(
+  { workers, resources: { gpus, gpuModel, vCpus } }: Pick<TaskSpec, "workers" | "resources">,
+  found?: string,
+): string {
   if (gpus === 0) return counted(workers * vCpus, "vCPU");
-  return gpuModel === "" ? counted(workers * gpus, "GPU") : `${workers * gpus} × ${gpuModel}`;
+  const model = found?.replace(/^NVIDIA (GeForce )?/, "") || gpuModel;
+  return model === "" ? counted(workers * gpus, "GPU") : `${workers * gpus} × ${model}`;
 }

@@ -1,7 +1,7 @@
-import { type RunOverview, rankTrials, trialWords } from "@dekuper/client";
+import { type RunOverview, trialWords } from "@dekuper/client";
 import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import Link from "next/link";
-import { useEffect, useState } from "react";
+import { memo, useEffect, useEffectEvent, useRef, useState } from "react";
 import type { Hex } from "viem";
 import { Badge } from "../../ui/badge.tsx";
 import { Button } from "../../ui/button.tsx";
@@ -11,90 +11,96 @@ import { formatFigure } from "../charts/curve.ts";
 import { endingWords, runWords } from "../run/run-words.ts";
 import { StopButton } from "../run/stop-button.tsx";
 import { useAgain, withCause } from "../run/use-again.ts";
-import { useProviderNames } from "../run/use-provider-names.ts";
 import { machineWords, useSpec } from "../run/use-spec.ts";
 import { idOf } from "../supervisor/run-states.ts";
+import type { Entry } from "../watch/entries.ts";
 import { mainFigure } from "../watch/figures.ts";
 import { useRunView } from "../watch/use-watch.ts";
+import type { EntryReader } from "./entry-reader.ts";
+import { WHEN } from "./labels.ts";
+import { lastValue, type Sweep } from "./listing.ts";
 import styles from "./runs.module.css";
-import { useEnding, useSummaries } from "./use-kept.ts";
 
-export interface RowProps {
+/** Rows are made while the list scrolls. So they get what they show, and start no query of their own. */
+interface RowProps {
   readonly token: Token;
-  /** Unix time. */
-  readonly now: number;
-  readonly ticked: ReadonlySet<Hex>;
+  readonly reader: EntryReader | undefined;
+  readonly entry: Entry | undefined;
+  readonly isTicked: boolean;
   readonly onTick: (runs: readonly Hex[], isTicked: boolean) => void;
 }
 
 /** A row that only scrolls by asks nobody, in milliseconds. */
-const LINGER_MS = 300;
-const WHEN = new Intl.DateTimeFormat(undefined, {
-  month: "short",
-  day: "numeric",
-  hour: "numeric",
-  minute: "2-digit",
-});
+const LINGER_MS = 500;
 
-function Tick({ name, runs, ticked, onTick }: RowProps & { name: string; runs: readonly RunOverview[] }) {
-  const ids = runs.map(idOf);
-  return (
-    <input
-      type="checkbox"
-      aria-label={`Compare ${name}`}
-      checked={ids.every((id) => ticked.has(id))}
-      onChange={({ target }) => onTick(ids, target.checked)}
-    />
-  );
+/** Calls `onSeen` when a row has stayed for a moment, and again when `state` changes. */
+function useLinger(state: string, onSeen: () => void): void {
+  const seen = useEffectEvent(onSeen);
+  // biome-ignore lint/correctness/useExhaustiveDependencies: the state is what starts it again
+  useEffect(() => {
+    const timer = setTimeout(() => seen(), LINGER_MS);
+    return () => clearTimeout(timer);
+  }, [state]);
 }
 
-export function RunRow({ run, ...row }: RowProps & { run: RunOverview }) {
-  const { token, now } = row;
-  const [isSeen, setSeen] = useState(false);
-  useEffect(() => {
-    const timer = setTimeout(() => setSeen(true), LINGER_MS);
-    return () => clearTimeout(timer);
-  }, []);
+interface RunRowProps extends RowProps {
+  readonly run: RunOverview;
+  readonly isTrial: boolean;
+  readonly providers: string;
+  /** Default: its main curve. */
+  readonly metric: string | undefined;
+  /** Unix time. A row that has ended needs none. */
+  readonly now: number;
+}
+
+export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...row }: RunRowProps) {
+  useLinger(`${run.phase} ${reader !== undefined}`, () => reader?.want([run], "row"));
   const view = useRunView(run, false);
-  const spec = useSpec(run, isSeen);
-  const ending = useEnding(run, isSeen);
-  const providers = useProviderNames(run);
-  const [{ figures = view.figures, lastLine = "" } = {}] = useSummaries([run], false);
-  const { again, isBusy, error, dialogs } = useAgain(run, spec);
+  const [clicks, setClicks] = useState(0);
+  const { note, gpu, last = view.figures, lastLine = "", end } = entry ?? {};
   const {
     title,
     text = title,
     tone,
     isLive,
     hasFailed,
-  } = ending ? endingWords(ending) : runWords(run, view, now);
-  const values = run.record?.trial?.values;
-  const figure = mainFigure(figures);
-  const value = figures.get(figure ?? "")?.at(-1)?.value;
+  } = end && !run.isActive ? endingWords(end) : runWords(run, view, now);
+  const metric = row.metric ?? mainFigure(last);
+  const value = lastValue(entry, metric ?? "");
+  const about = [
+    run.allowance,
+    note?.trial ? trialWords(note.trial.values) : WHEN.format(run.startedAt * 1000),
+    note?.resumes && "resumed",
+  ];
   return (
-    <article className={styles.run} aria-label={run.name}>
-      <Tick name={run.name} runs={[run]} {...row} />
+    <article className={styles.run} aria-label={run.name} data-trial={row.isTrial}>
+      <input
+        type="checkbox"
+        aria-label={`Compare ${run.name}`}
+        checked={row.isTicked}
+        onChange={({ target }) => row.onTick([idOf(run)], target.checked)}
+      />
       <div className={styles.name}>
         <Link href={`/runs/${run.id}`} prefetch={false}>
           {run.name}
         </Link>
-        <small>{values ? trialWords(values) : WHEN.format(run.startedAt * 1000)}</small>
+        <small>{about.filter(Boolean).join(", ")}</small>
       </div>
       <div className={styles.state}>
         <Badge tone={tone} pulse={isLive}>
           {title}
         </Badge>
         {hasFailed && <small title={lastLine}>{lastLine.replace(/^ModuleNotFoundError: /, "")}</small>}
-        {isLive && run.timeLimitAt && <small>{formatSeconds(run.timeLimitAt - now)} left</small>}
+        {isLive && run.timeLimitAt && <small>At most {formatSeconds(run.timeLimitAt - now)} left</small>}
         {run.warmUntil && <small>Machine kept for {formatSeconds(run.warmUntil - now)}</small>}
       </div>
       <div className={styles.machine}>
-        <span>{spec && machineWords(spec)}</span>
-        <small>{providers}</small>
+        <span>{note && machineWords(note, gpu)}</span>
+        <small>{row.providers}</small>
       </div>
       <div className={styles.figure}>
         <span>{value !== undefined && formatFigure(value)}</span>
-        <small>{figure}</small>
+        <small>{value !== undefined && metric}</small>
       </div>
       <div className={styles.cost}>
         <span>{formatCost(run.cost, token)}</span>
@@ -104,92 +110,82 @@ export function RunRow({ run, ...row }: RowProps & { run: RunOverview }) {
         {isLive || run.isActive ? (
           <StopButton run={run} view={view} size="small" />
         ) : (
-          // The row does not show the price, so the form does.
-          <Button
-            size="small"
-            disabled={isBusy}
-            onClick={() => again((draft) => (hasFailed ? withCause(draft, lastLine || text) : draft))}
-          >
+          <Button size="small" onClick={() => setClicks(clicks + 1)}>
             {hasFailed ? "Fix" : "Run again"}
           </Button>
         )}
-        {dialogs}
       </div>
-      {error !== null && (
-        <div className={styles.wide}>
-          <ErrorNotice error={error} />
-        </div>
-      )}
+      {clicks > 0 && <OpenInForm key={clicks} run={run} cause={hasFailed ? lastLine || text : undefined} />}
     </article>
+  );
+});
+
+/** Opens a run in the form, which shows the price that its row does not. */
+function OpenInForm({ run, cause }: { run: RunOverview; cause: string | undefined }) {
+  const { spec, isPending } = useSpec(run);
+  const { again, isBusy, error, dialogs } = useAgain(run, spec);
+  const hasBegun = useRef(false);
+  useEffect(() => {
+    if (isPending || isBusy || hasBegun.current) return;
+    hasBegun.current = true;
+    again((draft) => (cause === undefined ? draft : withCause(draft, cause)));
+  });
+  return (
+    <div className={styles.wide}>
+      {error === null ? <small role="status">Opening its task…</small> : <ErrorNotice error={error} />}
+      {dialogs}
+    </div>
   );
 }
 
-/** The trials of a sweep as one row. Opened, it lists them, the best first. */
+/** The trials of a sweep as one row. `entry`: that of its best run. */
 export function SweepRow({
-  runs,
+  sweep: { name, runs, metric, value, best, diverged },
+  entry,
+  reader,
   isOpen,
   onToggle,
   ...row
-}: RowProps & { runs: readonly RunOverview[]; isOpen: boolean; onToggle: () => void }) {
-  const known = useSummaries(runs, true);
-  const {
-    metric,
-    ranked,
-    best: winner,
-  } = rankTrials(
-    runs.map((run, at) => ({
-      run,
-      values: run.record?.trial?.values ?? {},
-      figures: known[at]?.figures ?? new Map(),
-      endKind: run.end?.kind,
-    })),
-  );
-  const { run: best } = ranked[0] as (typeof ranked)[number];
-  const diverged = ranked.filter(({ isDiverged }) => isDiverged).length;
-  const name = best.sweep ?? best.name;
-  const spec = useSpec(best);
+}: RowProps & { sweep: Sweep; isOpen: boolean; onToggle: () => void }) {
   const running = runs.filter(({ isActive }) => isActive).length;
+  useLinger(`${runs.map(({ phase }) => phase).sort()} ${reader !== undefined}`, () =>
+    reader?.want(runs, "values"),
+  );
+  const cost = runs.reduce((sum, run) => sum + run.cost, 0n);
   return (
-    <div>
-      <article className={styles.run} aria-label={name}>
-        <Tick name={name} runs={runs} {...row} />
-        <div className={styles.name}>
-          <Link href={`/runs/${best.id}`} prefetch={false}>
-            {name}
-          </Link>
-          <small>Sweep of {counted(runs.length, "run")}</small>
-        </div>
-        <div className={styles.state}>
-          <Badge tone={running > 0 ? "info" : "neutral"}>
-            {running > 0 ? `${running} running` : "Ended"}
-          </Badge>
-          {winner && <small>Best: {trialWords(winner.values)}</small>}
-          {diverged > 0 && <small>{diverged} diverged</small>}
-        </div>
-        <div className={styles.machine}>
-          <span>{spec && `${machineWords(spec)} each`}</span>
-        </div>
-        <div className={styles.figure}>
-          <span>{winner?.value !== undefined && formatFigure(winner.value)}</span>
-          <small>{metric}</small>
-        </div>
-        <div className={styles.cost}>
-          <span>
-            {formatCost(
-              runs.reduce((sum, { cost }) => sum + cost, 0n),
-              row.token,
-            )}
-          </span>
-        </div>
-        <div className={styles.action}>
-          <Button size="small" aria-expanded={isOpen} onClick={onToggle}>
-            {isOpen ? "Hide runs" : "Show runs"}
-          </Button>
-        </div>
-      </article>
-      <div className={styles.trials}>
-        {isOpen && ranked.map(({ run }) => <RunRow key={run.id} run={run} {...row} />)}
+    <article className={styles.run} aria-label={name}>
+      <input
+        type="checkbox"
+        aria-label={`Compare ${name}`}
+        checked={row.isTicked}
+        onChange={({ target }) => row.onTick(runs.map(idOf), target.checked)}
+      />
+      <div className={styles.name}>
+        <Link href={`/runs/${runs[0]?.id}`} prefetch={false}>
+          {name}
+        </Link>
+        <small>Sweep of {counted(new Set(runs.map((run) => run.name)).size, "run")}</small>
       </div>
-    </div>
+      <div className={styles.state}>
+        <Badge tone={running > 0 ? "info" : "neutral"}>{running > 0 ? `${running} running` : "Ended"}</Badge>
+        {best && <small>Best: {trialWords(best)}</small>}
+        {diverged > 0 && <small>{diverged} diverged</small>}
+      </div>
+      <div className={styles.machine}>
+        <span>{entry?.note && `${machineWords(entry.note)} each`}</span>
+      </div>
+      <div className={styles.figure}>
+        <span>{value !== undefined && formatFigure(value)}</span>
+        <small>{value !== undefined && metric}</small>
+      </div>
+      <div className={styles.cost}>
+        <span>{formatCost(cost, row.token)}</span>
+      </div>
+      <div className={styles.action}>
+        <Button size="small" aria-expanded={isOpen} onClick={onToggle}>
+          {isOpen ? "Hide runs" : "Show runs"}
+        </Button>
+      </div>
+    </article>
   );
 }

@@ -1,34 +1,40 @@
-import { type RunOverview, trialWords } from "@dekuper/client";
+import { type Dekuper, providersOf, type RunOverview } from "@dekuper/client";
+import type { Token } from "@dekuper/protocol";
 import Link from "next/link";
-import { useState } from "react";
+import { useRouter } from "next/router";
+import { useCallback, useEffect, useMemo, useState } from "react";
 import type { Hex } from "viem";
 import { WindowVirtualizer } from "virtua";
 import { Button, LinkButton } from "../../ui/button.tsx";
 import { Choices } from "../../ui/choices.tsx";
+import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { SearchField } from "../../ui/field.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { Card, Empty, PageHeader, Skeleton } from "../../ui/page.tsx";
 import { toggled } from "../../ui/toggled.ts";
 import { useNow } from "../../ui/use-now.ts";
-import { ChartGrid } from "../charts/charts.tsx";
 import { KeyReminder } from "../key/key-file.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { SignInFirst } from "../key/sign-in-dialog.tsx";
-import { useRuns, useToken } from "../market/market-queries.ts";
+import { useListedRuns, useToken } from "../market/market-queries.ts";
 import { orderWords } from "../order/order-words.ts";
 import { ORDER_PREFIX } from "../order/place-order.ts";
+import { useNodeNames } from "../run/use-provider-names.ts";
 import { idOf } from "../supervisor/run-states.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
-import { type RowProps, RunRow, SweepRow } from "./run-row.tsx";
+import { useEntries } from "../watch/entries.ts";
+import { Comparison } from "./comparison.tsx";
+import { EntryReader } from "./entry-reader.ts";
+import { metricOf, metricsOf, type Order, orderBy, type Row, rowsOf } from "./listing.ts";
+import { RunRow, SweepRow } from "./run-row.tsx";
 import styles from "./runs.module.css";
-import { useSummaries } from "./use-kept.ts";
 
 const STATES = { all: "All", running: "Running", ended: "Ended" } as const;
 /** How long the list shows an order that has failed, in milliseconds. */
 const FAILED_MS = 86_400_000;
 
-/** All runs of the account's keys, newest first. */
+/** All runs of the account's keys and allowances. */
 export function RunsPage() {
   return (
     <>
@@ -45,68 +51,170 @@ export function RunsPage() {
   );
 }
 
+/** The list of a tab asks for each thing once, also if the user comes back to it. */
+const readers = new WeakMap<Dekuper, EntryReader>();
+
+function useReader(): EntryReader | undefined {
+  const dekuper = useSupervision()?.dekuper;
+  if (dekuper && !readers.has(dekuper)) readers.set(dekuper, new EntryReader(dekuper.account));
+  return dekuper && readers.get(dekuper);
+}
+
 function Runs() {
-  const { data, error, refetch } = useRuns();
+  const { data, error, refetch } = useListedRuns();
   const token = useToken();
-  const now = useNow();
-  const [search, setSearch] = useState("");
-  const [state, setState] = useState<keyof typeof STATES>("all");
-  const [ticked, setTicked] = useState<ReadonlySet<Hex>>(new Set());
-  /** A row that scrolls out of view would forget it. */
-  const [opened, setOpened] = useState<ReadonlySet<string>>(new Set());
-  if (data === undefined || token === undefined)
+  const { isReady } = useRouter();
+  if (data === undefined || token === undefined || !isReady)
     return error ? <ErrorNotice error={error} onRetry={() => void refetch()} /> : <Skeleton height="8rem" />;
-  const runs = data.filter(({ tasks }) => tasks.length > 0);
-  const wanted = search.trim().toLowerCase();
-  const shown = runs
-    .filter(
-      ({ name, taskId }) => name.includes(wanted) || (wanted.startsWith("0x") && taskId.startsWith(wanted)),
-    )
-    .filter((run) => state === "all" || run.isActive === (state === "running"));
-  const groups = [...Map.groupBy(shown, ({ record, id }) => record?.trial?.sweepId ?? id)];
-  const onTick: RowProps["onTick"] = (ids, isTicked) =>
-    setTicked(new Set(isTicked ? [...ticked, ...ids] : [...ticked].filter((id) => !ids.includes(id))));
-  const row = { token, now, ticked, onTick };
   return (
     <div className="stack">
       <KeyReminder />
       <Unordered runs={data} />
-      {ticked.size > 0 && <Comparison runs={runs.filter((run) => ticked.has(idOf(run)))} />}
+      <Ordered all={data} token={token} />
+    </div>
+  );
+}
+
+function Ordered({ all, token }: { all: readonly RunOverview[]; token: Token }) {
+  const [{ query }, now, entries, reader] = [useRouter(), useNow(), useEntries(), useReader()];
+  const [search, setSearch] = useState(`${query.search ?? ""}`);
+  const [state, setState] = useState<keyof typeof STATES>("all");
+  const [order, setOrder] = useState(() => orderBy("start"));
+  const [ticked, setTicked] = useState<ReadonlySet<Hex>>(new Set());
+  const [opened, setOpened] = useState<ReadonlySet<string>>(new Set([query.sweep ?? []].flat()));
+  const runs = useMemo(() => all.filter(({ tasks }) => tasks.length > 0), [all]);
+  const rows = useMemo(
+    () => rowsOf(runs, entries, { search, state, order, opened }),
+    [runs, entries, search, state, order, opened],
+  );
+  const metrics = useMemo(() => metricsOf(runs, entries), [runs, entries]);
+  const compared = useMemo(() => runs.filter((run) => ticked.has(idOf(run))), [runs, ticked]);
+  const names = useNodeNames(
+    useMemo(() => [...new Set(runs.flatMap(({ leases }) => leases.map(({ node }) => node)))], [runs]),
+  );
+  const metric = metricOf(order);
+  useEffect(() => reader?.want(runs, "note"), [reader, runs]);
+  useEffect(() => reader?.want(metric === undefined ? [] : runs, "values"), [reader, runs, metric]);
+  const onTick = useCallback(
+    (ids: readonly Hex[], isTicked: boolean) =>
+      setTicked(
+        (before) => new Set(isTicked ? [...before, ...ids] : [...before].filter((id) => !ids.includes(id))),
+      ),
+    [],
+  );
+  const rowOf = (row: Row) => {
+    const shared = { token, reader, onTick };
+    if ("sweep" in row) {
+      const { id, runs: trials } = row.sweep;
+      return (
+        <SweepRow
+          key={id}
+          sweep={row.sweep}
+          entry={entries.get(idOf(trials[0] as RunOverview))}
+          isTicked={trials.every((run) => ticked.has(idOf(run)))}
+          isOpen={opened.has(id)}
+          onToggle={() => setOpened(toggled(opened, id))}
+          {...shared}
+        />
+      );
+    }
+    const { run, isTrial = false } = row;
+    const providers = run.leases.map(({ node }) => ({ provider: names.get(node) ?? "" }));
+    return (
+      <RunRow
+        key={run.id}
+        {...{ run, isTrial, metric, ...shared }}
+        entry={entries.get(idOf(run))}
+        providers={
+          providers.length === 1 ? (providers[0]?.provider ?? "") : providersOf({ leases: providers })
+        }
+        isTicked={ticked.has(idOf(run))}
+        now={run.phase === "ended" ? (run.endedAt ?? now) : now}
+      />
+    );
+  };
+  return (
+    <>
       <div className="row spread">
         <Choices label="Which runs" options={STATES} value={state} onChange={setState} />
-        <SearchField
-          label="Search by name"
-          value={search}
-          onChange={({ target }) => setSearch(target.value)}
-        />
+        <div className="row">
+          <Sorting order={order} metrics={metrics} onChange={setOrder} />
+          <SearchField
+            label="Search by name"
+            value={search}
+            onChange={({ target }) => setSearch(target.value)}
+          />
+        </div>
       </div>
-      {groups.length === 0 ? (
+      {metric !== undefined && reader !== undefined && reader.valuesLeft > 0 && (
+        <p className="muted" role="status">
+          Reading the curves of {counted(reader.valuesLeft, "more run")}…
+        </p>
+      )}
+      {rows.length === 0 ? (
         <Empty title={runs.length === 0 ? "No run yet" : "No such run"}>
           {runs.length === 0
-            ? "Each run of your key appears here, also from the command."
+            ? "Each run of your key and of its allowances appears here, also from the command."
             : "Try another name or state."}
         </Empty>
       ) : (
-        <Card padded={false} className={styles.list}>
-          <WindowVirtualizer data={groups} bufferSize={600}>
-            {([id, some]) =>
-              some.length > 1 ? (
-                <SweepRow
-                  key={id}
-                  runs={some}
-                  isOpen={opened.has(id)}
-                  onToggle={() => setOpened(toggled(opened, id))}
-                  {...row}
-                />
-              ) : (
-                <RunRow key={id} run={some[0] as RunOverview} {...row} />
-              )
-            }
-          </WindowVirtualizer>
-        </Card>
+        <div>
+          <Card padded={false} className={styles.list}>
+            <WindowVirtualizer data={rows} bufferSize={400}>
+              {rowOf}
+            </WindowVirtualizer>
+          </Card>
+          {compared.length > 0 && (
+            <Comparison
+              runs={compared}
+              entries={entries}
+              preferred={metric}
+              onClear={() => setTicked(new Set())}
+            />
+          )}
+        </div>
       )}
-      {groups.length > 1 && <p className="muted">Tick runs to see them in one chart.</p>}
-    </div>
+      {runs.length > 1 && ticked.size === 0 && <p className="muted">Tick runs to see them in one chart.</p>}
+    </>
+  );
+}
+
+function Sorting({
+  order,
+  metrics,
+  onChange,
+}: {
+  order: Order;
+  metrics: readonly string[];
+  onChange: (order: Order) => void;
+}) {
+  const [descending, ascending] = order.by === "start" ? ["Newest", "Oldest"] : ["Highest", "Lowest"];
+  return (
+    <>
+      <label className="row muted">
+        Sort by
+        <select
+          className={styles.select}
+          value={order.by}
+          onChange={({ target }) => onChange(orderBy(target.value))}
+        >
+          <option value="start">Start</option>
+          <option value="cost">Cost</option>
+          {metrics.map((metric) => (
+            <option key={metric} value={`metric ${metric}`}>
+              {metric}
+            </option>
+          ))}
+        </select>
+      </label>
+      <Button
+        size="small"
+        title="Reverse the order"
+        onClick={() => onChange({ ...order, isDescending: !order.isDescending })}
+      >
+        {order.isDescending ? descending : ascending} first
+      </Button>
+    </>
   );
 }
 
@@ -140,21 +248,4 @@ function Unordered({ runs }: { runs: readonly RunOverview[] }) {
       </Notice>
     );
   });
-}
-
-function Comparison({ runs }: { runs: readonly RunOverview[] }) {
-  const curves = useSummaries(runs, true).flatMap((summary, at) => {
-    const { name, record } = runs[at] as RunOverview;
-    return [...(summary?.figures ?? [])].map(([figure, points]) => ({
-      figure,
-      points,
-      label: record?.trial ? trialWords(record.trial.values) : name,
-    }));
-  });
-  const charts = [...Map.groupBy(curves, ({ figure }) => figure)].map(([name, series]) => ({ name, series }));
-  return charts.length === 0 ? (
-    <Notice>No curves of these runs are known yet.</Notice>
-  ) : (
-    <ChartGrid charts={charts} first={2} />
-  );
 }

@@ -76,7 +76,7 @@ export class Supervision {
   accessOf(consumer: Address | undefined): Access | undefined {
     const isOwn = this.#keys.some(({ account }) => account.address === consumer);
     const { account } = this.dekuper;
-    return isOwn || (consumer && account.controllers.allowances.at(consumer))
+    return isOwn || (consumer && account.allowances?.signerAt(consumer))
       ? account.access(consumer)
       : undefined;
   }

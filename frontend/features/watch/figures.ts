@@ -1,24 +1,54 @@
 import { findCurves, isCurveFile, METRICS_FILE, readMetrics } from "@dekuper/protocol";
-import type { LogBook } from "./log-book.ts";
+import { thinned, tidyCurves } from "@dekuper/protocol/internal";
+import { DRAWN_POINTS, type LogBook } from "./log-book.ts";
 
 export type Figures = ReturnType<typeof readMetrics>;
+type Files = ReadonlyMap<string, Uint8Array>;
 
 /** Tells whether a file of the output may hold curves. */
 export const hasFigures = (path: string): boolean => path === METRICS_FILE || isCurveFile(path);
 
-/** Finds a run's curves: in metrics.jsonl, in the files of its libraries, and in its log. */
-export async function figuresIn(files: ReadonlyMap<string, Uint8Array>, log: LogBook): Promise<Figures> {
+export const thinnedFigures = (figures: Figures, most: number): Figures =>
+  new Map([...figures].map(([name, points]) => [name, thinned(points, most)]));
+
+/** Adds the curves whose names the first ones lack. */
+export const withOthers = (figures: Figures, others: Figures): Figures =>
+  new Map([...figures, ...[...others].filter(([name]) => !figures.has(name))]);
+
+/** Files change far less often than a log. */
+const parsed = new WeakMap<Files, { readonly sources: readonly Uint8Array[]; readonly figures: Figures }>();
+
+async function figuresOfFiles(files: Files): Promise<Figures> {
+  const paths = [...files.keys()].filter(hasFigures);
+  const sources = paths.map((path) => files.get(path) as Uint8Array);
+  const known = parsed.get(files);
+  if (known?.sources.length === sources.length && known.sources.every((bytes, at) => bytes === sources[at]))
+    return known.figures;
   const own = readMetrics(new TextDecoder().decode(files.get(METRICS_FILE)));
-  return findCurves(
-    [...files.keys()],
-    async (path) => files.get(path) ?? new Uint8Array(),
-    async () => log.tail(0, Number.POSITIVE_INFINITY, /loss/i),
-    { own },
-  );
+  const read = async (path: string): Promise<Uint8Array> => files.get(path) ?? new Uint8Array();
+  const figures = thinnedFigures(await findCurves(paths, read, async () => "", { own }), DRAWN_POINTS);
+  parsed.set(files, { sources, figures });
+  return figures;
+}
+
+/** Finds a run's curves: in metrics.jsonl, in the files of its libraries, and in its log. */
+export async function figuresIn(files: Files, log: LogBook): Promise<Figures> {
+  return withOthers(await figuresOfFiles(files), tidyCurves(log.curves.figures()));
 }
 
 /** Returns the name of the curve that says most: the loss, or else the first. */
 export function mainFigure(figures: Figures): string | undefined {
   const names = [...figures.keys()];
   return names.find((name) => /loss/i.test(name)) ?? names[0];
+}
+
+/** Puts earlier curves before those that go on from them. Of steps that were made again, the later count. */
+export function joinedFigures(earlier: Figures, later: Figures): Figures {
+  const start = later.get(mainFigure(later) ?? "")?.[0]?.step ?? Number.POSITIVE_INFINITY;
+  const curves = [...new Set([...later.keys(), ...earlier.keys()])].map((name) => {
+    const own = later.get(name) ?? [];
+    const before = (earlier.get(name) ?? []).filter(({ step }) => step < (own[0]?.step ?? start));
+    return [name, before.length === 0 ? own : [...thinned(before, DRAWN_POINTS), ...own]] as const;
+  });
+  return new Map(curves.filter(([, points]) => points.length > 0));
 }

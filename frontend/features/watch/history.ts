@@ -27,6 +27,6 @@ export function withStatus(
     if (state === "lost" && before?.workers[rank] !== "lost")
       moments.push({ ...at, words: `worker-${rank} was lost. Another one takes its place.` });
   if (attempt > Math.max(1, before?.attempt ?? attempt))
-    moments.push({ ...at, words: `Attempt ${attempt} began: all workers go on from the last checkpoint.` });
+    moments.push({ ...at, words: `Attempt ${attempt} began: all workers start again.` });
   return { attempt, workers, moments };
 }

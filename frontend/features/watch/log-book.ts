@@ -1,4 +1,5 @@
 import { formatBytes } from "@dekuper/protocol";
+import { LogCurves } from "@dekuper/protocol/internal";
 
 export interface LogLine {
   readonly rank: number;
@@ -11,6 +12,8 @@ const MAX_CHARACTERS = 64_000_000;
 const LINE_COST = 64;
 /** A longer line is cut into several, in characters. */
 const MAX_LINE = 16_384;
+/** Number of points of a curve that a page draws. */
+export const DRAWN_POINTS = 2_000;
 // biome-ignore-start lint/suspicious/noControlCharactersInRegex: escape sequences are what is looked for
 const COLOUR = /\u001b\[[0-9;]*m/g;
 const MOVEMENT = /\u001b\[[0-9;?]*[A-Za-ln-z]/g;
@@ -31,10 +34,14 @@ export class LogBook {
   version = 0;
   /** Number of lines that did not fit. */
   dropped = 0;
+  /** Of the first worker: also of lines that did not fit, and of each state of a progress bar. */
+  readonly curves = new LogCurves(undefined, DRAWN_POINTS);
   readonly #writers = new Map<number, Writer>();
   readonly #lines: LogLine[] = [];
   readonly #most: number;
   #characters = 0;
+  /** What `curves` has not read, because it may end in the middle of a number. */
+  #unread = "";
 
   constructor(most = MAX_CHARACTERS) {
     this.#most = most;
@@ -43,7 +50,9 @@ export class LogBook {
   /** Takes the next bytes of a worker's log. */
   write(rank: number, bytes: Uint8Array): void {
     const writer = this.#writerOf(rank);
-    const lines = (writer.open + writer.decoder.decode(bytes, { stream: true })).split("\n");
+    const text = writer.decoder.decode(bytes, { stream: true });
+    if (rank === 0) this.#measure(text);
+    const lines = (writer.open + text).split("\n");
     const open = lines.pop() ?? "";
     writer.open = open.slice(open.trimEnd().lastIndexOf("\r") + 1);
     if (writer.open.length > MAX_LINE) [lines[lines.length], writer.open] = [writer.open, ""];
@@ -69,13 +78,19 @@ export class LogBook {
     return withoutColours(lastState(open) || last);
   }
 
-  /** Returns a worker's last lines that match, without colours. */
-  tail(rank: number, count: number, pattern = /\S/): string {
+  /** Returns a worker's last lines that say something, without colours. */
+  tail(rank: number, count: number): string {
     const texts = this.lines(rank)
-      .filter(({ text }) => pattern.test(text))
+      .filter(({ text }) => /\S/.test(text))
       .slice(-count)
       .map(({ text }) => text);
     return withoutColours(texts.join("\n"));
+  }
+
+  #measure(text: string): void {
+    const states = (this.#unread + text).split(/[\r\n]/);
+    this.#unread = (states.pop() ?? "").slice(0, MAX_LINE);
+    for (const state of states) this.curves.read(withoutColours(state));
   }
 
   #add(rank: number, line: string): void {

@@ -1,11 +1,11 @@
 import { type EndKind, endKindOf, endWords, type Phase, type Skipped } from "@dekuper/client";
 import type { EndReason, ResultStatement, RunStatus } from "@dekuper/protocol";
+import type { Usage } from "@dekuper/protocol/internal";
 import { browserStore } from "../storage/browser-store.ts";
 import type { ListedFile } from "./copies.ts";
 import type { Figures } from "./figures.ts";
 import type { History, Moment } from "./history.ts";
 import { LogBook } from "./log-book.ts";
-import type { Usage } from "./usage.ts";
 
 /** A result that was fetched and checked. This browser keeps it: its node deletes its own copy after some days. */
 export interface KeptResult {
@@ -38,23 +38,14 @@ export const results = browserStore<KeptResult>("results");
 export const endings = browserStore<ResultStatement & { readonly ended?: EndReason | undefined }>("endings");
 export const histories = browserStore<History>("histories");
 
-/** What the list shows of a run that has ended. */
-export interface Summary {
-  readonly figures: Figures;
-  readonly lastLine: string;
-}
-const kept = browserStore<Summary>("histories");
-export const summaries = {
-  get: (taskId: string): Promise<Summary | undefined> => kept.get(`summary ${taskId}`),
-  put: (taskId: string, summary: Summary): Promise<void> => kept.put(`summary ${taskId}`, summary),
-};
-
 /** Everything that this page knows about a run besides the chain's data. */
 export interface RunView {
   readonly log: LogBook;
   readonly files: readonly ListedFile[];
   readonly leftOut?: Pick<KeptResult, "skipped" | "unnamed">;
-  readonly usage: readonly Usage[];
+  /** At its present provider. */
+  readonly usage?: Usage | undefined;
+  /** What this page has seen: see `useWholeFigures`. */
   readonly figures: Figures;
   /** Losses of workers, and restarts. */
   readonly moments: readonly Moment[];
@@ -73,13 +64,15 @@ export interface RunView {
   readonly silentSince?: number | undefined;
   /** This page has what another provider would need. */
   readonly canReplace?: boolean;
+  /** Its provider has deleted the files. */
+  readonly isDeleted?: boolean;
   /** Nothing more will arrive. */
   readonly isSettled?: boolean;
   readonly error?: unknown;
 }
 
 /** The initial view of a run. */
-export const UNKNOWN: RunView = { log: new LogBook(), files: [], usage: [], figures: new Map(), moments: [] };
+export const UNKNOWN: RunView = { log: new LogBook(), files: [], figures: new Map(), moments: [] };
 
 /** The worker whose log tells why a run has failed. */
 export const failedRank = (status: RunStatus | undefined): number =>

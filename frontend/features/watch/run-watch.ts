@@ -12,17 +12,18 @@ import {
   type SupervisorEvent,
   watchRun,
 } from "@dekuper/client";
-import type { RunStatus } from "@dekuper/protocol";
+import { isDekuperError, type RunStatus } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { pause } from "../../ui/pause.ts";
-import { thinned } from "../charts/curve.ts";
 import { progressWords } from "../order/order-words.ts";
 import { endingWords } from "../run/run-words.ts";
 import { releasedReasonOf } from "../storage/released-records.ts";
 import type { Access } from "../supervisor/access.ts";
 import { idOf, isOpen } from "../supervisor/run-states.ts";
 import { listingSink, type RunCopies } from "./copies.ts";
-import { figuresIn, mainFigure } from "./figures.ts";
+import { mayBeDeleted } from "./deletion.ts";
+import { entryOf, keepEntry, lastOf, showEntry } from "./entries.ts";
+import { figuresIn, mainFigure, withOthers } from "./figures.ts";
 import { withStatus } from "./history.ts";
 import { LogBook } from "./log-book.ts";
 import { showNotification } from "./notification.ts";
@@ -34,10 +35,10 @@ import {
   type KeptResult,
   type RunView,
   results,
-  summaries,
   UNKNOWN,
 } from "./run-view.ts";
-import { usageOf } from "./usage.ts";
+import { orderKey, summaries } from "./summaries.ts";
+import { keptUsage, readUsage } from "./usage.ts";
 
 /** This browser keeps results up to this size, in bytes. */
 const SMALL_RESULT = 32 * 2 ** 20;
@@ -45,7 +46,6 @@ const SMALL_RESULT = 32 * 2 ** 20;
 const TELL_MS = 200;
 const FIGURES_MS = 1_000;
 const USAGE_MS = 10_000;
-const MAX_USAGE = 10_000;
 const AGAIN_MS = 5_000;
 /** The SDK calls a node unreachable after this many seconds. */
 const AWAY_SECONDS = 15;
@@ -145,6 +145,7 @@ export class RunWatch {
     this.view = { ...UNKNOWN, log: new LogBook(), moments: history?.moments ?? [], usage: this.view.usage };
     if (isOpen(this.run)) await this.#supervise();
     const run = await this.record();
+    void this.#readUsage(false);
     if (result) {
       await this.#end({ ...result.status, ended: result.status.ended ?? releasedReasonOf(this.#id) });
       this.#show(result, (rank) => this.view.log.newest(rank) === "");
@@ -160,12 +161,14 @@ export class RunWatch {
     const { log, status } = this.view;
     // Only what a silent provider has saved is nowhere else.
     if (status?.result !== undefined) this.#tab.copies.delete(this.#id);
-    const found = await figuresIn(this.#files, log);
-    const figures = found.size > 0 ? found : ((await summaries.get(this.#id))?.figures ?? found);
+    // A provider deletes the files first, and later the log.
+    const kept = await summaries.get(this.#id);
+    const figures = withOthers(await figuresIn(this.#files, log), kept?.figures ?? new Map());
     this.#update({ figures, isSettled: true });
     if (status === undefined) return;
-    const thin = new Map([...figures].map(([name, points]) => [name, thinned(points)]));
-    await summaries.put(this.#id, { figures: thin, lastLine: log.newest(failedRank(status)) });
+    const lastLine = log.newest(failedRank(status));
+    await summaries.put(this.#id, { figures, lastLine });
+    await keepEntry(this.#id, { last: lastOf(figures), lastLine });
   }
 
   /** Makes this tab the run's supervisor, or lets it look on while another one is. */
@@ -198,16 +201,17 @@ export class RunWatch {
         await this.#take(event);
         this.#update({ files: copies.output.listing(), canReplace: copies.fits });
         if (event.kind === "log" || event.kind === "output")
-          this.#soon(
-            "figures",
-            FIGURES_MS,
-            async () =>
-              signal.aborted || this.#update({ figures: await figuresIn(this.#files, this.view.log) }),
-          );
+          this.#soon("figures", FIGURES_MS, () => signal.aborted || this.#readFigures());
       }
     } finally {
       over.abort();
     }
+  }
+
+  async #readFigures(): Promise<void> {
+    const figures = await figuresIn(this.#files, this.view.log);
+    this.#update({ figures });
+    showEntry(this.#id, { last: lastOf(figures) });
   }
 
   async #take(event: SupervisorEvent): Promise<void> {
@@ -243,6 +247,13 @@ export class RunWatch {
         const { provider, output, checkpoint } = event.run.leases[event.site] ?? {};
         if (!event.isMoved) this.#countSilent(-1);
         this.#update({ notice: undefined, status: undefined });
+        const left = event.run.former?.findLast(({ site }) => site === event.site);
+        if (left?.site === 0) {
+          // A lost provider gives its log to nobody.
+          await this.#readFigures();
+          await summaries.put(orderKey(left), { figures: this.view.figures, lastLine: "" });
+          this.#update({ usage: undefined });
+        }
         const from = (output ?? checkpoint) ? "the saved files" : "the beginning";
         return this.#remember(
           { attempt: 1, workers: [] },
@@ -287,29 +298,42 @@ export class RunWatch {
 
   async #sample(signal: AbortSignal): Promise<never> {
     for (;;) {
-      const { phase, workers = [] } = this.view.status ?? {};
-      const ask = async (): Promise<void> => {
-        const { node, ...worker } = placeOf(await this.record(), 0, workers.length);
-        const stats = await this.#access.links.ask(node, "stats", worker, AbortSignal.timeout(USAGE_MS));
-        this.#update({ usage: [...this.view.usage.slice(-MAX_USAGE), usageOf(stats, now())] });
-      };
-      if (phase === "running") await ask().catch(() => undefined); // the status tells of a silent node
-      await pause(phase === "running" ? USAGE_MS : FIGURES_MS, signal);
+      const isRunning = this.view.status?.phase === "running";
+      if (isRunning) await this.#readUsage(true);
+      await pause(isRunning ? USAGE_MS : FIGURES_MS, signal);
     }
+  }
+
+  async #readUsage(isRunning: boolean): Promise<void> {
+    const [lease] = (await this.record()).leases;
+    if (lease === undefined) return;
+    if (this.view.usage === undefined) this.#update({ usage: await keptUsage(this.#id, lease) });
+    // On a machine that has gone on, the provider's is that of a later run.
+    if (!this.run.isSuperseded)
+      this.#update({ usage: await readUsage(this.#access, this.#id, lease, isRunning) });
+    const gpu = this.view.usage?.gpu?.name;
+    if (gpu !== undefined && gpu !== (await entryOf(this.#id)).gpu) await keepEntry(this.#id, { gpu });
   }
 
   /** Checks the result against what its providers have signed, and lists its files. Keeps a small one. */
   async #fetch(): Promise<void> {
-    const { status, silentSince } = this.view;
+    const { status, sites = [status], silentSince } = this.view;
     if (status === undefined || (status.result === undefined && silentSince !== undefined)) return;
     const run = await this.record();
-    // A machine that another client keeps may deliver another result.
+    // Up to release 0.2.0, a provider that has given the whole result deletes it a day later. Such a one names no date.
+    const isHarmless = sites.every((site) => site?.result === undefined || site.deletesAt !== undefined);
+    // A machine that another client keeps may deliver another result. On one's own, the next run deletes it anyway.
     const isKept =
-      (status.keepsUntil === undefined || run.spec !== undefined) &&
+      (status.keepsUntil === undefined ? isHarmless : run.spec !== undefined) &&
       (status.result?.deliveryBytes ?? Number.POSITIVE_INFINITY) <= SMALL_RESULT;
     const sink = listingSink(() => isKept);
     const from = { ...this.#access, run, sink, signal: this.#signal, isPreview: true };
-    const delivered = await (status.result ? fetchRun(from) : fetchLastOutput(from));
+    const delivered = await (status.result ? fetchRun(from) : fetchLastOutput(from)).catch(
+      (error: unknown) => {
+        if (!isDekuperError(error, "BLOB_NOT_FOUND") || !mayBeDeleted(sites, now())) throw error;
+        return void this.#update({ isDeleted: true });
+      },
+    );
     if (delivered === undefined) return;
     const { skipped, unnamed } = delivered;
     this.#files = sink.files;
@@ -325,6 +349,7 @@ export class RunWatch {
       sites: this.view.sites,
     };
     await results.put(this.#id, result);
+    void navigator.storage?.persist?.().catch(() => undefined); // else the browser may clear it at any time
     await this.noteDelivered();
     this.#show(result, (rank) => this.view.log.newest(rank) === "");
   }

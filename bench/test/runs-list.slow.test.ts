@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openHistoryMarket } from "../../frontend/test/history-market.ts";
+import { firstViewKb } from "../../frontend/test/scripts-size.ts";
+import { until } from "../../test/lib/until.ts";
+import { addEarlierRuns } from "../earlier-runs.ts";
+
+test("a list of 500 runs has only the rows near the window, and its first view is under 200 kB", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { market, url, browserWith } = await openHistoryMarket(stack);
+  const account = await market.account({ balance: 100 });
+  await addEarlierRuns(market, account, 500);
+  const { page } = stack.use(await browserWith(account.key));
+  await page.goto(`${url}/runs`);
+  await page.getByRole("article", { name: "earlier-499" }).waitFor();
+  assert.ok((await page.getByRole("article").count()) < 40);
+  await page.getByRole("button", { name: "Newest first" }).click();
+  await page.getByRole("article", { name: "earlier-499" }).waitFor({ state: "detached" });
+  await until("the end of the list", async () => {
+    await page.evaluate("scrollBy(0, 1e6)");
+    return page.getByRole("article", { name: "earlier-499" }).isVisible();
+  });
+  assert.ok((await page.getByRole("article").count()) < 40);
+  for (const path of ["/", "/runs"]) assert.ok((await firstViewKb(url + path)) < 200, path);
+});

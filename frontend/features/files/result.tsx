@@ -1,0 +1,47 @@
+import { formatBytes } from "@dekuper/protocol";
+import { skipToken, useQuery } from "@tanstack/react-query";
+import { Button } from "../../ui/button.tsx";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import type { Shown } from "../run/use-spec.ts";
+import { idOf } from "../supervisor/run-states.ts";
+import { useAccess } from "../supervisor/supervision-provider.tsx";
+import { deletionWords } from "../watch/deletion.ts";
+import { askSites } from "../watch/summaries.ts";
+import { useDownload } from "./use-download.ts";
+
+/** The files of a run that has ended: their download, and until when they are there. */
+export function Result({ isMain, now, ...shown }: Shown & { isMain: boolean; now: number }) {
+  const { run, view } = shown;
+  const access = useAccess(run);
+  const download = useDownload(shown);
+  // Another machine may have downloaded them since this one has heard of the end.
+  const { data: sites, isError } = useQuery({
+    queryKey: ["deletion", idOf(run)],
+    queryFn: access && view.isSettled && !run.isSuperseded ? () => askSites(access, run) : skipToken,
+    retry: false,
+  });
+  if (view.isDeleted) return <p className="muted">The provider has deleted the files.</p>;
+  if (view.files.length === 0 || !view.isSettled) return null;
+  const deletion = deletionWords(
+    sites ?? (isError ? (view.sites ?? [view.status]) : []),
+    now,
+    view.result !== undefined,
+  );
+  return (
+    <section className="stack" aria-label="Result">
+      <div className="row">
+        <Button
+          variant={isMain ? "primary" : "secondary"}
+          disabled={download.isPending}
+          onClick={download.startAll}
+        >
+          Download the result, {formatBytes(download.bytes)}
+        </Button>
+        <p className="muted" role="status">
+          {download.words ?? deletion}
+        </p>
+      </div>
+      {download.error !== null && <ErrorNotice error={download.error} />}
+    </section>
+  );
+}

@@ -1,0 +1,33 @@
+import { useMutation, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+import { saveStream } from "../../ui/save-stream.ts";
+import type { Shown } from "../run/use-spec.ts";
+import { useAccess } from "../supervisor/supervision-provider.tsx";
+import { useWatch } from "../watch/use-watch.ts";
+import { downloadAll, outputOf } from "./transfer.ts";
+
+export const asZip = (name: string, size: number) => (stream: ReadableStream<Uint8Array>) =>
+  saveStream(`${name}.zip`, stream, size);
+
+/** Runs one download of a run's files at a time, and tells how far it is. */
+export function useDownload({ run, view }: Pick<Shown, "run" | "view">) {
+  const [access, watch, queries] = [useAccess(run), useWatch(run), useQueryClient()];
+  const [percent, setPercent] = useState(0);
+  const { mutate, isPending, error } = useMutation({
+    mutationFn: (save: () => Promise<void>) => save(),
+    onMutate: () => setPercent(0),
+  });
+  const onProgress = (done: number, total: number): void =>
+    setPercent(Math.floor((100 * done) / Math.max(1, total)));
+  const bytes = view.files.reduce((sum, { size }) => sum + size, 0);
+  const all = async (): Promise<void> => {
+    if (access === undefined || watch === undefined) return;
+    await downloadAll(access, watch, outputOf(access, watch, onProgress), asZip(run.name, bytes));
+    void queries.invalidateQueries({ queryKey: ["deletion"] });
+  };
+  return {
+    ...{ start: mutate, startAll: () => mutate(all), isPending, onProgress, bytes },
+    words: isPending ? `Downloading: ${percent} %. Keep this site open.` : undefined,
+    error: error?.name === "AbortError" ? null : error,
+  };
+}

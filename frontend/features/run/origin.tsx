@@ -1,0 +1,46 @@
+import { type RunOverview, trialWords } from "@dekuper/client";
+import type { RunNote } from "@dekuper/protocol/internal";
+import Link from "next/link";
+import { shortHex } from "../../ui/short-hex.ts";
+import { useListedRuns } from "../market/market-queries.ts";
+import { parentOf, runWithOrder } from "../watch/lineage.ts";
+import styles from "./run.module.css";
+
+const RunLink = ({ run }: { run: RunOverview }) => (
+  <Link href={`/runs/${run.id}`}>
+    {run.name} ({shortHex(run.taskId)})
+  </Link>
+);
+
+/** Where a run comes from: its allowance, its sweep, and the run that it resumes. */
+export function Origin({ run, note }: { run: RunOverview; note: RunNote | undefined }) {
+  const { data: runs = [] } = useListedRuns();
+  const { trial, first } = note ?? {};
+  const parent = parentOf(runs, run, note);
+  // Only the machine that has ordered a run knows its orders as one.
+  const beginning = first === run.taskId ? undefined : runWithOrder(runs, first);
+  if ((run.allowance ?? trial ?? parent ?? beginning) === undefined) return null;
+  return (
+    <ul className={`muted ${styles.origin}`} aria-label="Origin">
+      {run.allowance && <li>Ordered with the allowance {run.allowance}</li>}
+      {trial && (
+        <li>
+          <code>{trialWords(trial.values)}</code> in the sweep{" "}
+          <Link href={{ pathname: "/runs", query: { search: trial.sweep, sweep: trial.sweepId } }}>
+            {trial.sweep}
+          </Link>
+        </li>
+      )}
+      {parent && (
+        <li>
+          Resumes <RunLink run={parent} />
+        </li>
+      )}
+      {beginning && (
+        <li>
+          Began at another provider as <RunLink run={beginning} />
+        </li>
+      )}
+    </ul>
+  );
+}

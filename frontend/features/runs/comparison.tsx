@@ -1,0 +1,89 @@
+import type { RunOverview } from "@dekuper/client";
+import { skipToken, useQueries } from "@tanstack/react-query";
+import { useEffect, useState } from "react";
+import { Button } from "../../ui/button.tsx";
+import { counted } from "../../ui/count.ts";
+import { ChartGrid } from "../charts/charts.tsx";
+import { idOf } from "../supervisor/run-states.ts";
+import { useSupervision } from "../supervisor/supervision-provider.tsx";
+import type { Entries } from "../watch/entries.ts";
+import { joinedFigures, mainFigure } from "../watch/figures.ts";
+import { summaryOf } from "../watch/lineage.ts";
+import { useEarlier } from "../watch/use-lineage.ts";
+import { labelsOf } from "./labels.ts";
+import styles from "./runs.module.css";
+
+interface ComparisonProps {
+  readonly runs: readonly RunOverview[];
+  readonly entries: Entries;
+  /** The metric by which the list is sorted. */
+  readonly preferred: string | undefined;
+  readonly onClear: () => void;
+}
+
+/** One metric of some runs in one chart, which stays at the lower edge of the window while the list scrolls. */
+export function Comparison({ runs, entries, preferred, onClear }: ComparisonProps) {
+  const supervision = useSupervision();
+  const account = supervision?.dekuper.account;
+  const [chosen, choose] = useState<string>();
+  const earlier = useEarlier(runs);
+  const ended = useQueries({
+    queries: runs.map((run) => ({
+      queryKey: ["summary", idOf(run), run.phase],
+      queryFn: account && !run.isActive ? async () => (await summaryOf(account, run)) ?? null : skipToken,
+      structuralSharing: false,
+    })),
+  });
+  useEffect(() => {
+    for (const run of runs) if (run.isActive) supervision?.watchOf(run).follow();
+  }, [runs, supervision]);
+  const all = runs.map((run, at) =>
+    joinedFigures(
+      earlier[at]?.figures ?? new Map(),
+      ended[at]?.data?.figures ?? supervision?.watchOf(run).view.figures ?? new Map(),
+    ),
+  );
+  const metrics = new Map(all.flatMap((figures) => [...figures]));
+  const name =
+    [chosen, preferred].find((one) => one !== undefined && metrics.has(one)) ?? mainFigure(metrics);
+  const labels = labelsOf(runs.map((run) => ({ ...run, note: entries.get(idOf(run))?.note })));
+  const series = all.flatMap((figures, at) => {
+    const points = figures.get(name ?? "");
+    return points === undefined ? [] : { label: labels[at] as string, points };
+  });
+  const isReading = ended.some(({ isLoading }) => isLoading);
+  const clear = (
+    <Button size="small" onClick={onClear}>
+      Clear
+    </Button>
+  );
+  return (
+    <section className={styles.comparison} aria-label="Comparison">
+      {name === undefined ? (
+        <div className="row spread">
+          <p role="status">{isReading ? "Reading the curves…" : "No curves of these runs are known."}</p>
+          {clear}
+        </div>
+      ) : (
+        <ChartGrid charts={[{ name, series }]}>
+          <select
+            className={styles.select}
+            aria-label="Metric"
+            value={name}
+            onChange={({ target }) => choose(target.value)}
+          >
+            {[...metrics.keys()].map((metric) => (
+              <option key={metric} value={metric}>
+                {metric}
+              </option>
+            ))}
+          </select>
+          {clear}
+          {series.length < runs.length && !isReading && (
+            <span>Missing for {counted(runs.length - series.length, "run")}</span>
+          )}
+        </ChartGrid>
+      )}
+    </section>
+  );
+}

@@ -1,0 +1,108 @@
+import { type Dekuper, type RunOverview, wholeStatus } from "@dekuper/client";
+import { releasedReasonOf } from "../storage/released-records.ts";
+import { idOf } from "../supervisor/run-states.ts";
+import { entryOf, keepEntry, showEntry } from "../watch/entries.ts";
+import { noteOf, summaryOf } from "../watch/lineage.ts";
+import { endings, endOf } from "../watch/run-view.ts";
+import { askSites } from "../watch/summaries.ts";
+import { readUsage } from "../watch/usage.ts";
+
+/**
+ * What the list wants of a run.
+ * - `note`: its sweep and its machine
+ * - `row`: all that its row shows, but no curves from a long log
+ * - `values`: the last value of each curve
+ */
+export type Wanted = "note" | "row" | "values";
+
+/** A row that is only looked at reads no longer log, in bytes. */
+const GLANCE_BYTES = 4 * 2 ** 20;
+const AT_ONCE = 4;
+/** The chain may know of an end before the provider says it. */
+const TRIES = 4;
+const AGAIN_MS = 5_000;
+
+interface Job {
+  readonly run: RunOverview;
+  readonly wanted: Wanted;
+  readonly tries: number;
+}
+
+/** Fills the entries of the runs that the list shows, a few at a time. Each thing is read once. */
+export class EntryReader {
+  /** Number of runs whose `values` are still to be read. */
+  valuesLeft = 0;
+  readonly #account: Dekuper["account"];
+  readonly #asked = new Set<string>();
+  readonly #jobs: Job[] = [];
+  #lanes = 0;
+
+  constructor(account: Dekuper["account"]) {
+    this.#account = account;
+  }
+
+  /** Rows come first, because somebody looks at them. */
+  want(runs: readonly RunOverview[], wanted: Wanted): void {
+    for (const run of runs) {
+      const name = `${wanted} ${idOf(run)} ${run.phase}`;
+      if (this.#asked.has(name) || (wanted === "values" && run.isActive)) continue;
+      this.#asked.add(name);
+      this.valuesLeft += Number(wanted === "values");
+      this.#add({ run, wanted, tries: 1 });
+    }
+  }
+
+  #add(job: Job): void {
+    if (job.wanted === "row") this.#jobs.unshift(job);
+    else this.#jobs.push(job);
+    if (this.#lanes < AT_ONCE) void this.#work();
+  }
+
+  async #work(): Promise<void> {
+    this.#lanes++;
+    for (let job = this.#jobs.shift(); job !== undefined; job = this.#jobs.shift()) {
+      const isDone = await this.#read(job).catch(() => true); // a run's own page tells of its silent provider
+      const next = { ...job, tries: job.tries + 1 };
+      if (!isDone && job.tries < TRIES) setTimeout(() => this.#add(next), AGAIN_MS);
+      else if (job.wanted === "values") {
+        this.valuesLeft--;
+        showEntry(idOf(job.run), {});
+      }
+    }
+    this.#lanes--;
+  }
+
+  /** Returns false if more may be known soon. */
+  async #read({ run, wanted }: Job): Promise<boolean> {
+    const [account, id] = [this.#account, idOf(run)];
+    const access = account.access(run.consumer);
+    const entry = await entryOf(id);
+    const isSilent = run.leases.some(({ node }) => access.links.isSilent(node));
+    const mayAsk = !isSilent || run.record?.run !== undefined;
+    const note = wanted === "values" || !mayAsk ? entry.note : (entry.note ?? (await noteOf(account, run)));
+    if (wanted === "note") return !run.isActive || Boolean(note);
+    const [lease] = run.leases;
+    if (wanted === "row" && lease && note?.resources.gpus && !entry.gpu && !isSilent && !run.isSuperseded) {
+      const gpu = (await readUsage(access, id, lease))?.gpu?.name;
+      if (gpu !== undefined) await keepEntry(id, { gpu });
+    }
+    if (run.phase !== "ended" && run.phase !== "warm") return true;
+    const hasEnd = entry.end !== undefined || (await this.#readEnd(run, isSilent));
+    if (entry.lastLine !== undefined || !mayAsk) return hasEnd;
+    const summary = await summaryOf(account, run, wanted === "row" ? GLANCE_BYTES : undefined);
+    return hasEnd && (summary !== undefined || wanted === "row" || run.isSuperseded);
+  }
+
+  /** Finds how a run ended whose record does not say so. */
+  async #readEnd(run: RunOverview, isSilent: boolean): Promise<boolean> {
+    if (run.state !== "completed" || run.end?.words) return true;
+    const id = idOf(run);
+    const kept = await endings.get(id);
+    if (kept === undefined && (isSilent || run.isSuperseded)) return true;
+    const status = kept
+      ? { result: { statement: kept }, ended: kept.ended ?? releasedReasonOf(run.taskId) }
+      : wholeStatus(await askSites(this.#account.access(run.consumer), run));
+    if (status?.result !== undefined) await keepEntry(id, { end: endOf(status) });
+    return status?.result !== undefined;
+  }
+}

@@ -1,0 +1,52 @@
+import { type RunOverview, trialWords } from "@dekuper/client";
+import type { RunNote } from "@dekuper/protocol/internal";
+
+type Labelled = Pick<RunOverview, "id" | "name" | "startedAt"> & {
+  readonly note?: RunNote | null | undefined;
+};
+
+/** Maximum number of settings in a label, and of characters of each. */
+const [SETTINGS, LENGTH] = [3, 40];
+
+export const WHEN = new Intl.DateTimeFormat(undefined, {
+  month: "short",
+  day: "numeric",
+  hour: "numeric",
+  minute: "2-digit",
+});
+
+/** Returns a run's variables, and the words of its command, each flag with its value. */
+function settingsOf({ note }: Labelled): string[] {
+  const variables = (note?.env ?? []).flatMap(([name, value]) => (value === null ? [] : `${name}=${value}`));
+  return [...variables, ...(note?.command.match(/--[\w.-]+ (?!--)\S+|\S+/g) ?? [])];
+}
+
+/** Ways to tell a run from the others of its label, the most telling first. */
+const DISTINCTIONS: readonly ((run: Labelled, others: readonly Labelled[]) => string)[] = [
+  (run, others) => {
+    const theirs = others.map((other) => new Set(settingsOf(other)));
+    const own = settingsOf(run).filter((setting) => !theirs.every((settings) => settings.has(setting)));
+    return own
+      .slice(0, SETTINGS)
+      .map((setting) => setting.slice(0, LENGTH))
+      .join(" ");
+  },
+  ({ startedAt }) => WHEN.format(startedAt * 1000),
+  ({ id }) => id.slice(0, 10) + id.slice(66),
+];
+
+/** Names runs so that no two have the same label. Trials of one sweep have only their values. */
+export function labelsOf(runs: readonly Labelled[]): string[] {
+  const isOneSweep = new Set(runs.map(({ note }) => note?.trial?.sweepId)).size === 1;
+  let labels = runs.map(({ name, note }) =>
+    note?.trial ? `${isOneSweep ? "" : `${note.trial.sweep} `}${trialWords(note.trial.values)}` : name,
+  );
+  for (const distinction of DISTINCTIONS)
+    labels = labels.map((label, at, all) => {
+      const alike = runs.filter((_, other) => all[other] === label);
+      const [own, ...others] =
+        alike.length < 2 ? [] : [runs[at] as Labelled, ...alike].map((run) => distinction(run, alike));
+      return own && others.some((other) => other !== own) ? `${label}, ${own}` : label;
+    });
+  return labels;
+}

@@ -1,0 +1,122 @@
+/** Which rows the list of runs has, and in which order. */
+import { type RunOverview, rankTrials, type TrialValues, trialWords } from "@dekuper/client";
+import { idOf } from "../supervisor/run-states.ts";
+import type { Entries, Entry } from "../watch/entries.ts";
+
+/** `by`: `start`, `cost`, or `metric NAME`. */
+export interface Order {
+  readonly by: string;
+  readonly isDescending: boolean;
+}
+
+export interface Choice {
+  readonly search: string;
+  readonly state: "all" | "running" | "ended";
+  readonly order: Order;
+  /** The sweeps whose runs have rows. */
+  readonly opened: ReadonlySet<string>;
+}
+
+export interface Sweep {
+  readonly id: string;
+  readonly name: string;
+  /** All its runs, the best first. */
+  readonly runs: readonly RunOverview[];
+  readonly metric: string;
+  /** That of its best run, or the one by which the list sorts it. */
+  readonly value: number | undefined;
+  readonly best: TrialValues | undefined;
+  readonly diverged: number;
+}
+
+export type Row = { readonly run: RunOverview; readonly isTrial?: true } | { readonly sweep: Sweep };
+
+export const metricOf = ({ by }: Order): string | undefined => /^metric (.*)$/s.exec(by)?.[1];
+
+export const lastValue = (entry: Entry | undefined, metric: string): number | undefined =>
+  entry?.last?.get(metric)?.at(-1)?.value;
+
+/** Returns the names of all metrics that some run has. */
+export const metricsOf = (runs: readonly RunOverview[], entries: Entries): string[] =>
+  [...new Set(runs.flatMap((run) => [...(entries.get(idOf(run))?.last?.keys() ?? [])]))].sort();
+
+/** Puts the best runs first, as far as the name of a metric says which those are. */
+export function orderBy(by: string): Order {
+  const metric = metricOf({ by, isDescending: true });
+  return { by, isDescending: metric === undefined || rankTrials([], metric).direction !== "min" };
+}
+
+/** Runs without the value come last, and so do those that have diverged. */
+function sorted<Item>(
+  items: readonly Item[],
+  keyOf: (item: Item) => number | undefined,
+  { isDescending }: Order,
+): Item[] {
+  const ranks = items.map((item) => {
+    const key = keyOf(item) ?? Number.NaN;
+    return { item, rank: Number.isFinite(key) ? (isDescending ? -key : key) : Number.MAX_VALUE };
+  });
+  return ranks.sort((one, other) => one.rank - other.rank).map(({ item }) => item);
+}
+
+function sweepOf(id: string, name: string, runs: readonly RunOverview[], entries: Entries): Sweep {
+  const trials = runs.map((run) => {
+    const { note, last = new Map(), end } = entries.get(idOf(run)) ?? {};
+    return { run, values: note?.trial?.values ?? {}, figures: last, endKind: (end ?? run.end)?.kind };
+  });
+  const { metric, ranked, best } = rankTrials(trials);
+  const diverged = ranked.filter(({ isDiverged }) => isDiverged).length;
+  return {
+    id,
+    name,
+    runs: ranked.map(({ run }) => run),
+    metric,
+    value: best?.value,
+    best: best?.values,
+    diverged,
+  };
+}
+
+/** `runs`: the newest first. A sweep has one row, which stands where its first run would. */
+export function rowsOf(
+  runs: readonly RunOverview[],
+  entries: Entries,
+  { search, state, order, opened }: Choice,
+): Row[] {
+  const [wanted, metric] = [search.trim().toLowerCase(), metricOf(order)];
+  const trialOf = (run: RunOverview) => entries.get(idOf(run))?.note?.trial ?? run.record?.trial;
+  const isShown = (run: RunOverview): boolean => {
+    const { sweep = "", values = {} } = trialOf(run) ?? {};
+    const words = `${run.allowance ?? ""}/${run.name} ${sweep} ${trialWords(values)}`.toLowerCase();
+    const isFound = words.includes(wanted) || (wanted.startsWith("0x") && run.taskId.startsWith(wanted));
+    return isFound && (state === "all" || run.isActive === (state === "running"));
+  };
+  const keyOf = (run: RunOverview): number | undefined =>
+    metric !== undefined
+      ? lastValue(entries.get(idOf(run)), metric)
+      : order.by === "cost"
+        ? Number(run.cost)
+        : run.startedAt;
+  const groups = [...Map.groupBy(runs, (run) => trialOf(run)?.sweepId ?? run.id)].flatMap(([id, all]) => {
+    const shown = sorted(all.filter(isShown), keyOf, order);
+    const key =
+      order.by === "cost"
+        ? all.reduce((sum, { cost }) => sum + Number(cost), 0)
+        : shown[0] && keyOf(shown[0]);
+    return shown[0] === undefined ? [] : { id, all, shown, first: shown[0], key };
+  });
+  return sorted(groups, ({ key }) => key, order).flatMap(({ id, all, shown, first, key }): Row[] => {
+    if (all.length === 1) return [{ run: first }];
+    const sweep = sweepOf(id, trialOf(first)?.sweep ?? first.name, all, entries);
+    const trials = order.by === "start" ? sweep.runs.filter(isShown) : shown;
+    return [
+      {
+        sweep:
+          metric === undefined || metric === sweep.metric
+            ? sweep
+            : { ...sweep, metric, value: key, best: undefined },
+      },
+      ...(opened.has(id) ? trials.map((run) => ({ run, isTrial: true as const })) : []),
+    ];
+  });
+}

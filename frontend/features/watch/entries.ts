@@ -1,0 +1,80 @@
+import type { RunNote } from "@dekuper/protocol/internal";
+import { useSyncExternalStore } from "react";
+import type { Hex } from "viem";
+import { browserStore } from "../storage/browser-store.ts";
+import type { Figures } from "./figures.ts";
+import type { End } from "./run-view.ts";
+
+/** What this browser knows of a run besides the chain's data. It is small, so that the list can have it for all runs. */
+export interface Entry {
+  /** Null: nobody has one. */
+  readonly note?: RunNote | null | undefined;
+  /** The model, as its driver names it. */
+  readonly gpu?: string | undefined;
+  /** The last point of each curve. */
+  readonly last?: Figures | undefined;
+  /** Of the worker that has failed, or else of the first. */
+  readonly lastLine?: string | undefined;
+  readonly end?: End | undefined;
+}
+
+export type Entries = ReadonlyMap<Hex, Entry>;
+
+/** Minimum time between updates of a page, in milliseconds. */
+const TELL_MS = 200;
+
+const store = browserStore<Entry & { readonly id: Hex }>("histories");
+const known = new Map<Hex, Entry>();
+const listeners = new Set<() => void>();
+let shown: Entries = new Map();
+let loading: Promise<void> | undefined;
+let isTelling = false;
+
+function tell(): void {
+  if (isTelling) return;
+  isTelling = true;
+  setTimeout(() => {
+    [isTelling, shown] = [false, new Map(known)];
+    for (const listener of listeners) listener();
+  }, TELL_MS);
+}
+
+function load(): Promise<void> {
+  loading ??= store.startingWith("entry ").then((entries) => {
+    for (const { id, ...entry } of entries) known.set(id, { ...entry, ...known.get(id) });
+    tell();
+  });
+  return loading;
+}
+
+/** `id`: see `idOf`. */
+export async function entryOf(id: Hex): Promise<Entry> {
+  await load();
+  return known.get(id) ?? {};
+}
+
+/** Changes an entry until the page closes. */
+export function showEntry(id: Hex, change: Entry): void {
+  known.set(id, { ...known.get(id), ...change });
+  tell();
+}
+
+/** Changes an entry for good. Only what cannot change any more belongs here. */
+export async function keepEntry(id: Hex, change: Entry): Promise<void> {
+  showEntry(id, change);
+  await navigator.locks.request(`dekuper.entry ${id}`, async () =>
+    store.put(`entry ${id}`, { ...(await store.get(`entry ${id}`)), ...change, id }),
+  );
+}
+
+export const lastOf = (figures: Figures): Figures =>
+  new Map([...figures].map(([name, points]) => [name, points.slice(-1)]));
+
+function subscribe(listener: () => void): () => void {
+  void load();
+  listeners.add(listener);
+  return () => listeners.delete(listener);
+}
+
+export const useEntries = (): Entries => useSyncExternalStore(subscribe, () => shown);
+export const useEntry = (id: Hex): Entry | undefined => useSyncExternalStore(subscribe, () => shown.get(id));

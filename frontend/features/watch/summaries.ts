@@ -1,0 +1,88 @@
+import { fetchLastOutput, fetchRun, placeOf, type RunRef, wholeStatus } from "@dekuper/client";
+import { isDekuperError, type RunStatus } from "@dekuper/protocol";
+import { browserStore } from "../storage/browser-store.ts";
+import type { Access } from "../supervisor/access.ts";
+import { listingSink } from "./copies.ts";
+import { type Figures, figuresIn, thinnedFigures } from "./figures.ts";
+import { LogBook } from "./log-book.ts";
+import { failedRank } from "./run-view.ts";
+
+/** What this browser keeps of a run that has ended, or of one of its orders. */
+export interface Summary {
+  readonly figures: Figures;
+  readonly lastLine: string;
+}
+
+/** Number of points that this browser keeps of a curve. */
+const KEPT_POINTS = 600;
+const ANSWER_MS = 10_000;
+
+const store = browserStore<Summary>("histories");
+
+/** By `idOf` a run, or by `orderKey`. */
+export const summaries = {
+  get: (key: string): Promise<Summary | undefined> => store.get(`summary ${key}`),
+  put: (key: string, { figures, lastLine }: Summary): Promise<void> =>
+    store.put(`summary ${key}`, { figures: thinnedFigures(figures, KEPT_POINTS), lastLine }),
+};
+
+/** Names the part of a run at a provider that it has left. */
+export const orderKey = ({ taskId }: Pick<RunRef, "taskId">): string => `order ${taskId}`;
+
+/** Asks all providers of a run. */
+export function askSites({ links }: Access, { leases }: Pick<RunRef, "leases">): Promise<RunStatus[]> {
+  const signal = AbortSignal.timeout(ANSWER_MS);
+  return Promise.all(
+    leases.map(({ node, taskId, index }) => links.ask(node, "status", { taskId, index }, signal)),
+  );
+}
+
+/** Logs are large, so they are read one after the other. */
+let turn: Promise<unknown> = Promise.resolve();
+
+/**
+ * Returns the curves of a run that has ended: from this browser, or else from its providers, at which that shortens nothing. Undefined if
+ * it is not over, or if its log has more than `mostBytes`. Throws if a provider does not answer.
+ */
+export async function readSummary(
+  access: Access,
+  key: string,
+  run: RunRef,
+  mostBytes = Number.POSITIVE_INFINITY,
+): Promise<Summary | undefined> {
+  const kept = await summaries.get(key);
+  if (kept !== undefined) return kept;
+  const status = wholeStatus(await askSites(access, run));
+  if (status?.phase !== "over") return undefined;
+  const reading = turn.then(async () => {
+    const summary = (await summaries.get(key)) ?? (await download(access, run, status, mostBytes));
+    if (summary !== undefined) await summaries.put(key, summary);
+    return summary;
+  });
+  turn = reading.catch(() => undefined);
+  return reading;
+}
+
+async function download(
+  access: Access,
+  run: RunRef,
+  status: RunStatus,
+  mostBytes: number,
+): Promise<Summary | undefined> {
+  const [log, failed] = [new LogBook(), failedRank(status)];
+  let size = 0;
+  for (const rank of new Set([0, failed])) {
+    const { node, ...worker } = placeOf(run, rank, status.workers.length);
+    for await (const { bytes } of access.links.logs(node, { ...worker, offset: 0, follow: false })) {
+      size += bytes.length;
+      if (size > mostBytes) return undefined;
+      log.write(rank, bytes);
+    }
+  }
+  const sink = listingSink(() => false);
+  const from = { ...access, run, sink, isPreview: true };
+  await (status.result ? fetchRun(from) : fetchLastOutput(from)).catch((error: unknown) => {
+    if (!isDekuperError(error, "BLOB_NOT_FOUND")) throw error; // a log outlasts the files
+  });
+  return { figures: await figuresIn(sink.files, log), lastLine: log.newest(failed) };
+}

@@ -1,0 +1,61 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import type { SpendingKey } from "@dekuper/client";
+import { bytesToHex, getAddress } from "viem";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { runJson } from "../../test/lib/command-line.ts";
+import { launchBrowser, newProfile } from "./browser.ts";
+import { serveDapp } from "./dapp-server.ts";
+import { startLocalMarket } from "./local-market.ts";
+
+/** Starts a chain without nodes, the app, and a browser. */
+export async function openHistoryMarket(stack: AsyncDisposableStack) {
+  const market = stack.adopt(await startLocalMarket(), (one) => one.stop());
+  const { url } = stack.adopt(await serveDapp(market.network), (one) => one.stop());
+  const browser = stack.adopt(await launchBrowser(), (one) => one.close());
+  const { chainId, taskRegistry } = market.network.deployment;
+
+  /** Opens a browser that has nothing but the key. At its end, no page may have thrown. */
+  async function browserWith(key: SpendingKey) {
+    const stored = {
+      name: `dekuper.key.${chainId}.${getAddress(taskRegistry)}`,
+      value: JSON.stringify({ secret: bytesToHex(key.reveal()), isSafe: true }),
+    };
+    const storageState = { cookies: [], origins: [{ origin: url, localStorage: [stored] }] };
+    const context = await newProfile(browser, { viewport: { width: 1280, height: 800 }, storageState });
+    const errors: string[] = [];
+    context.on("weberror", (thrown) => errors.push(thrown.error().stack ?? ""));
+    return {
+      context,
+      page: await context.newPage(),
+      [Symbol.asyncDispose]: async () => {
+        await context.close();
+        assert.deepEqual(errors, []);
+      },
+    };
+  }
+
+  /** Returns a function that runs a small task with the command, on a machine of its own. */
+  function commandWith(
+    key: SpendingKey,
+    { resources, ...task }: { resources?: object; [field: string]: unknown },
+  ) {
+    const small = { memory: "64Mi", storage: "64Mi", duration: "30m", ...resources };
+    const folder = scratchFolder({
+      "network.json": JSON.stringify(market.network),
+      "task.yaml": JSON.stringify({ template: "batch", ...task, resources: small }),
+    });
+    const env = {
+      DEKUPER_STATE: folder,
+      DEKUPER_KEY: bytesToHex(key.reveal()),
+      DOOR_PASSWORD: "open sesame",
+    };
+    let runs = 0;
+    return (...flags: string[]) =>
+      runJson<{ id: string }>(
+        ["run", join(folder, "task.yaml"), "--to", join(folder, `${runs++}`), "--json", ...flags],
+        { env },
+      );
+  }
+  return { market, url, browserWith, commandWith };
+}

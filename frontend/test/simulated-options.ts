@@ -1,0 +1,20 @@
+import { anOffer } from "../../packages/client/test/operator.ts";
+
+export interface SimulatedOptions {
+  /** No run has a result. */
+  readonly isBroken?: boolean;
+  /** It has none of the features that came after release 0.1.0. */
+  readonly isReleased?: boolean;
+  /** Like release 0.2.0, it keeps no notes and no usage, and names no date of deletion. */
+  readonly isForgetful?: boolean;
+  /** Runs that it takes at once. */
+  readonly slots?: number;
+  /** Its commands do not start before this resolves. */
+  readonly mayStart?: Promise<void>;
+}
+
+export const standardOffer = anOffer({
+  name: "simulated.farm",
+  machines: [{ gpus: 0, gpuModel: "", vCpus: 16, memoryMiB: 65_536, storageMiB: 512_000, count: 1 }],
+  rates: { gpuHour: 2_000_000n, vCpuHour: 50_000n },
+});
