@@ -91,12 +91,14 @@ export function rowsOf(
     const isFound = words.includes(wanted) || (wanted.startsWith("0x") && run.taskId.startsWith(wanted));
     return isFound && (state === "all" || run.isActive === (state === "running"));
   };
+  // Runs of one second keep their sequence.
+  const places = new Map(runs.map((run, at) => [run, -at]));
   const keyOf = (run: RunOverview): number | undefined =>
     metric !== undefined
       ? lastValue(entries.get(idOf(run)), metric)
       : order.by === "cost"
         ? Number(run.cost)
-        : run.startedAt;
+        : places.get(run);
   const groups = [...Map.groupBy(runs, (run) => trialOf(run)?.sweepId ?? run.id)].flatMap(([id, all]) => {
     const shown = sorted(all.filter(isShown), keyOf, order);
     const key =
