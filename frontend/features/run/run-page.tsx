@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import type { Token } from "@dekuper/protocol";
+import type { RunStatus, Token } from "@dekuper/protocol";
 import dynamic from "next/dynamic";
 import Link from "next/link";
 import { useRouter } from "next/router";
@@ -29,6 +29,9 @@ import { useSpec } from "./use-spec.ts";
 const ShellTab = dynamic(async () => (await import("../workers/shell-tab.tsx")).ShellTab);
 const NotebookTab = dynamic(async () => (await import("../notebook/notebook-tab.tsx")).NotebookTab);
 
+/** The links of such a provider are down, and that is no fault. */
+const hasEnded = (site: RunStatus | undefined): boolean => site?.phase === "ending" || site?.phase === "over";
+
 /** One run, by its task id; or the order that will become one. */
 export function RunPage() {
   const { id } = useRouter().query;
@@ -48,7 +51,7 @@ function FoundRun({ id }: { id: string }) {
       <PageHeader title="Run" />
       {run === null ? (
         <Empty title="There is no such run" action={<Link href="/runs">My runs</Link>}>
-          The address of this page is not complete.
+          The address of this page names none of your runs.
         </Empty>
       ) : error === null ? (
         <Skeleton height="12rem" />
@@ -64,7 +67,7 @@ function ShownRun({ run, token }: { run: RunOverview; token: Token }) {
   const { query } = useRouter();
   const view = useRunView(run);
   const watch = useWatch(run);
-  const shown = { run, view, spec: useSpec(run) };
+  const shown = { run, view, spec: useSpec(run).spec };
   const tabs = tabsOf(shown.spec);
   const tab = tabs.find((name) => name.toLowerCase() === query.tab) ?? tabs[0];
   const [rank, setRank] = useState<number>();
@@ -111,7 +114,7 @@ function ShownRun({ run, token }: { run: RunOverview; token: Token }) {
           </div>
           <Goodput run={run} view={view} />
           <Moments moments={view.moments} />
-          {run.state === "running" && run.leases.length > 1 && (
+          {run.state === "running" && run.leases.length > 1 && !view.sites?.some(hasEnded) && (
             <RunMap leases={run.leases} sites={view.sites ?? []} />
           )}
           {workers.length > 1 && (
