@@ -12,7 +12,9 @@
    */
   function pathOf(address) {
     const url = new URL(address, start);
-    return /^(http|ws)s?:$/.test(url.protocol) && url.host === start.host ? url.pathname + url.search : undefined;
+    return /^(http|ws)s?:$/.test(url.protocol) && url.host === start.host
+      ? url.pathname + url.search
+      : undefined;
   }
 
   /**
@@ -33,12 +35,21 @@
     const request = new Request(input instanceof Request ? input : new URL(input, start), options);
     let path = pathOf(request.url);
     if (path === undefined) return ownFetch(request);
-    let asked = { method: request.method, headers: [...request.headers], body: new Uint8Array(await request.arrayBuffer()) };
+    let asked = {
+      method: request.method,
+      headers: [...request.headers],
+      body: new Uint8Array(await request.arrayBuffer()),
+    };
     for (let redirects = 0; ; redirects++) {
-      const { error, status, headers, body } = await new Promise((resolve) => ask({ ...asked, path }, resolve));
+      const { error, status, headers, body } = await new Promise((resolve) =>
+        ask({ ...asked, path }, resolve),
+      );
       if (error !== undefined) throw new TypeError(error);
       const next = status >= 300 && status < 400 ? new Headers(headers).get("location") : null;
-      path = next === null || redirects === MOST_REDIRECTS ? undefined : pathOf(new URL(next, new URL(path, start)));
+      path =
+        next === null || redirects === MOST_REDIRECTS
+          ? undefined
+          : pathOf(new URL(next, new URL(path, start)));
       if (path === undefined) return new Response(body.length > 0 ? body : null, { status, headers });
       if (status < 307) asked = { ...asked, method: "GET", body: new Uint8Array() };
     }
@@ -59,22 +70,31 @@
     constructor(url, protocols = []) {
       super();
       this.url = String(url);
-      this.#channel = ask({ kind: "socket", path: pathOf(url), protocols }, ({ protocol, message, error }) => {
-        if (this.readyState === STATES.CLOSED) return this.#channel.postMessage(null);
-        if (protocol !== undefined) {
-          Object.assign(this, { protocol, readyState: STATES.OPEN });
-          this.#tell(new Event("open"));
-        } else if (message === undefined) this.#end(error === undefined);
-        else {
-          const isBlob = typeof message !== "string" && this.binaryType === "blob";
-          this.#tell(new MessageEvent("message", { data: isBlob ? new Blob([message]) : (message.buffer ?? message) }));
-        }
-      });
+      this.#channel = ask(
+        { kind: "socket", path: pathOf(url), protocols },
+        ({ protocol, message, error }) => {
+          if (this.readyState === STATES.CLOSED) return this.#channel.postMessage(null);
+          if (protocol !== undefined) {
+            Object.assign(this, { protocol, readyState: STATES.OPEN });
+            this.#tell(new Event("open"));
+          } else if (message === undefined) this.#end(error === undefined);
+          else {
+            const isBlob = typeof message !== "string" && this.binaryType === "blob";
+            this.#tell(
+              new MessageEvent("message", {
+                data: isBlob ? new Blob([message]) : (message.buffer ?? message),
+              }),
+            );
+          }
+        },
+      );
     }
 
     /** @param {string | ArrayBuffer | ArrayBufferView} data */
     send(data) {
-      const bytes = ArrayBuffer.isView(data) ? data.buffer.slice(data.byteOffset, data.byteOffset + data.byteLength) : data;
+      const bytes = ArrayBuffer.isView(data)
+        ? data.buffer.slice(data.byteOffset, data.byteOffset + data.byteLength)
+        : data;
       this.#channel.postMessage(typeof bytes === "string" ? bytes : new Uint8Array(bytes));
     }
 
@@ -128,7 +148,9 @@
       const { href } = new URL(address, start);
       addresses.set(this, href);
       if (this instanceof HTMLScriptElement)
-        loading.push(new Promise((done) => ["load", "error"].map((type) => this.addEventListener(type, done))));
+        loading.push(
+          new Promise((done) => ["load", "error"].map((type) => this.addEventListener(type, done))),
+        );
       blobAddressOf(href).then(
         (blob) => addresses.get(this) === href && setAttribute.call(this, name, blob),
         () => this.dispatchEvent(new Event("error")),
@@ -153,7 +175,10 @@
     const addresses = [...new Set(style.textContent.match(FONT))].filter(pathOf);
     const blobs = await Promise.all(addresses.map((address) => blobAddressOf(address).catch(() => "data:,")));
     if (addresses.length > 0)
-      style.textContent = style.textContent.replace(FONT, (address) => blobs[addresses.indexOf(address)] ?? address);
+      style.textContent = style.textContent.replace(
+        FONT,
+        (address) => blobs[addresses.indexOf(address)] ?? address,
+      );
   }
   new MutationObserver((changes) => {
     for (const node of changes.flatMap(({ addedNodes }) => [...addedNodes]))
@@ -163,7 +188,8 @@
   // A link to the worker would leave this page, so it downloads.
   addEventListener("click", async (event) => {
     const link = event.target instanceof Element ? event.target.closest("a[href]:not([href^='#'])") : null;
-    if (!(link instanceof HTMLAnchorElement) || event.defaultPrevented || pathOf(link.href) === undefined) return;
+    if (!(link instanceof HTMLAnchorElement) || event.defaultPrevented || pathOf(link.href) === undefined)
+      return;
     event.preventDefault();
     const download = link.download || decodeURIComponent(link.pathname.replace(/.*\//, ""));
     Object.assign(document.createElement("a"), { download, href: await blobAddressOf(link.href) }).click();
