@@ -6,7 +6,7 @@ import type { LeaseRecord } from "../journal/leases.ts";
  * time. Undefined while its commands may still write.
  */
 export function deletionOf({ closedAt, result, fetchedAt }: LeaseRecord): number | undefined {
-  const overAt = closedAt === undefined ? result?.statement.endedAt : Math.floor(closedAt / 1000);
+  const overAt = closedAt === undefined ? result?.statement.endedAt : closedAt / 1000;
   if (overAt === undefined) return undefined;
   return Math.min(overAt + KEPT_SECONDS, (fetchedAt ?? Number.POSITIVE_INFINITY) + KEPT_FETCHED_SECONDS);
 }

@@ -121,7 +121,7 @@ export class Runs
       ...(record.earlier && { earlier: earlierOf(record, record.earlier) }),
       ...(envelope.providers === undefined ? {} : { links: [...this.deps.linksOf(lease)] }),
       ...(result === undefined ? {} : { result }),
-      ...(deletesAt && { deletesAt }),
+      ...(deletesAt && { deletesAt: Math.floor(deletesAt) }),
       ...(left === undefined ? {} : { left }),
       ...(ended === undefined ? {} : { ended }),
       ...(record.pause?.sentAt !== undefined &&
