@@ -164,7 +164,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
           run.isActive ? "cost" : "paid",
           run.leases.length === 0
             ? undefined
-            : `${amount(run.cost)}${run.isActive ? " so far," : ""} at ${amount(run.ratePerHour)} an hour${prepaid}`,
+            : `${amount(run.cost)}${run.isActive ? " so far," : ""} at ${amount(run.ratePerHour)} an hour${run.controller ? " plus its controller" : ""}${prepaid}`,
         ],
         ...history.fields,
         ["kept", warmUntil === undefined ? undefined : warmWords(run, warmUntil, token)],

@@ -78,7 +78,7 @@ export function RunHead({ token, ...shown }: Shown & { token: Token }) {
           </p>
           <p className="muted">
             <strong>{formatCost(run.cost, token)}</strong> {run.isActive ? "so far" : "in all"}, at{" "}
-            {formatCost(run.ratePerHour, token)} an hour
+            {formatCost(run.ratePerHour, token)} an hour{run.controller && " plus its controller"}
           </p>
         </div>
         {isMine && words.isLive && isPaid && <Outlook {...shown} token={token} now={now} />}
