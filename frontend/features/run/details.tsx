@@ -41,7 +41,7 @@ export function Details({ run, view }: Shown) {
             facts={[
               [
                 "Machine",
-                `${machineWords(note, view.usage?.gpu?.name)} in ${counted(note.workers, "worker")}`,
+                `${machineWords(note, view.usage?.gpu?.name, run.leases.length)} in ${counted(note.workers, "worker")}`,
               ],
               [
                 "Each worker",

@@ -69,7 +69,8 @@ export function RunHead({ token, ...shown }: Shown & { token: Token }) {
             </p>
           </div>
           <p className="muted">
-            <strong>{note ? machineWords(note, gpu?.name) : "Machine"}</strong> at {providers}
+            <strong>{note ? machineWords(note, gpu?.name, run.leases.length) : "Machine"}</strong> at{" "}
+            {providers}
             {gpu &&
               percent !== null &&
               words.isLive &&

@@ -41,8 +41,10 @@ export function useSpec(run: RunOverview): { spec: TaskSpec | undefined; isPendi
 export function machineWords(
   { workers, resources: { gpus, gpuModel, vCpus } }: Pick<TaskSpec, "workers" | "resources">,
   found?: string,
+  providers = 1,
 ): string {
   if (gpus === 0) return counted(workers * vCpus, "vCPU");
-  const model = found?.replace(/^NVIDIA (GeForce )?/, "") || gpuModel;
+  // Another provider may have another model than the first worker.
+  const model = (providers <= 1 && found?.replace(/^NVIDIA (GeForce )?/, "")) || gpuModel;
   return model === "" ? counted(workers * gpus, "GPU") : `${workers * gpus} × ${model}`;
 }

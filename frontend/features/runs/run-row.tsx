@@ -95,7 +95,7 @@ export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...
         {run.warmUntil && <small>Machine kept for {formatSeconds(run.warmUntil - now)}</small>}
       </div>
       <div className={styles.machine}>
-        <span>{note && machineWords(note, gpu)}</span>
+        <span>{note && machineWords(note, gpu, run.leases.length)}</span>
         <small>{row.providers}</small>
       </div>
       <div className={styles.figure}>

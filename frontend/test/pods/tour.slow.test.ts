@@ -163,6 +163,7 @@ describe("at 390 and 1280 px, light and dark", () => {
         for (const name of ["adapter/", "config.json"]) await byKeyboard(button(page, name));
       await look(`run-${tab.toLowerCase()}`, button(page, "Stop"));
     }
+    await page.getByText("4 × H100 or L40S").waitFor();
     await byKeyboard(button(page, "Stop"));
     await byKeyboard(button(page, "Stop and save"));
     assert.equal(await endOfRun(page), "Stopped");
