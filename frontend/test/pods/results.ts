@@ -98,7 +98,7 @@ echo "$WORDS, $HF_TOKEN, $API_KEY: \${#WORDS} \${#HF_TOKEN} \${#API_KEY}"`;
       );
       assert.match(link, /HF_TOKEN/);
       const shows = async (text: string) => {
-        await page.getByText(text).first().waitFor();
+        await page.getByText(text).filter({ visible: true }).first().waitFor();
         assert.equal(await page.locator("#hit").count(), 0, text);
       };
       await shows("=1+1 <b id=hit>Halle</b>");
