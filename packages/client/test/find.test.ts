@@ -113,6 +113,13 @@ describe("findOffers", () => {
     );
   });
 
+  it("takes an offer without machines for a passing state", async () => {
+    const { declined } = await search([{ offer: { machines: [] } }]);
+    deepEqual(declined, [
+      { node: address(0), provider: "p0", words: "none of the node's machines is ready", isForNow: true },
+    ]);
+  });
+
   it("says in plain words why nodes do not fit, and does not ask them", async () => {
     const { declined, asked } = await search([{}, { offer: { isolation: "container" } }], {
       resources: { ...aSpec().resources, gpus: 8, isolation: "user-namespace" },

@@ -176,12 +176,15 @@ async function askForOffers(
       workers,
       announcedRate: lowestRateOf(node.offer, resources, workers),
     };
+    // An offer lists only the machines that are ready, and so none while a kubelet restarts.
     const misfit =
-      misfitOf(resources, fewest, node.offer) ??
-      closedTo(destinationsOf(task.spec), node.offer.network) ??
-      sizes?.refusal;
+      node.offer.machines.length === 0
+        ? { reason: "no-machines" }
+        : (misfitOf(resources, fewest, node.offer) ??
+          closedTo(destinationsOf(task.spec), node.offer.network) ??
+          sizes?.refusal);
     const reason = misfit
-      ? { words: refusalWords(misfit), isForNow: false }
+      ? { words: refusalWords(misfit), isForNow: isPassing(misfit) }
       : priceRefusal(task, candidate.announcedRate, token);
     if (reason === undefined) candidates.push(candidate);
     else declined.push({ node: node.address, provider: candidate.provider, ...reason });
