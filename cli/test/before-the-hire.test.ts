@@ -94,14 +94,14 @@ describe("before the hire", () => {
     assert.match(stdout, /All trials have the same loss/);
   });
 
-  it("warns of a script that is not sent, and says afterwards how to get a missing module", async () => {
+  it("warns of a script that is not uploaded, and says afterwards how to get a missing module", async () => {
     await market.write("lost.py", "");
     const file = await market.task(
       "lost",
       `echo lost.py "ModuleNotFoundError: No module named 'timm'"; false`,
     );
     const { stdout, stderr } = await market.run(["run", file]);
-    assert.match(stderr, /your lost\.py is not sent/);
+    assert.match(stderr, /your lost\.py is not uploaded/);
     assert.match(stdout, /^cause +Python lacks timm\./m);
     assert.match(stdout, /^next: add `pip install timm` to `setup` in .*, then\n +dekuper run /m);
     const shown = await market.run(["show", "lost", "--json"]);

@@ -387,6 +387,6 @@ describe("the form, for a visitor", () => {
 
   it("names the market's chart under Provide", async () => {
     await openPage(page, market.url, "Provide");
-    await page.getByText(`helm install dekuper ${CHART} `).waitFor();
+    await page.getByText(`helm upgrade --install dekuper ${CHART} `).waitFor();
   });
 });

@@ -19,7 +19,7 @@ import styles from "./order.module.css";
 import { orderWords } from "./order-words.ts";
 import { ORDER_PREFIX } from "./place-order.ts";
 
-const STEPS = { waiting: "Waiting", hiring: "Hiring", running: "Running" } as const;
+const STEPS = { waiting: "Waiting", hiring: "Launching", running: "Running" } as const;
 
 /** A run's page until the chain has the run. `id` has that of a record, or is that of an order of release 0.2.0. */
 export function OrderPage({ id }: { id: string }) {

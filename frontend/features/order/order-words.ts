@@ -17,7 +17,7 @@ export function progressWords(progress: StartProgress): string | undefined {
     case "preparing":
       return `${progress.provider}: ${progress.doing.replace(/\.?$/, ".")}`;
     case "sending":
-      return `Sending your files to ${progress.provider}: ${formatBytes(progress.sent)} of ${formatBytes(progress.total)}.`;
+      return `Uploading to ${progress.provider}: ${formatBytes(progress.sent)} of ${formatBytes(progress.total)}.`;
     case "failed":
       return `${progress.provider} failed: ${progress.words}. Trying the next one.`;
     case "ordering":

@@ -37,7 +37,7 @@ function Provide() {
   const text = (typed ?? query.owner ?? address ?? "").toString().trim();
   const owner = text !== "" && !addressProblem(text) ? getAddress(text) : undefined;
   const install = [
-    `helm install dekuper ${chart ?? "CHART"} -n dekuper-system --create-namespace --wait`,
+    `helm upgrade --install dekuper ${chart ?? "CHART"} -n dekuper-system --create-namespace --wait`,
     "--set-file network=network.json",
     `--set owner=${owner ?? "YOUR_WALLET"},rates.gpuHour=2.00,rates.vCpuHour=0.05`,
   ].join(" \\\n  ");

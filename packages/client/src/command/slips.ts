@@ -31,7 +31,7 @@ export async function slipsIn(
   return [
     ...forgotten.map((script) => ({
       kind: "script-not-sent",
-      message: `command: your ${script} is not sent to the provider. Add it to \`inputs\`.`,
+      message: `command: your ${script} is not uploaded. Add it to \`inputs\`.`,
     })),
     ...(isMistyped
       ? [{ kind: "path-missing", message: `command: ${first} is not among the files. Is it mistyped?` }]
