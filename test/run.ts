@@ -9,7 +9,7 @@ import { CLUSTER_SUITES, root, runSuite, type Suite, type SuiteResult, type Writ
 import { startBusyLoop, underStress } from "./lib/stress.ts";
 import { summaryOf } from "./lib/summary.ts";
 import { TemporaryFolder } from "./lib/temporary-folder.ts";
-import { quickSuites, slowSuites } from "./suites.ts";
+import { preparations, quickSuites, slowSuites } from "./suites.ts";
 
 const isCi = process.env.CI === "true";
 /** Suites that run at a time. */
@@ -42,9 +42,10 @@ if (![values.stress ?? "1", values.seed].every((text) => /^[1-9]\d{0,8}$/.test(t
   process.exit(2);
 }
 const needing = suites.filter(isWanted).map(({ group }) => group);
-const once = suites.filter(
-  (suite) => isWanted(suite) || suite.neededBy?.some((group) => needing.includes(group)),
-);
+const once = [
+  ...preparations.filter(({ neededBy }) => neededBy?.some((group) => needing.includes(group))),
+  ...suites.filter(isWanted),
+];
 const chosen = values.stress ? underStress(once, Number(values.stress), Number(values.seed)) : once;
 if (values.list) {
   for (const { group, name } of chosen) console.log(`${group.padEnd(12)} ${name}`);
@@ -75,8 +76,7 @@ function linesOf(name: string): { write: Write; end(): void } {
 /** Runs a suite; returns undefined if it passed before with the same files. */
 async function run(suite: Suite): Promise<SuiteResult | undefined> {
   const digest = await passes.digestOf(suite);
-  const before =
-    digest === undefined || (isCi && !suite.runsOnlyOnChange) ? undefined : await passes.find(digest);
+  const before = digest === undefined || isCi ? undefined : await passes.find(digest);
   if (before !== undefined) {
     console.log(`-- ${suite.name}: unchanged since it passed, not run (${before} tests)`);
     return undefined;

@@ -1,6 +1,7 @@
 import { globSync } from "node:fs";
-import { root, type Suite } from "./lib/run-suite.ts";
+import { GO_BUILD, root, type Suite } from "./lib/run-suite.ts";
 
+const KUBERNETES = "devnet/kubernetes/src/main.ts";
 const bin = (name: string) => `node_modules/.bin/${name}`;
 
 type Inputs = readonly string[];
@@ -77,29 +78,34 @@ const clusterTests = (name: string, args: readonly string[], inputs: Inputs): Su
   hasClusters: true,
 });
 
+const goTests = (name: string, ...flags: string[]): Suite => ({
+  group: "units",
+  name,
+  command: ["go", "-C", "agent", "test", ...flags, "-count=1", "-v", "./..."],
+  counts: "go-test",
+  inputs: [...agent, "packages/protocol/test/vectors", "examples/train-ddp"],
+});
+
 const preparation = (name: string, command: Suite["command"], neededBy: readonly string[]): Suite => ({
   ...check("preparation", name, command),
   neededBy,
 });
 
 /** Prepares what the other suites need. This takes minutes on a new machine, and seconds later. */
-const preparations: readonly Suite[] = [
+export const preparations: readonly Suite[] = [
   preparation(
     "contracts",
     [bin("hardhat"), "build", "--no-tests"],
     ["types", "generated", "contracts", "units", "packages", ...onCluster, "browser"],
   ),
-  preparation(
-    "programs of the embedded cluster",
-    ["node", "devnet/kubernetes/src/main.ts", "build"],
-    onCluster,
-  ),
-  preparation(
-    "images of the embedded cluster",
-    ["node", "devnet/kubernetes/src/main.ts", "images"],
-    onCluster,
-  ),
+  preparation("programs of the embedded cluster", ["node", KUBERNETES, "build"], onCluster),
+  preparation("images of the embedded cluster", ["node", KUBERNETES, "images"], onCluster),
   preparation("geth", ["node", "devnet/market/src/geth.ts"], ["chain", "provider"]),
+  preparation("the releases", ["node", "test/releases/install.ts"], ["releases"]),
+  {
+    ...preparation("the newest Kubernetes", ["node", KUBERNETES, "build"], ["integration"]),
+    env: { DEKUPER_KUBERNETES: "source" },
+  },
 ];
 
 /** Suites that only compute. They wait for nothing, so they pass however little of a processor they get. */
@@ -130,7 +136,6 @@ const computing: readonly Suite[] = [
     [bin("solhint"), "--config", ".solhintrc.yaml", "--max-warnings", "0", "contracts/**/*.sol"],
     [...contracts, ".solhintrc.yaml"],
   ),
-  nodeTests("lint", "Go, Python and shell", ["test/lint/*.test.ts"], everything),
   {
     ...check(
       "contracts",
@@ -138,17 +143,11 @@ const computing: readonly Suite[] = [
       ["node", "scripts/slither.ts"],
       ["contracts", "scripts/slither*", "scripts/mutation"],
     ),
-    runsOnlyOnChange: true,
+    isSlow: true,
   },
   nodeTests("lint", "the repository's own rules", ["test/docs/*.test.ts"], everything),
   check("generated", "generated files are fresh", ["node", "scripts/generate.ts", "--check"], everything),
-  types("protocol", "packages/protocol", protocol),
-  types("client", "packages/client", client),
-  types("oracle", "oracle", oracle),
-  types("kubernetes", "devnet/kubernetes", kubernetes),
-  types("the local market", "devnet/market", network),
-  types("cli", "cli", network),
-  types("frontend", "frontend", frontend),
+  types("the app", "frontend", frontend),
   types("all else", ".", everything),
   inOneProcess("client", ["packages/client/test/{,statement/}*.test.ts"], client),
   inOneProcess("simulation of the supervisor", ["packages/client/test/simulation/*.test.ts"], client),
@@ -160,9 +159,9 @@ const computing: readonly Suite[] = [
     inputs: [...contracts, ...protocol, "test/contracts"],
   },
   nodeTests(
-    "releases",
+    "units",
     "what releases offer",
-    ["test/releases/!(together|*.slow).test.ts"],
+    ["test/releases/!(*.slow).test.ts"],
     [...network, ...frontend, "test/releases", "package.json"],
   ),
   inOneProcess("protocol", ["packages/protocol/test/*.test.ts"], protocol),
@@ -171,24 +170,28 @@ const computing: readonly Suite[] = [
 /** The slowest suites come first, so that short ones fill the end. */
 const tests: readonly Suite[] = [
   clusterTests(
-    "a task's life and its failures",
+    "a task's failures",
     ["test/integration/*.test.ts"],
     [...network, "test/integration", "test/gpu"],
   ),
   {
     ...clusterTests(
-      "demo and command",
+      "npm start and the command",
       ["test/end-to-end/*.test.ts"],
-      [...network, ...frontend, "test/end-to-end", "docs/guides", "README.md"],
+      [...network, ...frontend, "test/end-to-end", "test/integration", "docs/guides", "README.md"],
     ),
     group: "end-to-end",
   },
-  // In one process, so that all files share one cluster.
-  clusterTests(
-    "cluster driver",
-    ["--test-isolation=none", "oracle/test/integration/*.test.ts"],
-    [...oracle, ...kubernetes],
-  ),
+  {
+    // In one process, so that all files share one cluster.
+    ...clusterTests(
+      "cluster driver",
+      ["--test-isolation=none", "oracle/test/integration/!(*.slow).test.ts"],
+      [...oracle, ...kubernetes],
+    ),
+    isSlow: true,
+  },
+  clusterTests("gangs and GPUs", ["oracle/test/integration/*.slow.test.ts"], [...oracle, ...kubernetes]),
   {
     ...clusterTests(
       "realistic jobs",
@@ -200,7 +203,7 @@ const tests: readonly Suite[] = [
   {
     ...clusterTests(
       "releases in one market",
-      ["test/releases/@(together|*.slow).test.ts"],
+      ["test/releases/*.slow.test.ts"],
       [...network, "test/releases"],
     ),
     group: "releases",
@@ -238,8 +241,7 @@ const tests: readonly Suite[] = [
     group: "managed",
   },
   clusterTests("embedded Kubernetes", ["devnet/kubernetes/test/integration/*.test.ts"], kubernetes),
-  // The first two suites run dozens of commands at a time, and leave a third suite a tenth of a processor.
-  ...computing,
+  nodeTests("browser", "dApp", ["frontend/test/*.test.ts"], [...network, ...frontend]),
   ...[
     nodeTests(
       "units",
@@ -253,7 +255,6 @@ const tests: readonly Suite[] = [
       [...oracle, ...client, ...contracts],
     ),
   ].map((suite) => ({ ...suite, isInMemory: true })),
-  nodeTests("browser", "dApp", ["frontend/test/*.test.ts"], [...network, ...frontend]),
   // Half of their time is waiting, so two halves run side by side.
   ...["1/2", "2/2"].map((shard) =>
     inOneProcess(
@@ -274,13 +275,11 @@ const tests: readonly Suite[] = [
     ["packages/client/test/loopback/*.test.ts"],
     [...client, ...contracts],
   ),
-  {
-    group: "units",
-    name: "programs in pods",
-    command: ["go", "-C", "agent", "test", "-race", "-count=1", "-v", "./..."],
-    counts: "go-test",
-    inputs: [...agent, "packages/protocol/test/vectors", "examples/train-ddp"],
-  },
+  // After the cluster's programs, whose build fills Go's cache.
+  nodeTests("lint", "Go, Python and shell", ["test/lint/*.test.ts"], everything),
+  { ...goTests("programs in pods"), env: GO_BUILD },
+  { ...goTests("data races in pods", "-race"), isSlow: true },
+  ...computing,
   nodeTests("units", "local market", ["devnet/market/test/*.test.ts"], network),
   nodeTests("units", "benchmarks", ["bench/test/*.test.ts"], [...network, "bench", "docs/benchmarks.md"]),
   nodeTests("units", "kubernetes", ["devnet/kubernetes/test/*.test.ts"], kubernetes),
@@ -302,41 +301,23 @@ const tests: readonly Suite[] = [
   ),
 ];
 
-/** The suites with only their files that are named `*.slow.test.ts`, or only the others. Leaves out a suite that has none. */
+/** The slow suites and the files named `*.slow.test.ts`, or all others. Leaves out a suite that has no such file. */
 function testsThat(areSlow: boolean): Suite[] {
   return tests.flatMap((suite) => {
-    if (suite.counts !== "node-test") return areSlow ? [] : [suite];
+    const { isSlow = false } = suite;
+    if (suite.counts !== "node-test") return isSlow === areSlow ? [suite] : [];
     const [program, ...args] = suite.command;
     const isPattern = (arg: string): boolean => arg.endsWith(".test.ts");
     const files = globSync(args.filter(isPattern), { cwd: root })
-      .filter((file) => file.endsWith(".slow.test.ts") === areSlow)
+      .filter((file) => (isSlow || file.endsWith(".slow.test.ts")) === areSlow)
       .sort();
     if (files.length === 0) return [];
-    // Each slow file asks for a cluster of its own kind.
-    const isApart = areSlow && suite.hasClusters === true;
-    const flags = args.filter((arg) => !isPattern(arg) && !(isApart && arg === "--test-isolation=none"));
-    return [{ ...suite, command: [program, ...flags, ...files] }];
+    return [{ ...suite, command: [program, ...args.filter((arg) => !isPattern(arg)), ...files] }];
   });
 }
 
 /** The suites of `npm test`. */
-export const quickSuites: readonly Suite[] = [
-  ...preparations,
-  preparation("the newest release", ["node", "test/releases/install.ts"], ["releases"]),
-  ...testsThat(false),
-];
+export const quickSuites: readonly Suite[] = testsThat(false);
 
 /** The suites of `npm run test:slow`. */
-export const slowSuites: readonly Suite[] = [
-  ...preparations,
-  preparation("all releases", ["node", "test/releases/install.ts", "--all"], ["releases"]),
-  {
-    ...preparation(
-      "the newest Kubernetes",
-      ["node", "devnet/kubernetes/src/main.ts", "build"],
-      ["integration"],
-    ),
-    env: { DEKUPER_KUBERNETES: "source" },
-  },
-  ...testsThat(true),
-];
+export const slowSuites: readonly Suite[] = testsThat(true);

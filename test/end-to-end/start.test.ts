@@ -1,13 +1,18 @@
+/** `npm start`, and a task's life in the market that it leaves running: a real chain, two real clusters, and the app. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { it } from "node:test";
+import { describe, it } from "node:test";
 import { runHere } from "../../cli/test/run-command.ts";
 import { launchBrowser, newProfile } from "../../frontend/test/browser.ts";
 import { endOfRun, field, openDraft, openTab, runDraft } from "../../frontend/test/task-path.ts";
+import { testMove } from "../integration/moves.ts";
+import { testResumeByCommand } from "../integration/resume.ts";
+import { testRuns } from "../integration/runs.ts";
 import { start } from "../lib/command-line.ts";
 import { leftOf } from "../lib/leftovers.ts";
+import { NetworkFixture } from "../lib/network-fixture.ts";
 
 it("npm start trains the sample, serves the app, and Ctrl-C stops everything", async () => {
   const state = await mkdtemp(join(tmpdir(), "dekuper-start-"));
@@ -21,30 +26,7 @@ it("npm start trains the sample, serves the app, and Ctrl-C stops everything", a
     const { stdout, stderr } = await runHere(["logs", "train-ddp", "--worker", "2"], { stateDir: state });
     assert.match(stdout, /^rank 2 of 4 on worker-2$/m, stderr);
 
-    // A second run, from sign-in to its files, in a real browser.
-    const url = /Open (http:\/\/localhost:\d+)/.exec(shown)?.[1] ?? "";
-    const browser = await launchBrowser();
-    try {
-      const page = await (await newProfile(browser)).newPage();
-      await page.goto(url);
-      await page
-        .getByText(/ free at /)
-        .first()
-        .waitFor();
-      await page.getByRole("link", { name: "Use L40S" }).click();
-      await page.getByRole("radio", { name: "task.yaml" }).click();
-      await field(page, "task.yaml").getByText("1x L40S").waitFor();
-      const script = `echo step 5 loss 0.2; echo '{"steps": 5}' > /output/metrics.json`;
-      await openDraft(page, url, { script, resources: { gpu: "L40S" } });
-      await runDraft(page, "Local test account");
-      assert.equal(await endOfRun(page), "Done");
-      await page.getByText("1 × L40S").waitFor();
-      await page.getByText("0.2 at step 5").waitFor();
-      await openTab(page, "Files");
-      await page.getByRole("button", { name: "Download metrics.json" }).waitFor();
-    } finally {
-      await browser.close();
-    }
+    await testMarket(state, /Open (http:\/\/localhost:\d+)/.exec(shown)?.[1] ?? "");
 
     command.child.stdin?.write("\u0003");
     await command.ended;
@@ -58,3 +40,37 @@ it("npm start trains the sample, serves the app, and Ctrl-C stops everything", a
       if (folder !== undefined) await rm(folder, { recursive: true, force: true });
   }
 });
+
+async function testMarket(state: string, url: string): Promise<void> {
+  await using network = await NetworkFixture.join(state);
+  const [first, second] = network.record.providers;
+  assert.ok(first && second);
+  const own = await network.consumer();
+  await describe("in its market", { concurrency: 5 }, () => {
+    it("a run goes from sign-in to its files in a real browser", () => runInBrowser(url));
+    testMove(network, first, second);
+    testResumeByCommand(own, "H100");
+    testRuns(network, second);
+  });
+}
+
+async function runInBrowser(url: string): Promise<void> {
+  await using browser = await launchBrowser();
+  const page = await (await newProfile(browser)).newPage();
+  await page.goto(url);
+  await page
+    .getByText(/ free at /)
+    .first()
+    .waitFor();
+  await page.getByRole("link", { name: "Use L40S" }).click();
+  await page.getByRole("radio", { name: "task.yaml" }).click();
+  await field(page, "task.yaml").getByText("1x L40S").waitFor();
+  const script = `echo step 5 loss 0.2; echo '{"steps": 5}' > /output/metrics.json`;
+  await openDraft(page, url, { script, resources: { gpu: "L40S" } });
+  await runDraft(page, "Local test account");
+  assert.equal(await endOfRun(page), "Done");
+  await page.getByText("1 × L40S").waitFor();
+  await page.getByText("0.2 at step 5").waitFor();
+  await openTab(page, "Files");
+  await page.getByRole("button", { name: "Download metrics.json" }).waitFor();
+}

@@ -104,6 +104,16 @@ export class NetworkFixture implements AsyncDisposable {
     return network;
   }
 
+  /** Uses a network that another process runs. Disposing it ends only its sessions. */
+  static async join(stateDir: string): Promise<NetworkFixture> {
+    const state = new NetworkState(stateDir);
+    const record = state.require();
+    const key = spendingKeyOf(record.accounts.consumer.privateKey);
+    const network = new NetworkFixture(state, record, await openSession(record.network, key, state.dir));
+    network.cleanUp.defer(() => network.session.stop());
+    return network;
+  }
+
   /** Makes an account with `deposit` in escrow, in token base units. Its wallet had 200 dollars. */
   async account(deposit = 100_000_000n): Promise<LocalAccount> {
     const { network, accounts } = this.record;

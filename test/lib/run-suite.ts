@@ -29,14 +29,14 @@ export interface Suite {
    * stay the same. Left out: the suite prepares something for others and always runs.
    */
   readonly inputs?: readonly string[];
-  /** True if CI too leaves it out while its inputs stay the same: its result depends on nothing else. */
-  readonly runsOnlyOnChange?: boolean;
   /** Variables that differ from those of the test run. */
   readonly env?: NodeJS.ProcessEnv;
   /** Groups whose suites wait until this one has ended. */
   readonly neededBy?: readonly string[];
   /** True if its files lie in memory: it waits for the disk at every commit, which takes seconds beside a cluster's start. */
   readonly isInMemory?: boolean;
+  /** True if only `npm run test:slow` runs it, whatever its files are named. */
+  readonly isSlow?: boolean;
   /** Whether it starts clusters: see `CLUSTER_SUITES`. */
   readonly hasClusters?: boolean;
 }
@@ -59,6 +59,9 @@ export type Write = (text: string) => void;
 export const CLUSTER_SUITES = 2;
 /** Compiled code, as the command uses it too: half of a test file's time is Node's start. */
 const COMPILED = join(defaultCacheDir(), "compiled");
+
+/** The flags of the cluster's builds, so that Go takes the standard library from its cache. Other flags cost a minute. */
+export const GO_BUILD = { GOFLAGS: "-trimpath", CGO_ENABLED: "0" } as const;
 
 /** Time without output after which a suite counts as stuck, in milliseconds. A suite with output has no time limit. */
 export const SILENCE_MS = 25 * 60_000;

@@ -34,7 +34,7 @@ function stressed({ inputs: _, ...suite }: Suite, seed: number): Suite {
       ...suite.env,
       NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ""} ${COLLECTING}`,
       ...(suite.counts === "go-test" && {
-        GOFLAGS: `${process.env.GOFLAGS ?? ""} -shuffle=${seed}`,
+        GOFLAGS: `${suite.env?.GOFLAGS ?? ""} -shuffle=${seed}`,
         GOGC: "10",
       }),
     },

@@ -2,9 +2,11 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
 import { pythonPrograms } from "../../scripts/python-programs.ts";
+import { GO_BUILD } from "../lib/run-suite.ts";
 import { filesToLint, type Language } from "./files.ts";
 
 const STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.8.2";
+const env = { ...process.env, ...GO_BUILD };
 
 /** Checks files, given by their paths in the checkout. Returns what it finds, as text. */
 type Linter = (checkout: string, files: readonly string[]) => string[];
@@ -75,7 +77,7 @@ function goFindings(text: string, module: string, files: readonly string[]): str
 
 /** Runs a program. Returns its output if it fails, and else nothing. */
 function failuresOf(cwd: string, program: string, args: readonly string[]): string[] {
-  const { status, error, stdout, stderr } = spawnSync(program, args, { cwd, encoding: "utf8" });
+  const { status, error, stdout, stderr } = spawnSync(program, args, { cwd, env, encoding: "utf8" });
   if (error) throw new Error(`${program} did not run: ${error.message}`);
   return status === 0 ? [] : [`${stdout}${stderr}`.trim()];
 }

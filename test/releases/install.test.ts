@@ -94,10 +94,14 @@ describe("a source archive", () => {
     };
     const why = /Release \S+ is commit \w+, but .* has no git history/;
     assert.match(outputOf("test/releases/install.ts"), why);
-    const outcome = JSON.parse(
-      outputOf("--test-reporter=./test/lib/reporter.ts", "test/releases/together.test.ts"),
+    const reported = outputOf(
+      "--test-reporter=./test/lib/reporter.ts",
+      "test/releases/together.slow.test.ts",
     );
-    assert.equal(outcome.state, "skipped");
-    assert.match(outcome.name, why);
+    for (const line of reported.trim().split("\n")) {
+      const outcome = JSON.parse(line);
+      assert.equal(outcome.state, "skipped");
+      assert.match(outcome.name, why);
+    }
   });
 });

@@ -1,4 +1,4 @@
-/** Installs releases from the git history into the cache. As a program, it installs the newest, or all with `--all`, and builds their pod agents. */
+/** Installs releases from the git history into the cache. As a program, it installs all, and builds their pod agents. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -8,7 +8,7 @@ import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
 import { root } from "../lib/run-suite.ts";
 import { whyMissing } from "./history.ts";
 import { pathIn } from "./layout.ts";
-import { newestRelease, type Release, releases } from "./releases.ts";
+import { type Release, releases } from "./releases.ts";
 
 /** The workspaces that run. The app and the development tools are left out. */
 export const WORKSPACES: readonly string[] = [
@@ -86,7 +86,7 @@ export async function buildPodPrograms(folder: string): Promise<PodPrograms> {
 }
 
 if (import.meta.main) {
-  for (const release of process.argv.includes("--all") ? releases : [newestRelease]) {
+  for (const release of releases) {
     const reason = await whyMissing(release);
     if (reason !== undefined) {
       console.log(`Skipped: ${reason}`);

@@ -15,4 +15,3 @@ export const releases: readonly Release[] = [
 ];
 
 /** The only release that `npm test` installs and runs. */
-export const newestRelease: Release = releases.at(-1) ?? firstRelease;

@@ -1,5 +1,5 @@
 /**
- * A task's life and its failures, in one market with a real chain and three real clusters. Tests run side by side as long as
+ * A task's failures, in one market with a real chain and three real clusters. Tests run side by side as long as
  * each one harms only a provider of its own. Choose some with `--test-name-pattern`.
  */
 import assert from "node:assert/strict";
@@ -8,24 +8,18 @@ import { NetworkFixture } from "../lib/network-fixture.ts";
 import { testChainOutage, testMoneyRunningOut } from "./chain.ts";
 import { testClusterFailures } from "./cluster-failures.ts";
 import { testLostProvider } from "./lost-provider.ts";
-import { testMove } from "./moves.ts";
 import { testCutOff, testTwoProviders } from "./providers.ts";
-import { testResumeByCommand, testResumeElsewhere } from "./resume.ts";
-import { testRuns } from "./runs.ts";
+import { testResumeElsewhere } from "./resume.ts";
 import { testTorch } from "./training.ts";
 
 const network = await NetworkFixture.open({ providers: 3, images: ["busybox", "torch"] });
 after(() => network[Symbol.asyncDispose]());
 const [first, second, third] = network.record.providers;
 assert.ok(first && second && third);
-const [own, trainer] = [await network.consumer(), await network.consumer()];
+const trainer = await network.consumer();
 
 describe("a market", { timeout: 1_800_000 }, () => {
   describe("side by side", { concurrency: true }, () => {
-    describe("a small task at a provider that nothing harms", { concurrency: 4 }, () => {
-      testResumeByCommand(own, "L40S"); // only the second provider has it
-      testRuns(network, second);
-    });
     describe("at a provider of their own", { concurrency: 1 }, () => {
       testClusterFailures(network, third);
       testTorch(trainer, third);
@@ -33,7 +27,6 @@ describe("a market", { timeout: 1_800_000 }, () => {
     describe("two providers", { concurrency: 1 }, () => {
       testTwoProviders(network, first, second);
       testResumeElsewhere(network, first, second);
-      testMove(network, first, second);
     });
   });
 

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { GOALS, missed } from "./goals.ts";
 import { MISSING_GUARDS } from "./managed/missing-guards.ts";
 import { BATCH, play, playAll } from "./play.ts";
+
+it("the supervisor keeps its promises in 2,000 histories, which have every event, phase and crash", async () => {
+  assert.deepEqual(missed(GOALS, await playAll(1, 2_000)), []);
+});
 
 describe("managed runs in a simulation", () => {
   it(`keep their promises in ${BATCH} histories`, async () => {
