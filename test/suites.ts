@@ -242,19 +242,16 @@ const tests: readonly Suite[] = [
   },
   clusterTests("embedded Kubernetes", ["devnet/kubernetes/test/integration/*.test.ts"], kubernetes),
   nodeTests("browser", "dApp", ["frontend/test/*.test.ts"], [...network, ...frontend]),
-  ...[
-    nodeTests(
-      "units",
-      "oracle with a chain and peers",
-      ["oracle/test/@(life|peer)/*.test.ts"],
-      [...oracle, ...client, ...contracts],
-    ),
-    inOneProcess(
-      "oracle",
-      ["oracle/test/!(integration|life|peer)/*.test.ts"],
-      [...oracle, ...client, ...contracts],
-    ),
-  ].map((suite) => ({ ...suite, isInMemory: true })),
+  ...(
+    [
+      ["oracle with a chain", "life"],
+      ["oracle with peers", "peer"],
+      ["oracle", "!(integration|life|peer)"],
+    ] as const
+  ).map(([name, folders]) => ({
+    ...inOneProcess(name, [`oracle/test/${folders}/*.test.ts`], [...oracle, ...client, ...contracts]),
+    isInMemory: true,
+  })),
   // Half of their time is waiting, so two halves run side by side.
   ...["1/2", "2/2"].map((shard) =>
     inOneProcess(

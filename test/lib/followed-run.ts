@@ -1,8 +1,9 @@
-import { cp, mkdtemp, writeFile } from "node:fs/promises";
+import { cp, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Goodput, Run } from "@dekuper/client";
 import type { RunStatus } from "@dekuper/protocol";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { type CommandLine, runJson, start } from "./command-line.ts";
 import type { NetworkFixture } from "./network-fixture.ts";
 import { until } from "./until.ts";
@@ -36,7 +37,7 @@ export class FollowedRun implements AsyncDisposable {
   }
 
   static async start(network: NetworkFixture, project: Project): Promise<FollowedRun> {
-    const folder = await mkdtemp(network.state.path("project-"));
+    const folder = scratchFolder();
     if (project.from !== undefined) await cp(project.from, folder, { recursive: true });
     await writeFile(join(folder, "task.yaml"), JSON.stringify(project.task));
     for (const [name, text] of Object.entries(project.files ?? {})) await writeFile(join(folder, name), text);

@@ -41,6 +41,7 @@ import {
   type StartedNetwork,
 } from "../../devnet/market/src/state.ts";
 import { startNetwork, type UpOptions } from "../../devnet/market/src/up.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { root } from "./run-suite.ts";
 import { openSession, type Session } from "./session.ts";
 import { until } from "./until.ts";
@@ -134,7 +135,7 @@ export class NetworkFixture implements AsyncDisposable {
   async consumer(deposit?: bigint): Promise<NetworkFixture> {
     const { network } = this.record;
     const { privateKey: burnerKey } = await this.account(deposit);
-    const stateDir = await mkdtemp(this.state.path("consumer-"));
+    const stateDir = scratchFolder();
     await writeFile(join(stateDir, "network.json"), JSON.stringify({ ...network, burnerKey }));
     const session = await openSession(network, spendingKeyOf(burnerKey), stateDir);
     const consumer = new NetworkFixture(this.state, this.record, session, stateDir);
