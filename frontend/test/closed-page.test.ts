@@ -1,23 +1,26 @@
 import assert from "node:assert/strict";
-import { after, it } from "node:test";
+import { it } from "node:test";
 import { launchBrowser, newProfile } from "./browser.ts";
 import { serveDapp } from "./dapp-server.ts";
 import { startLocalMarket } from "./local-market.ts";
 import { startSimulatedNode } from "./simulated-node.ts";
 import { button, endOfRun, openDraft, orderRun, stopRun, untilRunning } from "./task-path.ts";
 
-const stack = new AsyncDisposableStack();
-after(() => stack.disposeAsync());
-const market = stack.adopt(await startLocalMarket(), (open) => open.stop());
-stack.adopt(await startSimulatedNode(market, { slots: 1 }), (node) => node.stop());
-const { url } = stack.adopt(await serveDapp(market.network), (served) => served.stop());
-const browser = stack.use(await launchBrowser());
-
-it("loses no stop if the page closes before the provider has heard of it", async () => {
-  await using profile = await newProfile(browser);
+/** Opens a page in a market whose only node takes one run at a time, and starts that run. */
+async function withRun(stack: AsyncDisposableStack) {
+  const market = stack.adopt(await startLocalMarket(), (open) => open.stop());
+  stack.adopt(await startSimulatedNode(market, {}, { slots: 1 }), (node) => node.stop());
+  const { url } = stack.adopt(await serveDapp(market.network), (served) => served.stop());
+  const profile = await newProfile(stack.use(await launchBrowser()));
   const page = await profile.newPage();
   await orderRun(page, url, { script: "sleep 3600", wallet: "Local test account" });
   await untilRunning(page);
+  return { url, profile, page };
+}
+
+it("loses no stop if the page closes before the provider has heard of it", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { profile, page } = await withRun(stack);
   const address = page.url();
   await button(page, "Stop").click();
   // After the click, nothing else runs in this page.
@@ -36,10 +39,8 @@ it("loses no stop if the page closes before the provider has heard of it", async
 });
 
 it("goes on with an order that was left ten minutes ago only after a click on its price", async () => {
-  await using profile = await newProfile(browser);
-  const page = await profile.newPage();
-  await orderRun(page, url, { script: "sleep 3600", wallet: "Local test account" });
-  await untilRunning(page);
+  await using stack = new AsyncDisposableStack();
+  const { url, profile, page } = await withRun(stack);
   const busy = page.url();
   await openDraft(page, url, { name: "left", rate: 1 });
   await button(page, /^Wait, then run/).click();
@@ -53,6 +54,6 @@ it("goes on with an order that was left ten minutes ago only after a click on it
   await stopRun(later);
   await later.goto(left);
   await later.getByText("This order was left unfinished. Nothing is paid.").waitFor();
-  await button(later, "Order it for 1.00 dUSD an hour").click();
+  await button(later, "Order it for 0.05 dUSD an hour").click();
   assert.equal(await endOfRun(later), "Done");
 });

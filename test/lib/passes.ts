@@ -1,5 +1,6 @@
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
+import { readFileSync, statSync } from "node:fs";
 import { mkdir, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { join } from "node:path";
@@ -34,8 +35,10 @@ export class Passes {
     if (files === undefined) return undefined;
     const hash = createHash("sha256").update(JSON.stringify([process.version, command]));
     for (const file of files) {
-      const content = await readFile(join(this.#checkout, file)).catch(() => undefined);
-      if (content !== undefined) hash.update(`\0${file}\0${content.length}\0`).update(content);
+      const path = join(this.#checkout, file);
+      if (!statSync(path, { throwIfNoEntry: false })?.isFile()) continue;
+      const content = readFileSync(path);
+      hash.update(`\0${file}\0${content.length}\0`).update(content);
     }
     return hash.digest("hex");
   }

@@ -9,7 +9,7 @@ import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { leftOf } from "../lib/leftovers.ts";
 import { countsOf } from "../lib/outcomes.ts";
 import { Passes } from "../lib/passes.ts";
-import { runSuite, SILENCE_MS, type Suite } from "../lib/run-suite.ts";
+import { GO_BUILD, runSuite, SILENCE_MS, type Suite } from "../lib/run-suite.ts";
 import { underStress } from "../lib/stress.ts";
 import { summaryOf } from "../lib/summary.ts";
 import { TemporaryFolder } from "../lib/temporary-folder.ts";
@@ -90,7 +90,7 @@ it("a suite under stress runs in another order for each seed, and loses what onl
 describe("the end of a test run", () => {
   const run = (counts: Suite["counts"], command: Suite["command"]) =>
     runSuite(
-      { group: "units", name: counts, command, counts, env: { NODE_TEST_CONTEXT: undefined } },
+      { group: "units", name: counts, command, counts, env: { ...GO_BUILD, NODE_TEST_CONTEXT: undefined } },
       () => undefined,
       never,
     );
