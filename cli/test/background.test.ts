@@ -101,32 +101,43 @@ describe("runs that wait", () => {
     assert.equal(code, 0, stderr);
     await rm(place(`${name}.yaml`));
   };
+  /** Submits a run, and waits until it fills the provider. */
+  const occupy = async (name: string, script: string) => {
+    await submit(name, `touch ${place(`${name}.begun`)}; ${script}`);
+    await until(() => existsSync(place(`${name}.begun`)));
+  };
 
-  it("are listed, cost nothing, and can be stopped by sweep and by names", async () => {
-    await submit("first", untilFile("go"));
-    await submit("grid", "true", "--wait", "--sweep", "lr=1,2");
-    for (const name of ["second", "third", "fourth"]) await submit(name, "touch /output/done", "--wait");
-    assert.match((await market.run(["list"])).stdout, /^second +0x\w+ +waiting .* 0\.00 dUSD/m);
-    assert.equal((await market.run(["stop", "grid"])).stdout.match(/^grid-\d is stopped\.$/gm)?.length, 2);
-    assert.equal((await market.run(["stop", "third", "fourth"])).code, 0);
-    const ended = Object.fromEntries(["grid-1", "grid-2", "third", "fourth"].map((name) => [name, "ended"]));
-    await until(async () => Object.values(await phases()).filter((phase) => phase === "ended").length === 4);
-    assert.deepEqual(await phases(), { first: "running", second: "waiting", ...ended });
-  });
+  it("for the only provider", async (t) => {
+    await t.test("are listed, cost nothing, and can be stopped by sweep and by names", async () => {
+      await occupy("first", untilFile("go"));
+      await submit("grid", "true", "--wait", "--sweep", "lr=1,2");
+      for (const name of ["second", "third", "fourth"]) await submit(name, "touch /output/done", "--wait");
+      assert.match((await market.run(["list"])).stdout, /^second +0x\w+ +waiting .* 0\.00 dUSD/m);
+      assert.equal((await market.run(["stop", "grid"])).stdout.match(/^grid-\d is stopped\.$/gm)?.length, 2);
+      assert.equal((await market.run(["stop", "third", "fourth"])).code, 0);
+      const ended = Object.fromEntries(
+        ["grid-1", "grid-2", "third", "fourth"].map((name) => [name, "ended"]),
+      );
+      await until(
+        async () => Object.values(await phases()).filter((phase) => phase === "ended").length === 4,
+      );
+      assert.deepEqual(await phases(), { first: "running", second: "waiting", ...ended });
+    });
 
-  it("hire in the background when a provider is free", async () => {
-    await market.write("go", "");
-    await market.untilPhase("second", "ended");
-    assert.ok(existsSync(place("second/output/done")));
-    assert.equal((await market.list()).filter(({ leases }) => leases.length > 0).length, 2);
-  });
+    await t.test("hire in the background when a provider is free", async () => {
+      await market.write("go", "");
+      await market.untilPhase("second", "ended");
+      assert.ok(existsSync(place("second/output/done")));
+      assert.equal((await market.list()).filter(({ leases }) => leases.length > 0).length, 2);
+    });
 
-  it("end with all others by `stop --all`", async () => {
-    await submit("fifth", "sleep 600");
-    await submit("sixth", "sleep 600", "--wait");
-    const { stopped } = (await market.run(["stop", "--all", "--json"])).json<{ stopped: object[] }>();
-    assert.equal(stopped.length, 2);
-    for (const name of ["fifth", "sixth"]) await market.untilPhase(name, "ended");
-    assert.deepEqual((await market.listed("sixth")).leases, []);
+    await t.test("end with all others by `stop --all`", async () => {
+      await occupy("fifth", "sleep 600");
+      await submit("sixth", "sleep 600", "--wait");
+      const { stopped } = (await market.run(["stop", "--all", "--json"])).json<{ stopped: object[] }>();
+      assert.equal(stopped.length, 2);
+      for (const name of ["fifth", "sixth"]) await market.untilPhase(name, "ended");
+      assert.deepEqual((await market.listed("sixth")).leases, []);
+    });
   });
 });

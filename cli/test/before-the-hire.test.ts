@@ -55,6 +55,7 @@ describe("before the hire", () => {
   });
 
   it("says that the balance ends before the run does, however the run is ordered", async () => {
+    await market.newConsumer(1);
     const file = await market.task("long", "true", lasting("30h"));
     assert.match((await market.run(["plan", file])).stdout, SHORT);
     for (const flag of ["--yes", "--json"]) {
@@ -122,6 +123,10 @@ describe("before the hire", () => {
     assert.match(stdout, /^second$/m);
     assert.doesNotMatch(stderr, /balance/);
   });
+});
+
+describe("a run that waits for the only provider", () => {
+  market.attach({ slots: 1 });
 
   it("orders nothing if another machine has started the name while --wait waited", async () => {
     const network = await readFile("network.json", "utf8");
@@ -138,9 +143,13 @@ describe("before the hire", () => {
     await waiting.until(/late was started elsewhere in the meantime.*RUN_EXISTS/s);
     assert.equal((await market.run(["stop", "late"])).code, 0);
   });
+});
+
+describe("beside another run, and after one that did not finish", () => {
+  market.attach();
 
   it("counts the account's other runs, and `show` says who stopped one with --now", async () => {
-    await market.addNode("More GPUs", 50_000n);
+    await market.newConsumer(1);
     {
       await using first = market.start([
         "run",
@@ -160,10 +169,6 @@ describe("before the hire", () => {
     const again = await market.run(["run", await market.task("other", "true")]);
     assert.equal(again.code, 0, again.stderr);
   });
-});
-
-describe("after a run that did not finish", () => {
-  market.attach();
 
   it("offers --resume in `run` and `show`, and goes on only in the same project", async () => {
     const script = "[ -e /output/step ] && exec echo continued; echo 1 > /output/step; exit 3";

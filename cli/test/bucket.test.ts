@@ -14,9 +14,11 @@ describe("dekuper run with output.to", () => {
     const output = { to: "s3://my-results/runs" };
     const file = await market.task("x", "echo 42 > /output/answer", { output });
     const run = () => market.run(["run", file, "--to", `${market.stateDir}/result`, "--json"], s3.env);
+    const ids = async () => (await market.list()).map(({ id }) => id);
+    const before = await ids();
     const early = await run();
     assert.match(early.stderr + early.stdout, /NoSuchBucket/);
-    assert.deepEqual((await market.run(["list", "--json"])).json(), []);
+    assert.deepEqual(await ids(), before);
 
     await s3.request("/my-results", { method: "PUT" });
     const { code, stderr, json } = await run();

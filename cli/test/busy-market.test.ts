@@ -1,8 +1,10 @@
 /** The command on a market whose only provider takes one run at a time. */
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { until } from "../../oracle/test/until.ts";
 import { MarketFixture } from "./market-fixture.ts";
 
 const market = new MarketFixture();
@@ -17,18 +19,21 @@ describe("a busy market", () => {
 
   it("writes no task file for a GPU that no provider has", async () => {
     const script = await market.write("train.sh", "");
+    const taskFiles = async () => (await readdir(market.stateDir)).filter((name) => name.endsWith(".yaml"));
+    const before = await taskFiles();
     for (const more of [[], ["--sweep", "lr=1,2"]]) {
       const { code, stderr } = await market.run(["run", script, "--gpu", "8x H100", ...more]);
       assert.equal(code, 1);
       assert.match(stderr, /The only provider on the market cannot run this task\./);
-      const written = (await readdir(market.stateDir)).filter((name) => name.endsWith(".yaml"));
-      assert.deepEqual(written, []);
+      assert.deepEqual(await taskFiles(), before);
     }
   });
 
   it("refuses a run at once, or lets it wait until the provider is free", async () => {
     const [go, to] = [join(market.stateDir, "go"), join(market.stateDir, "second")];
-    assert.equal((await order("first", `until [ -e ${go} ]; do sleep 0.1; done`, "--detach")).code, 0);
+    const script = `touch ${go}.awaited; until [ -e ${go} ]; do sleep 0.1; done`;
+    assert.equal((await order("first", script, "--detach")).code, 0);
+    await until(() => existsSync(`${go}.awaited`));
     const refused = await order("second", "echo here");
     assert.equal(refused.code, 1);
     assert.match(refused.stdout, /^Test GPUs +all machines that fit are in use$/m);
@@ -38,6 +43,7 @@ describe("a busy market", () => {
     await market.write("go", "");
     await second.until(/^here$/m);
     assert.equal(await second.code, 0);
+    await market.untilPhase("first", "ended");
   });
 
   it("refuses a metric without a direction before it orders a trial", async () => {

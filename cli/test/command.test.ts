@@ -12,15 +12,20 @@ import { askHere, runOnTerminal, startCommand } from "./run-command.ts";
 const market = new MarketFixture();
 
 describe("dekuper", () => {
-  market.attach({ deposit: 0 });
+  market.attach();
 
   const json = async <Value = Record<string, unknown>>(...args: string[]) =>
     (await market.run([...args, "--json"])).json<Value>();
   const errorOf = async (...args: string[]) =>
     (await json<{ error: { code: string; message: string; hint: string } }>(...args)).error;
+  const payForRun = async (name: string) => {
+    const { code, stderr } = await market.run(["run", await market.task(name, "true")]);
+    assert.equal(code, 0, stderr);
+  };
 
   describe("account", () => {
     it("moves tokens from the wallet into escrow and back", async () => {
+      await market.newConsumer(0);
       const before = await json<{ free: string; tokens: string }>("account");
       assert.deepEqual([before.free, before.tokens], ["0", "1000000000"]);
       const deposited = await json<{ free: string }>("account", "deposit", "20 dUSD", "--yes");
@@ -64,6 +69,7 @@ describe("dekuper", () => {
 
   describe("plan", () => {
     it("shows price, start and the most that a run can cost", async () => {
+      await market.newConsumer(15);
       const file = await market.task("small", "true");
       const { stdout, code } = await market.run(["plan", file, "--verbose"]);
       assert.equal(code, 0);
@@ -74,6 +80,7 @@ describe("dekuper", () => {
     });
 
     it("fits into twelve lines of 80 columns, and hides neither price nor secrets", async () => {
+      await market.newConsumer(); // the task uploads the whole folder
       const names = Array.from({ length: 20 }, (_, at) => `name-${at}`);
       for (const name of names) await market.write(`${name}.log`, "");
       await market.write(".dekuperignore", "*.log");
@@ -217,6 +224,8 @@ describe("dekuper", () => {
         const { follower } = await json<{ follower: number | null }>("show", "background");
         return follower === null;
       });
+      // That the run has no follower says nothing of the log.
+      await until("the log has the outcome", async () => /^outcome .*\n/m.test(await readFile(log, "utf8")));
       assert.match(await readFile(log, "utf8"), /^outcome +The command succeeded\.$/m);
     });
 
@@ -276,6 +285,8 @@ describe("dekuper", () => {
       readonly closing: string;
       readonly lines: readonly { readonly change: string }[];
     }
+    await payForRun("stated");
+    assert.equal((await market.run(["account", "withdraw", "1", "--yes"])).code, 0);
     const { lines, closing } = await json<Statement>("account", "statement");
     const { free } = await json<{ free: string }>("account");
     const sum = lines.reduce((total, { change }) => total + BigInt(change), 0n);
@@ -286,6 +297,7 @@ describe("dekuper", () => {
 
   describe("node", () => {
     it("shows the market and one node", async () => {
+      await payForRun("earning");
       const nodes = await json<{ address: string }[]>("node", "status", "all");
       assert.deepEqual(
         nodes.map(({ address }) => address),

@@ -45,23 +45,25 @@ describe("dekuper extend", () => {
     assert.match((await market.run(["show", "capped"])).stdout, /^time limit +\S.*\nextended +by 6h$/m);
   });
 
-  it("asks on another machine, which does not know the budget", async () => {
-    await begin(market, "elsewhere");
-    const stateDir = scratchFolder({ "network.json": readFileSync(join(market.stateDir, "network.json")) });
-    assert.match(
-      (await runHere(["extend", "elsewhere", "1h"], { stateDir })).stderr,
-      /does not know its budget/,
-    );
-    assert.equal((await runHere(["extend", "elsewhere", "1h", "--yes"], { stateDir })).code, 0);
-  });
+  it("of one run, until it is stopped", async (t) => {
+    await t.test("asks on another machine, which does not know the budget", async () => {
+      await begin(market, "elsewhere");
+      const stateDir = scratchFolder({ "network.json": readFileSync(join(market.stateDir, "network.json")) });
+      assert.match(
+        (await runHere(["extend", "elsewhere", "1h"], { stateDir })).stderr,
+        /does not know its budget/,
+      );
+      assert.equal((await runHere(["extend", "elsewhere", "1h", "--yes"], { stateDir })).code, 0);
+    });
 
-  it("refuses a time without a unit, and a run that is stopped", async () => {
-    assert.match((await market.run(["extend", "elsewhere", "4"])).stderr, /a unit: 4s, 4m or 4h/);
-    await market.run(["stop", "elsewhere", "--now"]);
-    const { code, stderr } = await market.run(["extend", "elsewhere", "1h"]);
-    assert.equal(code, 1);
-    assert.match(stderr, /has ended|is stopped/);
-    assert.equal(await extended("elsewhere"), 3_600);
+    await t.test("refuses a time without a unit, and a run that is stopped", async () => {
+      assert.match((await market.run(["extend", "elsewhere", "4"])).stderr, /a unit: 4s, 4m or 4h/);
+      await market.run(["stop", "elsewhere", "--now"]);
+      const { code, stderr } = await market.run(["extend", "elsewhere", "1h"]);
+      assert.equal(code, 1);
+      assert.match(stderr, /has ended|is stopped/);
+      assert.equal(await extended("elsewhere"), 3_600);
+    });
   });
 });
 
@@ -133,6 +135,12 @@ describe("a spending key", () => {
     });
     assert.match((await market.run(["show", "nothing", ...own])).stderr, /You have no run called nothing/);
   });
+});
+
+// Its test puts the chain's clock ahead, so it shares no market.
+describe("an account", () => {
+  const market = new MarketFixture();
+  market.attach({ deposit: 0 });
 
   it("gets back what a vanished provider never claimed, unasked", async () => {
     const chain = market.market;
