@@ -42,7 +42,8 @@ describe("dekuper market", () => {
     const { run } = aUser();
     assert.match((await run(["market", "join", `${site}/other.json`])).stderr, /the server answers 404/);
     const { stdout } = await run(["market", "join", `${site}/network.json`]);
-    assert.match(stdout, new RegExp(`^fee +1 %, to ${fixture.market.deployer.address}$`, "m"));
+    const { feeRecipient } = await fixture.market.deployer.market.inspect();
+    assert.match(stdout, new RegExp(`^fee +1 %, to ${feeRecipient}$`, "m"));
     assert.equal((await run(["account", "--json"])).json().network, "labs");
   });
 

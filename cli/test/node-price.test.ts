@@ -9,21 +9,26 @@ import { configText } from "../src/node/config-text.ts";
 import { runHere } from "./run-command.ts";
 
 describe("dekuper node price", () => {
-  const text = configText({
-    network: "network.json",
-    stateDir: "state",
-    keystore: "keystore.json",
-    owner: `0x${"1".repeat(40)}`,
-    provider: "Test GPUs",
-    rates: { gpuHour: "2", vCpuHour: "0.05" },
-    agentImage: `registry.example/agent@sha256:${"2".repeat(64)}`,
-  });
-  const folder = scratchFolder({ "node.yaml": text });
-  const config = join(folder, "node.yaml");
-  const price = (...args: string[]) =>
-    runHere(["node", "price", "--config", config, ...args], { stateDir: folder });
+  /** A node's settings with this price for a GPU hour, and the command that changes them. */
+  function aNode(gpuHour = "2") {
+    const text = configText({
+      network: "network.json",
+      stateDir: "state",
+      keystore: "keystore.json",
+      owner: `0x${"1".repeat(40)}`,
+      provider: "Test GPUs",
+      rates: { gpuHour, vCpuHour: "0.05" },
+      agentImage: `registry.example/agent@sha256:${"2".repeat(64)}`,
+    });
+    const folder = scratchFolder({ "node.yaml": text });
+    const config = join(folder, "node.yaml");
+    const price = (...args: string[]) =>
+      runHere(["node", "price", "--config", config, ...args], { stateDir: folder });
+    return { config, price };
+  }
 
   it("writes a new rate, and keeps the other one and all comments", async () => {
+    const { config, price } = aNode();
     const before = await readFile(config, "utf8");
     const { code, stdout, stderr } = await price("--gpu-rate", "2.50", "--yes");
     assert.equal(code, 0, stderr);
@@ -35,6 +40,7 @@ describe("dekuper node price", () => {
   });
 
   it("changes nothing without a rate, and refuses one that is no price", async () => {
+    const { price } = aNode("2.50");
     const { isChanged, rates } = (await price("--json")).json<{ isChanged: boolean; rates: object }>();
     assert.deepEqual([isChanged, rates], [false, { gpuHour: "2.5", vCpuHour: "0.05" }]);
     const { error } = (await price("--cpu-rate", "cheap", "--json")).json<{ error: { message: string } }>();
@@ -42,6 +48,7 @@ describe("dekuper node price", () => {
   });
 
   it("gives a model a price of its own, which other changes keep", async () => {
+    const { config, price } = aNode("2.50");
     await price("--model", "a100-80gb", "--gpu-rate", "1.40", "--yes");
     const { stdout } = await price("--cpu-rate", "0.02", "--yes");
     assert.match(stdout, /asks 1\.4 an hour for a100 80GB\+, 2\.5 for other GPUs and 0\.02 a vCPU hour/);
@@ -50,6 +57,7 @@ describe("dekuper node price", () => {
   });
 
   it("asks before it changes the price, so without a terminal --yes is needed", async () => {
+    const { price } = aNode();
     const { code, stderr } = await price("--gpu-rate", "3");
     assert.equal(code, 2);
     assert.match(stderr, /Add --yes to confirm/);

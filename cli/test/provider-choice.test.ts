@@ -13,6 +13,7 @@ interface Plan {
 describe("the choice of providers", () => {
   const market = new MarketFixture();
   market.attach();
+  /** No test hires the stranger. */
   const nodes = { trusted: "", broken: "", stranger: "" };
   before(async () => {
     nodes.trusted = market.node.address;
@@ -55,11 +56,11 @@ describe("the choice of providers", () => {
       "--verbose",
       await market.task("shown", "true"),
       "--only",
-      nodes.trusted,
+      nodes.stranger,
     ]);
-    assert.match(stdout, /^data to +Test GPUs, which has earned nothing yet$/m);
-    assert.match(stdout, new RegExp(`^its node +${nodes.trusted}$`, "m"));
-    assert.match(stdout, new RegExp(`dekuper run \\S+ --only ${nodes.trusted}`));
+    assert.match(stdout, /^data to +Stranger, which has earned nothing yet$/m);
+    assert.match(stdout, new RegExp(`^its node +${nodes.stranger}$`, "m"));
+    assert.match(stdout, new RegExp(`dekuper run \\S+ --only ${nodes.stranger}`));
   });
 
   it("shows the addresses of the providers that would step in", async () => {
@@ -79,6 +80,8 @@ describe("the choice of providers", () => {
     ]);
     assert.equal(ran.code, 0, ran.stderr);
     assert.deepEqual(await plan(file, "--resume"), ["Test GPUs"]);
+    const { stdout } = await market.run(["plan", file, "--resume", "--verbose"]);
+    assert.match(stdout, new RegExp(`^data to +Test GPUs\\b.*\\nits node +${nodes.trusted}$`, "m"));
   });
 
   it("names an address that is no node, and refuses a name in place of one", async () => {
@@ -105,7 +108,8 @@ describe("the choice of providers", () => {
     assert.match(stderr, /dekuper market join/);
   });
 
-  it("holds for the replacement of a lost provider, also in the background", async () => {
+  it("holds for the replacement of a lost provider, also in the background", async (t) => {
+    t.after(() => market.newConsumer()); // this one passes the lost provider over from now on
     const file = await market.task("lost", "true", { budget: 1 });
     const args = [
       "run",

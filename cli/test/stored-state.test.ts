@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { globSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { globSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, it } from "node:test";
+import { beforeEach, describe, it } from "node:test";
 import { newSpendingKey, type RunRecord } from "@dekuper/client";
 import { connect } from "@dekuper/client/node";
 import { NetworkState } from "../../devnet/market/src/state.ts";
@@ -79,7 +79,8 @@ it("asks for an upgrade if a network file has a newer form", async () => {
 const market = new MarketFixture();
 
 describe("a running run whose records this release cannot read", () => {
-  market.attach();
+  market.attach({ deposit: 0 });
+  beforeEach(() => market.newConsumer());
 
   const listed = async () => (await market.run(["list", "--json"])).json<{ name: string; state: string }[]>();
 
@@ -103,11 +104,10 @@ describe("a running run whose records this release cannot read", () => {
     return { args, records, texts };
   }
 
-  it("gets no second hire, can be listed and stopped, and keeps its newer records", async (t) => {
+  it("gets no second hire, can be listed and stopped, and keeps its newer records", async () => {
     const { args, records, texts } = await startWith("newer", (text) =>
       JSON.stringify({ ...JSON.parse(text), version: 99 }),
     );
-    t.after(() => records.map((path) => rmSync(path)));
     for (const more of [[], ["--new"], ["--sweep", "LR=1,2"]]) {
       const { code, stderr } = await market.run([...args, ...more]);
       assert.equal(code, 1, stderr);
