@@ -23,65 +23,91 @@ describe("dekuper run --resume", () => {
     });
   const resume = async (to: string) => market.run(["run", await task("2m"), "--resume", "--to", place(to)]);
 
-  it("starts from the beginning if there is no earlier run, and is offered after a run that failed", async () => {
-    await market.write("rate", "first\n");
-    const { stdout, stderr } = await market.run(["run", await task("1m"), "--resume", "--to", place("a")]);
-    assert.match(stdout + stderr, /from the beginning/);
-    assert.match(stdout, /^1 1 1 first$/m);
-    assert.match(stdout, /dekuper run .*--resume/);
-  });
-
-  it("brings back checkpoint, working folder and /output, with another duration and into the same folder", async () => {
-    const { stdout, stderr } = await resume("a");
-    assert.match(stdout + stderr, /from the checkpoint and 3 saved files of run 0x/);
-    assert.match(stdout, /^2 2 2 changed$/m);
-    assert.deepEqual([await read("a/output/step"), await read("a/earlier-1/log")], ["2\n", "1 1 1 first\n"]);
-  });
-
-  it("refuses to fetch the earlier run over the result of the later one", async () => {
-    const [, earlier] = (await market.run(["list", "--json"])).json<{ taskId: string }[]>();
-    const { code, stderr } = await market.run(["fetch", earlier?.taskId ?? "", "--to", place("a")]);
-    assert.equal(code, 1);
-    assert.match(stderr, /has the result of run 0x/);
-  });
-
-  it("lists a changed input in the plan and lets it win, with this machine's copies if the node has none", async () => {
-    await market.write("rate", "second\n");
-    await market.node.forget();
-    const plan = await market.run(["run", await task("2m"), "--resume", "--dry-run"]);
-    assert.match(plan.stdout, /^changed +rate\b/m);
-    assert.match((await resume("b")).stdout, /^3 3 3 second$/m);
-  });
-
-  it("shows this machine's checkpoints with their end, and clears them only when told to", async () => {
-    type Listed = { copies: { id: string; state: string; hasCheckpoint: boolean }[] };
-    const saved = async () =>
-      (await market.run(["copies", "--json"])).json<Listed>().copies.filter((copy) => copy.hasCheckpoint);
-    const copies = await saved();
-    assert.deepEqual(
-      copies.map(({ state }) => state),
-      ["unfinished", "unfinished", "unfinished"],
+  it("carries the work of a failing task from each run to the next", async (t) => {
+    await t.test(
+      "starts from the beginning if there is no earlier run, and is offered after a run that failed",
+      async () => {
+        await market.write("rate", "first\n");
+        const { stdout, stderr } = await market.run([
+          "run",
+          await task("1m"),
+          "--resume",
+          "--to",
+          place("a"),
+        ]);
+        assert.match(stdout + stderr, /from the beginning/);
+        assert.match(stdout, /^1 1 1 first$/m);
+        assert.match(stdout, /dekuper run .*--resume/);
+      },
     );
-    const oldest = copies.at(-1)?.id.slice(0, 10) ?? "";
-    const row = new RegExp(`^count +${oldest} +unfinished +[\\d.]+ \\w+ +\\d{4}-\\d\\d-\\d\\d$`, "m");
-    assert.match((await market.run(["copies"])).stdout, row);
-    assert.notEqual((await market.run(["copies", "clear", oldest])).code, 0);
-    assert.match(
-      (await market.run(["copies", "clear", oldest, "--yes"])).stdout,
-      /with the checkpoint of count/,
-    );
-    assert.deepEqual(await saved(), copies.slice(0, -1));
-  });
 
-  it("goes on from the checkpoint alone, and says so, if only providers of release 0.1.0 are left", async () => {
-    await market.addNode("Old GPUs", 10_000n, { isReleased: true });
-    const preferred = await resume("c");
-    assert.match(preferred.stdout, /^4 4 4 changed$/m);
-    const file = await market.task("count", COUNT, { inputs: ["rate"], rate: "0.02 dUSD" });
-    const { stdout, stderr } = await market.run(["run", file, "--resume", "--to", place("c")]);
-    assert.match(stdout + stderr, /only the checkpoint\s+comes back/);
-    assert.match(stdout, /^1 1 5 second$/m);
-    assert.equal(await read("c/earlier-1/output/step"), "4\n");
+    await t.test(
+      "brings back checkpoint, working folder and /output, with another duration and into the same folder",
+      async () => {
+        const { stdout, stderr } = await resume("a");
+        assert.match(stdout + stderr, /from the checkpoint and 3 saved files of run 0x/);
+        assert.match(stdout, /^2 2 2 changed$/m);
+        assert.deepEqual(
+          [await read("a/output/step"), await read("a/earlier-1/log")],
+          ["2\n", "1 1 1 first\n"],
+        );
+      },
+    );
+
+    await t.test("refuses to fetch the earlier run over the result of the later one", async () => {
+      const [, earlier] = (await market.run(["list", "--json"])).json<{ taskId: string }[]>();
+      const { code, stderr } = await market.run(["fetch", earlier?.taskId ?? "", "--to", place("a")]);
+      assert.equal(code, 1);
+      assert.match(stderr, /has the result of run 0x/);
+    });
+
+    await t.test(
+      "lists a changed input in the plan and lets it win, with this machine's copies if the node has none",
+      async () => {
+        await market.write("rate", "second\n");
+        await market.node.forget();
+        const plan = await market.run(["run", await task("2m"), "--resume", "--dry-run"]);
+        assert.match(plan.stdout, /^changed +rate\b/m);
+        assert.match((await resume("b")).stdout, /^3 3 3 second$/m);
+      },
+    );
+
+    await t.test(
+      "shows this machine's checkpoints with their end, and clears them only when told to",
+      async () => {
+        type Listed = { copies: { id: string; state: string; hasCheckpoint: boolean }[] };
+        const saved = async () =>
+          (await market.run(["copies", "--json"])).json<Listed>().copies.filter((copy) => copy.hasCheckpoint);
+        const copies = await saved();
+        assert.deepEqual(
+          copies.map(({ state }) => state),
+          ["unfinished", "unfinished", "unfinished"],
+        );
+        const oldest = copies.at(-1)?.id.slice(0, 10) ?? "";
+        const row = new RegExp(`^count +${oldest} +unfinished +[\\d.]+ \\w+ +\\d{4}-\\d\\d-\\d\\d$`, "m");
+        assert.match((await market.run(["copies"])).stdout, row);
+        assert.notEqual((await market.run(["copies", "clear", oldest])).code, 0);
+        assert.match(
+          (await market.run(["copies", "clear", oldest, "--yes"])).stdout,
+          /with the checkpoint of count/,
+        );
+        assert.deepEqual(await saved(), copies.slice(0, -1));
+      },
+    );
+
+    await t.test(
+      "goes on from the checkpoint alone, and says so, if only providers of release 0.1.0 are left",
+      async () => {
+        await market.addNode("Old GPUs", 10_000n, { isReleased: true });
+        const preferred = await resume("c");
+        assert.match(preferred.stdout, /^4 4 4 changed$/m);
+        const file = await market.task("count", COUNT, { inputs: ["rate"], rate: "0.02 dUSD" });
+        const { stdout, stderr } = await market.run(["run", file, "--resume", "--to", place("c")]);
+        assert.match(stdout + stderr, /only the checkpoint\s+comes back/);
+        assert.match(stdout, /^1 1 5 second$/m);
+        assert.equal(await read("c/earlier-1/output/step"), "4\n");
+      },
+    );
   });
 });
 
@@ -101,17 +127,19 @@ describe("saved work of several runs", () => {
     return stderr + stdout;
   };
 
-  it("is taken from the newest run that has any, which is named with its age", async () => {
-    for (const flags of [["--env", "N=1"], ["--env", "N=2"], []]) await run(...flags);
-    const [empty, newest] = (await market.list()).map(({ id }) => id.slice(0, 10));
-    const seen = (await run("--resume")).replace(/\s+/g, " ");
-    assert.match(seen, new RegExp(`of run ${newest} .*, saved .*ago.* Run ${empty} is newer, .* after 2 `));
-  });
+  it("is chosen among the runs of one name", async (t) => {
+    await t.test("is taken from the newest run that has any, which is named with its age", async () => {
+      for (const flags of [["--env", "N=1"], ["--env", "N=2"], []]) await run(...flags);
+      const [empty, newest] = (await market.list()).map(({ id }) => id.slice(0, 10));
+      const seen = (await run("--resume")).replace(/\s+/g, " ");
+      assert.match(seen, new RegExp(`of run ${newest} .*, saved .*ago.* Run ${empty} is newer, .* after 2 `));
+    });
 
-  it("is taken from the run that --resume names", async () => {
-    const [, empty, , oldest] = (await market.list()).map(({ id }) => id.slice(0, 10));
-    assert.match(await run("--resume", `${oldest}`), /^after 1$/m);
-    assert.match(await run("--resume", `${empty}`), /^error: Run 0x\w+ saved nothing/m);
+    await t.test("is taken from the run that --resume names", async () => {
+      const [, empty, , oldest] = (await market.list()).map(({ id }) => id.slice(0, 10));
+      assert.match(await run("--resume", `${oldest}`), /^after 1$/m);
+      assert.match(await run("--resume", `${empty}`), /^error: Run 0x\w+ saved nothing/m);
+    });
   });
 
   it("is no input by run:// while a newer run of the name has no result", async () => {

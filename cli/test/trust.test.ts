@@ -19,19 +19,21 @@ describe("a task with secrets", () => {
   };
   const hire: [RegExp, string] = [/Launch on .*\?/s, "y\n"];
 
-  it("asks before it goes to a provider for the first time, and only then", async () => {
-    const declined = await run("declined", [hire, [/Give it HF_TOKEN\?/, "n\n"]]);
-    assert.equal(declined.code, 1);
-    assert.match(declined.seen, new RegExp(`Test GPUs \\(${market.node.address}\\) has never had`));
-    assert.equal(market.node.lastStatus(), undefined);
-    assert.equal((await run("first", [hire, [/Give it HF_TOKEN\?/, "y\n"]])).code, 0);
-    assert.equal((await run("second", [hire])).code, 0);
-  });
+  it("goes to no provider without consent", async (t) => {
+    await t.test("asks before it goes to a provider for the first time, and only then", async () => {
+      const declined = await run("declined", [hire, [/Give it HF_TOKEN\?/, "n\n"]]);
+      assert.equal(declined.code, 1);
+      assert.match(declined.seen, new RegExp(`Test GPUs \\(${market.node.address}\\) has never had`));
+      assert.equal(market.node.lastStatus(), undefined);
+      assert.equal((await run("first", [hire, [/Give it HF_TOKEN\?/, "y\n"]])).code, 0);
+      assert.equal((await run("second", [hire])).code, 0);
+    });
 
-  it("asks again for a cheaper stranger, unless --yes answers", async () => {
-    await market.addNode("Stranger", 10_000n);
-    assert.equal((await run("third", [hire, [/Stranger.*has never had.*Give it/s, "n\n"]])).code, 1);
-    assert.equal((await run("fourth", [], "--yes")).code, 0);
+    await t.test("asks again for a cheaper stranger, unless --yes answers", async () => {
+      await market.addNode("Stranger", 10_000n);
+      assert.equal((await run("third", [hire, [/Stranger.*has never had.*Give it/s, "n\n"]])).code, 1);
+      assert.equal((await run("fourth", [], "--yes")).code, 0);
+    });
   });
 });
 
