@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, before, describe, it } from "node:test";
@@ -10,13 +9,19 @@ import { MarketFixture } from "./market-fixture.ts";
 const market = new MarketFixture();
 const place = (name: string) => join(market.stateDir, name);
 const read = (path: string) => readFile(place(path), "utf8");
+/** Waits for the text, not for the file: a node may save a file that the script has opened and not yet written. */
+const untilHome = (name: string, text: string) =>
+  until(
+    async () => (await read(`${name}/output/step`).catch(() => undefined)) === text,
+    `${name} has ${text}`,
+  );
 
 /** Runs a script that notes its starts beside its code. Its first provider is lost once the note is at home. */
 async function runAndLose(name: string, limits: object) {
   const go = place(`${name}.go`);
   const script = `{ [ -e ${go} ] && echo second || echo first; } >> step; until [ -e ${go} ]; do sleep 0.1; done`;
   const running = market.run(["run", await market.task(name, script, limits), "--to", place(name)]);
-  await until(() => existsSync(place(`${name}/output/step`)));
+  await untilHome(name, "first\n");
   await market.write(`${name}.go`, "");
   return running;
 }
@@ -50,12 +55,14 @@ describe("the files of a lost provider", () => {
 
   it("include what was saved while this machine was off, if the node still has it", async () => {
     const go = place("off.go");
-    const script = `[ -e step ] && exec cat step; echo early > step; until [ -e ${go} ]; do sleep 0.1; done
-      echo late > step; until [ -e ${go}2 ]; do sleep 0.1; done`;
+    // Each text arrives whole, so the node's next save is the one that has it.
+    const [early, late] = [await market.write("early", "early\n"), await market.write("late", "late\n")];
+    const script = `[ -e step ] && exec cat step; mv ${early} step; until [ -e ${go} ]; do sleep 0.1; done
+      mv ${late} step; until [ -e ${go}2 ]; do sleep 0.1; done`;
     const args = ["run", await market.task("off", script, { budget: 1 }), "--to", place("off")];
     {
       await using _ = market.start(args);
-      await until(() => existsSync(place("off/output/step")));
+      await untilHome("off", "early\n");
     }
     const before = broken.lastStatus()?.output?.digest;
     await market.write("off.go", "");
@@ -74,7 +81,7 @@ describe("the files of a lost provider", () => {
     ];
     {
       await using follower = market.start([...args, "--to", place("lost")]);
-      await until(() => existsSync(place("lost/output/step")));
+      await untilHome("lost", "1\n");
       await market.write("go", "");
       await follower.until(/is lost/);
     }

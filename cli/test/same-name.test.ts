@@ -149,16 +149,16 @@ describe("dekuper run without a terminal, while a run of its name is running", (
     const file = await market.task("grid", `echo "lr $lr" > /output/lr; [ $lr = 3 ] || sleep 600`);
     {
       await using first = market.start(["run", file, "--sweep", "lr=1,2"]);
-      await first.until(/^grid-2: /m);
+      await Promise.all([first.until(/^grid-1: lr=1/m), first.until(/^grid-2: lr=2/m)]);
     }
-    const before = await running();
+    const unchanged = await market.listed("grid-1");
     const orders = (await listed()).length;
     assert.equal((await errorOf("run", file, "--sweep", "lr=1,3,4", "--to", "grid")).code, "RUN_EXISTS");
     assert.equal((await listed()).length, orders);
     await using second = market.start(["run", file, "--sweep", "lr=1,3", "--to", "grid", "--replace"]);
     await second.until(/^grid-2: lr=3/m);
     await until(async () => (await running()).length === 1);
-    assert.deepEqual(await running(), before.slice(1));
+    assert.deepEqual(await running(), [unchanged.taskId]);
   });
 });
 

@@ -1,5 +1,6 @@
 /** Both ends of a standby's socket for its tests: `listen PLACE`, and `run PLACE ACT`, which prints `alone` if nobody serves it. */
 import { once } from "node:events";
+import { Socket } from "node:net";
 import { createInterface } from "node:readline/promises";
 import { styleText } from "node:util";
 import type { Caller } from "../src/standby/caller.ts";
@@ -54,6 +55,11 @@ if (role === "listen") {
   await listener.listen();
   console.log("listening");
 } else {
+  // The launcher gives a silent standby up after a second. Only a test of that lets its clock run.
+  if (process.env.GIVES_UP === undefined)
+    Socket.prototype.setTimeout = function (this: Socket) {
+      return this;
+    };
   const { runInStandby } = await import(new URL("../bin/launcher/standby.mjs", import.meta.url).href);
   const code = await runInStandby(JSON.parse(place), ["node", "dekuper", role, act]);
   if (code === undefined) console.log("alone");

@@ -131,7 +131,7 @@ describe("the command", () => {
     assert.deepEqual(await call("tell").ended, ALONE);
     chmodSync(dirname(place.address), 0o700);
     child.kill("SIGSTOP");
-    assert.deepEqual(await call("tell").ended, ALONE);
+    assert.deepEqual(await call("tell", { GIVES_UP: "1" }).ended, ALONE);
     child.kill("SIGCONT");
     await until(async () => (await call("wake").ended).code === 2);
     child.kill("SIGKILL");

@@ -38,13 +38,14 @@ describe("the merged log of several workers", () => {
 });
 
 describe("the merged log on a terminal", () => {
-  it("shows all progress bars live below the finished lines", async () => {
+  it("shows all progress bars live below the finished lines", (t) => {
+    t.mock.timers.enable({ apis: ["setTimeout"] });
     const stdout = Object.assign(new PassThrough(), { isTTY: true, columns: 30, rows: 24 });
     const out = new Terminal({ stdout, stderr: stdout, stdin: stdout } as unknown as Streams, false);
     const log = printMerged(out, 2);
     const screen: string[] = [];
-    const painted = async () => {
-      await new Promise((resolve) => setTimeout(resolve, 150));
+    const painted = () => {
+      t.mock.timers.tick(150);
       const written = String(stdout.read() ?? "").replaceAll("\u001b", "^");
       for (const part of written.split(/(\^\[\d+A\^\[J)/)) {
         const [, up] = /^\^\[(\d+)A/.exec(part) ?? [];
@@ -56,14 +57,10 @@ describe("the merged log on a terminal", () => {
     log.write(1, Buffer.from("begun\n\r10%|█"));
     log.write(0, Buffer.from("\r 5%|"));
     log.write(1, Buffer.from("\r20%|██ and much more than there is room for"));
-    assert.deepEqual(await painted(), [
-      "worker-1 | begun",
-      "worker-0 |  5%|",
-      "worker-1 | 20%|██ and much mo",
-    ]);
+    assert.deepEqual(painted(), ["worker-1 | begun", "worker-0 |  5%|", "worker-1 | 20%|██ and much mo"]);
     log.write(0, Buffer.from("\r 6%|\nsaved\n"));
     log.end();
-    assert.deepEqual(await painted(), [
+    assert.deepEqual(painted(), [
       "worker-1 | begun",
       "worker-0 |  6%|",
       "worker-0 | saved",
