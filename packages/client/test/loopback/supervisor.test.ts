@@ -21,7 +21,7 @@ describe("programs that share an account", () => {
 
   it("order a task once, and do not wait for ever for one that has a question open", async (t) => {
     const { key } = await chain.account({ balance: 5 });
-    const resources = { memory: "64Mi", storage: "64Mi", duration: "1m" };
+    const resources = { memory: "64Mi", storage: "64Mi", duration: "30m" };
     const task = { name: "tuning", template: "batch", command: "sleep 600", resources };
     const stateFolder = scratchFolder({ "task.yaml": JSON.stringify(task) });
     const [path, to] = [join(stateFolder, "task.yaml"), join(stateFolder, "got")];
@@ -35,9 +35,9 @@ describe("programs that share an account", () => {
     await asked.promise;
 
     const { clock } = other.account.host;
-    const later = clock.now() + 121_000;
+    const now = clock.now.bind(clock);
     const onEvent = (event: { kind: string; doing?: string | undefined }) =>
-      event.doing?.includes("has the name tuning open") && t.mock.method(clock, "now", () => later);
+      event.doing?.includes("has the name tuning open") && t.mock.method(clock, "now", () => now() + 121_000);
     await assert.rejects(other.run(path, { to, onEvent }), {
       code: "RUN_EXISTS",
       message: /about to order a run called tuning/,
@@ -57,7 +57,7 @@ describe("programs that share an account", () => {
     asRoot,
     async (t) => {
       const { key } = await chain.account({ balance: 5 });
-      const resources = { memory: "64Mi", storage: "64Mi", duration: "1m" };
+      const resources = { memory: "64Mi", storage: "64Mi", duration: "30m" };
       const task = { name: "cramped", template: "batch", command: "echo begun; sleep 600", resources };
       const folder = scratchFolder({ "task.yaml": JSON.stringify(task) });
       const disk = smallDisk(t, 1);
