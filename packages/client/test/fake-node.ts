@@ -36,6 +36,8 @@ export type FakeAnswers = {
 /** A node with the answers of a test, over real libp2p on loopback. */
 export type FakeNode = Awaited<ReturnType<typeof startFakeNode>>;
 
+const emptyLog = () => ({ bytes: new Uint8Array() as Uint8Array, isEnded: false, gap: [] as number[] });
+
 export async function startFakeNode(network: Network, secret: Uint8Array) {
   const libp2p = await createLibp2p({
     privateKey: privateKeyFromRaw(secret),
@@ -52,7 +54,7 @@ export async function startFakeNode(network: Network, secret: Uint8Array) {
     /** Sealed parts. */
     parts: new Map<Digest, Uint8Array>(),
     /** The first worker's log; it grows while a test runs. `isEnded`: no more follows. `gap`: bytes from here to there are left out. */
-    log: { bytes: new Uint8Array() as Uint8Array, isEnded: false, gap: [] as number[] },
+    log: emptyLog(),
     /** Number of requests that arrived, by kind. */
     asked: [] as ChannelKind[],
     /** Numbers of bytes after which the next transfers break off, one for each. */
@@ -69,7 +71,16 @@ export async function startFakeNode(network: Network, secret: Uint8Array) {
     disconnect: async () => {
       for (const connection of libp2p.getConnections()) await connection.close();
     },
-    stop: async () => libp2p.stop(),
+    /** Forgets all that a test has set or sent, and ends the log for those who still follow it. */
+    reset: (): void => {
+      node.log.isEnded = true;
+      node.parts.clear();
+      Object.assign(node, { answers: {}, log: emptyLog(), asked: [], cuts: [] });
+    },
+    stop: async (): Promise<void> => {
+      node.log.isEnded = true;
+      await libp2p.stop();
+    },
   };
 
   const streams: Partial<Record<ChannelKind, (stream: FramedStream, request: never) => Promise<void>>> = {

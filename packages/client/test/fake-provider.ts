@@ -1,4 +1,4 @@
-import type { Links } from "@dekuper/client";
+import { createNodeLinks } from "@dekuper/client/node";
 import {
   type BundleInfo,
   digestOf,
@@ -35,8 +35,12 @@ export interface FakeProvider {
   bundle(workers: readonly Written[]): Promise<BundleInfo>;
   /** Ends the run with these files, and completes the lease on chain. */
   finish(taskId: Hex, files: Readonly<Record<string, string>>): Promise<void>;
+  /** Makes it answer as it did at its start. */
+  reset(): void;
   stop(): Promise<void>;
 }
+
+const WAITING: RunStatus = { phase: "waiting", attempt: 0, workers: ["pending"] };
 
 export async function startProvider(
   chain: TestChain,
@@ -54,7 +58,7 @@ export async function startProvider(
     operator,
     node,
     started: [],
-    status: { phase: "waiting", attempt: 0, workers: ["pending"] },
+    status: WAITING,
     bundle: async (workers) => {
       const [secrets] = provider.started;
       if (secrets === undefined) throw new Error("nothing was started");
@@ -89,11 +93,16 @@ export async function startProvider(
       };
       await operator.complete(taskId, resultDigest(statement), index);
     },
+    reset: () => {
+      node.reset();
+      Object.assign(node.answers, answers);
+      Object.assign(provider, { started: [], status: WAITING, ratePerHour: undefined, room: undefined });
+    },
     stop: () => node.stop(),
   };
   const rateFor = ({ resources, workers }: Envelope) =>
     provider.ratePerHour ?? rateOf(offer.rates, resources, workers);
-  Object.assign(node.answers, {
+  const answers: FakeNode["answers"] = {
     offer: async ({ envelope }) => {
       const workers = Math.min(envelope.workers, provider.room ?? envelope.workers);
       return { workers, ratePerHour: rateFor({ ...envelope, workers }), hasImage: true };
@@ -112,12 +121,19 @@ export async function startProvider(
       return provider.status;
     },
     status: async () => provider.status,
-  } satisfies FakeNode["answers"]);
+  };
+  provider.reset();
   return provider;
 }
 
-/** Connects to the providers. A search gives the slower ones only a short time after the first offer, which a handshake could use up. */
-export async function connectTo(links: Links, providers: readonly FakeProvider[]): Promise<void> {
+/** Resets the providers, and makes a consumer that has had no run with them. The caller stops its links. */
+export async function newConsumer(chain: TestChain, providers: readonly FakeProvider[], balance: number) {
+  for (const provider of providers) provider.reset();
+  const account = await chain.account({ balance });
+  const { key, market } = account;
+  const links = createNodeLinks({ network: chain.network, key, directory: market.directory });
+  // A search gives the slower providers only a short time after the first offer, which a handshake could use up.
   for (const { operator } of providers)
     await links.ask(operator.address, "status", { taskId: zeroHash, index: 0 });
+  return { ...account, links };
 }

@@ -1,11 +1,13 @@
 /** Runs whose workers are at several providers. */
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
-import { after, describe, it } from "node:test";
+import { after, afterEach, beforeEach, describe, it } from "node:test";
 import {
   bytesFile,
   type FoundOffers,
   fetchRun,
   findOffers,
+  type Links,
+  type Market,
   memorySink,
   prepareTask,
   providersOf,
@@ -13,26 +15,22 @@ import {
   type RunEvent,
   replaceRun,
   runInputsOf,
+  type SpendingKey,
   type StartOptions,
   startRun,
   stopRun,
   watchRun,
 } from "@dekuper/client";
-import { createNodeLinks } from "@dekuper/client/node";
-import { DekuperError, type LeaseRef, MIN_SECONDS, parseTaskFile, type RunStatus } from "@dekuper/protocol";
+import { DekuperError, type LeaseRef, parseTaskFile, type RunStatus } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
-import { PASSED_OVER_SECONDS } from "../../src/order/provider-records.ts";
 import { startTestChain } from "../chain.ts";
-import { connectTo, startProvider } from "../fake-provider.ts";
+import { newConsumer, startProvider } from "../fake-provider.ts";
 import { memoryCheckpoints, memoryRuns } from "../memory-stores.ts";
 
 const running: RunStatus = { phase: "running", attempt: 1, workers: ["running", "running"] };
-/** The shortest lease can end after now. */
-const FORGIVEN_SECONDS = MIN_SECONDS + PASSED_OVER_SECONDS;
 
 const chain = await startTestChain();
 after(() => chain.stop());
-const { market, key } = await chain.account({ balance: 500 });
 /** The cheapest first. */
 const providers = [
   await startProvider(chain, "Ada", 1_000_000n),
@@ -40,11 +38,17 @@ const providers = [
   await startProvider(chain, "Cleo", 3_000_000n),
 ] as const;
 const [ada, bea, cleo] = providers;
-const links = createNodeLinks({ network: chain.network, key, directory: market.directory });
-after(() => Promise.all([links.stop(), ...providers.map((provider) => provider.stop())]));
-await connectTo(links, providers);
+after(() => Promise.all(providers.map((provider) => provider.stop())));
 
 describe("a run at several providers", () => {
+  let market: Market;
+  let key: SpendingKey;
+  let links: Links;
+  beforeEach(async () => {
+    ({ market, key, links } = await newConsumer(chain, providers, 500));
+  });
+  afterEach(() => links.stop());
+
   const prepare = (more: string, salt?: Hex) =>
     prepareTask({
       file: parseTaskFile(
@@ -90,7 +94,6 @@ describe("a run at several providers", () => {
   });
 
   it("passes over a provider that the others do not reach", async () => {
-    const { measure } = bea.node.answers;
     for (const { node } of providers)
       node.answers.measure = async (request) =>
         request.node === bea.operator.address || node === bea.node
@@ -103,7 +106,6 @@ describe("a run at several providers", () => {
       ["the node cannot connect to Bea: no answer"],
     );
     deepEqual(hired(await find("workers: 2\nproviders: 2\nrate: 3.5\n")), [], "Ada and Cleo cost 4");
-    for (const { node } of providers) Object.assign(node.answers, { measure });
   });
 
   it("tells each node who the others are", async () => {
@@ -122,7 +124,6 @@ describe("a run at several providers", () => {
   });
 
   it("hires the next best provider if one fails before the order", async () => {
-    const { quote } = ada.node.answers;
     ada.node.answers.quote = async () => ({ refused: { reason: "busy" } });
     const run = await start("workers: 4\nproviders: 2\n");
     // The others keep their places.
@@ -137,7 +138,6 @@ describe("a run at several providers", () => {
     const asked: string[] = [];
     await stop(await start("providers: 2\n", undefined, async ({ provider }) => asked.push(provider) > 0));
     deepEqual(asked, ["Cleo"], "it is dearer than Ada");
-    Object.assign(ada.node.answers, { quote });
   });
 
   it("hires only as many providers as the limits pay for, also if one raises its price", async (t) => {
@@ -189,7 +189,6 @@ describe("a run at several providers", () => {
   });
 
   it("goes on with another provider for a lost one, and has one log, one result and one bill", async () => {
-    for (const provider of providers) provider.started.length = 0;
     const [store, stores] = [memoryRuns(), [memoryCheckpoints(), memoryCheckpoints()]];
     const checkpoints = (site: number) => stores[site] ?? memoryCheckpoints();
     const more = "workers: 4\nproviders: 2\nbudget: 100 dUSD\n";
@@ -254,7 +253,6 @@ describe("a run at several providers", () => {
   });
 
   it("ends the workers everywhere if the command fails at one provider", async () => {
-    await chain.pass(FORGIVEN_SECONDS); // Bea has failed
     const run = await start("workers: 4\nproviders: 2\n");
     for (const { node } of providers) node.log.isEnded = true;
     ada.status = { ...running, phase: "over", left: { reason: "data-unusable" } };
@@ -271,8 +269,6 @@ describe("a run at several providers", () => {
   });
 
   it("fetches what the others have delivered once a silent provider is stopped", async () => {
-    ada.started.length = 0;
-    await chain.pass(FORGIVEN_SECONDS);
     const run = await start("workers: 4\nproviders: 2\n");
     await ada.finish(run.taskId, { answer: "1" });
     bea.node.answers.status = () => Promise.reject(new Error("away"));
@@ -285,7 +281,6 @@ describe("a run at several providers", () => {
   });
 
   it("hires no replacement for a run without a budget that has cost all that was planned", async () => {
-    await chain.pass(FORGIVEN_SECONDS);
     const run = await start("prepaid: 2h\n");
     await chain.pass(run.order.duration);
     await ada.operator.complete(run.taskId);

@@ -64,10 +64,11 @@ describe("inputs from a bucket", () => {
   });
 
   it("are another version once a file there has changed", async () => {
-    const versions = async () => (await read("[s3://my-data/training]", s3.env)).remoteInputs[0]?.from;
+    await s3.request("/my-data/changing", { method: "PUT", body: "old" });
+    const versions = async () => (await read("[s3://my-data/changing]", s3.env)).remoteInputs[0]?.from;
     const before = await versions();
     assert.equal(await versions(), before);
-    await s3.request("/my-data/training", { method: "PUT", body: "new" });
+    await s3.request("/my-data/changing", { method: "PUT", body: "new" });
     assert.notEqual(await versions(), before);
   });
 

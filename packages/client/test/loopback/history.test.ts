@@ -13,7 +13,9 @@ const DOLLAR = 1_000_000n;
 const random = () => bytesToHex(crypto.getRandomValues(new Uint8Array(32)));
 
 const current = await startTestChain();
-const released = testChainAt(await deployMarket(current.rpcUrl, "test/DemoDollar", { isReleased: true }));
+const deployReleased = async () =>
+  testChainAt(await deployMarket(current.rpcUrl, "test/DemoDollar", { isReleased: true }));
+const released = await deployReleased();
 after(() => current.stop());
 
 /** Hires a node for 3.60 an hour, with one hour prepaid. */
@@ -195,16 +197,18 @@ describe("contracts that keep their runs", () => {
 
 describe("contracts of release 0.1.0", () => {
   it("have their logs read once, go on after an interruption, and then do with an RPC that has pruned them", async (t) => {
-    const { address, hire } = await aDeal(released);
+    const aged = await deployReleased();
+    await aged.control.mine({ blocks: 700 });
+    const { address, hire } = await aDeal(aged);
     const taskId = await hire();
-    await released.control.mine({ blocks: 100 });
+    await aged.control.mine({ blocks: 100 });
     const logStore = logFolder(scratchFolder());
     const interrupt = new AbortController();
     const scan = { signal: interrupt.signal, onProgress: (done: number) => done > 200 && interrupt.abort() };
-    const cut = await behind(t, released, { logBlocks: 100 }, { logStore, scan });
+    const cut = await behind(t, aged, { logBlocks: 100 }, { logStore, scan });
     await rejects(cut.open().runs(address), { name: "AbortError" });
-    const { deploymentBlock } = released.network.deployment;
-    const { rpc, open } = await behind(t, released, { prunedBelow: deploymentBlock + 300 }, { logStore });
+    const { deploymentBlock } = aged.network.deployment;
+    const { rpc, open } = await behind(t, aged, { prunedBelow: deploymentBlock + 300 }, { logStore });
     const runs = await open().runs(address);
     deepEqual(
       runs.map((run) => run.taskId),

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
-import { after, beforeEach, describe, it } from "node:test";
+import { after, afterEach, beforeEach, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   createLinks,
@@ -76,14 +76,13 @@ describe("links to a node over libp2p", () => {
     opened.push(made);
     return made;
   };
-  const links = linksOf();
+  let links: Links;
   beforeEach(() => {
-    node.asked.length = 0;
+    node.reset();
+    links = linksOf();
   });
-  after(async () => {
-    for (const each of opened) await each.stop();
-    await node.stop();
-  });
+  afterEach(() => Promise.all(opened.splice(0).map((each) => each.stop())));
+  after(() => node.stop());
 
   it("says hello once for each connection, before what only a consumer may ask", async () => {
     const seen: (Address | undefined)[] = [];
@@ -132,7 +131,6 @@ describe("links to a node over libp2p", () => {
     await fast.put(address, { taskId, index: 0 }, other);
     deepEqual(node.parts.get(other.name), other.part);
     ok(node.asked.includes("put"));
-    delete node.answers.parts;
   });
 
   it("follows a log across cuts and over a gap, until it has ended", async () => {
@@ -192,13 +190,18 @@ describe("links to a node over libp2p", () => {
     equal(links.presence().get(address)?.heartbeat.freeGpus, 3);
   });
 
-  it("turns a deadline into an error that says so, and remembers the node", async () => {
-    const silent = createServer().listen(0, "127.0.0.1").unref();
+  it("turns a deadline into an error that says so, and remembers the node", async (t) => {
+    const deadline = new AbortController();
+    const silent = createServer((socket) => {
+      t.after(() => socket.destroy());
+      deadline.abort(new DOMException("The time is over.", "TimeoutError"));
+    }).listen(0, "127.0.0.1");
+    t.after(() => silent.close());
     await once(silent, "listening");
     const { port } = silent.address() as AddressInfo;
     const directory = directoryOf([`/ip4/127.0.0.1/tcp/${port}`]);
     const waiting = linksOf({ directory });
-    const late = waiting.ask(address, "status", { taskId, index: 0 }, AbortSignal.timeout(200));
+    const late = waiting.ask(address, "status", { taskId, index: 0 }, deadline.signal);
     await rejects(late, { code: "PEER_UNREACHABLE" });
     equal(waiting.isSilent(address), true);
   });

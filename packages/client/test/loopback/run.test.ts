@@ -1,11 +1,13 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { after, describe, it } from "node:test";
+import { after, afterEach, beforeEach, describe, it } from "node:test";
 import {
   bytesFile,
   fetchRun,
   findOffers,
   findRun,
   isSameWork,
+  type Links,
+  type Market,
   memorySink,
   type PreparedTask,
   prepareTask,
@@ -13,11 +15,11 @@ import {
   type RunEvent,
   replaceRun,
   runName,
+  type SpendingKey,
   type StartProgress,
   startRun,
   watchRun,
 } from "@dekuper/client";
-import { createNodeLinks } from "@dekuper/client/node";
 import {
   DekuperError,
   decodeSpec,
@@ -26,23 +28,28 @@ import {
   specDigest,
   TaskKey,
 } from "@dekuper/protocol";
-import { hexToBytes, stringToBytes } from "viem";
+import { type Address, hexToBytes, stringToBytes } from "viem";
 import { aRun } from "../builders.ts";
 import { startTestChain } from "../chain.ts";
-import { connectTo, startProvider } from "../fake-provider.ts";
+import { newConsumer, startProvider } from "../fake-provider.ts";
 import { memoryRuns } from "../memory-stores.ts";
 
 const chain = await startTestChain();
 after(() => chain.stop());
-const { market, key, address } = await chain.account({ balance: 50 });
 const cheap = await startProvider(chain, "Cheap", 1_000_000n);
 const dear = await startProvider(chain, "Dear", 3_000_000n);
-const links = createNodeLinks({ network: chain.network, key, directory: market.directory });
-after(() => Promise.all([links.stop(), cheap.stop(), dear.stop()]));
-await connectTo(links, [cheap, dear]);
+after(() => Promise.all([cheap.stop(), dear.stop()]));
 
 describe("a run, from the search for a node to its result", () => {
-  const waiting: RunStatus = { phase: "waiting", attempt: 0, workers: ["pending"] };
+  let market: Market;
+  let key: SpendingKey;
+  let address: Address;
+  let links: Links;
+  beforeEach(async () => {
+    ({ market, key, address, links } = await newConsumer(chain, [cheap, dear], 50));
+  });
+  afterEach(() => links.stop());
+
   const running = { phase: "running", attempt: 1, workers: ["running"] } satisfies RunStatus;
   const text = "name: train\ntemplate: batch\ncommand: echo hi\nresources: {gpu: 1, duration: 1h}\n";
   const prepare = (more = "", data = "import torch"): Promise<PreparedTask> =>
@@ -61,7 +68,6 @@ describe("a run, from the search for a node to its result", () => {
   it("orders for as many workers as the provider has free, if the task takes fewer", async () => {
     cheap.room = 3;
     const run = await start(await prepare("workers: 1-8\n"));
-    delete cheap.room;
     equal(run.spec.workers, 3);
     equal(run.order.specDigest, specDigest(run.spec));
     ok(cheap.node.parts.has(run.leases[0]?.sealedSpec ?? "0x"));
@@ -103,7 +109,6 @@ describe("a run, from the search for a node to its result", () => {
     for await (const event of watchRun({ market, links, key, run }))
       if (event.kind === "status" && cheap.started.length > length) break;
       else cheap.status = { ...cheap.status, attempt: cheap.status.attempt + 1 };
-    cheap.status = waiting;
     // A node that is gone keeps its lease. The run is over all the same once its clock has stopped.
     await market.stopLeases(run.taskId);
     await chain.pass(60);
@@ -111,7 +116,6 @@ describe("a run, from the search for a node to its result", () => {
   });
 
   it("follows log and status, and fetches a result that is what node and chain say", async () => {
-    cheap.started.length = 0;
     const run = await start(await prepare());
     cheap.status = { ...running, startedAt: Math.floor(Date.now() / 1000) };
     cheap.node.log.bytes = stringToBytes("epoch 1\n");
@@ -146,7 +150,6 @@ describe("a run, from the search for a node to its result", () => {
   });
 
   it("refuses a result if its statement differs from the chain's, and writes nothing", async () => {
-    cheap.started.length = 0;
     const run = await start(await prepare());
     await cheap.finish(run.taskId, { a: "b" });
     const { result } = cheap.status;
@@ -173,7 +176,6 @@ describe("a run, from the search for a node to its result", () => {
     deepEqual(failed, ["you declined its price."]);
     const accepted = await start(await prepare(), { offers, confirmRate: async () => true });
     deepEqual([providersOf(accepted), accepted.leases[0]?.ratePerHour], ["Cheap", 1_500_000n]);
-    delete cheap.ratePerHour;
   });
 
   it("stays with the node that it hired, even if the RPC failed after sending the order", async () => {
@@ -197,21 +199,17 @@ describe("a run, from the search for a node to its result", () => {
   });
 
   it("skips a node that fails, whatever error it reports", async () => {
-    const { prepare: usual } = cheap.node.answers;
     cheap.node.answers.prepare = async () => {
       throw new DekuperError("INSUFFICIENT_FUNDS", "The consumer is poor.");
     };
     equal(providersOf(await start(await prepare())), "Dear");
-    Object.assign(cheap.node.answers, { prepare: usual });
   });
 
   it("skips a node whose price is valid for years, because the order could be mined at any time", async () => {
-    const { quote } = cheap.node.answers;
     cheap.node.answers.quote = async ({ taskId }) => ({
       quote: await cheap.operator.quote(taskId, 1_000_000n, { expiry: 4_000_000_000 }),
     });
     equal(providersOf(await start(await prepare())), "Dear");
-    Object.assign(cheap.node.answers, { quote });
   });
 
   it("orders nothing without money for the prepaid time, or without coin for a stop", async () => {
