@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { after, before, describe, it } from "node:test";
+import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import { aNetwork } from "../../packages/client/test/builders.ts";
 import { launchBrowser, looksRight, newProfile } from "./browser.ts";
@@ -27,8 +27,13 @@ describe("the dApp while the chain does not answer", () => {
   before(async () => {
     dapp = await serveDapp(NETWORK);
     browser = await launchBrowser();
+  });
+
+  beforeEach(async () => {
     page = await (await newProfile(browser)).newPage();
   });
+
+  afterEach(() => page.context().close());
 
   after(async () => {
     await browser?.close();
@@ -59,6 +64,7 @@ describe("the dApp while the chain does not answer", () => {
   });
 
   it("shows task.yaml in the form, and the command for what needs a login", async () => {
+    await page.goto(`${dapp.url}/submit`);
     await page.getByRole("radio", { name: "task.yaml" }).check();
     await field(page, "task.yaml").fill("{ template: pytorch, timeout: 6h, inputs: [s3://bucket/data] }");
     await page.getByText("This needs your login for AWS").waitFor();
@@ -67,6 +73,7 @@ describe("the dApp while the chain does not answer", () => {
   });
 
   it("names each mistake at its field", async () => {
+    await page.goto(`${dapp.url}/submit`);
     await unfold(page);
     await field(page, "Memory").fill("lots");
     await field(page, "Stop after").fill("soon");
@@ -95,6 +102,8 @@ describe("the dApp while the chain does not answer", () => {
   });
 
   it("runs no inline script, and does not work in a frame", async () => {
+    await page.goto(dapp.url);
+    await page.getByText("RPC_UNAVAILABLE").first().waitFor(); // the app has started
     await page.evaluate(`document.body.append(
       Object.assign(document.createElement("script"), { text: "window.ran = true" }),
       Object.assign(document.createElement("iframe"), { src: "/submit" }))`);

@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { connect } from "node:net";
 import { buffer } from "node:stream/consumers";
-import { after, before, describe, it } from "node:test";
+import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import { WebSocketServer } from "ws";
 import type { Dialed } from "../features/notebook/connection.ts";
 import { PortHttp } from "../features/notebook/port-http.ts";
@@ -12,7 +12,7 @@ import { openSocket } from "../features/notebook/port-socket.ts";
 
 describe("a page's requests to a worker's port", () => {
   let connections = 0;
-  const server = createServer(async (request, response) => {
+  const server = createServer({ keepAliveTimeout: 0 }, async (request, response) => {
     const body = await buffer(request);
     if (request.url === "/huge")
       return void response.writeHead(200, { "content-length": 2 ** 40 }).write("a");
@@ -39,10 +39,7 @@ describe("a page's requests to a worker's port", () => {
       },
     };
   };
-  const http = new PortHttp(dial, [
-    ["host", "localhost"],
-    ["authorization", "ours"],
-  ]);
+  let http: PortHttp;
   const text = async (path: string, method = "GET", body?: string): Promise<string> => {
     const answer = await http.fetch({
       method,
@@ -54,10 +51,15 @@ describe("a page's requests to a worker's port", () => {
   };
 
   before(() => once(server.listen(0, "127.0.0.1"), "listening"));
-  after(() => {
-    http.close();
-    server.close().closeAllConnections();
+  beforeEach(() => {
+    connections = 0;
+    http = new PortHttp(dial, [
+      ["host", "localhost"],
+      ["authorization", "ours"],
+    ]);
   });
+  afterEach(() => http.close());
+  after(() => server.close().closeAllConnections());
 
   it("share six connections, and carry the app's token in place of the page's", async () => {
     const bodies = Array.from({ length: 40 }, (_, at) => "x".repeat(at * 5_000));
@@ -69,6 +71,7 @@ describe("a page's requests to a worker's port", () => {
   });
 
   it("read answers in chunks, without a length and without a body, also after the server has closed idle connections", async () => {
+    await Promise.all([text("/"), text("/")]);
     server.closeIdleConnections();
     assert.equal(await text("/chunks"), "first GET ours ");
     assert.equal(await text("/until-the-end"), "all of it");
