@@ -96,8 +96,8 @@ describe("a run in a browser that has only the key", () => {
 
     await openPage(page, url, "My runs");
     await page.getByRole("article").filter({ hasText: "resumed" }).waitFor();
-    for (const tick of await page.getByRole("checkbox", { name: "Compare gpt-small" }).all())
-      await tick.check();
+    const ticks = page.getByRole("checkbox", { name: "Compare gpt-small" });
+    for (const at of [0, 1]) await ticks.nth(at).check();
     const legend = page.getByRole("region", { name: "Comparison" }).getByRole("listitem");
     for (const label of ["gpt-small, LR=3e-4", "gpt-small, LR=1e-4"]) await legend.getByText(label).waitFor();
   });

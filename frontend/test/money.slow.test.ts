@@ -254,8 +254,14 @@ describe("paying", () => {
     await button(page, /^Browser wallet/).click();
     await page.getByText("Connected: Browser wallet").getByText(shortHex(wallet)).waitFor();
     const add = button(page, /^Add 20\.00 dUSD and [\d.]+ CAM$/);
-    const [coin = ""] = /[\d.]+(?= CAM)/.exec(await add.innerText()) ?? [];
-    await add.click();
+    await add.click({ trial: true });
+    // The amount follows the price of gas, so it is read at the click.
+    const said = await add.evaluate((element: HTMLElement) => {
+      const { innerText } = element;
+      element.click();
+      return innerText;
+    });
+    const [coin = ""] = /[\d.]+(?= CAM)/.exec(said) ?? [];
     await shownBalance(page, "20.00");
     assert.equal((await funds(key.account.address)).coin, parseEther(coin));
     await looksRight(page, "wallet");

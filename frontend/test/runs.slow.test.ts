@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
-import { after, before, describe, it } from "node:test";
+import { after, before, it } from "node:test";
 import { deriveSpendingKey, walletClientOf } from "@dekuper/client";
-import type { Browser, BrowserContext, Page } from "playwright-core";
+import type { Browser } from "playwright-core";
 import { bytesToHex, type Hex } from "viem";
 import { startPublicRpc } from "../../packages/client/test/public-rpc.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
@@ -22,7 +22,7 @@ import {
   RUN,
   stopRun,
 } from "./task-path.ts";
-import { injectWallet, type WalletWindow } from "./test-wallet.ts";
+import { injectWallet } from "./test-wallet.ts";
 
 const signs = scratchFolder();
 /** A line of a script that waits until the test calls `letGo` with this name. */
@@ -44,35 +44,33 @@ exit $((NODE_RANK * 3))
 `;
 const TOKENS = 1_000_000_000n;
 
-describe("runs in a browser, against a node's real peer", () => {
-  let market: LocalMarket;
-  let node: SimulatedNode;
-  let dapp: { url: string; stop(): Promise<void> };
-  let browser: Browser;
-  let context: BrowserContext;
-  let page: Page;
-  let windows: readonly WalletWindow[] = [];
+let market: LocalMarket;
+let node: SimulatedNode;
+let dapp: { url: string; stop(): Promise<void> };
+let browser: Browser;
+
+before(async () => {
+  [market, browser] = await Promise.all([startLocalMarket(), launchBrowser()]);
+  node = await startSimulatedNode(market);
+  dapp = await serveDapp(market.network);
+});
+
+after(async () => {
+  await browser?.close();
+  await dapp?.stop();
+  await node?.stop();
+  await market?.stop();
+});
+
+it("one user's runs in a browser, from the first visit to a new key", async (t) => {
+  await using context = await newProfile(browser, { viewport: { width: 1280, height: 900 } });
+  const key = await market.newAccount(TOKENS);
+  const windows = await injectWallet(context, { network: market.network, key, batches: true });
+  const page = await context.newPage();
   const errors: string[] = [];
+  page.on("pageerror", (error) => errors.push(error.message));
 
-  before(async () => {
-    [market, browser] = await Promise.all([startLocalMarket(), launchBrowser()]);
-    node = await startSimulatedNode(market);
-    dapp = await serveDapp(market.network);
-    context = await newProfile(browser, { viewport: { width: 1280, height: 900 } });
-    const key = await market.newAccount(TOKENS);
-    windows = await injectWallet(context, { network: market.network, key, batches: true });
-    page = await context.newPage();
-    page.on("pageerror", (error) => errors.push(error.message));
-  });
-
-  after(async () => {
-    await browser?.close();
-    await dapp?.stop();
-    await node?.stop();
-    await market?.stop();
-  });
-
-  it("shows a provider that is online, with its price", async () => {
+  await t.test("shows a provider that is online, with its price", async () => {
     await page.goto(dapp.url);
     await button(page, "No GPU").click();
     const card = page.getByRole("article", { name: "simulated.farm" });
@@ -81,12 +79,12 @@ describe("runs in a browser, against a node's real peer", () => {
     await looksRight(page, "gpus");
   });
 
-  it("opens four wallet windows for the first run where the wallet takes batches", async () => {
+  await t.test("opens four wallet windows for the first run where the wallet takes batches", async () => {
     await orderRun(page, dapp.url, { name: "four-windows", script: TRAINING, wallet: "Browser wallet" });
     assert.deepEqual(windows, ["connect", "sign", "sign", "batch"]);
   });
 
-  it("goes on with the log after a reload in the middle of the run", async () => {
+  await t.test("goes on with the log after a reload in the middle of the run", async () => {
     await page.getByRole("log").getByText("step 2").waitFor();
     await page.reload();
     await page.getByRole("log").getByText("step 1").waitFor();
@@ -95,17 +93,23 @@ describe("runs in a browser, against a node's real peer", () => {
     assert.equal(await endOfRun(page), "Done");
   });
 
-  it("shows the files of a finished run, with its metrics as a table, also after a reload", async () => {
-    await openTab(page, "Files");
-    await page.getByText("accuracy").waitFor();
-    await page.reload();
-    await page.getByText("accuracy").waitFor();
-    await openTab(page, "Log");
-    assert.match(await page.getByRole("log").filter({ hasText: "step 6" }).innerText(), /step 1\n.*step 6/s);
-    await looksRight(page, "done");
-  });
+  await t.test(
+    "shows the files of a finished run, with its metrics as a table, also after a reload",
+    async () => {
+      await openTab(page, "Files");
+      await page.getByText("accuracy").waitFor();
+      await page.reload();
+      await page.getByText("accuracy").waitFor();
+      await openTab(page, "Log");
+      assert.match(
+        await page.getByRole("log").filter({ hasText: "step 6" }).innerText(),
+        /step 1\n.*step 6/s,
+      );
+      await looksRight(page, "done");
+    },
+  );
 
-  it("shows the last lines of a failed run, and brings its script back to be fixed", async () => {
+  await t.test("shows the last lines of a failed run, and brings its script back to be fixed", async () => {
     const script = "echo reading\ncat /input/absent.csv\n";
     await orderRun(page, dapp.url, { name: "missing-file", script });
     assert.equal(await endOfRun(page), "Failed");
@@ -117,7 +121,7 @@ describe("runs in a browser, against a node's real peer", () => {
     assert.equal(await field(page, "Command").inputValue(), script);
   });
 
-  it("shows each worker with its log, the loss as a chart, and when one was lost", async () => {
+  await t.test("shows each worker with its log, the loss as a chart, and when one was lost", async () => {
     await orderRun(page, dapp.url, { name: "together", script: TOGETHER, workers: 2 });
     await page.getByRole("log").getByText("1 | rank 1 at step 11").waitFor();
     const loss = page.getByRole("slider", { name: "loss, by step" });
@@ -137,7 +141,7 @@ describe("runs in a browser, against a node's real peer", () => {
     assert.equal(await loss.getAttribute("aria-valuetext"), "0.89 at step 10");
   });
 
-  it("stops a run and keeps what it wrote", async () => {
+  await t.test("stops a run and keeps what it wrote", async () => {
     await orderRun(page, dapp.url, {
       name: "too-slow",
       script: "echo half > /output/half.txt\necho written\nsleep 3600\n",
@@ -150,31 +154,37 @@ describe("runs in a browser, against a node's real peer", () => {
     await page.getByRole("button", { name: "Download half.txt" }).waitFor();
   });
 
-  it("shows the command and its warnings before the order, and that the balance ends first", async () => {
-    await openPage(page, dapp.url, "New run");
-    await field(page, "Command").fill("python3 train.py\nsleep 3600\n");
-    const limit = page.getByLabel("Stop after", { exact: true });
-    await limit.fill("29d");
-    const price = page.getByRole("region", { name: "Machine and price" });
-    await price.getByRole("figure").getByText("python3 train.py").waitFor();
-    await price.getByText("set -e").first().waitFor();
-    await price.getByText(/^Your balance ends this run in/).waitFor();
-    await looksRight(page, "warnings");
-  });
+  await t.test(
+    "shows the command and its warnings before the order, and that the balance ends first",
+    async () => {
+      await openPage(page, dapp.url, "New run");
+      await field(page, "Command").fill("python3 train.py\nsleep 3600\n");
+      const limit = page.getByLabel("Stop after", { exact: true });
+      await limit.fill("29d");
+      const price = page.getByRole("region", { name: "Machine and price" });
+      await price.getByRole("figure").getByText("python3 train.py").waitFor();
+      await price.getByText("set -e").first().waitFor();
+      await price.getByText(/^Your balance ends this run in/).waitFor();
+      await looksRight(page, "warnings");
+    },
+  );
 
-  it("starts a run by Enter on its button but not in a field, and its page repeats that the balance is short", async () => {
-    await page.goto(`${dapp.url}/submit`);
-    await button(page, RUN).click({ trial: true });
-    await field(page, "Name").press("Enter");
-    await field(page, "Name").fill("by-keyboard");
-    await button(page, RUN).click({ trial: true });
-    await button(page, RUN).press("Enter");
-    await page.waitForURL(/\/runs\/0x/);
-    await page.getByRole("heading", { name: /^Running for/ }).waitFor();
-    await page.getByText(/^Your balance ends this run in/).waitFor();
-  });
+  await t.test(
+    "starts a run by Enter on its button but not in a field, and its page repeats that the balance is short",
+    async () => {
+      await page.goto(`${dapp.url}/submit`);
+      await button(page, RUN).click({ trial: true });
+      await field(page, "Name").press("Enter");
+      await field(page, "Name").fill("by-keyboard");
+      await button(page, RUN).click({ trial: true });
+      await button(page, RUN).press("Enter");
+      await page.waitForURL(/\/runs\/0x/);
+      await page.getByRole("heading", { name: /^Running for/ }).waitFor();
+      await page.getByText(/^Your balance ends this run in/).waitFor();
+    },
+  );
 
-  it("lists all runs with their names and endings", async () => {
+  await t.test("lists all runs with their names and endings", async () => {
     await page.getByRole("link", { name: "My runs" }).click();
     for (const [name, ending] of [
       ["four-windows", "Done"],
@@ -187,7 +197,7 @@ describe("runs in a browser, against a node's real peer", () => {
     await looksRight(page, "runs");
   });
 
-  it("explains every payment in the statement, and gives it as CSV and JSON", async () => {
+  await t.test("explains every payment in the statement, and gives it as CSV and JSON", async () => {
     await page.goto(`${dapp.url}/account`);
     await page.getByRole("listitem").filter({ hasText: /^Paid/ }).first().waitFor();
     await looksRight(page, "account");
@@ -201,7 +211,7 @@ describe("runs in a browser, against a node's real peer", () => {
     }
   });
 
-  it("withdraws the balance and opens no other wallet window after the first run", async () => {
+  await t.test("withdraws the balance and opens no other wallet window after the first run", async () => {
     await page.getByLabel("Amount to withdraw").fill("5");
     await button(page, "Review withdrawal").click();
     await button(page, "Withdraw 5.00 dUSD").click();
@@ -209,29 +219,32 @@ describe("runs in a browser, against a node's real peer", () => {
     assert.deepEqual(windows, ["connect", "sign", "sign", "batch"]);
   });
 
-  it("shows the map of a run at two providers, which the command has ordered with the saved key", async (t) => {
-    const other = await startSimulatedNode(market, { name: "Halle 4" });
-    t.after(() => other.stop());
-    const stateDir = scratchFolder({
-      "network.json": JSON.stringify(market.network),
-      "pair.yaml":
-        "template: batch\ncommand: echo $((6 * 7)) begun; sleep 3600\nproviders: 2\nworkers: 4\nduration: 10m\n",
-    });
-    const download = page.waitForEvent("download");
-    await page.getByRole("button", { name: "Save key as a file" }).click();
-    const env = { DEKUPER_KEY: await (await download).path(), DEKUPER_STATE: stateDir };
-    const run = start("dekuper", ["run", `${stateDir}/pair.yaml`, "--to", `${stateDir}/to`], env);
-    t.after(() => run.child.kill("SIGKILL"));
-    t.after(() => page.goto(`${dapp.url}/account`));
-    await run.until(/42 begun/); // the command prints the script too, before it orders
-    await page.goto(`${dapp.url}/runs`);
-    await page.getByRole("link", { name: "pair" }).press("Enter"); // a click may miss while the page loads
-    await page.getByText(/MiB\/s, 50 ms round trip$/).waitFor();
-    await page.getByText(/^Last exchange .* ago$/).waitFor();
-    await looksRight(page, "map");
-  });
+  await t.test(
+    "shows the map of a run at two providers, which the command has ordered with the saved key",
+    async (t) => {
+      const other = await startSimulatedNode(market, { name: "Halle 4" });
+      t.after(() => other.stop());
+      const stateDir = scratchFolder({
+        "network.json": JSON.stringify(market.network),
+        "pair.yaml":
+          "template: batch\ncommand: echo $((6 * 7)) begun; sleep 3600\nproviders: 2\nworkers: 4\nduration: 10m\n",
+      });
+      const download = page.waitForEvent("download");
+      await page.getByRole("button", { name: "Save key as a file" }).click();
+      const env = { DEKUPER_KEY: await (await download).path(), DEKUPER_STATE: stateDir };
+      const run = start("dekuper", ["run", `${stateDir}/pair.yaml`, "--to", `${stateDir}/to`], env);
+      t.after(() => run.child.kill("SIGKILL"));
+      t.after(() => page.goto(`${dapp.url}/account`));
+      await run.until(/42 begun/); // the command prints the script too, before it orders
+      await page.goto(`${dapp.url}/runs`);
+      await page.getByRole("link", { name: "pair" }).press("Enter"); // a click may miss while the page loads
+      await page.getByText(/MiB\/s, 50 ms round trip$/).waitFor();
+      await page.getByText(/^Last exchange .* ago$/).waitFor();
+      await looksRight(page, "map");
+    },
+  );
 
-  it("gives the same key at the second sign-in, with the same runs", async () => {
+  await t.test("gives the same key at the second sign-in, with the same runs", async () => {
     await page.getByRole("button", { name: "Sign out" }).click();
     await page.getByRole("main").getByRole("button", { name: "Sign in" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Browser wallet" }).click();
@@ -240,96 +253,100 @@ describe("runs in a browser, against a node's real peer", () => {
     await page.getByText("four-windows").waitFor();
   });
 
-  it("replaces the key, which still stops its run, and finds both keys at the next sign-in", async () => {
-    const move = page.getByRole("button", { name: /^Move .* to your key$/ });
-    await openPage(page, dapp.url, "Balance");
-    await button(page, "Replace key").click();
-    await page.getByRole("button", { name: "Browser wallet" }).last().click();
-    await page.getByText("If somebody may have your key").waitFor({ state: "detached" });
-    await move.click(); // `by-keyboard` needs the whole balance
-    await page.getByText(/^It keeps .* for its running tasks/).waitFor();
-    await looksRight(page, "former-key");
+  await t.test(
+    "replaces the key, which still stops its run, and finds both keys at the next sign-in",
+    async () => {
+      const move = page.getByRole("button", { name: /^Move .* to your key$/ });
+      await openPage(page, dapp.url, "Balance");
+      await button(page, "Replace key").click();
+      await page.getByRole("button", { name: "Browser wallet" }).last().click();
+      await page.getByText("If somebody may have your key").waitFor({ state: "detached" });
+      await move.click(); // `by-keyboard` needs the whole balance
+      await page.getByText(/^It keeps .* for its running tasks/).waitFor();
+      await looksRight(page, "former-key");
 
-    await openPage(page, dapp.url, "My runs");
-    await page.getByRole("link", { name: "by-keyboard" }).press("Enter");
-    assert.equal(await stopRun(page), "Stopped");
-    await openPage(page, dapp.url, "Balance");
-    await move.click();
-    await page.getByText(/^Balance: [1-9]/).waitFor();
+      await openPage(page, dapp.url, "My runs");
+      await page.getByRole("link", { name: "by-keyboard" }).press("Enter");
+      assert.equal(await stopRun(page), "Stopped");
+      await openPage(page, dapp.url, "Balance");
+      await move.click();
+      await page.getByText(/^Balance: [1-9]/).waitFor();
 
-    await button(page, "Sign out").click();
-    await page.getByRole("main").getByRole("button", { name: "Sign in" }).click();
-    await page.getByRole("dialog").getByRole("button", { name: "Browser wallet" }).click();
-    await page.getByText(/^Balance: [1-9]/).waitFor();
-    await page.getByText(/^Former key/).waitFor();
-  });
+      await button(page, "Sign out").click();
+      await page.getByRole("main").getByRole("button", { name: "Sign in" }).click();
+      await page.getByRole("dialog").getByRole("button", { name: "Browser wallet" }).click();
+      await page.getByText(/^Balance: [1-9]/).waitFor();
+      await page.getByText(/^Former key/).waitFor();
+    },
+  );
 
-  /** Opens the sign-in dialog in a new browser with a wallet. */
-  async function visitor(key: Hex, url: string) {
-    const profile = await newProfile(browser);
-    await injectWallet(profile, { network: market.network, key, batches: true });
-    const page = await profile.newPage();
-    await page.goto(`${url}/account`);
-    await page.getByRole("main").getByRole("button", { name: "Sign in" }).click();
-    return { page, dialog: page.getByRole("dialog"), [Symbol.asyncDispose]: () => profile.close() };
-  }
-
-  it("opens an account of release 0.1.0, and reads its payments from a chosen day behind a public RPC", async (t) => {
-    const { key, market: payer } = await market.account({ wallet: 7 });
-    const released = await deriveSpendingKey(
-      walletClientOf(market.network, key.account),
-      market.network.deployment,
-    );
-    await payer.deposit(7_000_000n, { to: released.account.address });
-    const rpc = await startPublicRpc(t, market.rpcUrl, { logBlocks: 10 });
-    const site = await serveDapp({ ...market.network, rpcUrls: [rpc.url] });
-    t.after(() => site.stop());
-    await using user = await visitor(bytesToHex(key.reveal()), site.url);
-    const { page, dialog } = user;
-    await dialog.getByText("Cannot find your account?").click();
-    await dialog.getByLabel("My wallet has an account from Dekuper 0.1.0").check();
-    await looksRight(page, "sign-in");
-    await dialog.getByRole("button", { name: "Browser wallet" }).click();
-    await dialog.getByRole("button", { name: /^Add 20/ }).waitFor();
-    await page.keyboard.press("Escape");
-    await page.getByText("Balance: 7.00 dUSD").waitFor();
-    await page.getByLabel("Payments since").fill("2020-01-01");
-    await page.getByRole("button", { name: "Show payments" }).click();
-    await page.getByText("+7 dUSD").waitFor();
-    await looksRight(page, "statement-period");
-  });
-
-  it("opens five wallet windows for the first run where the wallet takes no batches", async () => {
-    const other = await newProfile(browser, { viewport: { width: 390, height: 844 }, hasTouch: true });
-    const key = await market.newAccount(TOKENS);
-    const opened = await injectWallet(other, { network: market.network, key, batches: false });
-    const visitor = await other.newPage();
-    await orderRun(visitor, dapp.url, { wallet: "Browser wallet" });
-    assert.deepEqual(opened, ["connect", "sign", "sign", "sign", "transaction"]);
-    await other.close();
-  });
-
-  it("throws nothing on any page", () => {
+  await t.test("throws nothing on any page", () => {
     assert.deepEqual(errors, []);
   });
+});
 
-  it("asks again if the price rises while the user signs in", async (t) => {
-    const rates = { gpuHour: 0n, vCpuHour: 10_000n };
-    const cheap = await startSimulatedNode(market, { name: "cheap", rates });
-    t.after(() => cheap.stop());
-    const fresh = await newProfile(browser);
-    await injectWallet(fresh, {
-      network: market.network,
-      key: await market.newAccount(TOKENS),
-      batches: true,
-    });
-    const page = await fresh.newPage();
-    await openDraft(page, dapp.url, {});
-    await page.getByRole("button", { name: /^Run for 0\.01/ }).click();
-    rates.vCpuHour = 30_000n;
-    await page.getByRole("dialog").getByRole("button", { name: "Browser wallet" }).click();
-    await page.getByText(/^Run for 0\.03/).waitFor();
-    await page.getByRole("button", { name: /^Add 20/ }).click();
-    await page.getByRole("dialog", { name: "Order at this price?" }).getByText("0.03 dUSD").waitFor();
+/** Opens the sign-in dialog in a new browser with a wallet. */
+async function visitor(key: Hex, url: string) {
+  const profile = await newProfile(browser);
+  await injectWallet(profile, { network: market.network, key, batches: true });
+  const page = await profile.newPage();
+  await page.goto(`${url}/account`);
+  await page.getByRole("main").getByRole("button", { name: "Sign in" }).click();
+  return { page, dialog: page.getByRole("dialog"), [Symbol.asyncDispose]: () => profile.close() };
+}
+
+it("opens an account of release 0.1.0, and reads its payments from a chosen day behind a public RPC", async (t) => {
+  const { key, market: payer } = await market.account({ wallet: 7 });
+  const released = await deriveSpendingKey(
+    walletClientOf(market.network, key.account),
+    market.network.deployment,
+  );
+  await payer.deposit(7_000_000n, { to: released.account.address });
+  const rpc = await startPublicRpc(t, market.rpcUrl, { logBlocks: 10 });
+  const site = await serveDapp({ ...market.network, rpcUrls: [rpc.url] });
+  t.after(() => site.stop());
+  await using user = await visitor(bytesToHex(key.reveal()), site.url);
+  const { page, dialog } = user;
+  await dialog.getByText("Cannot find your account?").click();
+  await dialog.getByLabel("My wallet has an account from Dekuper 0.1.0").check();
+  await looksRight(page, "sign-in");
+  await dialog.getByRole("button", { name: "Browser wallet" }).click();
+  await dialog.getByRole("button", { name: /^Add 20/ }).waitFor();
+  await page.keyboard.press("Escape");
+  await page.getByText("Balance: 7.00 dUSD").waitFor();
+  await page.getByLabel("Payments since").fill("2020-01-01");
+  await page.getByRole("button", { name: "Show payments" }).click();
+  await page.getByText("+7 dUSD").waitFor();
+  await looksRight(page, "statement-period");
+});
+
+it("opens five wallet windows for the first run where the wallet takes no batches", async () => {
+  const other = await newProfile(browser, { viewport: { width: 390, height: 844 }, hasTouch: true });
+  const key = await market.newAccount(TOKENS);
+  const opened = await injectWallet(other, { network: market.network, key, batches: false });
+  const visitor = await other.newPage();
+  await orderRun(visitor, dapp.url, { wallet: "Browser wallet" });
+  assert.deepEqual(opened, ["connect", "sign", "sign", "sign", "transaction"]);
+  await other.close();
+});
+
+it("asks again if the price rises while the user signs in", async (t) => {
+  const rates = { gpuHour: 0n, vCpuHour: 10_000n };
+  const cheap = await startSimulatedNode(market, { name: "cheap", rates });
+  t.after(() => cheap.stop());
+  t.after(() => market.deployer.market.retire(cheap.address));
+  await using fresh = await newProfile(browser);
+  await injectWallet(fresh, {
+    network: market.network,
+    key: await market.newAccount(TOKENS),
+    batches: true,
   });
+  const page = await fresh.newPage();
+  await openDraft(page, dapp.url, {});
+  await page.getByRole("button", { name: /^Run for 0\.01/ }).click();
+  rates.vCpuHour = 30_000n;
+  await page.getByRole("dialog").getByRole("button", { name: "Browser wallet" }).click();
+  await page.getByText(/^Run for 0\.03/).waitFor();
+  await page.getByRole("button", { name: /^Add 20/ }).click();
+  await page.getByRole("dialog", { name: "Order at this price?" }).getByText("0.03 dUSD").waitFor();
 });
