@@ -12,8 +12,6 @@ import { TemporaryFolder } from "./lib/temporary-folder.ts";
 import { preparations, quickSuites, slowSuites } from "./suites.ts";
 
 const isCi = process.env.CI === "true";
-/** Suites that run at a time. */
-const JOBS = 3;
 /** CI ends a run after 90 minutes without a report, so the run ends itself before. */
 const CI_LIMIT_MS = 85 * 60_000;
 
@@ -26,6 +24,8 @@ const { values } = parseArgs({
     seed: { type: "string", default: "1" },
   },
 });
+/** Suites that run at a time. */
+const JOBS = values.stress ? 6 : 3;
 const isSlowOnly = (group: string): boolean => !quickSuites.some((suite) => suite.group === group);
 const named = slowSuites.filter(({ group }) => isSlowOnly(group) && values.only?.split(",").includes(group));
 const suites = values.slow ? slowSuites : [...quickSuites, ...named];

@@ -97,7 +97,8 @@ export async function startSimulatedNode(
   const answers: Answers = {
     offer: async ({ envelope }) => {
       const { resources, workers } = envelope;
-      if (running.size >= slots) return { refused: { reason: "busy" } };
+      const busy = [...leases.values()].filter(({ status }) => !["waiting", "over"].includes(status.phase));
+      if (busy.length >= slots) return { refused: { reason: "busy" } };
       return {
         workers,
         ratePerHour: rateOf(rates, resources, workers),

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { readdir } from "node:fs/promises";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
-import { after, describe, it } from "node:test";
+import { beforeEach, describe, it, type TestContext } from "node:test";
 import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { openPartLine } from "@dekuper/client/node";
 import { type AnswerOf, DekuperError, MAX_SEALED_BYTES } from "@dekuper/protocol";
@@ -34,18 +34,23 @@ const policy: ReadPolicy = {
   },
 };
 
-const counts: Record<string, number> = {};
-const count = (event: string, by = 1) => {
-  counts[event] = (counts[event] ?? 0) + by;
-};
-
 async function aServer(t: Ends, port = 0) {
   const store = await aStore(t);
-  return { store, server: await openPartDesk({ host: "127.0.0.1", port, store, count, policy }) };
+  const counts: Record<string, number> = {};
+  const count = (event: string, by = 1) => {
+    counts[event] = (counts[event] ?? 0) + by;
+  };
+  return { store, counts, server: await openPartDesk({ host: "127.0.0.1", port, store, count, policy }) };
 }
 
-describe("the part server", async () => {
-  const { store, server } = await aServer({ after });
+describe("the part server", () => {
+  type Served = Awaited<ReturnType<typeof aServer>>;
+  let store: Served["store"];
+  let counts: Served["counts"];
+  let server: Served["server"];
+  beforeEach(async (t) => {
+    ({ store, counts, server } = await aServer(t as TestContext));
+  });
 
   const lineOf = async (consumer: Address, change: Partial<AnswerOf<"parts">> = {}) =>
     openPartLine("127.0.0.1", { ...(await server.access(consumer)), ...change });
