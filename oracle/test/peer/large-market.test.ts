@@ -94,6 +94,13 @@ describe("the beat of release 0.1.0", () => {
     const [near, far] = await twoNodes(1);
     const current = await aListener(near, topics.paced, topics.released);
     const old = await aListener(near, topics.released);
+    // If the listeners took long to connect, it has forgotten the other node, and the market would be small.
+    const { heartbeatsReceived } = near.peer;
+    await beatUntil(
+      "it hears the other again",
+      [far],
+      () => near.peer.heartbeatsReceived > heartbeatsReceived,
+    );
     await beatUntil("it hears its neighbour", [near, far], () => old.released.length > 5);
     assert.deepEqual([old.hasHeard(near), old.hasHeard(far), current.released], [true, false, []]);
   });

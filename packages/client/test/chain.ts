@@ -70,7 +70,9 @@ export async function startTestChain(token = "test/DemoDollar", { isReleased = f
 /** `control` and `pass` need anvil. */
 export function testChainAt(network: Network, deployerKey: Hex = DEPLOYER) {
   const [rpcUrl = ""] = network.rpcUrls;
-  const control: TestClient = createTestClient({ mode: "anvil", transport: http(rpcUrl) });
+  // Mining takes as long as the machine needs, and a second try would mine the blocks again.
+  const transport = http(rpcUrl, { timeout: 0, retryCount: 0 });
+  const control: TestClient = createTestClient({ mode: "anvil", transport });
   const deployer = accountOf(network, spendingKeyOf(deployerKey));
   return {
     network,
