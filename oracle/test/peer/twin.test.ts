@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
+import { beforeEach, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   canonicalJson,
@@ -17,10 +17,10 @@ import { signHeartbeat } from "../../src/peer/gossip/signed-heartbeat.ts";
 import { aHeartbeat, deployment, eventually, Registry, startTestNode, type TestNode } from "./network.ts";
 import { startStranger } from "./stranger.ts";
 
-const registry = new Registry();
 const key = generatePrivateKey();
 const instances = { one: "01".repeat(16), two: "02".repeat(16), three: "03".repeat(16) };
-const witness = await startTestNode({ registry });
+let registry: Registry;
+let witness: TestNode;
 
 async function start(instanceId: string): Promise<TestNode> {
   const node = await startTestNode({ registry, key, instanceId });
@@ -35,6 +35,11 @@ async function heard(): Promise<string | undefined> {
 }
 
 describe("two daemons under one key", () => {
+  beforeEach(async () => {
+    registry = new Registry();
+    witness = await startTestNode({ registry });
+  });
+
   it("notice each other by their instance ids, and raise no alarm about their own heartbeats", async () => {
     const one = await start(instances.one);
     const seen = { one: new Set<string>(), two: new Set<string>() };

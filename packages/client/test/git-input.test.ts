@@ -61,7 +61,7 @@ describe("a git repository as an input", () => {
   it("leaves the cache when no run has used it for a month", async () => {
     const cache = join(dir, "cache/dekuper/git");
     const old = join(cache, "old");
-    await rm(cache, { recursive: true });
+    await rm(cache, { recursive: true, force: true });
     await mkdir(old, { recursive: true });
     await utimes(old, new Date(), new Date(Date.now() - 31 * 86_400_000));
     await read(`${address}@v1`);
