@@ -20,6 +20,7 @@ const everything: Inputs = ["."];
 /** Groups that start clusters. */
 const onCluster = [
   "integration",
+  "cluster",
   "end-to-end",
   "cases",
   "releases",
@@ -103,7 +104,7 @@ export const preparations: readonly Suite[] = [
   preparation("geth", ["node", "devnet/market/src/geth.ts"], ["chain", "provider"]),
   preparation("the releases", ["node", "test/releases/install.ts"], ["releases"]),
   {
-    ...preparation("the newest Kubernetes", ["node", KUBERNETES, "build"], ["integration"]),
+    ...preparation("the newest Kubernetes", ["node", KUBERNETES, "build"], ["cluster"]),
     env: { DEKUPER_KUBERNETES: "source" },
   },
 ];
@@ -170,9 +171,14 @@ const computing: readonly Suite[] = [
 /** The slowest suites come first, so that short ones fill the end. */
 const tests: readonly Suite[] = [
   clusterTests(
-    "a task's failures",
-    ["test/integration/*.test.ts"],
+    "long runs, frameworks and volumes",
+    ["test/integration/!(market.slow).test.ts"],
     [...network, "test/integration", "test/gpu"],
+  ),
+  clusterTests(
+    "a task's failures",
+    ["test/integration/market.slow.test.ts"],
+    [...network, "test/integration"],
   ),
   {
     ...clusterTests(
@@ -191,7 +197,10 @@ const tests: readonly Suite[] = [
     ),
     isSlow: true,
   },
-  clusterTests("gangs and GPUs", ["oracle/test/integration/*.slow.test.ts"], [...oracle, ...kubernetes]),
+  {
+    ...clusterTests("gangs and GPUs", ["oracle/test/integration/*.slow.test.ts"], [...oracle, ...kubernetes]),
+    group: "cluster",
+  },
   {
     ...clusterTests(
       "realistic jobs",
@@ -240,7 +249,10 @@ const tests: readonly Suite[] = [
     ...clusterTests("managed runs", ["test/managed/*.test.ts"], [...network, "test/managed"]),
     group: "managed",
   },
-  clusterTests("embedded Kubernetes", ["devnet/kubernetes/test/integration/*.test.ts"], kubernetes),
+  {
+    ...clusterTests("embedded Kubernetes", ["devnet/kubernetes/test/integration/*.test.ts"], kubernetes),
+    group: "cluster",
+  },
   nodeTests("browser", "dApp", ["frontend/test/*.test.ts"], [...network, ...frontend]),
   ...(
     [
