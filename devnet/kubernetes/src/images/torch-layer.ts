@@ -134,6 +134,8 @@ export async function writeTorchLayer(
     onLine: (line) =>
       onLine(line.replace(/^I: /, "").replace(/^running --customize-hook.*/, "adding Python packages")),
     endsWholeWithUs: true, // apt, dpkg and tar may outlive mmdebstrap
+    // It can use only one core, and the first start waits for it. The compilers beside it can use all.
+    nice: -10,
     // mmdebstrap then stamps every file with it: the same packages make the same layer.
     env: { ...process.env, SOURCE_DATE_EPOCH: "0", TMPDIR: scratch },
     signal,

@@ -12,6 +12,8 @@ export interface CommandOptions {
   endsWithUs?: boolean;
   /** True to also end its children and mounts then. It gets process and mount namespaces of its own. Needs root. */
   endsWholeWithUs?: boolean;
+  /** Added to the niceness. Below 0, the command gets the processor before others, if this user may ask for that. */
+  nice?: number;
   /** Called with each line of either output stream, as it comes. */
   onLine?: (line: string) => void;
 }
@@ -25,7 +27,8 @@ export function runCommand(
   options: CommandOptions = {},
 ): Promise<string> {
   return new Promise((resolve, reject) => {
-    const [program = "", ...rest] = words([command, ...args], options);
+    const nice = options.nice === undefined ? [] : ["nice", "-n", String(options.nice)];
+    const [program = "", ...rest] = words([...nice, command, ...args], options);
     const { cwd, env, signal } = options;
     const killSignal = options.endsWholeWithUs ? "SIGKILL" : "SIGTERM"; // unshare ignores SIGTERM
     const child = spawn(program, rest, { cwd, env, signal, killSignal });
