@@ -219,7 +219,7 @@ function printOffers(out: Terminal, found: Proposal): void {
       "cost",
       `${out.bold(formatCost(atMost, token))} at most, with ${found.warm ? "the machine's earlier runs and " : ""}${saving} to save the result; you pay by the second`,
     ],
-    ["hires", found.hires > 1 ? `the first ${found.hires} providers, in one transaction` : undefined],
+    ["orders", found.hires > 1 ? `the first ${found.hires} providers, in one transaction` : undefined],
     ["balance", shortfallWith(found) ? free : `${free}, enough for ${formatSeconds(lastsSeconds)}`],
   ]);
 }

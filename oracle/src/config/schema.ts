@@ -30,7 +30,7 @@ export const oracleConfigSchema = z.strictObject({
     .min(1)
     .optional()
     .describe(
-      "RPCs to use instead of those in the network file. Default: `DEKUPER_RPC_URL`. The daemon believes a hire if all RPCs that answer show it.",
+      "RPCs to use instead of those in the network file. Default: `DEKUPER_RPC_URL`. The daemon believes an order if all RPCs that answer show it.",
     ),
   stateDir: z
     .string()
