@@ -36,8 +36,9 @@ export class TemporaryFolder {
     for await (const file of glob(
       [...new Set([PREFIX, PREFIX_IN_MEMORY])].map((prefix) => `${prefix}*${OWNER}`),
     )) {
-      const owner = JSON.parse(await readFile(file, "utf8").catch(() => "null")) as ProcessIdentity | null;
-      if (owner === null || isAlive(owner)) continue;
+      // Another run may be about to write the file, or may have removed it.
+      const owner = await readFile(file, "utf8").catch(() => "");
+      if (owner === "" || isAlive(JSON.parse(owner) as ProcessIdentity)) continue;
       const folder = new TemporaryFolder(file.slice(0, -OWNER.length));
       await folder.remove();
       swept.push(folder.path);
