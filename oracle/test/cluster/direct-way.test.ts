@@ -2,14 +2,16 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import { text } from "node:stream/consumers";
-import { after, before, beforeEach, describe, it } from "node:test";
+import { after, before, beforeEach, describe, it, type TestContext } from "node:test";
 import { type AgentCaller, AgentRefusal } from "../../src/cluster/agents/agent-request.ts";
 import { AGENT_PORT, DirectWay } from "../../src/cluster/agents/direct-way.ts";
 import { aPart } from "../peer/network.ts";
 import { aStore } from "../stores.ts";
 
-/** Loopback addresses that only this test uses: the port is fixed. */
-const [POD, NOBODY, AILING] = ["127.41.7.1", "127.41.7.2", "127.41.7.3"];
+/** A loopback address that only this process uses: the port is fixed, and other test runs may go on beside this one. */
+const ownAddress = (number: number) =>
+  [127, process.pid >> 14, (process.pid >> 6) % 256, (process.pid % 64) * 4 + number].join(".");
+const [POD, NOBODY, AILING] = [ownAddress(1), ownAddress(2), ownAddress(3)];
 /** Puts a part into the pod with a real store. Returns whether it took the direct way. */
 const store = await aStore({ after });
 async function send(way: DirectWay, link: AgentCaller, text = "sealed"): Promise<boolean> {
@@ -19,6 +21,19 @@ async function send(way: DirectWay, link: AgentCaller, text = "sealed"): Promise
   return (
     (await way.transfer(link, (pod) => plane.send(pod, [name], new AbortController().signal))) !== undefined
   );
+}
+
+/** Stops the clock of `AbortSignal.timeout`. The returned function ends the limits that are at most so long. */
+function holdLimits(t: TestContext): (passedMs: number) => void {
+  const limits = new Map<AbortController, number>();
+  t.mock.method(AbortSignal, "timeout", (ms: number) => {
+    const limit = new AbortController();
+    limits.set(limit, ms);
+    return limit.signal;
+  });
+  return (passedMs) => {
+    for (const [limit, ms] of limits) if (ms <= passedMs) limit.abort();
+  };
 }
 
 describe("the direct way to a pod's agent", () => {
@@ -77,9 +92,11 @@ describe("the direct way to a pod's agent", () => {
     assert.equal(await send(way, link), false);
   });
 
-  it("tells an agent that lives from one that is only silent, and from one that is gone", async () => {
+  it("tells an agent that lives from one that is only silent, and from one that is gone", async (t) => {
+    const pass = holdLimits(t);
     let isSilent = false;
-    const ailing = createServer((_, response) => isSilent || response.end());
+    const ailing = createServer((_, response) => (isSilent ? pass(3_000) : response.end()));
+    t.after(() => ailing.close().closeAllConnections());
     await once(ailing.listen(AGENT_PORT, AILING), "listening");
     const way = new DirectWay(AILING, {});
     const seen = [await way.reach()];
@@ -93,9 +110,11 @@ describe("the direct way to a pod's agent", () => {
   });
 
   it("waits for an agent that accepts at once and answers late", async (t) => {
-    const busy = createServer(({ url }, response) =>
-      setTimeout(() => response.end(), url === "/alive" ? 3_500 : 0),
-    );
+    const pass = holdLimits(t);
+    const busy = createServer(({ url }, response) => {
+      if (url === "/alive") pass(3_500);
+      response.end();
+    });
     await once(busy.listen(AGENT_PORT, AILING), "listening");
     t.after(() => busy.close().closeAllConnections());
     const way = new DirectWay(AILING, {});
