@@ -1,26 +1,34 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import type { ServerHttp2Stream } from "node:http2";
-import { after, describe, it } from "node:test";
+import { describe, it, type TestContext } from "node:test";
 import { AgentLink } from "../../src/cluster/agents/agent-link.ts";
 import { until } from "../until.ts";
 import { FakeAgent } from "./fake-agent.ts";
 
 const signal = () => AbortSignal.timeout(180_000);
 
-const links: AgentLink[] = [];
-after(() => Promise.all(links.map((link) => link.stop())));
-
-function connect(agent = new FakeAgent()) {
+function connect(t: TestContext, agent = new FakeAgent()) {
   const heard: (string | undefined)[] = [];
   const link: AgentLink = new AgentLink(agent.open, () => heard.push(link.state?.phase));
-  links.push(link);
+  t.after(() => link.stop());
   return { agent, link, heard };
 }
 
+/** Returns both ends of an answer of which only the head has arrived. */
+async function begunAnswer(agent: FakeAgent, link: AgentLink) {
+  const begun = Promise.withResolvers<ServerHttp2Stream>();
+  agent.answer = () => (stream) => {
+    stream.respond();
+    begun.resolve(stream);
+  };
+  const { bytes } = await link.request({ method: "GET", path: "/log" }, signal());
+  return { stream: await begun.promise, bytes };
+}
+
 describe("the connection to a pod's agent", () => {
-  it("knows the agent's last state, and tells of each change once", async () => {
-    const { agent, link, heard } = connect();
+  it("knows the agent's last state, and tells of each change once", async (t) => {
+    const { agent, link, heard } = connect(t);
     await link.firstTry;
     assert.equal(link.state?.phase, "waiting");
     agent.say({ phase: "running", attempt: 1 });
@@ -30,8 +38,8 @@ describe("the connection to a pod's agent", () => {
     assert.deepEqual(heard, ["waiting", "running", "ended"]);
   });
 
-  it("sends bytes and JSON, and returns what the agent answers", async () => {
-    const { agent, link } = connect();
+  it("sends bytes and JSON, and returns what the agent answers", async (t) => {
+    const { agent, link } = connect(t);
     const part = randomBytes(8 * 2 ** 20);
     agent.answer = ({ path, body }) =>
       path === "/parts/0x1" ? { status: 204 } : { json: { got: JSON.parse(body.toString()) } };
@@ -42,10 +50,10 @@ describe("the connection to a pod's agent", () => {
     assert.equal(agent.seen[1]?.query.get("a"), "1");
   });
 
-  it("throws the agent's own words if that refuses", async () => {
+  it("throws the agent's own words if that refuses", async (t) => {
     const agent = new FakeAgent();
     agent.answer = () => ({ status: 409, json: { error: "The command runs." } });
-    const { link } = connect(agent);
+    const { link } = connect(t, agent);
     await assert.rejects(link.ask({ method: "POST", path: "/open", body: {} }, signal()), {
       name: "AgentRefusal",
       status: 409,
@@ -53,8 +61,8 @@ describe("the connection to a pod's agent", () => {
     });
   });
 
-  it("is renewed after it broke, and keeps the last state in the meantime", async () => {
-    const { agent, link } = connect();
+  it("is renewed after it broke, and keeps the last state in the meantime", async (t) => {
+    const { agent, link } = connect(t);
     await link.firstTry;
     agent.refusal = new Error("no such pod");
     agent.cut();
@@ -67,10 +75,10 @@ describe("the connection to a pod's agent", () => {
     assert.equal(link.state?.phase, "running");
   });
 
-  it("lets requests wait for it, and reports why it cannot be made", async () => {
+  it("lets requests wait for it, and reports why it cannot be made", async (t) => {
     const agent = new FakeAgent();
     agent.refusal = new Error("no such pod");
-    const { link } = connect(agent);
+    const { link } = connect(t, agent);
     const asked = link.ask({ method: "GET", path: "/peer" }, signal());
     await link.firstTry;
     assert.equal(link.state, undefined);
@@ -81,32 +89,27 @@ describe("the connection to a pod's agent", () => {
     });
   });
 
-  it("counts the bytes of an answer as a sign of life", async () => {
-    const { agent, link } = connect();
-    agent.answer = () => (stream) => {
-      stream.respond();
-      setTimeout(() => stream.end("late"), 50);
-    };
-    const { bytes } = await link.request({ method: "GET", path: "/log" }, signal());
+  it("counts the bytes of an answer as a sign of life", async (t) => {
+    const { agent, link } = connect(t);
+    const { stream, bytes } = await begunAnswer(agent, link);
     const before = link.heardAt;
+    stream.end("late");
     for await (const _ of bytes);
     assert.ok(link.heardAt > before);
   });
 
-  it("fails an answer that breaks off, by the agent's reset or with the connection", async () => {
-    const { agent, link } = connect();
+  it("fails an answer that breaks off, by the agent's reset or with the connection", async (t) => {
+    const { agent, link } = connect(t);
     for (const breakOff of [
       (stream: ServerHttp2Stream) => stream.destroy(new Error("the disk failed")),
       () => agent.cut(),
     ]) {
-      agent.answer = () => (stream) => {
-        stream.respond();
-        stream.write("half", () => setTimeout(() => breakOff(stream), 50));
-      };
-      const { bytes } = await link.request({ method: "GET", path: "/log" }, signal());
-      await assert.rejects(async () => {
-        for await (const _ of bytes);
-      });
+      const { stream, bytes } = await begunAnswer(agent, link);
+      stream.write("half");
+      const pieces = bytes[Symbol.asyncIterator]();
+      assert.equal(`${(await pieces.next()).value}`, "half");
+      breakOff(stream);
+      await assert.rejects(pieces.next());
     }
   });
 });

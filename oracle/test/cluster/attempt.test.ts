@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { after, describe, it } from "node:test";
+import { describe, it, type TestContext } from "node:test";
 import { type Digest, sealAll, TaskKey } from "@dekuper/protocol";
 import { bytesToHex, type Hex, hexToBytes } from "viem";
 import { AgentLink } from "../../src/cluster/agents/agent-link.ts";
@@ -13,8 +13,6 @@ import { anOrder } from "./builders.ts";
 import { FakeAgent } from "./fake-agent.ts";
 
 const signal = () => AbortSignal.timeout(180_000);
-const links: AgentLink[] = [];
-after(() => Promise.all(links.map((link) => link.stop())));
 
 const salt: Hex = `0x${"5a".repeat(32)}`;
 const key = new TaskKey(new Uint8Array(32).fill(7), salt);
@@ -53,21 +51,21 @@ async function anInput() {
   };
 }
 
-async function workersWith(agents: readonly FakeAgent[]) {
+async function workersWith(t: TestContext, agents: readonly FakeAgent[]) {
   return Promise.all(
     agents.map(async (agent, rank) => {
       const link = new AgentLink(agent.open, () => undefined);
-      links.push(link);
+      t.after(() => link.stop());
       return { rank, address: `10.0.0.${rank + 1}`, link, state: await link.heard(signal()) };
     }),
   );
 }
 
 describe("an attempt", () => {
-  it("has started only when each agent's state shows it, which may come after its answer", async () => {
+  it("has started only when each agent's state shows it, which may come after its answer", async (t) => {
     const { parts, order } = await anInput();
     const slow = new OpeningAgent([], []);
-    const workers = await workersWith([new OpeningAgent([], []), slow]);
+    const workers = await workersWith(t, [new OpeningAgent([], []), slow]);
     const say = slow.say.bind(slow);
     slow.say = (state) => void setTimeout(() => say(state), 200);
     await startAttempt(anOrder(), workers, order, parts, signal());
@@ -77,12 +75,12 @@ describe("an attempt", () => {
     );
   });
 
-  it("starts at all workers once each has all its files", async () => {
+  it("starts at all workers once each has all its files", async (t) => {
     const { parts, names, order } = await anInput();
     const calls: string[] = [];
     const levels = [names.slice(-1), names.slice(-2, -1), names.slice(0, -2)];
     const agents = [new OpeningAgent(levels, calls), new OpeningAgent(levels, calls)];
-    await startAttempt(anOrder(), await workersWith(agents), order, parts, signal());
+    await startAttempt(anOrder(), await workersWith(t, agents), order, parts, signal());
     for (const agent of agents) assert.deepEqual([...agent.parts].sort(), [...names].sort());
     assert.deepEqual(calls.slice(-2), ["/start", "/start"]);
     assert.ok(!calls.slice(0, -2).includes("/start"));
@@ -97,20 +95,20 @@ describe("an attempt", () => {
     assert.deepEqual(started[1].workers, ["10.0.0.1", "10.0.0.2"]);
   });
 
-  it("starts only where it has not started yet, and first ends the commands of the one before", async () => {
+  it("starts only where it has not started yet, and first ends the commands of the one before", async (t) => {
     const { parts, order } = await anInput();
     const calls: string[][] = [[], []];
     const agents = calls.map((list) => new OpeningAgent([], list));
     agents[0]?.say({ phase: "running", attempt: 2 });
     agents[1]?.say({ phase: "running", attempt: 1 });
-    await startAttempt(anOrder(), await workersWith(agents), { ...order, attempt: 2 }, parts, signal());
+    await startAttempt(anOrder(), await workersWith(t, agents), { ...order, attempt: 2 }, parts, signal());
     assert.deepEqual(calls, [[], ["/stop", "/open", "/start"]]);
   });
 
-  it("does not start if a part is nowhere, and says which", async () => {
+  it("does not start if a part is nowhere, and says which", async (t) => {
     const { names, order } = await anInput();
     const calls: string[] = [];
-    const workers = await workersWith([new OpeningAgent([names], calls)]);
+    const workers = await workersWith(t, [new OpeningAgent([names], calls)]);
     await assert.rejects(startAttempt(anOrder(), workers, order, new MemoryParts(), signal()), {
       code: "BLOB_NOT_FOUND",
     });

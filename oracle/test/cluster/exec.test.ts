@@ -99,10 +99,9 @@ describe("a command in a container", () => {
     });
     const stream = await openExec(api, target, ["x"], signal());
     const pieces = stream[Symbol.asyncIterator]();
-    await pieces.next();
+    let size = (await pieces.next()).value.length;
     await new Promise((resolve) => setTimeout(resolve, 300));
     assert.ok((session?.socket.bufferedAmount ?? 0) > 8 * MIB, "most of it waits at the sender");
-    let size = MIB;
     for (let next = await pieces.next(); !next.done; next = await pieces.next()) size += next.value.length;
     assert.equal(size, 32 * MIB);
   });

@@ -9,9 +9,10 @@ import { FakeAgent } from "./fake-agent.ts";
 const signal = () => AbortSignal.timeout(180_000);
 
 describe("the connection for a worker's sessions", () => {
-  it("is made with the first session, and shared by the next", async () => {
+  it("is made with the first session, and shared by the next", async (t) => {
     const agent = new FakeAgent();
     const sessions = new SessionLink(agent.open);
+    t.after(() => sessions.stop());
     assert.equal(agent.connections, 0);
     agent.join = (stream) => {
       stream.respond();
@@ -39,12 +40,12 @@ describe("the connection for a worker's sessions", () => {
     assert.equal(String((await once(one, "data"))[0]), "hello");
     one.destroy();
     other.destroy();
-    await sessions.stop();
   });
 
-  it("takes little from the worker while its client reads nothing", async () => {
+  it("takes little from the worker while its client reads nothing", async (t) => {
     const agent = new FakeAgent();
     const sessions = new SessionLink(agent.open);
+    t.after(() => sessions.stop());
     let sent = 0;
     agent.join = (stream) => {
       stream.respond();
@@ -60,12 +61,12 @@ describe("the connection for a worker's sessions", () => {
       before = sent;
     assert.ok(sent > 0 && sent < 2 * 2 ** 20, `${sent} bytes wait`);
     session.destroy();
-    await sessions.stop();
   });
 
-  it("says what the agent refuses, by the right code", async () => {
+  it("says what the agent refuses, by the right code", async (t) => {
     const agent = new FakeAgent();
     const sessions = new SessionLink(agent.open);
+    t.after(() => sessions.stop());
     const refuse = (status: number, error: string) => (stream: ServerHttp2Stream) => {
       stream.respond({ ":status": status });
       stream.end(JSON.stringify({ error }));
@@ -79,6 +80,5 @@ describe("the connection for a worker's sessions", () => {
     await assert.rejects(openSession(sessions, { command: [], session: "0xab", isAgain: true }, signal()), {
       code: "WRONG_STATE",
     });
-    await sessions.stop();
   });
 });

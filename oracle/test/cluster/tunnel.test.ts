@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { type AddressInfo, createServer } from "node:net";
+import { type AddressInfo, createServer, type Socket } from "node:net";
 import { it } from "node:test";
 import { TLSSocket } from "node:tls";
 import { openTunnel } from "../../src/cluster/agents/tunnel.ts";
@@ -11,6 +11,7 @@ it("the tunnel's token goes only to the certificate that the agent has named", a
   const request = "req -x509 -newkey ed25519 -nodes -subj /CN=agent -keyout - -out -".split(" ");
   const pem = execFileSync("openssl", request, { encoding: "utf8", stdio: "pipe" });
   const heard: Promise<string>[] = [];
+  const sockets: Socket[] = [];
   const server = createServer((socket) =>
     socket.once("data", () => {
       socket.write("HTTP/1.1 101 Switching Protocols\r\n\r\n");
@@ -25,7 +26,11 @@ it("the tunnel's token goes only to the certificate that the agent has named", a
       );
     }),
   ).listen(0, "127.0.0.1");
-  t.after(() => server.close());
+  server.on("connection", (socket) => sockets.push(socket));
+  t.after(() => {
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  });
   await once(server, "listening");
   const address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
   const open = (certificate: string) =>

@@ -49,16 +49,21 @@ class Pod implements Pick<ClusterDriver, "readLog"> {
 }
 
 function aCapture(t: Ends) {
+  const captures: LogCapture[] = [];
+  t.after(() => Promise.all(captures.map((capture) => capture.stop())));
   const store = closeAfter(t, createLogStore({ dir: scratchFolder(), secret: new Uint8Array(32) }));
   const pod = new Pod();
   const failures: unknown[] = [];
-  const start = () =>
-    new LogCapture({
+  const start = () => {
+    const capture = new LogCapture({
       driver: pod,
       logs: store,
       onFailure: (_, error) => failures.push(error),
       silentMs: 500,
     });
+    captures.push(capture);
+    return capture;
+  };
   const captured = () => text(store.whole({ ...lease, rank: 0 }));
   return { pod, capture: start(), start, captured, store, failures };
 }
@@ -75,7 +80,6 @@ describe("capturing a worker's log", () => {
     await until(async () => (await captured()) === "one\ntwo\n");
     assert.equal(pod.reads, 1);
     assert.ok(((await capture.lastWrite(lease, 1)) ?? 0) > 0);
-    await capture.stop();
   });
 
   it("goes on where it was after a broken stream, and after a restart of the daemon", async (t) => {
@@ -87,10 +91,8 @@ describe("capturing a worker's log", () => {
     assert.equal(failures[0], unreachable);
     pod.broken = undefined;
     pod.printed += "two\n";
-    const again = start();
-    again.follow(lease, first, signal);
+    start().follow(lease, first, signal);
     await until(async () => (await captured()) === "one\ntwo\n");
-    await again.stop();
   });
 
   it("appends the log of a new pod to that of the lost one", async (t) => {
@@ -122,7 +124,6 @@ describe("capturing a worker's log", () => {
     capture.follow(lease, first, signal);
     await until(() => failures.length === 1);
     assert.equal(failures[0], full);
-    await capture.stop();
   });
 });
 

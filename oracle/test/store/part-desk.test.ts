@@ -132,7 +132,7 @@ describe("the part server", () => {
     await assert.rejects(server.access(poor), { code: "INSUFFICIENT_FUNDS" });
   });
 
-  it("is not replaced by another server, whatever certificate that has", async () => {
+  it("is not replaced by another server, whatever certificate that has", async (t) => {
     const options = [
       "-newkey",
       "ec",
@@ -148,12 +148,12 @@ describe("the part server", () => {
     });
     const trusted = getCACertificates();
     setDefaultCACertificates([pem]);
+    t.after(() => setDefaultCACertificates(trusted));
     const impostor = createServer({ key: pem, cert: pem }, (_, response) => response.end());
+    t.after(() => impostor.close().closeAllConnections());
     await once(impostor.listen(0, "127.0.0.1"), "listening");
     const { port } = impostor.address() as AddressInfo;
     await assert.rejects(lineOf(owner, { port }), { code: "PEER_UNREACHABLE" });
-    setDefaultCACertificates(trusted);
-    impostor.close();
   });
 
   it("turns a client of release 0.2.0 away at once, which then uses libp2p", async () => {
