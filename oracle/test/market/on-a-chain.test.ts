@@ -288,7 +288,10 @@ describe("an order that comes", () => {
     assert.deepEqual([await doing(slow), node.cluster.size], ["waiting for the task's data", 2]);
   });
 
-  it("waits while another one of its account needs the balance", async () => {
+  it("waits while another one of its account needs the balance", async (t) => {
+    // An order that is silent for a while makes way.
+    const now = reader.now();
+    t.mock.method(reader, "now", () => now);
     const envelope = envelopeOf(2);
     const poor = await chain.account({ balance: 3 });
     await prepare(poor, envelope);

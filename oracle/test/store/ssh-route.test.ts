@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { type AddressInfo, createConnection, createServer, type Socket } from "node:net";
 import { Writable } from "node:stream";
 import { finished } from "node:stream/promises";
-import { after, describe, it, type TestContext } from "node:test";
+import { beforeEach, describe, it, type TestContext } from "node:test";
 import { createSecureContext, TLSSocket } from "node:tls";
 import { connectSsh, type SshStreams } from "@dekuper/client/node";
 import type { AnswerOf } from "@dekuper/protocol";
@@ -51,16 +51,20 @@ async function aPod(t: TestContext) {
   return { at: `127.0.0.1:${(server.address() as AddressInfo).port}`, tokens, end };
 }
 
-describe("ssh through the part server", async () => {
-  let counted = 0;
-  const desk = await openPartDesk({
-    host: "127.0.0.1",
-    port: 0,
-    store: await aStore({ after }),
-    policy: {} as ReadPolicy,
-    count: (event, by = 1) => {
-      if (event === "session_bytes") counted += by;
-    },
+describe("ssh through the part server", () => {
+  let counted: number;
+  let desk: Awaited<ReturnType<typeof openPartDesk>>;
+  beforeEach(async (t) => {
+    counted = 0;
+    desk = await openPartDesk({
+      host: "127.0.0.1",
+      port: 0,
+      store: await aStore(t as TestContext),
+      policy: {} as ReadPolicy,
+      count: (event, by = 1) => {
+        if (event === "session_bytes") counted += by;
+      },
+    });
   });
   const wayTo = async (pod: { at: string }, consumer = address(1)) => ({
     ...keys,
@@ -144,10 +148,11 @@ describe("ssh through the part server", async () => {
   it("lets one consumer have 64 connections at a time", async (t) => {
     const pod = await aPod(t);
     const open = async (consumer: number) => connect(t, await wayTo(pod, address(consumer)));
-    const [first] = await Promise.all(Array.from({ length: 64 }, () => open(3)));
+    const first = await open(3);
+    for (let more = 0; more < 63; more++) await open(3);
     await assert.rejects(open(3), /leads to no worker/);
     await open(4);
-    first?.leave();
+    first.leave();
     await until(() => open(3).then(Boolean, () => false));
   });
 });
