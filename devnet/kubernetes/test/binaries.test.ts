@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { on, once } from "node:events";
+import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -30,11 +30,11 @@ function recipeOf(name: string, source = 'package main\nfunc main() { println("h
   };
 }
 
-/** Builds in another process, which prints its progress. */
-function buildElsewhere(cacheDir: string, recipes: BinaryRecipe[]) {
+/** Builds in another process, which prints its progress, or passes it to the function whose source is `onProgress`. */
+function buildElsewhere(cacheDir: string, recipes: BinaryRecipe[], onProgress = "console.log") {
   return runElsewhere(`import { ensureBinaries } from "./build/binaries.ts";
     const options = ${JSON.stringify({ cacheDir, recipes })};
-    console.log("in", await ensureBinaries({ ...options, onProgress: console.log }));`);
+    console.log("in", await ensureBinaries({ ...options, onProgress: ${onProgress} }));`);
 }
 
 describe("building the programs", () => {
@@ -76,10 +76,8 @@ describe("building the programs", () => {
 
   it("continues a killed build, and keeps what that one had finished", async () => {
     const recipes = [recipeOf("one"), recipeOf("two")];
-    const child = buildElsewhere(cacheDir, recipes);
-    for await (const [said] of on(child.stdout, "data")) if (said.includes("building two")) break;
-    child.kill("SIGKILL");
-    await once(child, "exit");
+    const dieAtTwo = `(line) => line.includes("building two") && setImmediate(() => process.kill(process.pid, "SIGKILL"))`;
+    assert.deepEqual(await once(buildElsewhere(cacheDir, recipes, dieAtTwo), "exit"), [null, "SIGKILL"]);
     await eventually("the compiler's end", () => processesNaming(cacheDir).length === 0, 20);
     const lines: string[] = [];
     const binDir = await ensureBinaries({ cacheDir, recipes, onProgress: (line) => lines.push(line) });

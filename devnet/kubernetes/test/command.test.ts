@@ -17,11 +17,12 @@ describe("a command that ends with us", () => {
     );
   });
 
-  it("ends with all that it has started, if that is wanted", async () => {
+  it("ends with all that it has started, if that is wanted", async (t) => {
     const name = `sleep 98765${process.pid}`;
     const parent = runElsewhere(`import { runCommand } from "./machine/command.ts";
       await runCommand("sh", ["-c", "${name} & wait"], { endsWholeWithUs: true });`);
-    const isRunning = () => processesNaming(name.replace(" ", "\0")).length > 0;
+    t.after(() => parent.kill("SIGKILL"));
+    const isRunning = () => processesNaming(`${name} `.replaceAll(" ", "\0")).length > 0;
     await eventually("the command's start", isRunning, 20);
     parent.kill("SIGKILL");
     await eventually("the command's end", () => !isRunning(), 20);

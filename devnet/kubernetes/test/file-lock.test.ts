@@ -43,8 +43,11 @@ describe("the lock", () => {
     const path = join(folder, "waited");
     const first = await acquireLock(path);
     let holder: number | undefined;
-    setTimeout(() => first.release(), 120);
-    const second = await acquireLock(path, { waitMs: 60_000, onWait: ({ pid }) => (holder = pid) });
+    const onWait = ({ pid }: { pid: number }) => {
+      holder = pid;
+      first.release();
+    };
+    const second = await acquireLock(path, { waitMs: 60_000, onWait });
     assert.equal(holder, process.pid);
     second.release();
   });
@@ -79,7 +82,8 @@ describe("the lock", () => {
   }
 
   it("goes to one process at a time if several find it stale", async () => {
-    const path = join(folder, "contended");
+    const own = mkdtempSync(join(folder, "contended-"));
+    const path = join(own, "lock");
     writeFileSync(path, JSON.stringify({ ...self, startTicks: "7" }));
     const code = `import { acquireLock } from "./machine/file-lock.ts";
       for (let turn = 0; turn < 20; turn++) {
@@ -90,6 +94,6 @@ describe("the lock", () => {
       }`;
     const exits = await Promise.all([1, 2, 3, 4].map(() => once(runElsewhere(code), "exit")));
     for (const [exitCode] of exits) assert.equal(exitCode, 0);
-    assert.deepEqual(readdirSync(folder), []);
+    assert.deepEqual(readdirSync(own), []);
   });
 });
