@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { writeFiles } from "../../packages/protocol/test/scratch.ts";
 import { root } from "../lib/run-suite.ts";
-import { done, endsWith, oldNode, Project, until } from "./project.ts";
+import { done, endsWith, oldNode, Project } from "./project.ts";
 
 const failed = { code: 1, signal: null };
 const likeMac = { hasFlock: false, standIns: ["npm"] } as const;
@@ -78,7 +78,7 @@ describe("the installed command under an old Node", { concurrency: true, timeout
   it("passes on Ctrl-C", async (t) => {
     const wait = `setInterval(() => {}, 1000); process.once("SIGINT", () => process.exit(130)); console.log("ready");`;
     const command = withMain(new Project(t, likeMac), wait).start([], old);
-    await until("the command is ready", () => command.stdout().includes("ready"));
+    await command.until("the command is ready", () => command.stdout().includes("ready"));
     command.child.kill("SIGINT");
     await endsWith(command, { code: 130, signal: null });
   });

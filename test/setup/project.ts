@@ -35,6 +35,8 @@ export interface SetUp {
   readonly closed: Promise<End>;
   stdout(): string;
   stderr(): string;
+  /** Waits until the condition holds. Fails at once, with its output, if set-up ends before. */
+  until(what: string, holds: () => boolean): Promise<void>;
 }
 
 /** What each stand-in does after it has noted its arguments and waited at the gate. */
@@ -168,12 +170,22 @@ export class Project {
       new Promise<End>((resolve, reject) => {
         child.once("error", reject).once(event, (code, signal) => resolve({ code, signal }));
       });
+    let isClosed = false;
+    child.once("close", () => {
+      isClosed = true;
+    });
     const started: SetUp = {
       child,
       ended: upon("exit"),
       closed: upon("close"),
       stdout: () => output.stdout,
       stderr: () => output.stderr,
+      until: (what, holds) =>
+        until(what, () => {
+          if (holds()) return true;
+          assert.ok(!isClosed, `set-up has ended before ${what}: ${output.stderr}`);
+          return false;
+        }),
     };
     this.#started.push(started);
     return started;
@@ -184,7 +196,7 @@ export class Project {
     const { length } = this.asked(name);
     this.shutGate();
     const setUp = this.start(...how);
-    await until(`${name} is asked`, () => this.asked(name).length > length);
+    await setUp.until(`${name} is asked`, () => this.asked(name).length > length);
     return setUp;
   }
 
@@ -229,7 +241,7 @@ export async function runTwoAtOnce(
 ) {
   const first = await project.startUntil(program, ...how);
   const second = project.start(...how);
-  await until("the second waits", () => /waiting for another set-up \(.+\)/.test(second.stderr()));
+  await second.until("the second waits", () => /waiting for another set-up \(.+\)/.test(second.stderr()));
   await project.openGate();
   await Promise.all([endsWith(first, done), endsWith(second, done)]);
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { delimiter } from "node:path";
 import { describe, it } from "node:test";
-import { done, endsWith, oldNode, Project, runTwoAtOnce, until } from "./project.ts";
+import { done, endsWith, oldNode, Project, runTwoAtOnce } from "./project.ts";
 
 describe("the npm packages", { concurrency: true, timeout: 300_000 }, () => {
   it("are installed by npm ci, once for each version of the lock file", async (t) => {
@@ -53,7 +53,7 @@ describe("the npm packages", { concurrency: true, timeout: 300_000 }, () => {
     const project = new Project(t);
     project.shutGate();
     const setUp = project.start();
-    await until("npm is at work", () => existsSync(project.path("busy-npm")));
+    await setUp.until("npm is at work", () => existsSync(project.path("busy-npm")));
     setUp.child.kill("SIGTERM");
     await endsWith(setUp, { code: null, signal: "SIGTERM" });
     assert.ok(existsSync(project.path("busy-npm")), "npm was stopped amid its work");
@@ -102,11 +102,11 @@ for (const hasFlock of [true, false])
     it("are never installed by two npm at once, even if set-up was killed and its npm still runs", async (t) => {
       const project = new Project(t, { hasFlock });
       const first = await project.startUntil("npm");
-      if (!hasFlock) await until("npm holds the lock too", () => project.lockHolders().length === 2);
+      if (!hasFlock) await first.until("npm holds the lock too", () => project.lockHolders().length === 2);
       first.child.kill("SIGKILL");
       await first.ended;
       const second = project.start();
-      await until("the second waits", () => second.stderr().includes("waiting for another set-up"));
+      await second.until("the second waits", () => second.stderr().includes("waiting for another set-up"));
       await project.openGate();
       await endsWith(second, done);
       const ci = "ci --no-audit --no-fund --loglevel=error";
@@ -258,7 +258,7 @@ describe("the command that set-up runs", { concurrency: true, timeout: 300_000 }
         console.log("ready");
       `);
       const setUp = project.start(["--", "command.mjs"]);
-      await until("the command is ready", () => setUp.stdout().includes("ready"));
+      await setUp.until("the command is ready", () => setUp.stdout().includes("ready"));
       setUp.child.kill(signal);
       await endsWith(setUp, { code: 5, signal: null });
       assert.equal(setUp.stdout(), "ready\ncleaned up\n");
