@@ -101,7 +101,10 @@ async function runAll(): Promise<(SuiteResult | undefined)[]> {
   const results = new Map<Suite, SuiteResult | undefined>();
   const mayRun = ({ group, hasClusters = false }: Suite) => {
     const others = [...running.keys()];
-    const isPrepared = ![...waiting, ...others].some(({ neededBy }) => neededBy?.includes(group));
+    // Clusters wait for every preparation: beside a compiler, their idle parts would take much of the processor for long.
+    const isPrepared = ![...waiting, ...others].some(
+      ({ neededBy }) => neededBy !== undefined && (hasClusters || neededBy.includes(group)),
+    );
     return isPrepared && !(hasClusters && others.filter((one) => one.hasClusters).length >= CLUSTER_SUITES);
   };
   while (waiting.length > 0 && !interrupted.signal.aborted) {

@@ -1,4 +1,5 @@
 import { globSync } from "node:fs";
+import { basename } from "node:path";
 import { GO_BUILD, root, type Suite } from "./lib/run-suite.ts";
 
 const KUBERNETES = "devnet/kubernetes/src/main.ts";
@@ -15,6 +16,14 @@ const kubernetes: Inputs = ["devnet/kubernetes", ...agent];
 const oracle: Inputs = [...protocol, ...agent, "oracle", "deploy"];
 const network: Inputs = [...contracts, ...client, ...kubernetes, ...oracle, "cli", "devnet", "examples"];
 const frontend: Inputs = [...client, "frontend"];
+const endToEnd: Inputs = [
+  ...network,
+  ...frontend,
+  "test/end-to-end",
+  "test/integration",
+  "docs/guides",
+  "README.md",
+];
 const everything: Inputs = ["."];
 
 /** Groups that start clusters. */
@@ -73,11 +82,18 @@ const nodeTests = (
 const inOneProcess = (name: string, args: readonly string[], inputs: Inputs): Suite =>
   nodeTests("units", name, ["--test-isolation=none", ...args], inputs, 1);
 
-/** Tests that start clusters, one file at a time. */
-const clusterTests = (name: string, args: readonly string[], inputs: Inputs): Suite => ({
-  ...nodeTests("integration", name, args, inputs, 1),
+const clusterTests = (group: string, name: string, args: readonly string[], inputs: Inputs): Suite => ({
+  ...nodeTests(group, name, args, inputs, 1),
   hasClusters: true,
 });
+
+/** A suite for each slow file of a folder, such as `integration/split`: each starts its own clusters, and takes minutes. */
+const clusterFiles = (group: string, folder: string, inputs: Inputs): Suite[] =>
+  globSync(`${folder}/*.slow.test.ts`, { cwd: root })
+    .sort()
+    .map((file) =>
+      clusterTests(group, `${group}/${basename(file, ".slow.test.ts")}`, [file], [...inputs, folder]),
+    );
 
 const goTests = (name: string, ...flags: string[]): Suite => ({
   group: "units",
@@ -170,89 +186,35 @@ const computing: readonly Suite[] = [
 
 /** The slowest suites come first, so that short ones fill the end. */
 const tests: readonly Suite[] = [
-  clusterTests(
-    "long runs, frameworks and volumes",
-    ["test/integration/!(market.slow).test.ts"],
-    [...network, "test/integration", "test/gpu"],
-  ),
-  clusterTests(
-    "a task's failures",
-    ["test/integration/market.slow.test.ts"],
-    [...network, "test/integration"],
-  ),
-  {
-    ...clusterTests(
-      "npm start and the command",
-      ["test/end-to-end/*.test.ts"],
-      [...network, ...frontend, "test/end-to-end", "test/integration", "docs/guides", "README.md"],
-    ),
-    group: "end-to-end",
-  },
+  clusterTests("end-to-end", "npm start", ["test/end-to-end/start.test.ts"], endToEnd),
+  ...clusterFiles("integration", "test/integration", [...network, "test/gpu"]),
+  ...clusterFiles("end-to-end", "test/end-to-end", endToEnd),
+  ...clusterFiles("cases", "test/cases", [...network, "frontend/features/draft", "README.md", "docs/guides"]),
+  ...clusterFiles("releases", "test/releases", network),
+  ...clusterFiles("chain", "test/chain", [...network, "test/packages", "scripts"]),
+  ...clusterFiles("provider", "test/provider", [
+    ...network,
+    ...frontend,
+    "test/chain",
+    "test/packages",
+    "scripts",
+    "docs",
+  ]),
+  ...clusterFiles("app", "frontend/test/pods", [...network, ...frontend]),
+  ...clusterFiles("histories", "test/histories", [...network, ...frontend]),
+  ...clusterFiles("managed", "test/managed", network),
   {
     // In one process, so that all files share one cluster.
     ...clusterTests(
+      "integration",
       "cluster driver",
       ["--test-isolation=none", "oracle/test/integration/!(*.slow).test.ts"],
       [...oracle, ...kubernetes],
     ),
     isSlow: true,
   },
-  {
-    ...clusterTests("gangs and GPUs", ["oracle/test/integration/*.slow.test.ts"], [...oracle, ...kubernetes]),
-    group: "cluster",
-  },
-  {
-    ...clusterTests(
-      "realistic jobs",
-      ["test/cases/*.test.ts"],
-      [...network, "test/cases", "frontend/features/draft"],
-    ),
-    group: "cases",
-  },
-  {
-    ...clusterTests(
-      "releases in one market",
-      ["test/releases/*.slow.test.ts"],
-      [...network, "test/releases"],
-    ),
-    group: "releases",
-  },
-  {
-    ...clusterTests(
-      "a market on geth",
-      ["test/chain/*.test.ts"],
-      [...network, "test/chain", "test/packages", "scripts"],
-    ),
-    group: "chain",
-  },
-  {
-    ...clusterTests(
-      "a provider by Helm",
-      ["test/provider/*.test.ts"],
-      [...network, ...frontend, "test/provider", "test/chain", "test/packages", "scripts", "docs"],
-    ),
-    group: "provider",
-  },
-  {
-    ...clusterTests("the app with real pods", ["frontend/test/pods/*.test.ts"], [...network, ...frontend]),
-    group: "app",
-  },
-  {
-    ...clusterTests(
-      "one history in each client",
-      ["test/histories/*.test.ts"],
-      [...network, ...frontend, "test/histories"],
-    ),
-    group: "histories",
-  },
-  {
-    ...clusterTests("managed runs", ["test/managed/*.test.ts"], [...network, "test/managed"]),
-    group: "managed",
-  },
-  {
-    ...clusterTests("embedded Kubernetes", ["devnet/kubernetes/test/integration/*.test.ts"], kubernetes),
-    group: "cluster",
-  },
+  ...clusterFiles("cluster", "oracle/test/integration", [...oracle, ...kubernetes]),
+  ...clusterFiles("cluster", "devnet/kubernetes/test/integration", kubernetes),
   nodeTests("browser", "dApp", ["frontend/test/*.test.ts"], [...network, ...frontend]),
   ...(
     [

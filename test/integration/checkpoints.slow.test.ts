@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { after, describe, it, type TestContext } from "node:test";
+import { after, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { podOf } from "../../devnet/market/src/demo/pod.ts";
 import { pythonPackages } from "../../scripts/python-programs.ts";
@@ -32,7 +32,7 @@ async function fetched(run: FollowedRun, to: string) {
 }
 
 /** Kills a worker's process or its pod at ten random moments. Each start must find a whole checkpoint that is newer than the last. */
-async function killTenTimes(t: TestContext, run: FollowedRun, workers: number) {
+async function killTenTimes(run: FollowedRun, workers: number) {
   let [from, killedAt, last] = [0, performance.now(), -1];
   for (let kills = 0; ; kills++) {
     const { text } = await run.line(BEGAN, from);
@@ -50,7 +50,8 @@ async function killTenTimes(t: TestContext, run: FollowedRun, workers: number) {
     await (kills % 2 === 0
       ? killInPod(podUid, /^[^\0]*python[^\0]*\0(-u\0)?\w+\.py\0/)
       : network.killWorker(record, rank));
-    t.diagnostic(
+    // Not a diagnostic, which is printed at the end: a silent suite counts as stuck.
+    console.log(
       `began after ${step}; killed the ${kills % 2 ? "pod" : "process"} of worker ${rank} after ${delay} ms`,
     );
   }
@@ -63,7 +64,7 @@ describe("a training that is killed at ten random moments always resumes from a 
   const torch = { template: "pytorch", env: { OMP_NUM_THREADS: "1" } };
   const resources = { cpu: 1, memory: "1Gi", storage: "1Gi", duration: "1h" };
 
-  it("with four workers and torch.distributed.checkpoint", async (t) => {
+  it("with four workers and torch.distributed.checkpoint", async () => {
     const task = {
       ...torch,
       name: "sharded",
@@ -73,15 +74,15 @@ describe("a training that is killed at ten random moments always resumes from a 
       resources,
     };
     await using run = await FollowedRun.start(network, { task, from });
-    await killTenTimes(t, run, 4);
+    await killTenTimes(run, 4);
   });
 
-  it("with Trainer", async (t) => {
+  it("with Trainer", async () => {
     const site = pythonPackages("trainers", join(root, "packages/python/test/requirements.txt"));
     const command = "PYTHONPATH=$PWD/site:$PYTHONPATH exec python3 trainer.py";
     const task = { ...torch, name: "trainer", command, inputs: ["trainer.py", site], resources };
     await using run = await FollowedRun.start(network, { task, from });
-    await killTenTimes(t, run, 1);
+    await killTenTimes(run, 1);
   });
 });
 
