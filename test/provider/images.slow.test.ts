@@ -72,7 +72,8 @@ const script = (name: string) => `${process.execPath} ${join(root, name)}`;
 const IMAGES = script("scripts/images.ts");
 /** The market exists, so this only adds the images. */
 const DEPLOY = `cd ${root} && ${script("scripts/found-market.ts")} --name labs --to . --images dist/images/images.json`;
-const namedImages = () => JSON.parse(readFileSync(join(home, "network.json"), "utf8")).images;
+const networkFile = () => JSON.parse(readFileSync(join(home, "network.json"), "utf8"));
+const namedImages = () => networkFile().images;
 const byEnvironment = (password: string) => ({
   DEKUPER_REGISTRY_USER: login.username,
   DEKUPER_REGISTRY_PASSWORD: password,
@@ -132,6 +133,7 @@ describe("a provider of that founder's market", { timeout: 1_800_000 }, () => {
   it("finds only the agent in the network file while the images are private", async () => {
     await shell(DEPLOY);
     assert.deepEqual(namedImages(), { busybox, agent: made().agent });
+    assert.match(networkFile().chart, /^oci:\/\/.*\/dekuper\b/);
   });
 
   it("pulls the chart, the daemon and the agent with a login", async () => {
