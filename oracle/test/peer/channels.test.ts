@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { buffer } from "node:stream/consumers";
-import { beforeEach, describe, it } from "node:test";
+import { describe, it } from "node:test";
 import {
   callGet,
   callLogs,
@@ -31,11 +31,14 @@ const node = await startTestNode({
     },
   },
 });
-/** A node that soon ends a stream on which nothing moves. */
-const anImpatientNode = () => startTestNode({ limits: { streamIdleMs: 3_000 } });
-beforeEach(() => {
-  node.leases.length = 0;
-});
+
+/** Lets the node soon end a stream of `work` on which nothing moves. On a slow machine, it would end others too. */
+async function impatiently(work: () => Promise<unknown>): Promise<void> {
+  const { limits } = (node.peer as unknown as { context: { limits: { streamIdleMs: number } } }).context;
+  const { streamIdleMs } = limits;
+  limits.streamIdleMs = 3_000;
+  await work().finally(() => Object.assign(limits, { streamIdleMs }));
+}
 
 describe("a link", () => {
   it("says for whom a client speaks, as soon as the consumer's key has signed it", async () => {
@@ -74,8 +77,8 @@ describe("a link", () => {
 });
 
 describe("a part", () => {
-  const putTo = async (client: Stranger, { name, bytes }: TestPart, read = async () => bytes, to = node) =>
-    callPut(await client.open(to, "put"), { ...lease, digest: name, size: bytes.length }, read);
+  const putTo = async (client: Stranger, { name, bytes }: TestPart, read = async () => bytes) =>
+    callPut(await client.open(node, "put"), { ...lease, digest: name, size: bytes.length }, read);
 
   it("is put once: a second time its bytes are not wanted", async () => {
     const client = await aCustomer(node);
@@ -88,12 +91,11 @@ describe("a part", () => {
   });
 
   it("is not there if only a piece of it came, and can be put again", async () => {
-    const node = await anImpatientNode();
     const client = await aCustomer(node);
     const part = aPart(randomBytes(MIB));
-    await assert.rejects(putTo(client, part, async () => part.bytes.subarray(0, MIB / 2), node));
+    await assert.rejects(impatiently(() => putTo(client, part, async () => part.bytes.subarray(0, MIB / 2))));
     assert.deepEqual(await node.blobs.lacks([part.name]), [part.name]);
-    await putTo(client, part, async () => part.bytes, node);
+    await putTo(client, part);
   });
 
   it("is refused if its bytes have another name, or its consumer has no money", async () => {
@@ -134,18 +136,18 @@ describe("a log", () => {
 
 describe("a slow reader", () => {
   it("is cut in the end, and the node has sent a few MiB at most", async () => {
-    const node = await anImpatientNode();
     const client = await aCustomer(node);
     const part = aPart(randomBytes(MAX_SEALED_BYTES));
     await node.blobs.put(`${readableBy(client.consumer.address)}tree`, part.name, part.bytes);
     const before = node.counts.blob_bytes_out ?? 0;
     const sent = () => (node.counts.blob_bytes_out ?? 0) - before;
-    const raw = await client.raw(node, "get");
-    raw.pause(); // before the first byte: its window is never opened again
-    const closed = new Promise<void>((resolve) => raw.addEventListener("close", () => resolve()));
-    raw.send(encodeFrame(encodeRequest("get", { digest: part.name })));
-    await eventually("the node has begun", () => sent() > 0);
-    await closed;
+    await impatiently(async () => {
+      const raw = await client.raw(node, "get");
+      raw.pause(); // before the first byte: its window is never opened again
+      raw.send(encodeFrame(encodeRequest("get", { digest: part.name })));
+      await eventually("the node has cut it", () => raw.status !== "open");
+    });
+    assert.ok(sent() > 0, "the node had begun");
     assert.ok(sent() < 6 * MIB, `${sent()} bytes were sent to a reader that reads nothing`);
   });
 });

@@ -6,7 +6,16 @@ import { callPut, encodeRequest, envelopeOf, type FramedStream, MAX_SEALED_BYTES
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
 import { DEFAULT_PEER_LIMITS } from "../../src/peer/options.ts";
 import { aTaskSpec } from "../task-spec.ts";
-import { aPart, eventually, PATIENT_MS, started, startTestNode, type TestNode, taskIdOf } from "./network.ts";
+import {
+  aPart,
+  eventually,
+  PATIENT_MS,
+  started,
+  startTestNode,
+  stopPeersAfterUse,
+  type TestNode,
+  taskIdOf,
+} from "./network.ts";
 import { aCustomer, type Stranger, startStranger } from "./stranger.ts";
 
 const MIB = 2 ** 20;
@@ -27,6 +36,8 @@ async function aSocket(node: TestNode, localAddress: string): Promise<Socket> {
 }
 
 describe("four addresses that take all connections and stay silent", () => {
+  stopPeersAfterUse();
+
   it("do not keep a consumer out", async () => {
     const node = await startTestNode();
     const { most } = DEFAULT_PEER_LIMITS.stranger.connections;
@@ -66,6 +77,8 @@ describe("four addresses that take all connections and stay silent", () => {
 });
 
 describe("streams that say nothing", () => {
+  stopPeersAfterUse();
+
   async function openSilent(node: TestNode, host: string, count: number): Promise<FramedStream[]> {
     const attacker = await aStranger(host);
     return Promise.all(Array.from({ length: count }, () => attacker.open(node, "offer")));
@@ -94,6 +107,8 @@ describe("streams that say nothing", () => {
 });
 
 describe("eight accounts that announce as many parts as they can and send one byte of each", () => {
+  stopPeersAfterUse();
+
   it("leave memory to others", async () => {
     const node = await startTestNode({ limits: { partsInMemory: 8, streamIdleMs: PATIENT_MS } });
     for (let liar = 0; liar < 8; liar++) {
@@ -114,6 +129,8 @@ describe("eight accounts that announce as many parts as they can and send one by
 });
 
 describe("endless requests", () => {
+  stopPeersAfterUse();
+
   const slow = { burst: 16, perSecond: 0.001 };
 
   it("of a host are refused, while other hosts and customers get answers", async () => {

@@ -5,13 +5,15 @@ import { generatePrivateKey } from "viem/accounts";
 import { addressesOfNode } from "../../src/peer/dialer.ts";
 import { AddressHints } from "../../src/peer/gossip/peer-exchange.ts";
 import { hostOf } from "../../src/peer/remote.ts";
-import { aHeartbeat, eventually, nodeOf, Registry, startTestNode } from "./network.ts";
+import { aHeartbeat, eventually, nodeOf, Registry, startTestNode, stopPeersAfterUse } from "./network.ts";
 import { startStranger } from "./stranger.ts";
 
 /** Nobody listens on it. */
 const nowhere = ["/ip4/127.0.0.1/tcp/1"];
 
 describe("finding nodes", () => {
+  stopPeersAfterUse();
+
   it("starts at the registry, and other nodes tell where those are that have moved", async () => {
     const registry = new Registry();
     const middle = await startTestNode({ registry });
@@ -68,6 +70,8 @@ describe("finding nodes", () => {
 });
 
 describe("the addresses that are dialled", () => {
+  stopPeersAfterUse();
+
   const registry = new Registry();
   const node = registry.register(generatePrivateKey(), []);
   const dialled = (multiaddrs: string[], more: string[] = []) =>
@@ -105,6 +109,8 @@ describe("whose limits apply", () => {
 });
 
 describe("starting and stopping", () => {
+  stopPeersAfterUse();
+
   it("names the address that is taken", async () => {
     const one = await startTestNode();
     const taken = one.peer.multiaddrs.find((text) => !text.includes("/ws"))?.split("/p2p/")[0] ?? "";

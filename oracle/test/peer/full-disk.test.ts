@@ -3,27 +3,27 @@ import { execFileSync } from "node:child_process";
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { after, before, describe, it } from "node:test";
+import { describe, it } from "node:test";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { BlobStore } from "../../src/store/blob-store.ts";
 import { createLogStore } from "../../src/store/log-store.ts";
 import { closeAfter, type Ends } from "../close-after.ts";
-import { aStore as storeIn } from "../stores.ts";
+import { aStore } from "../stores.ts";
 import { aPart, type TestPart, taskIdOf } from "./network.ts";
 
 // A small disk is a mount: that takes root, as the embedded cluster does.
 describe("a full disk", { skip: process.getuid?.() !== 0 }, () => {
-  const disk = scratchFolder();
-  before(() => execFileSync("mount", ["-t", "tmpfs", "-o", "size=2m,nr_inodes=1000", "tmpfs", disk]));
-  after(() => execFileSync("umount", [disk]));
-
-  async function aStore(t: Ends, folder: string, minFreeBytes = 0): Promise<BlobStore> {
-    return storeIn(t, { dir: join(disk, folder), minFreeBytes });
+  /** Mounts an empty disk of 2 MiB until the test ends, and starts a store on it. */
+  async function aDisk(t: Ends, minFreeBytes = 0) {
+    const disk = scratchFolder();
+    execFileSync("mount", ["-t", "tmpfs", "-o", "size=2m,nr_inodes=1000", "tmpfs", disk]);
+    t.after(() => execFileSync("umount", ["--lazy", disk])); // the stores close after this
+    return { disk, store: await aStore(t, { dir: join(disk, "parts"), minFreeBytes }) };
   }
   const put = (store: BlobStore, { name, bytes }: TestPart) => store.put("given/all", name, bytes);
 
   it("is DISK_FULL for parts and logs, and everything continues when there is room again", async (t) => {
-    const store = await aStore(t, "parts");
+    const { disk, store } = await aDisk(t);
     const logs = closeAfter(t, createLogStore({ dir: join(disk, "logs"), secret: Buffer.alloc(32) }));
     const log = { taskId: taskIdOf(1), index: 1, rank: 0 };
     const small = aPart("small");
@@ -46,7 +46,7 @@ describe("a full disk", { skip: process.getuid?.() !== 0 }, () => {
   });
 
   it("is DISK_FULL before the last bytes are taken that the node needs for itself", async (t) => {
-    const store = await aStore(t, "careful", 1_900_000);
+    const { store } = await aDisk(t, 1_900_000);
     await assert.rejects(put(store, aPart("a".repeat(200_000))), {
       code: "DISK_FULL",
       message: /nearly full/,
@@ -54,7 +54,7 @@ describe("a full disk", { skip: process.getuid?.() !== 0 }, () => {
   });
 
   it("is DISK_FULL for the smallest part when no byte is left", async (t) => {
-    const store = await aStore(t, "index");
+    const { disk, store } = await aDisk(t);
     await writeFile(join(disk, "ballast"), Buffer.alloc(4_000_000)).catch(() => undefined);
     let refused: unknown;
     for (let index = 0; index < 500 && refused === undefined; index++)

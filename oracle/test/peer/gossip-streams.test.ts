@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { afterEach, describe, it } from "node:test";
+import { beforeEach, describe, it } from "node:test";
 import { keepGossiping } from "@dekuper/protocol";
 import { type GossipSub, gossipsub } from "@libp2p/gossipsub";
 import { identify } from "@libp2p/identify";
@@ -9,7 +9,7 @@ import { noise } from "@libp2p/noise";
 import { tcp } from "@libp2p/tcp";
 import { yamux } from "@libp2p/yamux";
 import { createLibp2p } from "libp2p";
-import { eventually, PATIENT_MS, started } from "./network.ts";
+import { eventually, PATIENT_MS, started, stopPeersAfterUse } from "./network.ts";
 
 const TOPIC = "heartbeats";
 
@@ -38,6 +38,7 @@ async function startGossiping(): Promise<Gossiping> {
 /** What gossipsub keeps: more than its type says. */
 interface Kept {
   readonly peers: Map<string, unknown>;
+  removePeer(peer: unknown): void;
   /** The streams that it writes to. */
   readonly streamsOutbound: Map<string, { rawStream: Stream }>;
 }
@@ -45,21 +46,23 @@ interface Kept {
 const keptBy = ({ services }: Gossiping) => services.pubsub as unknown as Kept;
 const outboundOf = (peer: Gossiping) => keptBy(peer).streamsOutbound;
 
-describe("gossip between two peers whose connection is lost at a bad moment", async () => {
-  const [dialling, listening] = [await startGossiping(), await startGossiping()];
-  const stranger = await startGossiping();
-  afterEach(async () => {
-    for (const peer of [dialling, stranger]) await peer.hangUp(listening.peerId);
-    await eventually("both have ended it", () =>
-      [dialling, listening].every((peer) => peer.getConnections().length === 0),
-    );
+describe("gossip between two peers whose connection is lost at a bad moment", () => {
+  stopPeersAfterUse();
+
+  // A stream that never opens blocks a peer's queue for good, so each test has its own peers.
+  let dialling: Gossiping;
+  let listening: Gossiping;
+  beforeEach(async () => {
+    [dialling, listening] = [await startGossiping(), await startGossiping()];
   });
 
   /** Resolves when both have asked gossipsub to use the connection, as it does when it is identified. */
   async function dial(): Promise<Connection> {
-    const identified = [dialling, listening].map((peer) => once(peer, "peer:identify"));
+    const identified = new Set<Gossiping>();
+    for (const peer of [dialling, listening])
+      peer.addEventListener("peer:identify", () => identified.add(peer), { once: true });
     const connection = await dialling.dial(listening.getMultiaddrs(), { force: true });
-    await Promise.all(identified);
+    await eventually("both have identified it", () => identified.size === 2);
     return connection;
   }
 
@@ -87,7 +90,6 @@ describe("gossip between two peers whose connection is lost at a bad moment", as
 
   it("goes on after one that ended while its stream was opened", async (t) => {
     const kept = t.mock.method(outboundOf(listening), "set");
-    const isKept = Promise.withResolvers<void>();
     const endWithItsStream = ({ detail: connection }: { detail: Connection }) => {
       const open = connection.newStream.bind(connection);
       connection.newStream = async (protocols, options) => {
@@ -95,13 +97,12 @@ describe("gossip between two peers whose connection is lost at a bad moment", as
         if (!stream.protocol.startsWith("/meshsub/")) return stream;
         connection.abort(new Error("cut"));
         await eventually("gossipsub has lost the peer", () => keptBy(listening).peers.size === 0);
-        setTimeout(isKept.resolve, 0); // gossipsub has the stream by then
         return stream;
       };
     };
     listening.addEventListener("connection:open", endWithItsStream, { once: true });
     await dialling.dial(listening.getMultiaddrs());
-    await isKept.promise;
+    await eventually("gossipsub keeps a stream", () => kept.mock.callCount() > 0);
     assert.equal(listening.getConnections().length, 0);
     assert.equal(kept.mock.callCount(), 1, "what this is about: gossipsub keeps the dead stream");
     await eventually("the other has lost it too", () => dialling.getConnections().length === 0);
@@ -135,20 +136,20 @@ describe("gossip between two peers whose connection is lost at a bad moment", as
     assert.equal(other.status, "open");
   });
 
-  it("goes on over a connection on which its stream alone has ended", async () => {
+  it("goes on over a connection on which its stream alone has ended", async (t) => {
     const connection = await dial();
     await areBothTold();
     const [stream] = outboundOf(dialling).values();
+    const losses = [dialling, listening].map((peer) => t.mock.method(keptBy(peer), "removePeer"));
     stream?.rawStream.abort(new Error("cut"));
-    await eventually("nobody is told any more", () =>
-      [dialling, listening].some(({ services }) => services.pubsub.getSubscribers(TOPIC).length === 0),
-    );
+    await eventually("one has lost the other", () => losses.some(({ mock }) => mock.callCount() > 0));
     await areBothTold();
     await areBothHeard();
     assert.equal(connection.status, "open");
   });
 
   it("does not wait for the stream of a stranger that does not answer", async () => {
+    const stranger = await startGossiping();
     const stall = ({ detail: connection }: { detail: Connection }) => {
       const open = connection.newStream.bind(connection);
       connection.newStream = (protocols, options) =>

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
+import { before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   addressOfPublicKey,
@@ -15,11 +15,13 @@ import type { Address } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
 import {
   aHeartbeat,
+  beatUntil,
   deployment,
   eventually,
   nodeOf,
   Registry,
   startTestNode,
+  stopPeersAfterUse,
   type TestNode,
 } from "./network.ts";
 import { startStranger } from "./stranger.ts";
@@ -29,16 +31,27 @@ interface Rpc {
 }
 
 const topic = heartbeatTopic(deployment.chainId, deployment.nodeRegistry);
-const registry = new Registry();
-const aNode = () => startTestNode({ registry });
-const nodes = await Promise.all([aNode(), aNode(), aNode(), aNode()]);
-const [first, second, third, fourth] = nodes;
-await eventually("all are connected", () => nodes.every(({ peer }) => peer.connectedNodes().length === 3));
+
+/** Starts a node in a market, and waits until it is connected to all others. */
+async function aNodeIn(registry: Registry): Promise<TestNode> {
+  const node = await startTestNode({ registry });
+  await eventually("it is connected", () => node.peer.connectedNodes().length === registry.nodes.size - 1);
+  return node;
+}
 
 const knownTo = (seer: TestNode, seen: Address) => seer.peer.presence().get(seen)?.heartbeat;
 
-describe("a node's identity", () => {
-  it("is one key: peer id, registered key and chain address agree", () => {
+describe("four nodes", () => {
+  stopPeersAfterUse();
+
+  const registry = new Registry();
+  let nodes: readonly [TestNode, TestNode, TestNode, TestNode];
+  before(async () => {
+    const aNode = () => aNodeIn(registry);
+    nodes = [await aNode(), await aNode(), await aNode(), await aNode()];
+  });
+
+  it("have one key each: peer id, registered key and chain address agree", () => {
     for (const { key, peer, node } of nodes) {
       const id = peerIdFromString(peer.peerId);
       assert.ok(id.type === "secp256k1");
@@ -48,32 +61,33 @@ describe("a node's identity", () => {
       assert.ok(peer.multiaddrs.every((text) => text.endsWith(`/p2p/${peer.peerId}`)));
     }
   });
-});
 
-describe("heartbeats among four nodes", () => {
-  it("reach all nodes, and make all present", async () => {
-    await eventually("each node sees the three others", async () => {
-      await Promise.all(nodes.map((node) => node.beat()));
-      return nodes.every(({ peer }) => peer.presence().size === 3);
-    });
+  it("are all present to each other by their heartbeats", async () => {
+    await beatUntil("each node sees the three others", nodes, () =>
+      nodes.every(({ peer }) => peer.presence().size === 3),
+    );
     for (const { peer, node } of nodes) {
       assert.ok(!peer.presence().has(node), "a node does not count itself");
       assert.ok(peer.heartbeatsReceived >= 3);
     }
   });
 
-  it("show the newest state of a node", async () => {
-    await eventually("the others see two leases", async () => {
-      await first.beat({ leases: 2, freeGpus: 0 });
-      return nodes.slice(1).every((seer) => knownTo(seer, first.node)?.leases === 2);
-    });
+  it("see the newest state of each other", async () => {
+    const [first, ...others] = nodes;
+    const allSee = (leases: number) => () =>
+      others.every((seer) => knownTo(seer, first.node)?.leases === leases);
+    await beatUntil("the others see no lease", [first], allSee(0));
+    await beatUntil("the others see two leases", [first], allSee(2), { leases: 2, freeGpus: 0 });
   });
 
-  it("end with the node: a silent or unregistered one is not present any more", async () => {
-    await eventually("the third is seen", async () => {
-      await third.beat();
-      return knownTo(fourth, third.node) !== undefined;
-    });
+  it("miss a node that is silent or unregistered", async () => {
+    const [, , third, fourth] = nodes;
+    const since = Date.now();
+    await beatUntil(
+      "the third is seen",
+      [third],
+      () => (knownTo(fourth, third.node)?.issuedAt ?? 0) >= since,
+    );
     fourth.clock.skewMs = 20_000;
     assert.equal(knownTo(fourth, third.node), undefined, "20 seconds later");
     fourth.clock.skewMs = 0;
@@ -86,6 +100,16 @@ describe("heartbeats among four nodes", () => {
 });
 
 describe("heartbeats that do not count", () => {
+  stopPeersAfterUse();
+
+  // These two send no heartbeats, so all that they count comes from a test's voices.
+  const registry = new Registry();
+  let first: TestNode;
+  let second: TestNode;
+  before(async () => {
+    [first, second] = [await aNodeIn(registry), await aNodeIn(registry)];
+  });
+
   /** Connected to one node with a key that is registered, unless a test takes another. */
   async function aVoice(key = generatePrivateKey(), isRegistered = true) {
     const stranger = await startStranger(key);
@@ -93,9 +117,7 @@ describe("heartbeats that do not count", () => {
     if (isRegistered) registry.register(key, []);
     stranger.libp2p.services.pubsub.subscribe(topic);
     await stranger.connect(first);
-    await eventually("the node listens", () =>
-      stranger.libp2p.services.pubsub.getSubscribers(topic).some((id) => id.toString() === first.peer.peerId),
-    );
+    await stranger.untilHeardBy(first, topic);
     const say = async (change: Partial<Heartbeat> | Uint8Array = {}) => {
       const data =
         change instanceof Uint8Array ? change : encodeHeartbeat({ ...aHeartbeat(node), ...change });
@@ -112,10 +134,10 @@ describe("heartbeats that do not count", () => {
     voice: Awaited<ReturnType<typeof aVoice>>,
     change: Partial<Heartbeat> | Uint8Array,
   ) {
-    const before = dropped(first);
+    const earlier = dropped(first);
     const known = knownTo(first, voice.node);
     await voice.say(change);
-    await eventually("it was dropped", () => dropped(first) > before);
+    await eventually("it was dropped", () => dropped(first) > earlier);
     assert.deepEqual(knownTo(first, voice.node), known);
     if (known === undefined) assert.equal(knownTo(second, voice.node), undefined);
   }
@@ -150,7 +172,7 @@ describe("heartbeats that do not count", () => {
     for (let copy = 0; copy < 20; copy++) sender.sendRpc(first.peer.peerId, rpc);
     await isTaken(voice); // it came behind the copies
     const { length } = checks.mock.calls.filter((call) => Buffer.compare(call.arguments[1], signature) === 0);
-    assert.ok(length >= 1 && length < 10, `four nodes checked it ${length} times`);
+    assert.ok(length >= 1 && length < 5, `two nodes checked it ${length} times`);
   });
 
   it("are those of an earlier instance of the same node", async () => {
@@ -186,12 +208,12 @@ describe("heartbeats that do not count", () => {
 
   it("are those that come too fast, so a flood is passed on at a bounded rate", async () => {
     const voice = await aVoice();
-    const before = first.peer.heartbeatsReceived;
+    const earlier = first.peer.heartbeatsReceived;
     const judged = () => first.peer.heartbeatsReceived + dropped(first);
     const [begun, all] = [Date.now(), judged() + 50];
     for (let index = 0; index < 50; index++) await voice.say({ seq: begun + index });
     await eventually("the flood has arrived", () => judged() >= all);
     const most = 1 + Math.ceil((Date.now() - begun) / MIN_HEARTBEAT_GAP_MS);
-    assert.ok(first.peer.heartbeatsReceived - before <= most + 1);
+    assert.ok(first.peer.heartbeatsReceived - earlier <= most + 1);
   });
 });

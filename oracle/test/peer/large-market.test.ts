@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
+import { before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createNodeLinks } from "@dekuper/client/node";
 import {
@@ -15,16 +15,18 @@ import { peerIdFromPrivateKey } from "@libp2p/peer-id";
 import { type Hex, hexToBytes } from "viem";
 import { generatePrivateKey } from "viem/accounts";
 import { Roster } from "../../src/peer/gossip/roster.ts";
-import { sendTo, subscribersOf } from "../../src/peer/gossip/router.ts";
+import { sendTo } from "../../src/peer/gossip/router.ts";
 import { asMessage, signHeartbeat } from "../../src/peer/gossip/signed-heartbeat.ts";
 import {
   aHeartbeat,
+  beatUntil,
   deployment,
   eventually,
   nodeOf,
   Registry,
   started,
   startTestNode,
+  stopPeersAfterUse,
   type TestNode,
 } from "./network.ts";
 import { startStranger } from "./stranger.ts";
@@ -43,10 +45,7 @@ async function aListener(at: TestNode, ...joined: string[]) {
   });
   for (const topic of joined) pubsub.subscribe(topic);
   await stranger.connect(at);
-  await eventually(
-    "they gossip",
-    () => subscribersOf(pubsub, topics.paced).size > 0 && pubsub.getPeers().length > 0,
-  );
+  await stranger.untilHeardBy(at, topics.paced);
   return {
     released,
     hasHeard: ({ node }: TestNode) => released.some((data) => decodeHeartbeat(data)?.node === node),
@@ -60,13 +59,6 @@ async function aListener(at: TestNode, ...joined: string[]) {
   };
 }
 
-const beatUntil = (what: string, nodes: readonly TestNode[], holds: () => boolean) =>
-  eventually(what, async () => {
-    await Promise.all(nodes.map((node) => node.beat()));
-    await sleep(MIN_HEARTBEAT_GAP_MS + 50);
-    return holds();
-  });
-
 async function twoNodes(releasedBeatNodes: number) {
   const options = { registry: new Registry(), limits: { releasedBeatNodes } };
   const nodes = [await startTestNode(options), await startTestNode(options)] as const;
@@ -75,6 +67,8 @@ async function twoNodes(releasedBeatNodes: number) {
 }
 
 describe("the beat of release 0.1.0", () => {
+  stopPeersAfterUse();
+
   it("begins in all of a small market when a released peer listens, and has only the released fields", async () => {
     const [near, far] = await twoNodes(200);
     const current = await aListener(far, topics.paced, topics.released);
@@ -106,21 +100,37 @@ describe("the beat of release 0.1.0", () => {
   });
 });
 
-describe("a market whose nodes send seldom", async () => {
+describe("a market whose nodes send seldom", () => {
+  stopPeersAfterUse();
+
   const registry = new Registry();
-  const options = { registry, limits: { dialedNodes: 1 } };
-  const [hub, other] = [await startTestNode(options), await startTestNode(options)];
-  await beatUntil("they hear each other", [hub, other], () => hub.peer.presence().has(other.node));
   const keys = Array.from({ length: SIGNERS }, generatePrivateKey);
   const signers = keys.map((key) => registry.register(key, []).node);
-  const [first = hub.node] = signers;
-  const { forward } = await aListener(hub, topics.paced);
-  await eventually("both have heard all", async () => {
-    const missing = keys.filter((_, at) => !other.peer.presence().has(signers[at] ?? first));
-    await Promise.all(missing.map(forward));
-    await sleep(500);
-    return missing.length === 0;
+  const first = signers[0] ?? assert.fail();
+  let hub: TestNode;
+  let forward: (key: Hex) => Promise<void>;
+  before(async () => {
+    hub = await startTestNode({ registry, limits: { dialedNodes: 1 } });
+    ({ forward } = await aListener(hub, topics.paced));
+    await untilAllAreHeardBy(hub);
   });
+
+  const untilAllAreHeardBy = ({ peer }: TestNode) =>
+    eventually("it has heard all", async () => {
+      const heard = peer.presence();
+      const missing = keys.filter((_, at) => !heard.has(signers[at] ?? first));
+      await Promise.all(missing.map(forward));
+      if (missing.length > 0) await sleep(500);
+      return missing.length === 0;
+    });
+
+  /** Starts a registered node that dials the hub alone, and hears the market through it. */
+  async function aNodeAtHub(key = generatePrivateKey()): Promise<TestNode> {
+    registry.register(key, []);
+    const onlyHub = Object.assign(new Registry(), { find: (node: Hex) => registry.find(node) });
+    onlyHub.register(hub.key, hub.peer.multiaddrs);
+    return startTestNode({ registry: onlyHub, key });
+  }
 
   function aClient() {
     const network = { name: "test", local: true, rpcUrls: [], deployment, images: {} };
@@ -167,6 +177,8 @@ describe("a market whose nodes send seldom", async () => {
   });
 
   it("hears a node stretch its interval, and shorten it when it stops", async () => {
+    const other = await aNodeAtHub();
+    await untilAllAreHeardBy(other);
     const promised = () => hub.peer.presence().get(other.node)?.heartbeat.intervalMs ?? 0;
     await beatUntil("it is stretched", [other], () => promised() > heartbeatIntervalMs(SIGNERS));
     await sleep(MIN_HEARTBEAT_GAP_MS);
@@ -175,15 +187,9 @@ describe("a market whose nodes send seldom", async () => {
   });
 
   it("still tells two daemons with one key about each other", async () => {
-    const onlyHub = Object.assign(new Registry(), { find: (node: Hex) => registry.find(node) });
-    onlyHub.register(hub.key, hub.peer.multiaddrs);
-    const twins = [await startTestNode({ registry: onlyHub, key: other.key })];
-    await eventually("the first hears the market", async () => {
-      await Promise.all(keys.map(forward));
-      await sleep(1_000);
-      return twins.every(({ peer }) => peer.presence().size >= SIGNERS);
-    });
-    twins.push(await startTestNode({ registry: onlyHub, key: other.key }));
+    const one = await aNodeAtHub();
+    await untilAllAreHeardBy(one);
+    const twins = [one, await aNodeAtHub(one.key)];
     await beatUntil("both know", twins, () => twins.every(({ counts }) => counts.twin_heartbeats));
   });
 });

@@ -1,11 +1,13 @@
 import { createHash, randomBytes } from "node:crypto";
 import { join } from "node:path";
-import { after } from "node:test";
+import { after, afterEach, before, beforeEach } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   addressOfPublicKey,
   type Digest,
   type DirectoryNode,
   type Heartbeat,
+  MIN_HEARTBEAT_GAP_MS,
   type PeerDirectory,
   type RunStatus,
   registryPublicKey,
@@ -27,9 +29,26 @@ export { deployment };
 /** A time limit that no test reaches, also on a slow machine. */
 export const PATIENT_MS = 600_000;
 
-/** Nodes and other peers that are stopped after the file's last test. */
+/** Nodes and other peers that are stopped after the last test of the process, or by `stopPeersAfterUse`. */
 export const started: { stop(): unknown }[] = [];
-after(() => Promise.all(started.map((one) => one.stop())));
+const stopAllBut = (first: number) => Promise.all(started.splice(first).map((one) => one.stop()));
+after(() => stopAllBut(0));
+
+/**
+ * Stops what a test or a hook of this suite starts, when the test or the suite ends. Peers that live on keep gossiping, and take
+ * processor time from all later tests. Call it before the suite's other hooks.
+ */
+export function stopPeersAfterUse(): void {
+  const earlier = { thanSuite: 0, thanTest: 0 };
+  before(() => {
+    earlier.thanSuite = started.length;
+  });
+  beforeEach(() => {
+    earlier.thanTest = started.length;
+  });
+  afterEach(() => stopAllBut(earlier.thanTest));
+  after(() => stopAllBut(earlier.thanSuite));
+}
 
 /** The registry, as all nodes of a test see it. */
 export class Registry implements PeerDirectory {
@@ -172,3 +191,16 @@ export function aPart(content: string | Uint8Array): TestPart {
 
 /** Waits for what the network brings about by itself. Never asserts how fast. */
 export const eventually = (what: string, holds: () => boolean | Promise<boolean>) => until(holds, what);
+
+/** Lets these nodes send heartbeats, as often as others accept them, until something holds. */
+export const beatUntil = (
+  what: string,
+  nodes: readonly TestNode[],
+  holds: () => boolean,
+  change: Partial<Heartbeat> = {},
+) =>
+  eventually(what, async () => {
+    await Promise.all(nodes.map((node) => node.beat(change)));
+    await sleep(MIN_HEARTBEAT_GAP_MS + 50);
+    return holds();
+  });

@@ -17,7 +17,8 @@ import { multiaddr } from "@multiformats/multiaddr";
 import { createLibp2p } from "libp2p";
 import { type Hex, hexToBytes, type LocalAccount } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
-import { deployment, PATIENT_MS, started, type TestNode } from "./network.ts";
+import { subscribersOf } from "../../src/peer/gossip/router.ts";
+import { deployment, eventually, PATIENT_MS, started, type TestNode } from "./network.ts";
 
 type Channel = ChannelKind | "peers";
 
@@ -72,6 +73,15 @@ export async function startStranger(key: Hex = generatePrivateKey(), host?: stri
     ask: request,
     connect: async (to: TestNode) => {
       await libp2p.dial(addressOf(to), { signal: AbortSignal.timeout(PATIENT_MS) });
+    },
+    /** Waits until a node gets what this peer sends on a topic. gossipsub drops messages while it has no stream of its own. */
+    untilHeardBy: ({ peer }: TestNode, topic: string) => {
+      const { pubsub } = libp2p.services;
+      const { streamsOutbound } = pubsub as unknown as { streamsOutbound: ReadonlyMap<string, unknown> };
+      return eventually(
+        "the node listens",
+        () => subscribersOf(pubsub, topic).has(peer.peerId) && streamsOutbound.has(peer.peerId),
+      );
     },
     /** Links this peer to a consumer. */
     hello: async (to: TestNode, consumer: LocalAccount) => {

@@ -14,7 +14,15 @@ import { hexToBytes } from "viem";
 import { generatePrivateKey } from "viem/accounts";
 import { asText } from "../../src/peer/gossip/peer-exchange.ts";
 import { signHeartbeat } from "../../src/peer/gossip/signed-heartbeat.ts";
-import { aHeartbeat, deployment, eventually, Registry, startTestNode, type TestNode } from "./network.ts";
+import {
+  aHeartbeat,
+  deployment,
+  eventually,
+  Registry,
+  startTestNode,
+  stopPeersAfterUse,
+  type TestNode,
+} from "./network.ts";
 import { startStranger } from "./stranger.ts";
 
 const key = generatePrivateKey();
@@ -35,6 +43,8 @@ async function heard(): Promise<string | undefined> {
 }
 
 describe("two daemons under one key", () => {
+  stopPeersAfterUse();
+
   beforeEach(async () => {
     registry = new Registry();
     witness = await startTestNode({ registry });
@@ -59,8 +69,6 @@ describe("two daemons under one key", () => {
     assert.deepEqual([...seen.one], [instances.two]);
     assert.deepEqual([...seen.two], [instances.one]);
     assert.ok((one.counts.twin_heartbeats ?? 0) > 0);
-    await one.peer.stop();
-    await two.peer.stop();
   });
 
   it("are not seen where one daemon was restarted", async () => {
@@ -83,7 +91,6 @@ describe("two daemons under one key", () => {
       () => (again.counts.channel_requests ?? 0) > answered,
     );
     assert.equal(alarms, 0);
-    await again.peer.stop();
   });
 
   it("cannot be made up by others: the key has to sign the heartbeat", async () => {
