@@ -10,18 +10,16 @@ import { until } from "../until.ts";
 import { aDeployment, readerOf } from "./builders.ts";
 import { FakeChain } from "./fake-chain.ts";
 
+/** Time after which a test fails if its call is never mined, in milliseconds. */
+const PATIENCE_MS = 400_000;
+
 export const claim = (task: number): Call => ({ name: "claim", args: [bytes32(task), 0n, bytes32(0)] });
 
 /** A queue on a chain made by hand, with what a test needs to move both. */
-export async function startQueue(
-  t: TestContext,
-  change: Partial<TransactionSettings> & { timeoutMs?: number } = {},
-) {
+export async function startQueue(t: TestContext, change: Partial<TransactionSettings> = {}) {
   const { db, dir } = openDatabase(t);
   const chain = new FakeChain(10);
-  const { reader, rpcs, clock } = await readerOf(t, [chain], {
-    timeoutMs: change.timeoutMs ?? 10_000,
-  });
+  const { reader, rpcs, clock } = await readerOf(t, [chain]);
   const [rpc] = rpcs;
   assert.ok(rpc);
   await reader.look();
@@ -43,7 +41,7 @@ export async function startQueue(
     });
   const journal = new TransactionJournal(db, clock.now);
   const queue = queueOn(journal);
-  const { signal } = new AbortController();
+  const signal = AbortSignal.timeout(PATIENCE_MS);
   /** Submits a call. Its failure shows only to a caller that awaits it. */
   const submit = (call: Call, to = queue) => {
     const mined = to.submit(call, signal);
@@ -54,8 +52,9 @@ export async function startQueue(
     await reader.look();
     await to.poll();
   };
-  /** Until the queue has sent so many transactions in all. */
-  const sent = (count: number) => until(() => rpc.count("eth_sendRawTransaction") >= count);
+  /** Until the chain has taken or refused so many transactions in all. One that has only arrived would miss the next block. */
+  const sent = (count: number) =>
+    until(() => rpc.handled.filter((method) => method === "eth_sendRawTransaction").length >= count);
   const mine = async () => {
     chain.mine();
     await look();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { DekuperError } from "@dekuper/protocol";
-import { IMPATIENT, readerOf } from "./builders.ts";
+import { readerOf, watchTimeLimits } from "./builders.ts";
 import { FakeChain } from "./fake-chain.ts";
 import { type Mood, RpcFault } from "./rpc-server.ts";
 
@@ -67,9 +67,10 @@ describe("an RPC", () => {
   for (const mood of WRONG)
     it(`that ${mood === "hangs" ? mood : `is ${mood}`} counts as silent until it answers again`, async (t) => {
       const chain = new FakeChain(9);
-      const { reader, rpcs } = await readerOf(t, [chain], mood === "hangs" ? IMPATIENT : {});
+      const { reader, rpcs } = await readerOf(t, [chain]);
       const [rpc] = rpcs;
       assert.ok(rpc);
+      rpc.onHang = watchTimeLimits(t);
       rpc.mood = mood;
       assert.equal(await reader.look(), false);
       const number = () => reader.read((client) => client.getBlockNumber());

@@ -34,9 +34,13 @@ export class RpcServer {
   readonly handlers: Map<string, Handler>;
   /** Every method that was asked for. */
   readonly asked: string[] = [];
+  /** Every method whose handler has ended. */
+  readonly handled: string[] = [];
   /** How many HTTP requests have come, in any mood. */
   requests = 0;
   mood: Mood = "answers";
+  /** Called with each request that the mood `hangs` leaves without an answer. */
+  onHang: () => void = () => undefined;
   private readonly upstream: string | undefined;
 
   private constructor(url: string, handlers: Map<string, Handler>, upstream: string | undefined) {
@@ -50,11 +54,13 @@ export class RpcServer {
     handlers: Record<string, Handler>,
     upstream?: string,
   ): Promise<RpcServer> {
-    const http = createServer(async (request, response) => {
-      const body = await text(request);
+    // Only clients close idle connections: after a stall, the server would close one that has just been used again.
+    const http = createServer({ keepAliveTimeout: 0 }, async (request, response) => {
+      const body = await text(request).catch(() => undefined);
+      if (body === undefined) return; // the client has given up
       rpc.requests++;
       const { mood } = rpc;
-      if (mood === "hangs") return;
+      if (mood === "hangs") return rpc.onHang();
       if (mood === "down" || mood === "limited") {
         response.statusCode = mood === "down" ? 503 : 429;
         return response.end();
@@ -92,6 +98,8 @@ export class RpcServer {
       if (!(error instanceof RpcFault)) throw error;
       const { code, message, data } = error;
       return { jsonrpc: "2.0", id, error: { code, message, ...(data === undefined ? {} : { data }) } };
+    } finally {
+      this.handled.push(method);
     }
   }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { until } from "../until.ts";
-import { IMPATIENT } from "./builders.ts";
+import { watchTimeLimits } from "./builders.ts";
 import { claim, sends, startQueue } from "./queue.ts";
 import { RpcFault } from "./rpc-server.ts";
 
@@ -154,10 +154,12 @@ describe("a transaction that is not mined", () => {
 
 describe("a transaction that may not have arrived", () => {
   it("keeps its nonce and is sent again unchanged", async (t) => {
-    const { submit, look, rpc, chain, journal, events } = await startQueue(t, IMPATIENT);
+    const { submit, look, rpc, chain, journal, events } = await startQueue(t);
+    const timeOut = watchTimeLimits(t);
     const { eth_sendRawTransaction: take } = chain.handlers();
     rpc.handlers.set("eth_sendRawTransaction", async (...raw) => {
       await take?.(...raw);
+      timeOut();
       await new Promise(() => undefined);
     });
     const mined = submit(claim(1));
