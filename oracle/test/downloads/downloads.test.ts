@@ -16,7 +16,9 @@ describe("a node's downloads", () => {
     // A network of its own, in which a public address leads to a server of the test.
     const script = `ip link set lo up && ip address add ${SITE}/32 dev lo && exec "$0" "$@"`;
     const shell = ["--user", "--map-root-user", "--net", "sh", "-c", script];
-    const { stdout } = await promisify(execFile)("unshare", [...shell, process.execPath, program, SITE, dir]);
+    const args = [...shell, process.execPath, program, SITE, dir];
+    // The program would wait for ever for a download that does not end.
+    const { stdout } = await promisify(execFile)("unshare", args, { timeout: 400_000 });
     found = JSON.parse(stdout) as Findings;
   });
 

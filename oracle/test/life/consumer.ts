@@ -17,6 +17,7 @@ import {
   type DekuperError,
   type EndReason,
   envelopeOf,
+  PREPARED_SECONDS,
   type RunStatus,
   type TaskFile,
   taskIdOf,
@@ -47,6 +48,12 @@ function isPassing(answer: object): boolean {
   return refused?.reason === "not-prepared" || refused?.reason === "chain-unreadable";
 }
 
+/** On a starved machine an order may take so long that the node drops its pod, and makes another. */
+export function assertOnePod(made: number, orderMs: number): void {
+  const dropped = Math.floor(orderMs / 1000 / PREPARED_SECONDS);
+  assert.ok(made >= 1 && made <= 1 + dropped, `${made} pods for an order of ${orderMs} ms`);
+}
+
 /** The deployer pays for all accounts, with one transaction at a time. */
 let turn: Promise<unknown> = Promise.resolve();
 
@@ -54,7 +61,7 @@ let turn: Promise<unknown> = Promise.resolve();
 export async function startConsumer(t: Pick<TestContext, "after">, given?: TestAccount) {
   const { network } = chain;
   const account = turn.then(() => given ?? chain.account({ balance: 100 }));
-  turn = account;
+  turn = account.catch(() => undefined); // a failure is that of one test
   const { market, key, address } = await account;
   const links: Links = createLinks({ network, key, directory: market.directory, transports: [tcp()] });
   t.after(() => links.stop());
@@ -98,11 +105,11 @@ export async function startConsumer(t: Pick<TestContext, "after">, given?: TestA
   /** Prepares, asks for a quote, and orders. Begins again if the node has forgotten the order, or its quote has expired. */
   const hire = async (node: Address, prepared: PreparedTask): Promise<Hex> => {
     const taskId = taskIdOf(network.deployment, address, prepared.order);
-    for (;;) {
+    for (const end = Date.now() + PATIENCE_MS; ; ) {
       await prepare(node, prepared);
       const answer = await again(() => links.ask(node, "quote", { taskId, index: 0 }));
-      if (isPassing(answer)) continue;
-      assert.ok("quote" in answer, inspect(answer));
+      if (isPassing(answer) && Date.now() < end) continue;
+      assert.ok("quote" in answer && Date.now() < end, inspect(answer));
       const sent = await market.createTask(prepared.order, [answer.quote]).catch((error: DekuperError) => {
         if (error.details?.error !== "QuoteExpired") throw error;
       });

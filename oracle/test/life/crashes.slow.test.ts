@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { PREPARED_SECONDS } from "@dekuper/protocol";
-import { startConsumer } from "./consumer.ts";
+import { assertOnePod, startConsumer } from "./consumer.ts";
 import { startRun } from "./run.ts";
 import { startOracle, until } from "./running-oracle.ts";
 
@@ -22,12 +21,6 @@ const STEPS = [
 
 /** The steps are dealt out to this many leases, so that a daemon takes some undisturbed before the next kill. */
 const LEASES = 3;
-
-/** On a starved machine an order may take so long that the node drops its pod, and makes another. */
-function assertOnePod(made: number, orderMs: number): void {
-  const dropped = Math.floor(orderMs / 1000 / PREPARED_SECONDS);
-  assert.ok(made >= 1 && made <= 1 + dropped, `${made} pods for an order of ${orderMs} ms`);
-}
 
 // One at a time: the daemons share this process, and each start holds up the others' orders.
 describe("kill -9 of the daemon", () => {

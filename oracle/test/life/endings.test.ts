@@ -127,11 +127,12 @@ describe("a run goes on", { concurrency: 3 }, () => {
   it("at all workers when one is lost, in the pods that are left", async (t) => {
     const run = await startRun(t, { ...saving, task: { workers: 3 } });
     const { cluster, result } = run;
+    const made = cluster.made.length;
     await run.saved();
     cluster.replace(1);
     await until("the commands run again", () => cluster.started.length === 2);
     await untilSeen(run, 2, ["running", "running", "running"]);
-    assert.equal(cluster.made.length, 1);
+    assert.equal(cluster.made.length, made);
     cluster.exit();
     const { sink } = await result();
     const logs = [0, 1].map((rank) => new TextDecoder().decode(sink.logBytes(rank)));
@@ -162,9 +163,10 @@ describe("as the chain's time passes, a run", () => {
     const consumer = await startConsumer(t);
     const prepared = await consumer.task();
     const taskId = await consumer.hire(node, prepared);
+    const made = cluster.made.length;
     cluster.refusal = "ImagePullBackOff";
     cluster.lose();
-    await until("the cluster refuses the pod", () => cluster.made.length > 1);
+    await until("the cluster refuses the pod", () => cluster.made.length > made);
     await chain.pass(31);
     await until("the node leaves", () => consumer.isOver(node, taskId));
     assert.deepEqual((await consumer.status(node, taskId)).left, {

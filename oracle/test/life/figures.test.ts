@@ -31,22 +31,26 @@ describe("the figures of a node", () => {
     const taskId = await consumer.run(node, { workers: 3, resources });
     await until("the commands run", () => cluster.running === 1);
     assert.equal(await figure(daemon, "gpus_sold"), 6);
-    const spent = await figure(daemon, "gas_spent_coins");
-    const left = await figure(daemon, "gas_left_coins");
-    assert.ok(spent > 0 && Math.abs(spent + left - 1) < 1e-9, `${spent} spent and ${left} left of 1`);
+    // The two differ while a transaction is on its way.
+    await until("what is spent and what is left make up its coin", async () => {
+      const [spent, left] = [await figure(daemon, "gas_spent_coins"), await figure(daemon, "gas_left_coins")];
+      return spent > 0 && Math.abs(spent + left - 1) < 1e-9;
+    });
 
+    const { paidUntil } = (await consumer.market.lease(taskId)) ?? assert.fail("The lease is over.");
     await chain.pass(600);
     cluster.exit();
     await until("the run is over", () => consumer.isOver(node, taskId));
     await consumer.fetch(node, taskId);
+    const seconds = Number((await consumer.market.head()).timestamp) - paidUntil;
     await until("no GPU is sold", async () => (await figure(daemon, "gpus_sold")) === 0);
     daemon.kill();
     await daemon.revive(); // the chain says what a node has earned when it starts
     const hourly = 3 * (2 * 2 + 3.6);
     const earned = await figure(daemon, "earned_tokens");
     assert.ok(
-      earned >= hourly / 6 && earned < hourly / 5,
-      `${earned} earned in 10 minutes of ${hourly} an hour`,
+      earned >= hourly / 6 && earned <= (hourly * (seconds + 1)) / 3_600,
+      `${earned} earned in ${seconds} s of ${hourly} an hour`,
     );
   });
 });

@@ -78,6 +78,7 @@ describe("a kept machine", () => {
   it("runs the next tasks with logs of their own, and gets more time only within the budget", async (t) => {
     const { cluster, consumer, taskId, leases, status, finish, again, ends } = await startKept(t);
     const { market, links } = consumer;
+    const made = cluster.made.length;
     const extended = async () => (await market.run(taskId)).leases[0]?.extendedSeconds;
     cluster.log = "second\n";
     await again({ keep: "15m" });
@@ -95,7 +96,7 @@ describe("a kept machine", () => {
     const third = await finish();
     assert.deepEqual(
       [third.round, third.keepsUntil, third.unconfirmed, cluster.made.length],
-      [3, undefined, undefined, 1],
+      [3, undefined, undefined, made],
     );
     await ends();
   });
