@@ -132,8 +132,5 @@ export async function newConsumer(chain: TestChain, providers: readonly FakeProv
   const account = await chain.account({ balance });
   const { key, market } = account;
   const links = createNodeLinks({ network: chain.network, key, directory: market.directory });
-  // A search gives the slower providers only a short time after the first offer, which a handshake could use up.
-  for (const { operator } of providers)
-    await links.ask(operator.address, "status", { taskId: zeroHash, index: 0 });
   return { ...account, links };
 }

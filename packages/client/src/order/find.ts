@@ -24,6 +24,7 @@ import type { Project } from "../volumes/project.ts";
 import { type Candidate as Asked, askInWaves, askingOrder, split } from "./asking.ts";
 import { chosenNodes, type NodeSource } from "./chosen-nodes.ts";
 import { askWithin, isLastResort, type SizeRange, sizeRangeAt, smallestSpec } from "./fit.ts";
+import { Grace } from "./grace.ts";
 import { type Limits, payable, priceRefusal, rateOfAll } from "./limits.ts";
 import type { DeclinedOffer, DeclineReason, FoundOffer } from "./offer.ts";
 import { readProviderRecords } from "./provider-records.ts";
@@ -32,9 +33,6 @@ import { connect, type Way } from "./ways.ts";
 
 /** Ask more nodes if there are fewer offers than this. */
 const ENOUGH = 3;
-/** How long to wait for more offers after the first one, in milliseconds. It passes in ticks, so that a stall of this process does not use it up. */
-const GRACE_MS = 800;
-const TICK_MS = 20;
 const RECENT = 3;
 /** How long a node may take to answer, in milliseconds. */
 const ANSWER_MS = 12_000;
@@ -197,9 +195,7 @@ async function askForOffers(
       .length;
   const search = new AbortController();
   const until = AbortSignal.any([search.signal, ...(signal ? [signal] : [])]);
-  let grace: ReturnType<typeof setInterval> | undefined;
-  let ticks = 0;
-  const tick = () => ++ticks * TICK_MS >= GRACE_MS && search.abort();
+  const grace = new Grace(() => search.abort());
   const askOne = async (candidate: Candidate): Promise<readonly Address[] | undefined> => {
     const { address, provider, offer, paid, workers, sizes } = candidate;
     answers.set(candidate, { words: "did not answer in time", isForNow: true });
@@ -237,7 +233,7 @@ async function askForOffers(
         ...(record && { record }),
       } as FoundOffer;
       answers.set(candidate, reason ?? found);
-      if (countOffers() >= shape.fewest && !until.aborted) grace ??= setInterval(tick, TICK_MS);
+      if (countOffers() >= shape.fewest && !until.aborted) grace.begin();
       return alive;
     } catch (error) {
       if (isDekuperError(error, "VERSION_UNSUPPORTED"))
@@ -254,17 +250,14 @@ async function askForOffers(
   const isEnough = (next: Candidate) =>
     countOffers((offer) => !isLastResort(offer)) >=
     (links.isSilent(next.address) ? shape.fewest : shape.most - 1 + ENOUGH);
-  const onHint = () => {
-    ticks = 0;
-  };
   // The nodes of the last runs may have the project's data.
   const recent = task.project === undefined ? [] : [...(records?.keys() ?? [])].slice(-RECENT);
   const order = split(
     askingOrder(candidates, links),
     ({ address }) => recent.includes(address) && !links.isSilent(address),
   );
-  await askInWaves(order.flat(), { ask: askOne, isEnough, onHint, until });
-  clearInterval(grace);
+  await askInWaves(order.flat(), { ask: askOne, isEnough, onHint: () => grace.renew(), until });
+  grace.end();
   search.abort();
   signal?.throwIfAborted();
   const offers = ranked([...answers.values()].filter(isOffer), task.spec.duration);

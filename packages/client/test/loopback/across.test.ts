@@ -23,6 +23,7 @@ import {
 } from "@dekuper/client";
 import { DekuperError, type LeaseRef, parseTaskFile, type RunStatus } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
+import { awaitAllOffers } from "../all-offers.ts";
 import { startTestChain } from "../chain.ts";
 import { newConsumer, startProvider } from "../fake-provider.ts";
 import { memoryCheckpoints, memoryRuns } from "../memory-stores.ts";
@@ -41,6 +42,7 @@ const [ada, bea, cleo] = providers;
 after(() => Promise.all(providers.map((provider) => provider.stop())));
 
 describe("a run at several providers", () => {
+  awaitAllOffers();
   let market: Market;
   let key: SpendingKey;
   let links: Links;

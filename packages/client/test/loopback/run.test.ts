@@ -29,6 +29,7 @@ import {
   TaskKey,
 } from "@dekuper/protocol";
 import { type Address, hexToBytes, stringToBytes } from "viem";
+import { awaitAllOffers } from "../all-offers.ts";
 import { aRun } from "../builders.ts";
 import { startTestChain } from "../chain.ts";
 import { newConsumer, startProvider } from "../fake-provider.ts";
@@ -41,6 +42,7 @@ const dear = await startProvider(chain, "Dear", 3_000_000n);
 after(() => Promise.all([cheap.stop(), dear.stop()]));
 
 describe("a run, from the search for a node to its result", () => {
+  awaitAllOffers();
   let market: Market;
   let key: SpendingKey;
   let address: Address;

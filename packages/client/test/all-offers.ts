@@ -1,0 +1,15 @@
+import { after, before, mock } from "node:test";
+import { Grace } from "../src/order/grace.ts";
+
+/**
+ * Lets each search of this process wait for all nodes that it asks, as long as the enclosing `describe` lasts. Otherwise it ends
+ * soon after the first offer, and a busy machine decides which providers it finds.
+ */
+export function awaitAllOffers(): void {
+  let restore: (() => void) | undefined;
+  before(() => {
+    const begin = mock.method(Grace.prototype, "begin", () => undefined);
+    restore = () => begin.mock.restore();
+  });
+  after(() => restore?.());
+}
