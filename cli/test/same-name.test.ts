@@ -13,6 +13,11 @@ const market = new MarketFixture();
 
 const LONG = "echo kept > /output/kept; echo begun; sleep 600";
 const QUESTION = /Follow, replace, or pay for both\? \[[fF]\/r\/b\] $/;
+/** The runs of these tests go on until they are stopped, so none may reach its time limit. */
+const RESOURCES = { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "30m" };
+
+const task = (name: string, command: string, more = {}, file?: string) =>
+  market.task(name, command, { resources: RESOURCES, ...more }, file);
 
 interface Listed {
   readonly taskId: string;
@@ -51,12 +56,12 @@ describe("dekuper run without a terminal, while a run of its name is running", (
 
   it("refuses a changed script, command or time limit, also with --yes, --detach and --wait", async () => {
     await market.write("edit.sh", LONG);
-    const write = (more = {}) => market.task("edit", `${LONG} # 1`, { inputs: ["edit.sh"], ...more });
+    const write = (more = {}) => task("edit", `${LONG} # 1`, { inputs: ["edit.sh"], ...more });
     const file = await write();
     const first = await leave([file]);
     for (const [flag, change] of [
       ["--yes", () => write({ command: `${LONG} # 2` })],
-      ["--wait", () => write({ resources: { duration: "2m" } })],
+      ["--wait", () => write({ resources: { ...RESOURCES, duration: "40m" } })],
       ["--detach", () => write().then(() => market.write("edit.sh", `${LONG} # 3`))],
     ] as const) {
       await change();
@@ -69,12 +74,12 @@ describe("dekuper run without a terminal, while a run of its name is running", (
   });
 
   it("replaces it with --replace, but only by a task that can be hired, and keeps its output", async () => {
-    const first = await leave([await market.task("swap", LONG)]);
-    const impossible = await market.task("swap", "true", { resources: { gpu: "8x H100", duration: "1h" } });
+    const first = await leave([await task("swap", LONG)]);
+    const impossible = await task("swap", "true", { resources: { gpu: "8x H100", duration: "1h" } });
     assert.equal((await errorOf("run", impossible, "--replace")).code, "NO_NODE_FITS");
-    const unreadable = await market.task("swap", "true", { inputs: ["nowhere"] });
+    const unreadable = await task("swap", "true", { inputs: ["nowhere"] });
     assert.equal((await errorOf("run", unreadable, "--replace")).code, "INPUT_MISSING");
-    const file = await market.task("swap", "echo second");
+    const file = await task("swap", "echo second");
     assert.equal((await errorOf("run", file, "--replace", "--to", market.stateDir)).code, "PATH_INVALID");
     assert.equal((await errorOf("run", file, "--replace", "--new")).code, "USAGE");
     assert.deepEqual(await running(), [first]);
@@ -88,7 +93,7 @@ describe("dekuper run without a terminal, while a run of its name is running", (
   });
 
   it("refuses another machine's run, whose name is longer than the chain's label, and says how to follow it", async () => {
-    const file = await market.task("a-name-of-more-than-thirty-two-letters", LONG);
+    const file = await task("a-name-of-more-than-thirty-two-letters", LONG);
     const network = await readFile("network.json", "utf8");
     const laptop = { stateDir: scratchFolder({ "network.json": network }) };
     const first = await leave([file], laptop);
@@ -102,10 +107,7 @@ describe("dekuper run without a terminal, while a run of its name is running", (
   });
 
   it("orders once if two commands begin at the same moment", async () => {
-    const files = [
-      await market.task("race", LONG),
-      await market.task("race", `${LONG} # 2`, {}, "race-2.yaml"),
-    ];
+    const files = [await task("race", LONG), await task("race", `${LONG} # 2`, {}, "race-2.yaml")];
     await using one = market.start(["run", files[0] ?? ""]);
     await using other = market.start(["run", files[1] ?? ""]);
     const ends = await Promise.all([one, other].map((command) => command.until(/^begun$|RUN_EXISTS/m)));
@@ -115,9 +117,9 @@ describe("dekuper run without a terminal, while a run of its name is running", (
   });
 
   it("follows a run that got the defaults of release 0.1.0, and only such a run", async () => {
-    const file = await market.task("old", LONG, { output: { maxSize: "1Gi" } });
+    const file = await task("old", LONG, { output: { maxSize: "1Gi" } });
     const first = await leave([file]);
-    await market.task("old", LONG);
+    await task("old", LONG);
     assert.equal((await errorOf("run", file)).code, "RUN_EXISTS");
     for (const notes of globSync(`**/{notes,records}/${first}.json`)) await rm(notes); // that release wrote neither
     await using again = market.start(["run", file]);
@@ -130,7 +132,7 @@ describe("dekuper run without a terminal, while a run of its name is running", (
       "again.sh",
       "[ -e step ] || { touch step; exit 3; }; echo kept > kept; echo begun; sleep 600",
     );
-    const file = await market.task("again", "sh again.sh", { inputs: ["again.sh"] });
+    const file = await task("again", "sh again.sh", { inputs: ["again.sh"] });
     assert.equal((await market.run(["run", file])).code, 3);
     const resumed = await leave([file, "--resume"]);
     for (const flags of [[], ["--resume"]]) {
@@ -146,7 +148,7 @@ describe("dekuper run without a terminal, while a run of its name is running", (
   });
 
   it("refuses a sweep whose trial has changed before it hires any, and replaces only that trial", async () => {
-    const file = await market.task("grid", `echo "lr $lr" > /output/lr; [ $lr = 3 ] || sleep 600`);
+    const file = await task("grid", `echo "lr $lr" > /output/lr; [ $lr = 3 ] || sleep 600`);
     {
       await using first = market.start(["run", file, "--sweep", "lr=1,2"]);
       await Promise.all([first.until(/^grid-1: lr=1/m), first.until(/^grid-2: lr=2/m)]);
@@ -169,8 +171,8 @@ describe("dekuper run on a terminal, while a run of its name is running", () => 
     askHere(["run", file, "--yes"], { stateDir: market.stateDir, answers });
 
   it("asks in spite of --yes, and does what the user chooses", async () => {
-    const first = await leave([await market.task("asked", LONG)]);
-    const file = await market.task("asked", "echo second");
+    const first = await leave([await task("asked", LONG)]);
+    const file = await task("asked", "echo second");
     const silent = await type(file, [QUESTION, "\r"]);
     assert.match(silent.seen, /You did not choose, so nothing was done/);
     for (const line of silent.seen.split("\n")) assert.ok((line.split("\r").at(-1) ?? "").length <= 80, line);
@@ -187,7 +189,7 @@ describe("dekuper run on a terminal, while a run of its name is running", () => 
   });
 
   it("stops nothing if the user declines the price of the replacement", async () => {
-    const file = await market.task("dear", LONG);
+    const file = await task("dear", LONG);
     const first = await leave([file]);
     const answers = [
       [QUESTION, "replace\r"],
@@ -202,7 +204,7 @@ describe("a run's name", () => {
   attachMarket();
 
   it("means no run if several are running, and a running one before a newer one that has ended", async () => {
-    const file = await market.task("twin", LONG);
+    const file = await task("twin", LONG);
     const [first, second] = [await leave([file]), await leave([file, "--new"])];
     for (const command of ["stop", "show", "logs", "fetch", "stats"]) {
       const { code, message } = await errorOf(command, "twin");
@@ -219,7 +221,7 @@ describe("a run's name", () => {
     const ids: string[] = [];
     for (const project of ["a", "b"]) {
       await mkdir(join(project, "src"), { recursive: true });
-      ids.push(await leave([await market.task("train", LONG, {}, `${project}/task.yaml`), "--new"]));
+      ids.push(await leave([await task("train", LONG, {}, `${project}/task.yaml`), "--new"]));
     }
     assert.match((await errorOf("stop", "train")).message, /from b\n.*from a$/);
     process.chdir("a/src");
