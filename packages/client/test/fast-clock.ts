@@ -11,7 +11,8 @@ export async function quickly<Result>(
   work: () => Promise<Result>,
   stepMs = 1_000,
 ): Promise<Result> {
-  context.mock.timers.enable({ apis: ["Date", "setTimeout"], now: Date.now() });
+  // At a whole second, so that times in seconds are rounded alike in each run.
+  context.mock.timers.enable({ apis: ["Date", "setTimeout"], now: Math.ceil(Date.now() / 1_000) * 1_000 });
   let isDone = false;
   const working = work().finally(() => {
     isDone = true;
