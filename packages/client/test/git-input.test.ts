@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdir, readdir, rm, symlink, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { before, describe, it } from "node:test";
+import { after, before, describe, it } from "node:test";
 import { inspect } from "node:util";
 import { parseTaskFile } from "@dekuper/protocol";
 import { scratchFolder, writeFiles } from "../../protocol/test/scratch.ts";
 import { factsOf, readInputs } from "../src/node/inputs.ts";
-import { withEnv } from "./project-folder.ts";
+import { newHome, withEnv } from "./project-folder.ts";
 
 describe("a git repository as an input", () => {
   const dir = scratchFolder();
@@ -30,7 +30,9 @@ describe("a git repository as an input", () => {
     return Buffer.from((await file?.read(0, file.size)) ?? []).toString();
   };
 
+  after(() => newHome()); // other files' tests run in this process too
   before(async () => {
+    newHome();
     process.env.XDG_CACHE_HOME = join(dir, "cache");
     writeFiles(join(dir, "code.git"), { ".gitignore": "*.bin\n", "kept.bin": "x", "node_modules/a.js": "x" });
     git("init", "--quiet", "--initial-branch=main");

@@ -82,8 +82,9 @@ const cases: Readonly<
 };
 
 for (const [title, { rules, files, at = ".", home, ignoresCase }] of Object.entries(cases))
-  it(`\`.\` sends what \`git ls-files\` lists, with git and without it: ${title}`, async () => {
+  it(`\`.\` sends what \`git ls-files\` lists, with git and without it: ${title}`, async (t) => {
     newHome(home);
+    t.after(() => newHome()); // its rules must not reach the next test
     const project = repository(rules, files);
     project.git("config", "core.ignoreCase", `${ignoresCase === true}`);
     const expected = keptByGit(project, at);

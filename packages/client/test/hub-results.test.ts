@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
-import { after, before, describe, it } from "node:test";
+import { after, before, beforeEach, describe, it } from "node:test";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { checkTarget, copyResult } from "../src/node/results.ts";
 
@@ -14,7 +14,7 @@ const LARGE_BYTES = 1_000;
 describe("a result goes to a repository of Hugging Face", () => {
   const objects = new Map<string, Buffer>();
   const commits: { readonly title: string; readonly files: ReadonlyMap<string, string> }[] = [];
-  let access: { readonly private?: boolean; readonly gated?: string } = { private: true };
+  let access: { readonly private?: boolean; readonly gated?: string };
   let server: Server;
   let env: Readonly<Record<string, string>>;
   const weights = Buffer.alloc(3_000_000, "weights ");
@@ -77,6 +77,11 @@ describe("a result goes to a repository of Hugging Face", () => {
     env = { HF_ENDPOINT: `http://127.0.0.1:${port}`, HF_TOKEN: "hf_own" };
   });
   after(() => server.close());
+  beforeEach(() => {
+    objects.clear();
+    commits.length = 0;
+    access = { private: true };
+  });
 
   it("in one commit, with large files as LFS objects", async () => {
     await checkTarget("hf://org/results", env);

@@ -80,7 +80,8 @@ describe("files with keys", () => {
   });
 
   it("do not travel behind a link with a harmless name", async () => {
-    project.link("other/notes.md", "../app/deploy");
-    deepEqual((await project.read(["other"])).leftOut, ["other/notes.md"]);
+    const linking = new Project({ "app/deploy": privateKey });
+    linking.link("other/notes.md", "../app/deploy");
+    deepEqual((await linking.read(["other"])).leftOut, ["other/notes.md"]);
   });
 });
