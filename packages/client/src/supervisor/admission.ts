@@ -65,10 +65,13 @@ export async function admit(
     if (options.ifRunning !== "both")
       for (const { task } of entries) releases.push(await lockName(account, task.spec.name, options));
     // Two runs with one salt would send the same order, and the chain takes it only once.
-    for (const [at, { submission }] of entries.entries()) {
+    for (const [at, { submission, task }] of entries.entries()) {
       const unused = unusedRecord(records, submission);
       if (unused === undefined) continue;
+      const release = await lockSalt(account, task.spec.salt);
+      if (release !== undefined) releases.push(release);
       const isTaken =
+        release === undefined ||
         unusedRecord(await readRecords(), submission)?.id !== unused.id ||
         (!unused.isClosed && (await account.host.locks.supervisorOf(unused)) !== undefined);
       if (isTaken) entries[at] = { submission, task: await submission.load(account.access(), undefined) };
@@ -107,6 +110,17 @@ function unusedRecord(records: readonly RunRecord[], { origin, trial }: Submissi
       : records.find((record) => record.origin.file === origin.file);
   const isUnused = last !== undefined && (last.run ?? last.resumes ?? last.trial) === undefined;
   return isUnused && (last.isClosed || !last.terms?.waits) ? last : undefined;
+}
+
+/** Returns undefined if another submission is about to use this salt. */
+function lockSalt({ host }: Account, salt: Hex): Promise<Release | undefined> {
+  const held = new AbortController();
+  return host.locks
+    .take(`salt ${salt}`, { signal: held.signal, onHeld: () => held.abort() })
+    .catch((error) => {
+      if (held.signal.aborted) return undefined;
+      throw error;
+    });
 }
 
 function lockName(account: Account, name: string, options: RunOptions): Promise<Release> {

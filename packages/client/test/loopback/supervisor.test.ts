@@ -52,6 +52,37 @@ describe("programs that share an account", () => {
     assert.equal((await one.list()).length, 1);
   });
 
+  it("give the salt of a run that was never ordered to one of two new runs that begin at once", async () => {
+    const { key } = await chain.account({ balance: 5 });
+    const resources = { memory: "64Mi", storage: "64Mi", duration: "30m" };
+    const task = { name: "twice", template: "batch", command: "true", resources };
+    const stateFolder = scratchFolder({ "task.yaml": JSON.stringify(task) });
+    const path = join(stateFolder, "task.yaml");
+    const open = () => connect({ network: chain.network, key, stateFolder });
+    let unused: string | undefined;
+    {
+      await using interrupted = await open();
+      const onSubmitted = ({ admission }) => {
+        unused = admission.task.spec.salt;
+        throw new Error("Ctrl-C");
+      };
+      await assert.rejects(interrupted.run(path, { onSubmitted }), /Ctrl-C/);
+    }
+    await using one = await open();
+    await using other = await open();
+    const salts: string[] = [];
+    const bothAsked = Promise.withResolvers<void>();
+    const confirm = ({ task }) => {
+      if (salts.push(task.spec.salt) === 2) bothAsked.resolve();
+      return bothAsked.promise;
+    };
+    const start = (program, to) =>
+      program.run(path, { ifRunning: "both", confirm, to: join(stateFolder, to) });
+    const runs = await Promise.all([start(one, "one"), start(other, "other")]);
+    assert.equal(salts.filter((salt) => salt === unused).length, 1);
+    for (const run of runs) assert.ok((await run.result()).delivery);
+  });
+
   it(
     "can stop a run while no record can be written, and its supervisor waits for room",
     asRoot,
