@@ -6,6 +6,7 @@ import { type LocalMarket, startLocalMarket } from "../../frontend/test/local-ma
 import { type SimulatedNode, startSimulatedNode } from "../../frontend/test/simulated-node.ts";
 import type { SimulatedOptions } from "../../frontend/test/simulated-options.ts";
 import { until } from "../../oracle/test/until.ts";
+import { awaitAllOffers } from "../../packages/client/test/all-offers.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import type { RunJson as Listed } from "../src/running/run-view.ts";
 import { runHere, startHere } from "./run-command.ts";
@@ -30,6 +31,7 @@ export class MarketFixture {
    */
   attach({ slots = 64, deposit = 20, isReleased = false } = {}): void {
     const home = process.cwd();
+    awaitAllOffers();
     before(async () => {
       this.slots = slots;
       this.chain = await startLocalMarket({ isReleased });
