@@ -13,12 +13,16 @@ import { until } from "../lib/until.ts";
 import { consumerAt, logOf, type testByCommand } from "./by-command.ts";
 import { INDEX } from "./mirrors.ts";
 
+/** Two trainings share two cores with others. Their threads would spend most of the time in waiting for each other. */
+const VARIABLES = [`UV_DEFAULT_INDEX=${INDEX}`, "OMP_NUM_THREADS=1"];
+const ENV_FLAGS = VARIABLES.flatMap((variable) => ["--env", variable]);
+
 /** Other people's packages and a real model, from the tests' own index and hub. */
 export const testLibraries: typeof testByCommand = (network, servers) => {
   const { state } = network;
   const aConsumer = async (name: string) => {
     const { env: own } = await consumerAt(network, servers);
-    const env = { ...own, DEKUPER_TASK_FLAGS: JSON.stringify({ env: [`UV_DEFAULT_INDEX=${INDEX}`] }) };
+    const env = { ...own, DEKUPER_TASK_FLAGS: JSON.stringify({ env: VARIABLES }) };
     const cwd = state.path(name);
     const dekuper = (...args: string[]) =>
       startProgram(process.execPath, [join(root, "cli", "bin", "dekuper.mjs"), ...args, "--yes"], {
@@ -37,7 +41,7 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
 
     assert.ok(existsSync(join(cwd, first, "output/adapter/adapter_model.safetensors")));
 
-    const flags = ["--env", `UV_DEFAULT_INDEX=${INDEX}`, "--env", "STEPS=100000", "--to", "again"];
+    const flags = [...ENV_FLAGS, "--env", "STEPS=100000", "--to", "again"];
     const again = dekuper("run", "examples/fine-tune/task.yaml", ...flags);
     const saved = () => globSync("again/output/checkpoints/*/trainer_state.json", { cwd }).length > 0;
     await until("a checkpoint is here", () => saved() || again.child.exitCode !== null);
@@ -60,7 +64,7 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
     const { yaml, texts } = EXAMPLES["Fine-tune"];
     writeFiles(cwd, { ...texts, "task.yaml": yaml });
     const index = ["--env", `PIP_INDEX_URL=${INDEX}`, "--env", `PIP_TRUSTED_HOST=${new URL(INDEX).host}`];
-    await logOf(dekuper("run", "task.yaml", ...index, "--to", "done"));
+    await logOf(dekuper("run", "task.yaml", ...ENV_FLAGS, ...index, "--to", "done"));
     const loss = (await readFigures(join(cwd, "done/output"))).get("loss") ?? [];
     assert.ok((loss.at(-1)?.value ?? 1) < (loss[0]?.value ?? 0) / 2, JSON.stringify(loss));
     assert.ok(existsSync(join(cwd, "done/output/adapter/adapter_model.safetensors")));
