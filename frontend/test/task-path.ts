@@ -115,6 +115,9 @@ export async function stopRun(page: Page): Promise<string> {
 /** Clicks a button, and returns the path of the file that it saves. */
 export async function download(page: Page, name: string | RegExp): Promise<string> {
   const [saved] = await Promise.all([page.waitForEvent("download"), button(page, name).click()]);
+  const failure = await saved.failure();
+  if (failure !== null)
+    assert.fail(`The download was ${failure}. The page says: ${await page.locator("main").innerText()}`);
   return saved.path();
 }
 
