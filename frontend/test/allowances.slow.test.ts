@@ -39,7 +39,7 @@ it("the Balance page sums by allowance and run, also as CSV, and hands the allow
   await page.getByRole("main").getByRole("button", { name: "Sign in" }).click();
   const file = { name: "own.key", mimeType: "text/plain", buffer: Buffer.from(writeKeyFile(own)) };
   await page.getByLabel("Or open a key file").last().setInputFiles(file);
-  await page.getByRole("dialog", { name: "Add money" }).getByRole("button", { name: "Close" }).click();
+  await page.getByRole("dialog").waitFor({ state: "hidden" }); // the key has money
   const section = (name: string) => page.getByRole("region", { name, exact: true });
   await section("Allowances").getByText(long).waitFor();
   assert.equal(await section("Allowances").getByRole("listitem").count(), 1);

@@ -339,6 +339,11 @@ it("a run is stopped by an open tab for a closed one, and is extended or repeate
   await page.keyboard.press("Escape");
   assert.equal(await sent(), 1);
 
+  const balance = await secondTab(page);
+  await balance.goto(`${url}/account`);
+  await balance.getByText("you would go on paying for 1 run").waitFor();
+  await balance.close();
+
   const leaving = await secondTab(page);
   await untilRunning(leaving);
   await button(leaving, "Stop").click();

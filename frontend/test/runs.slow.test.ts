@@ -311,8 +311,7 @@ it("opens an account of release 0.1.0, and reads its payments from a chosen day 
   await dialog.getByLabel("My wallet has an account from Dekuper 0.1.0").check();
   await looksRight(page, "sign-in");
   await dialog.getByRole("button", { name: "Browser wallet" }).click();
-  await dialog.getByRole("button", { name: /^Add 20/ }).waitFor();
-  await page.keyboard.press("Escape");
+  await dialog.waitFor({ state: "hidden" });
   await page.getByText("Balance: 7.00 dUSD").waitFor();
   await page.getByLabel("Payments since").fill("2020-01-01");
   await page.getByRole("button", { name: "Show payments" }).click();

@@ -2,11 +2,13 @@ import type { SpendingKey } from "@dekuper/client";
 import { useState } from "react";
 import { HexText } from "../../ui/address.tsx";
 import { Button } from "../../ui/button.tsx";
+import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Card } from "../../ui/page.tsx";
 import { SaveKeyButton } from "../key/key-file.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { SignedOutKeys } from "../key/signed-out-keys.tsx";
+import { useCommitments } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
 import styles from "./account.module.css";
 import { FormerKey, ReplaceKey } from "./former-keys.tsx";
@@ -15,6 +17,7 @@ import { FormerKey, ReplaceKey } from "./former-keys.tsx";
 export function KeyCard({ newest }: { newest: SpendingKey }) {
   const { former, isSafe, setKey } = useKey();
   const [isReplacing, setIsReplacing] = useState(false);
+  const running = new Set(useCommitments().data?.leases.map(({ taskId }) => taskId)).size;
   const leaving = useAction(async () => setKey(undefined));
   return (
     <Card>
@@ -38,6 +41,11 @@ export function KeyCard({ newest }: { newest: SpendingKey }) {
             Sign out
           </Button>
         </div>
+        {running > 0 && (
+          <p className="muted">
+            A sign-out stops no run: you would go on paying for {counted(running, "run")}.
+          </p>
+        )}
         {leaving.error !== null && <ErrorNotice error={leaving.error} />}
         {isReplacing && <ReplaceKey current={newest} onDone={() => setIsReplacing(false)} />}
         {former.map((key) => (

@@ -1,21 +1,29 @@
 import dynamic from "next/dynamic";
-import { useState } from "react";
+import { useEffect, useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { Empty, Skeleton } from "../../ui/page.tsx";
 import type { Need } from "../account/add-money.tsx";
+import { useCommitments } from "../market/market-queries.ts";
 import { useKey } from "./key-provider.tsx";
 
 const SignInSteps = dynamic(async () => (await import("./sign-in-steps.tsx")).SignInSteps, {
   loading: () => <Skeleton height="10rem" />,
 });
 
-/** Signs in if necessary, and then adds money. */
+/** Signs in if necessary, and then adds money. A sign-in to a key that has money counts as `onAdded`. */
 export function SignInDialog({ open, onClose, ...steps }: Need & { open: boolean; onClose: () => void }) {
+  const { key } = useKey();
+  const hasMoney = Boolean(useCommitments().data?.free);
+  const [beganSignedOut, setBeganSignedOut] = useState(false);
+  const isSignIn = open && (beganSignedOut || key === undefined);
+  if (isSignIn !== beganSignedOut) setBeganSignedOut(isSignIn);
+  const { onAdded } = steps;
+  useEffect(() => void (isSignIn && hasMoney && onAdded?.()), [isSignIn, hasMoney, onAdded]);
   return (
     <Dialog
       open={open}
-      title={useKey().key === undefined ? "Sign in" : steps.isGasOnly ? "Add gas" : "Add money"}
+      title={key === undefined ? "Sign in" : steps.isGasOnly ? "Add gas" : "Add money"}
       onClose={onClose}
     >
       <SignInSteps {...steps} />

@@ -154,7 +154,7 @@ function Ordered({ all, token }: { all: readonly RunOverview[]; token: Token }) 
       {rows.length === 0 ? (
         <Empty title={runs.length === 0 ? "No run yet" : "No such run"}>
           {runs.length === 0
-            ? "Each run of your key and of its allowances appears here, also from the command."
+            ? "Each run of your key and of its allowances appears here. The command has a key of its own, unless you have opened its file here."
             : "Try another name or state."}
         </Empty>
       ) : (

@@ -5,7 +5,7 @@ import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { InlineCode } from "../../ui/inline-code.tsx";
 import { Notice } from "../../ui/notice.tsx";
-import { hasForm, lacksScript, listOf, withFields, withItems } from "../draft/edit.ts";
+import { hasForm, lacksScript, listOf, withFields, withGpu, withItems } from "../draft/edit.ts";
 import { gigabytes } from "../gpus/models.ts";
 import { useToken } from "../market/market-queries.ts";
 import styles from "./submit.module.css";
@@ -75,6 +75,7 @@ function Offers({ plan, draft, onChange }: Props) {
   const { missingNetwork, secrets = [] } = task;
   const { output } = sizedSpec(task, offers.slice(0, hires));
   const { network } = task.spec;
+  const { gpus, gpuModel } = task.spec.resources;
   const canChoose = hires === 1 && offers.length > 1 && hasForm(draft);
   return (
     <>
@@ -127,6 +128,11 @@ function Offers({ plan, draft, onChange }: Props) {
           </details>
         )}
       </div>
+      {ratePerHour === undefined && plan.overBudget === undefined && gpuModel !== "" && hasForm(draft) && (
+        <Button size="small" onClick={() => onChange(withGpu(draft, { count: gpus, model: "" }))}>
+          Allow any GPU
+        </Button>
+      )}
       {hires > 1 && found.ways.length === 0 && (
         <p className="muted">The link between these providers is measured once you have a balance.</p>
       )}

@@ -1,8 +1,9 @@
 import { SHELL_TASK } from "@dekuper/client";
-import { useEffect, useEffectEvent, useState } from "react";
+import { useEffect, useEffectEvent, useRef, useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Choices } from "../../ui/choices.tsx";
 import { CopyButton } from "../../ui/copy.tsx";
+import { counted } from "../../ui/count.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { TextField } from "../../ui/field.tsx";
 import { Notice } from "../../ui/notice.tsx";
@@ -18,7 +19,7 @@ import { Fields, GpuFields } from "./form-fields.tsx";
 import { PlanPanel } from "./plan-panel.tsx";
 import { RunButton } from "./run-button.tsx";
 import styles from "./submit.module.css";
-import { Summary } from "./summary.tsx";
+import { countWarnings, Summary } from "./summary.tsx";
 import { useDraft } from "./use-draft.ts";
 import { usePlan } from "./use-plan.ts";
 import { WithCommand } from "./with-command.tsx";
@@ -56,6 +57,8 @@ function DraftForm({ name, draft, onChange, changeFiles, readFiles, discard }: O
   const isForm = hasForm(draft);
   const [dialog, setDialog] = useState<"command" | "discard">();
   const discarding = isExample(name) ? "Back to the example" : "Delete this draft";
+  const warnings = countWarnings(plan);
+  const machine = useRef<HTMLDivElement>(null);
   const close = () => setDialog(undefined);
   return (
     <div className={styles.layout}>
@@ -88,7 +91,7 @@ function DraftForm({ name, draft, onChange, changeFiles, readFiles, discard }: O
       </div>
       <section className={styles.side} aria-label="Machine and price">
         <div className={`stack ${styles.plan}`}>
-          <div className={styles.machine}>
+          <div ref={machine} className={styles.machine}>
             {isForm && <GpuFields {...editing} />}
             {isForm && <Fields fields={plan.runs > 1 ? MACHINE_OF_SWEEP : FIELDS.machine} {...editing} />}
             {(!isForm || draft.duration) && (
@@ -104,6 +107,16 @@ function DraftForm({ name, draft, onChange, changeFiles, readFiles, discard }: O
         </div>
         <Summary plan={plan} {...editing} />
         <div className={styles.action}>
+          {warnings > 0 && (
+            <Button
+              size="small"
+              variant="ghost"
+              className={styles.toWarnings}
+              onClick={() => machine.current?.nextElementSibling?.scrollIntoView({ block: "center" })}
+            >
+              <span className={styles.warnings}>Show {counted(warnings, "warning")}</span>
+            </Button>
+          )}
           <RunButton draft={draft} plan={plan} readFiles={readFiles} />
         </div>
       </section>

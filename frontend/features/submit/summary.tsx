@@ -24,6 +24,13 @@ const INTERACTIVE = {
 } as const;
 const MINUTE = 60;
 
+export function countWarnings({ task, found, error }: Plan): number {
+  if (task === undefined || found === undefined || error !== null) return 0;
+  return (
+    warningsOf(task, found.offers.slice(0, found.hires)).length + Number(task.missingNetwork !== undefined)
+  );
+}
+
 /** What a click on Run buys: the machine, the command and the price. */
 export function Summary(props: Props) {
   const token = useToken();
@@ -43,7 +50,7 @@ export function Summary(props: Props) {
   }
   const hired = found.offers.slice(0, found.hires);
   const kind = interactiveKindOf(task.spec.command);
-  const warnings = warningsOf(task, hired).length + Number(task.missingNetwork !== undefined);
+  const warnings = countWarnings(props.plan);
   return (
     <div className={styles.summary}>
       <figure>

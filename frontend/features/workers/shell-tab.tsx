@@ -39,7 +39,8 @@ export function ShellTab({ run, view: { status }, spec }: Shown) {
           New shell
         </Button>
         <p className="muted">
-          Shift and Tab leave the shell. For a port, such as TensorBoard's, use the command:
+          Shift and Tab leave the shell. For a port, such as TensorBoard's, use the command, with the key that
+          this browser has:
         </p>
       </div>
       <Snippet text={`dekuper forward ${run.taskId.slice(0, 10)} 6006`} />

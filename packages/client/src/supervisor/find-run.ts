@@ -43,12 +43,15 @@ export function findIn(
     throw new DekuperError("USAGE", `${matching.length} runs begin with ${text}.`, {
       hint: `Give more digits. ${hint}`,
     });
+  const elsewhere = text.startsWith("0x")
+    ? " One of the app or of another machine needs the key that has launched it."
+    : "";
   throw new DekuperError(
     "NOT_FOUND",
     text === "" ? "You have no runs yet." : `You have no run called ${text}.`,
     {
       details: { run: text },
-      hint: text === "" ? "`dekuper run --help` says how to start one." : hint,
+      hint: text === "" ? "`dekuper run --help` says how to start one." : hint + elsewhere,
     },
   );
 }
