@@ -96,6 +96,7 @@ export async function openNatMarket(stack: AsyncDisposableStack, folder: string)
           owner: owner.address,
           rates: { vCpuHour: name === "hub" ? 9 : 0.05 },
           pollInterval: 1_000,
+          diskReserve: "1Gi", // by default, a node sells nothing if this machine's disk is four fifths full
         },
         ...settings,
       };
