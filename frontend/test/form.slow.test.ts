@@ -37,7 +37,7 @@ it("the form, from a first visit to a first run", async (t) => {
       await page.setViewportSize({ width: 390, height: 844 });
       await field(page, "Sweep").scrollIntoViewIfNeeded();
       await button(page, /^Show \d warnings$/).click();
-      const top = (await panelOf(page).getByText("trian.py is not among the files").boundingBox())?.y ?? -1;
+      const top = (await panelOf(page).getByText("transformers is no command").boundingBox())?.y ?? -1;
       assert.ok(top > 0 && top < 844, `${top}`);
       await page.setViewportSize({ width: 1280, height: 844 });
       await button(page, "Back to the example").click();
