@@ -1,4 +1,5 @@
 import { keepGossiping, YAMUX_OPTIONS } from "@dekuper/protocol";
+import { livenessOptions } from "@dekuper/protocol/internal";
 import {
   type CircuitRelayServerComponents,
   type CircuitRelayTransportComponents,
@@ -23,6 +24,7 @@ import { webRtcTransports } from "./reach/webrtc.ts";
 
 /** Far above our own limits: libp2p's would refuse newcomers, while ours make room for them. */
 const MAX_CONNECTIONS = 4096;
+const PING_MS = 30_000;
 /** libp2p's own limits of a circuit mark it as relayed. `RelayMeter` has the real ones. */
 const CIRCUIT = { defaultDurationLimit: 24 * 3_600_000, defaultDataLimit: 2n ** 50n };
 /** Unsent bytes at which a stream is reset: libp2p's relay does not slow down a sender whose partner has stopped reading. */
@@ -69,7 +71,7 @@ export async function createDaemonLibp2p(options: PeerContext, parts: Parts): Pr
     addresses: { listen, appendAnnounce: [...(options.announce ?? [])] },
     transports: [tcp(), webSockets(), ...webRtc, circuits],
     connectionEncrypters: [noise()],
-    streamMuxers: [yamux({ streamOptions, maxInboundStreams: 256 })],
+    ...livenessOptions(yamux({ streamOptions, maxInboundStreams: 256 }), PING_MS),
     connectionGater: parts.gater,
     connectionManager: {
       maxConnections: MAX_CONNECTIONS,
@@ -79,7 +81,6 @@ export async function createDaemonLibp2p(options: PeerContext, parts: Parts): Pr
       reconnectRetries: 0, // our dialer does it
       maxParallelDials: 16,
     },
-    connectionMonitor: { pingInterval: 30_000 },
     services: {
       identify: identify({ maxInboundStreams: 4 }),
       ping: ping({ maxInboundStreams: 4 }),

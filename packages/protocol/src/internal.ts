@@ -29,4 +29,5 @@ export { tidyCurves } from "./task/curves/libraries.ts";
 export { LogCurves } from "./task/curves/log.ts";
 export { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "./task/note.ts";
 export { taskFileProblemsOf } from "./task-file/problem.ts";
+export { livenessOptions } from "./wire/liveness.ts";
 export { USAGE_GAP_SECONDS, type Usage, type UsageSample, withStats } from "./wire/usage.ts";

@@ -1,4 +1,5 @@
 import { keepGossiping, YAMUX_OPTIONS } from "@dekuper/protocol";
+import { livenessOptions } from "@dekuper/protocol/internal";
 import { type GossipSub, gossipsub } from "@libp2p/gossipsub";
 import { identify } from "@libp2p/identify";
 import type { Libp2p, Transport } from "@libp2p/interface";
@@ -6,6 +7,8 @@ import { noise } from "@libp2p/noise";
 import { ping } from "@libp2p/ping";
 import { yamux } from "@libp2p/yamux";
 import { createLibp2p } from "libp2p";
+
+const PING_MS = 10_000;
 
 export type ClientLibp2p = Libp2p<{ pubsub: GossipSub }>;
 
@@ -22,7 +25,7 @@ export async function createClientLibp2p(
     addresses: { listen: [] },
     transports: [...transports],
     connectionEncrypters: [noise()],
-    streamMuxers: [yamux(YAMUX_OPTIONS)],
+    ...livenessOptions(yamux(YAMUX_OPTIONS), PING_MS),
     // In browsers, libp2p refuses ws:// and private addresses by default, but nodes of a local network have no others.
     connectionGater: { denyDialMultiaddr: () => false },
     // A search may dial hundreds of registrations at which nobody answers.
