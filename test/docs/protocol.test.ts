@@ -47,7 +47,7 @@ describe("docs/protocol.md", () => {
   it("has the same limits and times as the code", () => {
     const rows = new Map(rowsAfter("## Limits and times").map(([what = "", value = ""]) => [what, value]));
     const expected = {
-      "Nodes hired by one task, at most": `${protocol.MAX_LEASES}`,
+      "Nodes of one task, at most": `${protocol.MAX_LEASES}`,
       "Longest time limit of a command": inWords(protocol.MAX_RUN_SECONDS),
       "Extra time ordered for handing over the result": inWords(protocol.HAND_OVER_SECONDS),
       "Prepaid time, unless the task is shorter": inWords(protocol.PREPAID_SECONDS),
@@ -56,7 +56,7 @@ describe("docs/protocol.md", () => {
       "Highest fee that a market can have": `${constantIn("contracts/MarketFee.sol", "MAX_FEE_BPS") / 100} %`,
       "A signed price is valid for": inWords(protocol.QUOTE_SECONDS),
       "A node deletes a prepared container if its client is silent for": inWords(protocol.PREPARED_SECONDS),
-      "A hired node gives up without the task's key after": inWords(START_SECONDS),
+      "A node gives up a lease without the task's key after": inWords(START_SECONDS),
       "A node gives up without the run's other providers after": inWords(CUT_OFF_SECONDS),
       "The client stops a node whose command has not started after": inWords(
         constantIn("packages/client/src/watch/standstill.ts", "START_SECONDS"),
