@@ -5,6 +5,8 @@ import { type LocalMarket, startLocalMarket } from "../../../../frontend/test/lo
 import { type SimulatedNode, startSimulatedNode } from "../../../../frontend/test/simulated-node.ts";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { connect } from "../../src/node/index.ts";
+import type { Proposal } from "../../src/supervisor/proposal.ts";
+import type { RunHandle } from "../../src/supervisor/run-handle.ts";
 import { asRoot, smallDisk } from "../small-disk.ts";
 
 describe("programs that share an account", () => {
@@ -62,8 +64,8 @@ describe("programs that share an account", () => {
     let unused: string | undefined;
     {
       await using interrupted = await open();
-      const onSubmitted = ({ admission }) => {
-        unused = admission.task.spec.salt;
+      const onSubmitted = ({ admission }: RunHandle) => {
+        unused = admission.task?.spec.salt;
         throw new Error("Ctrl-C");
       };
       await assert.rejects(interrupted.run(path, { onSubmitted }), /Ctrl-C/);
@@ -72,11 +74,11 @@ describe("programs that share an account", () => {
     await using other = await open();
     const salts: string[] = [];
     const bothAsked = Promise.withResolvers<void>();
-    const confirm = ({ task }) => {
+    const confirm = ({ task }: Proposal) => {
       if (salts.push(task.spec.salt) === 2) bothAsked.resolve();
       return bothAsked.promise;
     };
-    const start = (program, to) =>
+    const start = (program: typeof one, to: string) =>
       program.run(path, { ifRunning: "both", confirm, to: join(stateFolder, to) });
     const runs = await Promise.all([start(one, "one"), start(other, "other")]);
     assert.equal(salts.filter((salt) => salt === unused).length, 1);
