@@ -213,7 +213,8 @@ function mayPass(
       return retryable;
     case "deliver": {
       const until = end?.askUntil ?? (end?.at ?? 0) + KEPT_SECONDS;
-      return retryable && !/^(BLOB_NOT|BLOB_CORRUPT|DISK)/.test(code) && now < until;
+      // A relay's allowance returns only over a day, and may never hold the result: the user must hear what to do.
+      return retryable && !/^(BLOB_NOT|BLOB_CORRUPT|BLOB_QUOTA|DISK)/.test(code) && now < until;
     }
     default:
       return true;
