@@ -42,6 +42,7 @@ describe("a supervisor's plan", () => {
     equal(step.kind, "deliver");
     const error = storedError(new DekuperError("PEER_UNREACHABLE", "The node does not answer."));
     const isRepeated = (now: number) => planRetry(record, "deliver", step, error, now).againAt !== undefined;
+    equal(planRetry(record, "deliver", step, { ...error, code: "BLOB_QUOTA" }, NOW).againAt, undefined);
     deepEqual([NOW + 599, NOW + 600].map(isRepeated), [true, false]);
   });
 });
