@@ -67,8 +67,11 @@ function moduleOf(file: string): string {
 
 /** Go's tools check whole packages. Keeps what they say of `files`; a failure that names no file is kept whole. */
 function goFindings(text: string, module: string, files: readonly string[]): string[] {
+  // Go's cache repeats a finding with the path of the checkout in which it was first made.
+  const pathOf = (file: string): string =>
+    (/^(\.\.)?\//.test(file) && files.find((own) => file.endsWith(`/${own}`))) || join(module, file);
   const lines = [...text.matchAll(/^(\S+\.go)(:\d+.*)$/gm)].map(([, file = "", rest]) => ({
-    path: join(module, file),
+    path: pathOf(file),
     rest,
   }));
   if (lines.length === 0) return [text];
