@@ -1,4 +1,5 @@
 import copy
+import os
 import re
 import signal
 import socket
@@ -7,7 +8,7 @@ from unittest import mock
 
 import torch
 from cluster import ClusterTest, Pause, impatient, until
-from dekuper.torch import checkpoint, codec, pace, wire
+from dekuper.torch import checkpoint, codec, pace, syncs, wire
 from regression import samples, script
 
 WIDE = {"width": 40_001, "rows": 128}
@@ -62,7 +63,7 @@ class Faults(ClusterTest):
         pause.release()
         self.assertLess(self.one_model(healthy, again)[0]["loss"], 0.2)
 
-    def test_a_newcomer_gets_the_model_however_slowly_while_the_other_makes_steps(self):
+    def test_a_newcomer_gets_the_model_once_however_slowly_while_the_other_makes_steps(self):
         send, served = wire.Connection.send, Pause(0)
 
         def send_slowly(connection, header, payloads=()):
@@ -82,11 +83,27 @@ class Faults(ClusterTest):
             send(connection, header, payloads)
             connection._stream = stream
 
+        connect, agree, is_found = socket.create_connection, syncs.Syncs._agree, Pause(0)
+
+        def connect_late(*args):
+            """Rank 1 reaches the other provider only after rank 0 has asked it to agree on that."""
+            if os.environ["RANK"] == "1" and not is_found.is_released():
+                raise ConnectionRefusedError
+            return connect(*args)
+
+        def agree_and_tell(own, *args):
+            was_present = bool(own._peers.present)
+            verdict = agree(own, *args)
+            if was_present:
+                is_found.release()
+            return verdict
+
+        late = [(socket, "create_connection", connect_late), (syncs.Syncs, "_agree", agree_and_tell)]
         began, made = Pause(3), Pause(60)
         train = script(90, in_step=lambda loop: (began(loop), made(loop)), sync_every=3, **WIDE)
         donor = self.start(patched(impatient(train), (wire.Connection, "send", send_slowly)), 0, of=2, ranks=2)
         began.wait()
-        newcomer = self.start(script(90, seed=1, sync_every=3, **WIDE), 1, of=2, ranks=2)
+        newcomer = self.start(patched(script(90, seed=1, sync_every=3, **WIDE), *late), 1, of=2, ranks=2)
         served.wait()
         began.release()
         made.wait()

@@ -216,16 +216,19 @@ class Syncs:
             group = self._pace.group(steps) if is_shared else SPARSE
             is_held = not peers.is_delivered() or peers.replica.log_size > PINNED_LOGS * peers.replica.log_budget
             first = [progress, own, 1 + len(partners), is_due, group, *is_ahead]
-            anyone = [is_waiting(), self._goal.is_stopping(), peers.is_overtaken, is_held, bool(problem), *is_apart]
+            anyone = [is_waiting(), self._goal.is_stopping(), peers.is_overtaken, is_held, bool(problem)]
+            anyone += [*is_apart, *(at not in donors for at in everyone)]
         agreed = self._ranks.maxima(*anyone, *(first if self._ranks.rank == 0 else [0] * len(first)))
-        waiting, stopping, overtaken, held, has_problem, *apart = agreed[: len(anyone)]
+        waiting, stopping, overtaken, held, has_problem, *by_provider = agreed[: len(anyone)]
+        apart, unreached = by_provider[: len(everyone)], by_provider[len(everyone) :]
         self.progress, self.own_steps, self.providers, due, group, *ahead = agreed[len(anyone) :]
         self.is_overtaken = bool(overtaken)
         if has_problem:
             self._ranks.raise_any(problem)
         donor = next((at for at in everyone if apart[at] and ahead[at]), None)
         if donor is not None and not stopping:
-            if self._take_from(donor):
+            # If one rank cannot download its share yet, the others would download theirs in vain.
+            if not unreached[donor] and self._take_from(donor):
                 verdict = self._agree(is_waiting)
                 self._progress_at_sync = self.progress
                 return verdict._replace(is_due=False)
