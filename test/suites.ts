@@ -38,6 +38,7 @@ const onCluster = [
   "app",
   "histories",
   "managed",
+  "bench",
 ];
 
 const check = (group: string, name: string, command: Suite["command"], inputs?: Inputs): Suite => ({
@@ -203,6 +204,7 @@ const tests: readonly Suite[] = [
   ...clusterFiles("app", "frontend/test/pods", [...network, ...frontend]),
   ...clusterFiles("histories", "test/histories", [...network, ...frontend]),
   ...clusterFiles("managed", "test/managed", network),
+  ...clusterFiles("bench", "bench/test", [...network, ...frontend, "bench"]),
   {
     // In one process, so that all files share one cluster.
     ...clusterTests(
@@ -252,7 +254,12 @@ const tests: readonly Suite[] = [
   { ...goTests("data races in pods", "-race"), isSlow: true },
   ...computing,
   nodeTests("units", "local market", ["devnet/market/test/*.test.ts"], network),
-  nodeTests("units", "benchmarks", ["bench/test/*.test.ts"], [...network, "bench", "docs/benchmarks.md"]),
+  nodeTests(
+    "units",
+    "benchmarks",
+    ["bench/test/!(*.slow).test.ts"],
+    [...network, "bench", "docs/benchmarks.md"],
+  ),
   nodeTests("units", "kubernetes", ["devnet/kubernetes/test/*.test.ts"], kubernetes),
   nodeTests(
     "units",
