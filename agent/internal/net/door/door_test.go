@@ -12,9 +12,11 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"dekuper.io/agent/internal/net/mesh"
 )
@@ -265,8 +267,35 @@ func TestAClosedPortRefusesConnections(t *testing.T) {
 	}
 }
 
-func TestHundredsOfConnectionsAtOnce(t *testing.T) {
+func TestAPortWhoseQueueIsFullKeepsConnectionsWaiting(t *testing.T) {
 	t.Parallel()
+	a, b := startSite(t, 0, 0, 1), startSite(t, 1, 2)
+	a.join(true, b)
+	b.join(false, a)
+	var both sync.WaitGroup
+	for _, to := range []int{1, 2} {
+		listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: mesh.Address(to).AsSlice()})
+		must(t, err)
+		defer listener.Close()
+		socket, _ := listener.SyscallConn()
+		socket.Control(func(number uintptr) { must(t, syscall.Listen(int(number), 0)) }) // Room for one.
+		first, err := net.Dial("tcp", listener.Addr().String())
+		must(t, err)
+		defer first.Close()
+		time.AfterFunc(5500*time.Millisecond, func() { listener.Accept() }) // Later than an agent's own dial gives up.
+		both.Go(func() {
+			if conn, err := a.connect(0, to, listener.Addr().(*net.TCPAddr).Port); err != nil {
+				t.Errorf("worker %d: %v", to, err)
+			} else {
+				conn.Close()
+			}
+		})
+	}
+	both.Wait()
+}
+
+// Not in parallel: its handshakes would keep the other tests' doors from answering in time.
+func TestHundredsOfConnectionsAtOnce(t *testing.T) {
 	_, b := startPair(t)
 	port := listen(t, 0)
 	done := make(chan error)

@@ -109,7 +109,8 @@ func TestMeasureTellsWhyADoorCannotBeReached(t *testing.T) {
 	if got.ID != 8 || !strings.Contains(got.Error, "127.0.0.1:1: ") || !strings.Contains(got.Error, "refused") {
 		t.Errorf("got %+v", got)
 	}
-	if got := (dialer{}).measure(t.Context(), []string{"localhost:22"}, 9); !strings.Contains(got.Error, "no public address") {
+	private := fmt.Sprint("localhost:", startSite(t, 0, 0).port)
+	if got := (dialer{}).measure(t.Context(), []string{private}, 9); !strings.Contains(got.Error, "no public address") {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -25,8 +25,17 @@ const answersWithin = 20 * time.Second
 // mostConnections is the number of connections with other providers for which the helper's memory is enough: each takes about 85 KB.
 const mostConnections = 1500
 
-// open returns a pipe whose other end is connected to a worker's port.
+// open returns a pipe whose other end is connected to a worker's port. As TCP does, it waits while that port's queue is full.
 func (m *Mesh) open(ctx context.Context, to target) (pipe, error) {
+	for {
+		way, err := m.openOnce(ctx, to)
+		if !errors.Is(err, errReplaced) && !errors.Is(err, syscall.ETIMEDOUT) || ctx.Err() != nil {
+			return way, err
+		}
+	}
+}
+
+func (m *Mesh) openOnce(ctx context.Context, to target) (pipe, error) {
 	m.lock.Lock()
 	far, near, token := m.far[to.rank], m.members.Near[to.rank], m.members.Token
 	rank := m.members.Rank
@@ -35,11 +44,7 @@ func (m *Mesh) open(ctx context.Context, to target) (pipe, error) {
 		if m.connections.Load() >= mostConnections {
 			return nil, syscall.ENOBUFS
 		}
-		way, err := far.open(ctx, to.port)
-		if errors.Is(err, errReplaced) {
-			return m.open(ctx, to)
-		}
-		return way, err
+		return far.open(ctx, to.port)
 	}
 	if near == "" {
 		return nil, syscall.EHOSTUNREACH
@@ -118,7 +123,7 @@ func (m *Mesh) dial(from int, port uint16) (*net.TCPConn, error) {
 	}
 	conn, err := dialer.Dial("tcp4", netip.AddrPortFrom(Address(m.Members().Rank), port).String())
 	if err != nil {
-		return nil, errors.Join(err, syscall.ECONNREFUSED)
+		return nil, err
 	}
 	return conn.(*net.TCPConn), nil
 }
