@@ -181,7 +181,7 @@ export class LeaseSteps {
       isRestart || (seen?.stage === "ended" && seen.attempt === record.attempt),
     );
     const isRunning = seen?.stage === "running" && record.steps.has("started");
-    this.deps.usage.consider(record, isRunning ? placesOf(seen)[0] : undefined, signal);
+    this.deps.usage.consider(record, isRunning ? placesOf(seen)[0] : undefined, signal, plan.kind === "act");
     if (plan.kind === "act") {
       this.busy.set(leaseName(record), this.take(plan.action, record, signal));
     } else if (plan.kind === "done") {

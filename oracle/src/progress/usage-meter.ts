@@ -39,13 +39,17 @@ export class UsageMeter {
     this.deps = deps;
   }
 
-  /** Measures in the background if that is due. Call it before each step of a hired lease. `rank`: of its first worker, while that runs. */
-  consider(record: LeaseRecord, rank: number | undefined, signal: AbortSignal): void {
+  /**
+   * Measures in the background if that is due. Call it before each step of a hired lease. `rank`: of its first worker, while that runs.
+   * `isActing`: the step may end the run, so the history is written first.
+   */
+  consider(record: LeaseRecord, rank: number | undefined, signal: AbortSignal, isActing = false): void {
     const now = this.now();
     const isOver = (record.run ?? record.left) !== undefined;
     const entry = this.entryOf(record) ?? (rank === undefined || isOver ? undefined : this.begin(record));
     if (entry === undefined) return;
-    if (entry.usage && entry.usage !== entry.written && (isOver || now >= entry.writtenAt + WRITE_SECONDS)) {
+    const isDue = isActing || isOver || now >= entry.writtenAt + WRITE_SECONDS;
+    if (isDue && entry.usage && entry.usage !== entry.written) {
       this.deps.journal.recordUsage(record, entry.usage);
       [entry.written, entry.writtenAt] = [entry.usage, now];
     }

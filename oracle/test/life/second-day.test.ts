@@ -11,17 +11,16 @@ const always = { from: 0, until: 2 ** 40 };
 
 describe("a node on its second day", () => {
   it("still knows what a run has used, and when its result goes", async (t) => {
-    const daemon = await startOracle(t);
+    const daemon = await startOracle(t, { killAt: ["result"] });
     const { node } = daemon;
     const consumer = await startConsumer(t);
     const lease = { taskId: await consumer.run(node), index: 0 };
     const usage = () => consumer.links.ask(node, "usage", lease);
     await until("it has a sample", async () => (await usage()).samples.length > 0);
     await consumer.links.ask(node, "stop", lease);
+    await daemon.outliveKills();
     await until("the run is over", () => consumer.isOver(node, lease.taskId));
-    daemon.kill();
-    await daemon.revive();
-    await until("it has the sample again", async () => (await usage()).samples[0]?.[4] === 1024);
+    assert.equal((await usage()).samples[0]?.[4], 1024);
     assert.ok(((await consumer.status(node, lease.taskId)).deletesAt ?? 0) > Date.now() / 1000 + 6 * 86_400);
   });
 
