@@ -11,7 +11,6 @@ import { until } from "../lib/until.ts";
 import { keysOf } from "./snapshots.ts";
 import type { Version } from "./version.ts";
 
-const TRIES = 3;
 /** An offer has this key only after some run at several providers has measured the link, so no tour can promise it. */
 const MEASURED_KEY = ".offer.links.uploadBytesPerSecond";
 /** The value of `TOKEN` in every user's shell. */
@@ -70,13 +69,8 @@ export class User {
   }
 
   /** Runs `dekuper COMMAND ARGS --json`, which must succeed. `command` also names the answer in the snapshots. */
-  async json<Value = Record<string, unknown>>(command: string, ...args: string[]): Promise<Value> {
-    for (let tries = 1; ; tries++) {
-      const line = this.start("--json", "--yes", ...command.split(" "), ...args);
-      // On a busy machine a node may miss a command's time to connect. The hint says to try again.
-      const isMissed = (await line.ended) === 1 && /"code": "PEER_UNREACHABLE"/.test(line.stdout());
-      if (!isMissed || command.startsWith("run") || tries === TRIES) return this.answerOf(command, line);
-    }
+  json<Value = Record<string, unknown>>(command: string, ...args: string[]): Promise<Value> {
+    return this.answerOf(command, this.start("--json", "--yes", ...command.split(" "), ...args));
   }
 
   /** Waits until a command has ended with this exit code, and returns its JSON. */
