@@ -21,7 +21,7 @@ export async function registerNodes(
   rpcUrl: string,
   { deployment }: Network,
   count: number,
-  addressOf: (index: number) => string = () => "/ip4/127.0.0.1/tcp/9",
+  addressOf: (index: number) => string = () => "/ip4/127.0.0.1/tcp/0",
 ): Promise<RegisteredNode[]> {
   const nodes = Array.from({ length: count }, () => {
     const key = generatePrivateKey();

@@ -31,7 +31,7 @@ async function startDoor(t: TestContext) {
 
 /** A lease with one worker, whose agent does not answer, and the door of the other site. */
 const aLease = (rank: number, port: number) => ({
-  pods: { [rank]: { address: "127.0.0.1:1", token: "pod" } },
+  pods: { [rank]: { address: "127.0.0.1:0", token: "pod" } },
   far: [
     {
       site: 1 - rank,
@@ -71,7 +71,7 @@ describe("a door", () => {
     const [far, mute, unknown] = [address(1), address(2), address(3)];
     const doors = new Map([
       [far, [`127.0.0.1:${other.door.port}`]],
-      [mute, ["127.0.0.1:1"]],
+      [mute, ["127.0.0.1:0"]],
     ]);
     const lookUp = async (node: typeof far): Promise<DirectoryNode | undefined> => {
       const door = doors.get(node);

@@ -8,8 +8,8 @@ import { hostOf } from "../../src/peer/remote.ts";
 import { aHeartbeat, eventually, nodeOf, Registry, startTestNode, stopPeersAfterUse } from "./network.ts";
 import { startStranger } from "./stranger.ts";
 
-/** Nobody listens on it. */
-const nowhere = ["/ip4/127.0.0.1/tcp/1"];
+/** Nobody can listen on it. */
+const nowhere = ["/ip4/127.0.0.1/tcp/0"];
 
 describe("finding nodes", () => {
   stopPeersAfterUse();

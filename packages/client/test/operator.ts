@@ -19,7 +19,7 @@ export type Operator = Awaited<ReturnType<typeof registerNode>>;
 export function anOffer(change: Partial<NodeOffer> = {}): NodeOffer {
   return {
     name: "gpu.farm",
-    addresses: ["/ip4/127.0.0.1/tcp/1"],
+    addresses: ["/ip4/127.0.0.1/tcp/0"],
     region: "Berlin, DE",
     isolation: "user-namespace",
     machines: [{ gpus: 1, gpuModel: "H100", vCpus: 16, memoryMiB: 65_536, storageMiB: 102_400, count: 2 }],

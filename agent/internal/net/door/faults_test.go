@@ -105,8 +105,8 @@ func TestAProviderCanNeitherSpeakForAnotherNorStayAfterItsEnd(t *testing.T) {
 
 func TestMeasureTellsWhyADoorCannotBeReached(t *testing.T) {
 	t.Parallel()
-	got := dialer{isPrivate: true}.measure(t.Context(), []string{"127.0.0.1:1"}, 8)
-	if got.ID != 8 || !strings.Contains(got.Error, "127.0.0.1:1: ") || !strings.Contains(got.Error, "refused") {
+	got := dialer{isPrivate: true}.measure(t.Context(), []string{"127.0.0.1:0"}, 8)
+	if got.ID != 8 || !strings.Contains(got.Error, "127.0.0.1:0: ") || !strings.Contains(got.Error, "refused") {
 		t.Errorf("got %+v", got)
 	}
 	private := fmt.Sprint("localhost:", startSite(t, 0, 0).port)

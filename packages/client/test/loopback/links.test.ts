@@ -209,7 +209,7 @@ describe("links to a node over libp2p", () => {
   it("remembers a node that cannot be reached", async () => {
     const dead = newSpendingKey();
     const { address: gone } = dead.account;
-    const directory = directoryOf(["/ip4/127.0.0.1/tcp/1"], dead);
+    const directory = directoryOf(["/ip4/127.0.0.1/tcp/0"], dead);
     const lonely = linksOf({ directory });
     equal(lonely.isSilent(gone), false);
     await rejects(lonely.ask(gone, "status", { taskId, index: 0 }), { code: "PEER_UNREACHABLE" });

@@ -174,7 +174,7 @@ describe("the market of a deployment", () => {
     const { market } = owner;
     const find = async () => (await market.nodes()).find(({ address }) => address === node.address);
     equal((await find())?.offer?.name, "New");
-    equal((await market.directory.lookUp(node.address))?.multiaddrs[0], "/ip4/127.0.0.1/tcp/1");
+    equal((await market.directory.lookUp(node.address))?.multiaddrs[0], "/ip4/127.0.0.1/tcp/0");
     await rejects(node.market.retire(node.address), { code: "NOT_ALLOWED" });
     await market.retire(node.address);
     equal(await find(), undefined);
