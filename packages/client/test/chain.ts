@@ -116,8 +116,18 @@ export async function mint(
   });
 }
 
-/** Sends any call and waits until it is mined. Returns its gas. */
-export async function sendAs(network: Network, account: PrivateKeyAccount, call: object): Promise<bigint> {
+const lastCalls = new Map<string, Promise<unknown>>();
+
+/** Sends any call and waits until it is mined. Returns its gas. An account's calls take turns, or they would take the same nonce. */
+export function sendAs(network: Network, account: PrivateKeyAccount, call: object): Promise<bigint> {
+  const sender = `${account.address} at ${network.rpcUrls[0]}`;
+  const send = () => sendNow(network, account, call);
+  const sent = (lastCalls.get(sender) ?? Promise.resolve()).then(send, send);
+  lastCalls.set(sender, sent);
+  return sent;
+}
+
+async function sendNow(network: Network, account: PrivateKeyAccount, call: object): Promise<bigint> {
   const wallet = walletClientOf(network, account);
   // Enough for any call: an estimate of the last block can be too low for the next one.
   const hash = await wallet.writeContract({ gas: 4_000_000n, ...call } as never);

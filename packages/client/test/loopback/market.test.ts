@@ -229,3 +229,9 @@ describe("the market of a deployment", () => {
     deepEqual([(await market.token()).symbol, await market.revision()], ["dUSD", 2]);
   });
 });
+
+it("a simulated node sends several calls at once, as it does when two of its runs end together", async () => {
+  const node = await registerNode(chain, chain.deployer.address);
+  await Promise.all(["a", "b", "c"].map((name) => node.announce(anOffer({ name }))));
+  equal((await node.market.node(node.address)).offer?.name, "c");
+});
