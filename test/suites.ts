@@ -249,7 +249,7 @@ const tests: readonly Suite[] = [
     [...client, ...contracts],
   ),
   // After the cluster's programs, whose build fills Go's cache.
-  nodeTests("lint", "Go, Python and shell", ["test/lint/*.test.ts"], everything),
+  nodeTests("lint", "other languages", ["test/lint/*.test.ts"], everything),
   { ...goTests("programs in pods"), env: GO_BUILD },
   { ...goTests("data races in pods", "-race"), isSlow: true },
   ...computing,
@@ -273,6 +273,7 @@ const tests: readonly Suite[] = [
       "cli/bin",
       "test/packages",
       "test/setup",
+      "test/suites.ts",
       "packages/protocol/test/scratch.ts",
       ...kubernetes,
     ],

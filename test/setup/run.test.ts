@@ -13,6 +13,7 @@ import { GO_BUILD, runSuite, SILENCE_MS, type Suite } from "../lib/run-suite.ts"
 import { underStress } from "../lib/stress.ts";
 import { summaryOf } from "../lib/summary.ts";
 import { TemporaryFolder } from "../lib/temporary-folder.ts";
+import { quickSuites, slowSuites } from "../suites.ts";
 
 const never = new AbortController().signal;
 
@@ -197,4 +198,11 @@ describe("the passes that this machine remembers", () => {
     assert.equal(await new Passes(folder, checkout().root).digestOf({ command: ["node"] }), undefined);
     assert.equal(await new Passes(folder, folder).digestOf(suite), undefined);
   });
+});
+
+it("--only can name every suite, since no name has a comma", () => {
+  assert.deepEqual(
+    [...quickSuites, ...slowSuites].map(({ name }) => name).filter((name) => name.includes(",")),
+    [],
+  );
 });
