@@ -43,6 +43,16 @@ describe("the files of a lost provider", () => {
     assert.equal(await read("restored/output/step"), "first\nsecond\n");
   });
 
+  it("return at a provider that becomes free a moment after it was asked", async () => {
+    let refusals = 0;
+    const late = await market.addNode("Late GPUs", 60_000n, {
+      isBusyFor: ({ needs }) => needs?.includes("restore") === true && refusals++ === 0,
+    });
+    const { code, stderr } = await runAndLose("late", { budget: 1, only: [broken.address, late.address] });
+    assert.equal(code, 0, stderr);
+    assert.equal(await read("late/output/step"), "first\nsecond\n");
+  });
+
   it("stay safe at home if only a provider of release 0.1.0 is cheap enough", async () => {
     const { code, stderr } = await runAndLose("old", { rate: "0.02 dUSD" });
     assert.equal(code, 0, stderr);

@@ -64,6 +64,7 @@ export async function startSimulatedNode(
     isReleased = false,
     isForgetful = isReleased,
     slots = 64,
+    isBusyFor,
     mayStart,
   }: SimulatedOptions = {},
 ) {
@@ -98,7 +99,7 @@ export async function startSimulatedNode(
     offer: async ({ envelope }) => {
       const { resources, workers } = envelope;
       const busy = [...leases.values()].filter(({ status }) => !["waiting", "over"].includes(status.phase));
-      if (busy.length >= slots) return { refused: { reason: "busy" } };
+      if (busy.length >= slots || isBusyFor?.(envelope)) return { refused: { reason: "busy" } };
       return {
         workers,
         ratePerHour: rateOf(rates, resources, workers),

@@ -1,3 +1,4 @@
+import type { Envelope } from "@dekuper/protocol";
 import { anOffer } from "../../packages/client/test/operator.ts";
 
 export interface SimulatedOptions {
@@ -9,6 +10,8 @@ export interface SimulatedOptions {
   readonly isForgetful?: boolean;
   /** Runs that it takes at once. */
   readonly slots?: number;
+  /** Makes it refuse an offer for now. */
+  readonly isBusyFor?: (envelope: Envelope) => boolean;
   /** Its commands do not start before this resolves. */
   readonly mayStart?: Promise<void>;
 }

@@ -1,4 +1,4 @@
-import { isDekuperError, ranksOfSite } from "@dekuper/protocol";
+import { type DekuperError, isDekuperError, ranksOfSite } from "@dekuper/protocol";
 import type { Checkpoints } from "../data/checkpoint.ts";
 import {
   checkpointBytesOf,
@@ -53,11 +53,20 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   // One that has delivered a result was only cut off from the others.
   const mayStay = spec.minWorkers !== undefined || isBlameless;
   const restore = await restoreOf(task, saved);
-  const hire = async (hasFiles: boolean): Promise<Run> => {
-    const work = await sealedWork(key, withRestore(spec, hasFiles, checkpointBytesOf(restore)), task.prepaid);
+  const hasFiles = restore !== undefined && ranksOfSite(spec, site).some((rank) => restore.outputs[rank]);
+  /** `refusal`: why nobody has taken the run with its files. */
+  const hire = async (refusal?: DekuperError): Promise<Run> => {
+    const sendsFiles = hasFiles && refusal === undefined;
+    const work = await sealedWork(
+      key,
+      withRestore(spec, sendsFiles, checkpointBytesOf(restore)),
+      task.prepaid,
+    );
     const next = withRoomFor({ ...task, ...work, ...limits, restore }, savedBytesOf(restore));
     const { offers, declined } = await findOffers({ market, links, task: next, members, without, signal });
-    const able = offers.filter((offer) => !hasFiles || restoresFiles(offer));
+    // A provider that restores files never begins without them. It may have been busy only for a moment.
+    const able = offers.filter((offer) => !hasFiles || restoresFiles(offer) === sendsFiles);
+    if (refusal !== undefined && able.length === 0 && offers.length > 0) throw refusal;
     const [old, others] = split(able, ({ node }) => node === lost.node);
     if (mayStay) others.push(...old);
     if (others.length === 0) throw noSuccessor(run, declined, "Then resume with `dekuper run --resume`.");
@@ -65,10 +74,9 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
       withSuccessor(run, site, lease),
     );
   };
-  const hasFiles = restore !== undefined && ranksOfSite(spec, site).some((rank) => restore.outputs[rank]);
-  const replaced = await hire(hasFiles).catch((error: unknown) => {
+  const replaced = await hire().catch((error: unknown) => {
     if (!hasFiles || !isDekuperError(error, "NO_NODE_FITS")) throw error;
-    return hire(false);
+    return hire(error);
   });
   await handOver({ ...options, run: replaced }, [site]);
   return replaced;
