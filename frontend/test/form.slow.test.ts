@@ -132,3 +132,41 @@ it("offers any GPU if nobody has the chosen one", async (t) => {
   await button(page, "Allow any GPU").click();
   await button(page, RUN).waitFor();
 });
+
+it("lets a user go on while it opens a link", async (t) => {
+  const page = await market.visit();
+  t.after(() => page.context().close());
+  const errors: Error[] = [];
+  page.on("pageerror", (error) => errors.push(error));
+  const heading = page.getByRole("heading", { name: "New run", exact: true });
+  const leave = async () => {
+    await heading.waitFor();
+    await openPage(page, market.url, "Docs");
+    await heading.waitFor({ state: "detached" });
+  };
+  const open = (name: string) => page.evaluate(`next.router.push("/submit#task.yaml=name:+${name}")`);
+
+  // Just when the page takes the link out of its address.
+  await leave();
+  await page.evaluate(`next.router.events.on("hashChangeStart", function goOn() {
+    next.router.events.off("hashChangeStart", goOn);
+    queueMicrotask(() => next.router.push("/submit#on"));
+  })`);
+  await open("first");
+  await page.waitForURL(/#on$/);
+
+  // While the page still reads its drafts.
+  await leave();
+  await page.evaluate(`{
+    const query = navigator.locks.query.bind(navigator.locks);
+    const left = new Promise((resolve) => (window.readOn = resolve));
+    navigator.locks.query = () => left.then(query);
+    localStorage.removeItem("dekuper.draft.3.Opened");
+  }`);
+  await open("second");
+  await leave();
+  await page.evaluate("readOn()");
+  await page.waitForFunction(`localStorage.getItem("dekuper.draft.3.Opened")?.includes("second")`);
+  await page.waitForTimeout(1_000);
+  assert.deepEqual([page.url(), errors], [`${market.url}/docs`, []]);
+});

@@ -43,6 +43,12 @@ interface Open {
 /** Time without typing before the task follows a change, in milliseconds. It is shorter than the plan's. */
 const SETTLE_MS = 200;
 
+/** Takes the link out of the address, so that a reload does not undo later changes. */
+const forgetLink = (): Promise<unknown> =>
+  Router.replace("/submit", undefined, { shallow: true }).catch((error: { cancelled?: boolean }) => {
+    if (!error.cancelled) throw error; // else the user has gone on
+  });
+
 /** All machines of the market. Undefined while they are read. */
 export function useMachines(): readonly Machine[] | undefined {
   const { data, error } = useNodes();
@@ -89,7 +95,7 @@ export function useDraft() {
     return undefined;
   };
 
-  const follow = useEffectEvent(async () => {
+  const follow = useEffectEvent(async (left: AbortSignal) => {
     const { gpu, only } = Object.fromEntries(new URLSearchParams(location.search));
     const linked = draftInLink(location.hash);
     const wish = gpu === undefined ? undefined : unlessWrong(() => parseGpu(gpu));
@@ -102,13 +108,13 @@ export function useDraft() {
       return [keepDraft(name, draft), draft];
     };
     await begin(asked());
-    if (linked || wish) await Router.replace("/submit", undefined, { shallow: true }); // a reload must not undo later changes
+    if ((linked || wish) && !left.aborted) await forgetLink();
   });
   const refresh = useEffectEvent((change: FilesChange) => void apply(change).catch(() => undefined)); // Run shows the error
   useEffect(() => {
     const left = new AbortController();
-    void follow().then(() => deleteUnneededCopies());
-    addEventListener("hashchange", () => void follow(), left);
+    void follow(left.signal).then(() => deleteUnneededCopies());
+    addEventListener("hashchange", () => void follow(left.signal), left);
     addEventListener("focus", () => refresh(reread), left); // the user comes back from their editor
     return () => left.abort();
   }, []);
