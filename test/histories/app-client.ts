@@ -40,7 +40,9 @@ export class App implements Client {
     else await openDraft(page, this.#url, task as SmallTask);
     await button(page, /^(Wait, then run|Run) for/).click();
     if (isWarm) await button(page, PAY).click();
-    await page.waitForURL(/\/runs\//);
+    await page.waitForURL(/\/runs\//).catch(async (cause: unknown) => {
+      throw new Error(await page.locator("body").innerText(), { cause });
+    });
   }
 
   async phase(): Promise<string | undefined> {

@@ -94,7 +94,7 @@ async function openClients(t: TestContext) {
   };
 }
 
-/** A provider that drains takes no orders. */
+/** A provider that drains takes no orders. Dear must drain for Cheap to be sure of one, since a search passes over a slow node. */
 async function draining(provider: LocalProvider): Promise<AsyncDisposable> {
   await asOwner(provider, "drain", "--by", "20m");
   return { [Symbol.asyncDispose]: async () => void (await asOwner(provider, "resume")) };
@@ -117,6 +117,7 @@ describe("the command, the SDK, Python and the app", () => {
 
   it("stop a run, and resume it", async (t) => {
     const clients = await openClients(t);
+    await using _dear = await draining(dear);
     await clients.all((client) => client.run(TASK));
     await clients.running(1);
     const stopped = clients.all((client) => client.stop());
@@ -133,6 +134,7 @@ describe("the command, the SDK, Python and the app", () => {
 
   it("start the next run on a kept machine", async (t) => {
     const clients = await openClients(t);
+    await using _dear = await draining(dear);
     for (const round of ["first", "second"]) {
       const command = `${TASK.command}; echo ${round} >> /output/starts`;
       await clients.all((client) => client.run({ ...TASK, command, keep: "10m" }));
@@ -147,8 +149,11 @@ describe("the command, the SDK, Python and the app", () => {
 
   it("extend a run, lose its supervisor, and move it with its time when the provider drains", async (t) => {
     const clients = await openClients(t);
-    await clients.all((client) => client.run(TASK));
-    await clients.running(1);
+    {
+      await using _dear = await draining(dear);
+      await clients.all((client) => client.run(TASK));
+      await clients.running(1);
+    }
     await clients.all((client) => client.extend());
     await clients.all((client) => client.crash());
     await using _cheap = await draining(cheap);
@@ -164,12 +169,12 @@ describe("the command, the SDK, Python and the app", () => {
   // It leaves a provider switched off.
   it("replace a lost provider after the project was deleted, as soon as another one is free", async (t) => {
     const clients = await openClients(t);
-    await clients.all((client) => client.run(TASK));
-    await clients.running(1);
-    await clients.all((client) => client.untilCopied());
-    await clients.all((client) => client.deleteProject());
     {
       await using _dear = await draining(dear);
+      await clients.all((client) => client.run(TASK));
+      await clients.running(1);
+      await clients.all((client) => client.untilCopied());
+      await clients.all((client) => client.deleteProject());
       await fixture.killDaemon(cheap);
       await clients.phase("replacing");
     }
