@@ -150,10 +150,11 @@ it("lets a user go on while it opens a link", async (t) => {
   await leave();
   await page.evaluate(`next.router.events.on("hashChangeStart", function goOn() {
     next.router.events.off("hashChangeStart", goOn);
-    queueMicrotask(() => next.router.push("/submit#on"));
+    queueMicrotask(() => (window.wentOn = next.router.push("/submit#on")));
   })`);
   await open("first");
   await page.waitForURL(/#on$/);
+  await page.evaluate("wentOn"); // the address changes first, and Next rejects a change of the hash that a click cuts short
 
   // While the page still reads its drafts.
   await leave();
