@@ -9,8 +9,10 @@ import { FollowedRun } from "../lib/followed-run.ts";
 import { NetworkFixture } from "../lib/network-fixture.ts";
 import { root } from "../lib/run-suite.ts";
 
-const ENDED = /ended: rank (\d) of (\d+) bytes has (\w+), loss (\S+) (\S+)/;
+const ENDED = /ended: rank (\d) of (\d+) bytes has (\w+) and (\[.*\]), loss (\S+) (\S+)/;
 const MEMORY_MIB = 1536;
+/** By how much of itself a large weight may differ: about 16 roundings of float32. All others are equal bit for bit. */
+const ROUNDING = 2e-6;
 
 /** Asserts that the replacement of a lost provider ends with the survivor's weights, which have learned. Returns their bytes. */
 async function trainThroughALoss(
@@ -45,7 +47,13 @@ async function trainThroughALoss(
   const ends = run.lines.map(({ text }) => ENDED.exec(text)).filter((found) => found !== null);
   assert.equal(ends.length, 4, run.tail());
   assert.equal(new Set(ends.map(([, rank, , digest]) => `${rank} ${digest}`)).size, 2, run.tail());
-  for (const [line, , , , before, after] of ends) assert.ok(Number(after) < 0.9 * Number(before), line);
+  for (const [line, rank, , , large, before, after] of ends) {
+    const ours: number[] = JSON.parse(`${large}`);
+    const theirs: number[] = JSON.parse(`${ends.find((end) => end[1] === rank)?.[4]}`);
+    const apart = ours.filter((weight, at) => !(Math.abs(Number(theirs[at]) / weight - 1) <= ROUNDING));
+    assert.deepEqual([ours.length, apart], [theirs.length, []], run.tail());
+    assert.ok(Number(after) < 0.9 * Number(before), line);
+  }
   return Number(ends[0]?.[2]);
 }
 

@@ -8,6 +8,8 @@ import torch.distributed as dist
 from dekuper.torch.codec import to_bytes
 
 HOLD_AT = 4
+LARGE = 7
+"""From 8 on, float32 rounds each sum, so the order of updates shows in the last bits. distilgpt2 has such weights."""
 steps_seen = []
 
 
@@ -21,8 +23,12 @@ def hold_for_the_kill(own_steps):
 
 
 def report(model, before, after):
-    digest = hashlib.sha256()
+    digest, large = hashlib.sha256(), []
     for parameter in model.state_dict().values():
-        digest.update(to_bytes(parameter.to_local()))
+        values = parameter.to_local()
+        is_large = values.abs() > LARGE
+        digest.update(to_bytes(values.masked_fill(is_large, 0)))
+        large += values[is_large].tolist()
     size = sum(parameter.numel() * parameter.element_size() for parameter in model.parameters())
-    print(f"ended: rank {dist.get_rank()} of {size} bytes has {digest.hexdigest()}, loss {before} {after}", flush=True)
+    weights = f"{digest.hexdigest()} and {large}"
+    print(f"ended: rank {dist.get_rank()} of {size} bytes has {weights}, loss {before} {after}", flush=True)
