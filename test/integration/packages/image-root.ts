@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { defaultCacheDir, ensureImage } from "@dekuper/kubernetes";
+import { freePort } from "../../../devnet/market/src/processes.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 
 const run = promisify(execFile);
@@ -64,7 +65,9 @@ export async function runInImage(
     WITHOUT: WITHOUT.join(" "),
   };
   const words = ["--mount", "--pid", "--kill-child", "sh", "-ec", `exec >log 2>&1${ENTER}`, "sh"];
-  const failed = await run("unshare", [...words, ...VARIABLES, "sh", "-ec", script], { cwd, env }).then(
+  // Unlike pods, scripts that run side by side share their ports.
+  const variables = [...VARIABLES, `PET_MASTER_PORT=${await freePort()}`];
+  const failed = await run("unshare", [...words, ...variables, "sh", "-ec", script], { cwd, env }).then(
     () => false,
     () => true,
   );
