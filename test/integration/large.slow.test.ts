@@ -38,7 +38,9 @@ async function trainThroughALoss(
   const [lost, from] = [await run.provider(1), run.lines.length];
   await network.killDaemon(lost);
   await loseCluster(lost);
+  console.log(`${script}: ${lost.name} is lost`);
   await run.line(/provider 1 joins the run after [1-9]/, from);
+  console.log(`${script}: its replacement has joined`);
   await run.consumer.exec(await run.record(), ["touch", "/tmp/go"]);
   await run.command.ended;
   assert.equal(run.command.child.exitCode, 0, run.tail());

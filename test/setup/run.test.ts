@@ -119,6 +119,25 @@ describe("the end of a test run", () => {
     assert.match(summary, /FAIL node-test\n.*the cause.*FAIL go-test\n.*the reason/s);
   });
 
+  it("has a failure's cause also if its runner is killed before the end", async () => {
+    const folder = scratchFolder({
+      "a.test.mjs": `import { it } from "node:test";
+        it("breaks", () => { throw new Error("the cause"); });
+        it("hangs", () => new Promise(() => setInterval(() => {}, 60_000)));`,
+    });
+    const stop = new AbortController();
+    const command = ["node", "--test", join(folder, "a.test.mjs")] as const;
+    const suite = {
+      ...suiteOf(""),
+      command,
+      counts: "node-test",
+      env: { NODE_TEST_CONTEXT: undefined },
+    } as const;
+    const write = (text: string) => void (text.includes("the cause") && stop.abort());
+    const { report } = await runSuite(suite, write, stop.signal);
+    assert.match(report, /breaks: Error: the cause/);
+  });
+
   it("names the slowest tests, the slowest first", () => {
     const tests = Array.from({ length: 30 }, (_, at) => ({
       name: `test ${at}`,
