@@ -1,3 +1,4 @@
+import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createMarket, findOffers, prepareTask, publicClientOf, spendingKeyOf } from "@dekuper/client";
 import { createNodeLinks } from "@dekuper/client/node";
@@ -35,7 +36,8 @@ export async function measureScale(): Promise<Report> {
   using _ = { [Symbol.dispose]: stopChain };
   const { rpcUrl } = await startChain({
     logFile: "/dev/null",
-    // Each block's state is large here.
+    // Each block's state is large here, so few are kept, and none on the disk.
+    statesFolder: tmpdir(),
     args: ["--prune-history", "16", "--gas-limit", "1000000000"],
     onStarted: (process) => {
       chain = process;

@@ -27,7 +27,12 @@ for (const command of ["start", "demo"])
 
 it("`down` keeps the files that are not the local network's", async () => {
   const record = JSON.stringify(empty);
-  const stateDir = scratchFolder({ "local.json": record, "chain.log": "", "notes.txt": "mine" });
+  const stateDir = scratchFolder({
+    "local.json": record,
+    "chain.log": "",
+    "chain-states/anvil/0x1.json": "",
+    "notes.txt": "mine",
+  });
   await runHere(["down"], { stateDir });
   assert.deepEqual(readdirSync(stateDir), ["notes.txt"]);
 });

@@ -15,6 +15,8 @@ export const DEV_DEPLOYER: LocalAccount = {
 /** Starts a local EVM chain that mines each transaction at once until `mineEverySecond` is called. */
 export async function startChain(options: {
   logFile: string;
+  /** See `anvil`. */
+  statesFolder: string;
   /** More arguments for anvil. */
   args?: readonly string[];
   signal?: AbortSignal | undefined;
@@ -22,7 +24,7 @@ export async function startChain(options: {
 }): Promise<{ rpcUrl: string }> {
   const port = await freePort();
   const rpcUrl = `http://127.0.0.1:${port}`;
-  const { file, args } = anvil(port);
+  const { file, args } = anvil(port, options.statesFolder);
   const chain = startDetached({
     name: "chain",
     file,
@@ -56,8 +58,14 @@ export async function rpc(url: string, method: string, params: readonly unknown[
   return body.result;
 }
 
-/** The program of a local chain, and its arguments. `DEV_DEPLOYER` has a million of its coin. */
-export function anvil(port: number): { readonly file: string; readonly args: readonly string[] } {
+/**
+ * The program of a local chain, and its arguments. `DEV_DEPLOYER` has a million of its coin. Anvil writes the states of older
+ * blocks into `statesFolder`, about 1 GB in the first hour, and does not delete them when it ends.
+ */
+export function anvil(
+  port: number,
+  statesFolder: string,
+): { readonly file: string; readonly args: readonly string[] } {
   const manifest = createRequire(import.meta.url).resolve("@foundry-rs/anvil-linux-amd64/package.json");
   const file = join(dirname(manifest), "bin", "anvil");
   if (!existsSync(file)) {
@@ -65,7 +73,14 @@ export function anvil(port: number): { readonly file: string; readonly args: rea
       hint: "The local network needs Linux on amd64; elsewhere give --rpc-url of a dev chain.",
     });
   }
-  const options = { host: "127.0.0.1", port, "chain-id": 31_337, accounts: 1, balance: 1_000_000 };
+  const options = {
+    host: "127.0.0.1",
+    port,
+    "chain-id": 31_337,
+    accounts: 1,
+    balance: 1_000_000,
+    "cache-path": statesFolder,
+  };
   return {
     file,
     args: [...Object.entries(options).flatMap(([name, value]) => [`--${name}`, `${value}`]), "--quiet"],

@@ -122,7 +122,7 @@ export class NetworkState {
   /** Removes this network's files. The folder stays if it holds others, such as the runs on another network. */
   remove(): void {
     const { network } = this.load() ?? {};
-    const own = ["providers", "chain.log", "dapp.log"].map((name) => this.path(name));
+    const own = ["providers", "chain-states", "chain.log", "dapp.log"].map((name) => this.path(name));
     if (network !== undefined) own.push(runsFolder(this.dir, network));
     for (const path of [...own, this.networkFile, this.recordFile])
       rmSync(path, { recursive: true, force: true });

@@ -156,6 +156,7 @@ async function openChain(options: UpOptions, deployerKey: Hex) {
 async function startLocalChain(state: NetworkState, signal: AbortSignal | undefined): Promise<string> {
   const { rpcUrl } = await startChain({
     logFile: state.path("chain.log"),
+    statesFolder: state.path("chain-states"),
     signal,
     onStarted: (process) => {
       state.update((record) => ({ ...record, processes: [...record.processes, process] }));

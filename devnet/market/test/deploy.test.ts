@@ -1,23 +1,25 @@
 import assert from "node:assert/strict";
-import { utimesSync } from "node:fs";
+import { globSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { createMarket, publicClientOf } from "@dekuper/client";
 import { taskRegistryAbi } from "@dekuper/protocol";
 import type { LocalProcess } from "../../../cli/src/processes.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { until } from "../../../test/lib/until.ts";
 import { areContractsCompiled } from "../src/artifacts.ts";
-import { DEV_DEPLOYER, startChain } from "../src/chain.ts";
+import { DEV_DEPLOYER, rpc, startChain } from "../src/chain.ts";
 import { deployMarket } from "../src/deploy.ts";
 import { stopProcess } from "../src/processes.ts";
 import { freshAccount } from "../src/state.ts";
 
 describe("the deployment of a local market", () => {
   const logFile = join(scratchFolder(), "chain.log");
+  const statesFolder = scratchFolder();
   const started: LocalProcess[] = [];
   let rpcUrl: string;
   before(async () => {
-    ({ rpcUrl } = await startChain({ logFile, onStarted: (chain) => started.push(chain) }));
+    ({ rpcUrl } = await startChain({ logFile, statesFolder, onStarted: (chain) => started.push(chain) }));
   });
   after(() => Promise.all(started.map((chain) => stopProcess(chain))));
 
@@ -39,6 +41,11 @@ describe("the deployment of a local market", () => {
       code: "COMPONENT_FAILED",
       message: /could not be deployed: .*(funds|gas)/i,
     });
+  });
+
+  it("keeps the states of older blocks in the market's folder, not in the user's home", async () => {
+    for (let blocks = 0; blocks < 520; blocks += 10) await rpc(rpcUrl, "anvil_mine", [10]);
+    await until("a state on the disk", () => globSync("*/*.json", { cwd: statesFolder }).length > 0);
   });
 });
 

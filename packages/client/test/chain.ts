@@ -26,6 +26,7 @@ import {
 import { type PrivateKeyAccount, privateKeyToAccount } from "viem/accounts";
 import { anvil, DEV_DEPLOYER, rpc } from "../../../devnet/market/src/chain.ts";
 import { freePort } from "../../../devnet/market/src/processes.ts";
+import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { aNetwork } from "./builders.ts";
 import released from "./fixtures/contracts-0.1.0.json" with { type: "json" };
 
@@ -48,7 +49,7 @@ export type TestChain = ReturnType<typeof testChainAt>;
 export async function startTestChain(token = "test/DemoDollar", { isReleased = false } = {}) {
   const port = await freePort();
   const rpcUrl = `http://127.0.0.1:${port}`;
-  const { file, args } = anvil(port);
+  const { file, args } = anvil(port, scratchFolder());
   const child = spawn(file, args, { stdio: "ignore" });
   const kill = () => child.kill("SIGKILL");
   process.once("exit", kill); // no hook runs if a test file fails while it loads
