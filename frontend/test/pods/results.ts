@@ -56,6 +56,7 @@ export function describeResults({ url, visitor }: AppMarket): void {
       assert.equal(await endOfRun(page), "Done");
       await openTab(page, "Files");
       await page.getByText("1,002 files, 1.9 GiB").waitFor();
+      console.log("the run has ended, and its 2 GB are next");
       const { stdout } = await promisify(execFile)("python3", [
         "-c",
         READ_ZIP,
