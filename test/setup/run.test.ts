@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { stripVTControlCharacters } from "node:util";
+import { signalProcess } from "@dekuper/kubernetes/processes";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { leftOf } from "../lib/leftovers.ts";
 import { countsOf } from "../lib/outcomes.ts";
@@ -122,10 +123,9 @@ describe("the end of a test run", () => {
   it("has a failure's cause also if its runner is killed before the end", async () => {
     const folder = scratchFolder({
       "a.test.mjs": `import { it } from "node:test";
-        it("breaks", () => { throw new Error("the cause"); });
+        it("breaks", () => { throw new Error("the cause under " + process.ppid + "."); });
         it("hangs", () => new Promise(() => setInterval(() => {}, 60_000)));`,
     });
-    const stop = new AbortController();
     const command = ["node", "--test", join(folder, "a.test.mjs")] as const;
     const suite = {
       ...suiteOf(""),
@@ -133,8 +133,12 @@ describe("the end of a test run", () => {
       counts: "node-test",
       env: { NODE_TEST_CONTEXT: undefined },
     } as const;
-    const write = (text: string) => void (text.includes("the cause") && stop.abort());
-    const { report } = await runSuite(suite, write, stop.signal);
+    const write = (text: string) => {
+      const runner = /the cause under (\d+)\./.exec(text)?.[1];
+      // After SIGTERM, the runner may still print its own list of failures.
+      if (runner !== undefined) signalProcess(-Number(runner), "SIGKILL");
+    };
+    const { report } = await runSuite(suite, write, never);
     assert.match(report, /breaks: Error: the cause/);
   });
 
