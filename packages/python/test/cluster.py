@@ -97,6 +97,7 @@ class Provider:
 
     def _run(self, env, rank, ranks, script):
         os.setsid()  # as under torchrun
+        torch.set_num_threads(1)  # After a fork, torch renews its thread pool at the first use, and without a lock.
         os.chdir(self._folder)
         for stream in (sys.stdout, sys.stderr):
             os.dup2(os.open("log", os.O_WRONLY | os.O_APPEND), stream.fileno())

@@ -12,6 +12,16 @@ LEARNED = 0.2
 """The untrained model has a loss above 2."""
 
 
+def out_of_memory_at_updates(receive):
+    def failing(connection):
+        header, payloads = receive(connection)
+        if "update" in header:
+            raise MemoryError("no room")
+        return header, payloads
+
+    return failing
+
+
 class AtSeveralProviders(ClusterTest):
     def test_all_ranks_learn_one_model_from_their_own_data_on_the_schedule_of_the_run(self):
         results = self.one_model(*(self.start(script(120, sync_every=3), at, of=2, ranks=2) for at in range(2)))
@@ -109,6 +119,14 @@ class AtSeveralProviders(ClusterTest):
         frozen.signal(signal.SIGSTOP)
         pause.release()
         self.assertGreaterEqual(survivor.results()[0]["own"], 199)
+
+    def test_one_that_cannot_take_an_update_ends_with_the_cause(self):
+        with mock.patch.object(wire.Connection, "receive", out_of_memory_at_updates(wire.Connection.receive)):
+            broken = self.start(script(10**6, sync_every=5), 0, of=2)
+        other = self.start(script(10**6, sync_every=5), 1, of=2)
+        self.assertEqual(broken.exit_codes(), [1])
+        self.assertIn("The syncs of provider 0 have failed: MemoryError('no room')", broken.log())
+        other.wait_for("going on without provider 0")
 
     def test_one_that_is_killed_near_the_end_still_gets_the_final_model(self):
         pause = Pause(0)

@@ -52,7 +52,7 @@ class Peers:
         self.mismatches: dict[int, str] = {}
         """The models of providers that train another one."""
         self.refusal: str | None = None
-        """Why an update was refused."""
+        """Why this process takes no more updates."""
         self.is_overtaken = False
         """Whether a provider is in a later loop."""
         self.line = Speed()
@@ -72,10 +72,10 @@ class Peers:
             self._server = socket.create_server(placement.addresses[placement.provider])
         except OSError as cause:
             raise TrainingError(f"Cannot listen for syncs: {cause}. Set SYNC_PORT to a free port.") from cause
-        self._spawn(self._accept)
+        self._spawn(self._vital, self._accept)
         for provider in range(placement.providers):
             if provider != placement.provider:
-                self._spawn(self._follow, provider)
+                self._spawn(self._vital, self._follow, provider)
                 self._spawn(self._probe, provider)
 
     def status(self) -> Status:
@@ -163,6 +163,15 @@ class Peers:
         with self.lock:
             thread.start()
             self._threads = [*filter(threading.Thread.is_alive, self._threads), thread]
+
+    def _vital(self, work: Callable[..., None], *args: object) -> None:
+        """Ends the training if the work fails. Without it, all providers would wait for each other at the end."""
+        try:
+            work(*args)
+        except Exception as error:
+            provider = self._placement.provider
+            self.refusal = f"The syncs of provider {provider} have failed: {error!r}. The last checkpoint is kept."
+            raise
 
     def _dial(self, provider: int) -> Any:
         return self._open(socket.create_connection(self._placement.addresses[provider], 5))
