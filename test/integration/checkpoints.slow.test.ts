@@ -112,6 +112,39 @@ done`;
     }
   });
 
+  it("and dies in `torch.save`, under a launcher that outlives it, resumes from the save before", async () => {
+    const files = {
+      "dies.py": `import os, signal, subprocess, torch
+path = os.environ["CHECKPOINT_DIR"] + "/last.pt"
+if os.path.exists(path):
+    print("began after", torch.load(path)["step"])
+    raise SystemExit
+torch.save({"step": 1, "weights": torch.zeros(2**20)}, path)
+waiting = subprocess.Popen(["sleep", "900"])
+print("saved", flush=True)
+waiting.wait()
+class Dying:
+    file = open(path, "wb", buffering=0)
+    flush = file.flush
+    def write(self, data):
+        if self.file.tell() > 2**20:
+            os.kill(os.getpid(), signal.SIGKILL)
+        return self.file.write(data)
+torch.save({"step": 2, "weights": torch.ones(2**20)}, Dying())`,
+    };
+    const command = "torchrun dies.py || { sleep 35; exit 1; }";
+    const task = { name: "dies", template: "pytorch", command, inputs: ["dies.py"] };
+    await using run = await FollowedRun.start(network, {
+      task: { ...task, resources: { ...small, memory: "1Gi" } },
+      files,
+    });
+    await run.line(/^saved$/, 0);
+    await until("a checkpoint", async () => (await run.status()).checkpoint);
+    const { podUid } = await podOf((await run.provider()).kubeconfig, (await run.record()).taskId, 0);
+    await killInPod(podUid, /^sleep\0+900/);
+    await run.line(/^began after 1$/, 0);
+  });
+
   it("gets `onRestart` only with saved files, and with `shards: own` only its own shard, also after a move", async () => {
     const files = {
       "train.sh": `cd $CHECKPOINT_DIR; echo "start of $NODE_RANK: [$*] [$(echo $(ls))]"

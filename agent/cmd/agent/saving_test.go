@@ -287,3 +287,34 @@ func TestACommandThatGoesOnFillingItsDiskIsKilledAndKeepsItsFiles(t *testing.T) 
 	equal(t, "the log says why", strings.Contains(p.log(), "has written more than 1 MiB since SIGTERM, so it is killed"), true)
 	equal(t, "files", p.delivered(), "first")
 }
+
+func TestALauncherThatOutlivesItsDeadWorkerLosesNoSave(t *testing.T) {
+	for _, end := range []string{"fails", "peer"} {
+		t.Run(end, func(t *testing.T) {
+			p := startPod(t)
+			p.openKey()
+			checkpoint, output := newNode("checkpoint"), newNode("output")
+			// The dates say that the worker has died 10 seconds before the launcher ends.
+			p.start(1, saving+`sh -c 'exec 3>checkpoint/last.pt 4>output/best.pt; printf "PK\3\4 and half" >&4; kill -9 $$'
+				touch -d @$(($(date +%s) - 10)) checkpoint/last.pt output/best.pt; step dead; exit 1`, nil)
+			p.reach("saved")
+			checkpoint.take(p)
+			output.take(p)
+			p.proceed("saved")
+			p.reach("dead")
+			if end == "peer" {
+				p.call("POST", "/stop", fields{"reason": "peer"})
+			} else {
+				p.proceed("dead")
+			}
+			p.end()
+			checkpoint.take(p)
+			output.take(p)
+			equal(t, "checkpoint", checkpoint.read(t, "last.pt"), firstSave)
+			equal(t, "output", output.read(t, "best.pt"), firstSave)
+			output.restore(p, nil, 2)
+			p.start(2, "wc -c <output/best.pt", nil)
+			equal(t, "the next attempt's file", strings.HasSuffix(p.log(), "\n1000\n"), true)
+		})
+	}
+}

@@ -46,7 +46,7 @@ type Folder struct {
 	unfinished map[location]*savedCopy // Size and date of the files that were copied while a program wrote them.
 	inputs     map[location]savedCopy
 	openSince  map[FileID]time.Time
-	emptySince map[location]time.Time
+	doubtSince map[doubt]time.Time
 	leftovers  *leftovers // nil in a pod's first run.
 	numbered   map[location]*seriesSoFar
 	frozen     *listing           // See Freeze.

@@ -16,8 +16,9 @@ const (
 	// The same for a file that is still shorter than its last whole copy.
 	longestShortSave = time.Hour
 
-	// A file that stays empty for longer is meant to be.
-	longestEmptying = time.Minute
+	// A file that looks cut off for longer, while its command goes on, is meant to be so. Emptying a large file takes long, and a
+	// launcher such as torchrun outlives a dead worker by up to 30 seconds.
+	longestDoubt = time.Minute
 
 	// Files that changed this shortly before a command failed may have been cut off, even if nobody saw them open.
 	lastMoments = 2 * time.Second
@@ -67,6 +68,15 @@ type Cut struct {
 	IsKilled bool
 	// TermAt is when the command got SIGTERM, just after the last look at its open files.
 	TermAt time.Time
+	// IsForPeer: it got that because another worker has failed, perhaps for the death of a process here.
+	IsForPeer bool
+}
+
+// failsSoonAfter tells whether a launcher may have been reporting the death of a file's writer.
+func (c Cut) failsSoonAfter(file stamp) bool {
+	modified := time.Unix(0, file.modified)
+	return !c.FailedAt.IsZero() && c.FailedAt.Sub(modified) < longestDoubt ||
+		c.IsForPeer && c.TermAt.After(modified) && c.TermAt.Sub(modified) < longestDoubt
 }
 
 // breaks tells whether the cut has left a file half-written. wholeSize is that of its last whole copy, 0 if there is none.
@@ -85,8 +95,12 @@ func (c Cut) breaks(file stamp, wholeSize int64) bool {
 	}
 	isRecent := wholeSize >= smallest && isCutAt(c.FailedAt) ||
 		wholeSize >= smallestFailedSave && c.TermAt.Sub(modified).Abs() < aroundTerm
-	// Saves of the same state differ a little in their size.
-	return (c.Doubtful[file.id] || isRecent) && file.size < wholeSize-wholeSize/100
+	return (c.Doubtful[file.id] || isRecent) && isShorter(file, wholeSize)
+}
+
+// isShorter allows for saves of the same state, which differ a little in their size.
+func isShorter(file stamp, wholeSize int64) bool {
+	return file.size < wholeSize-wholeSize/100
 }
 
 // isEmptied tells whether a file may be at the very beginning of a save. Emptying a large file takes long, and no process has it
@@ -140,9 +154,9 @@ func (f *Folder) settle(files []*treeFile, wish Wish, has map[string]bool) (rewr
 		openFor := f.now().Sub(f.openSince[id])
 		isLong := open[id] && openFor > longestSave
 		switch {
-		case !open[id] && !wish.Ended && f.isBeingEmptied(file, wholeSize):
+		case !open[id] && !wish.Ended && f.isInDoubt(file, wholeSize):
 			f.setAside(file, whole)
-		case !open[id] && !cut.breaks(file.listed, wholeSize):
+		case !open[id] && !f.isBrokenBy(cut, file, wholeSize):
 			last := f.unfinished[file.location()]
 			file.Unfinished = last != nil && last.matches(file)
 		case isLong && (file.Size >= wholeSize || openFor > longestShortSave):
@@ -157,19 +171,58 @@ func (f *Folder) settle(files []*treeFile, wish Wish, has map[string]bool) (rewr
 	return rewritten, cut
 }
 
-// isBeingEmptied is isEmptied for a running command, whose earlier save may not have been copied.
-func (f *Folder) isBeingEmptied(file *treeFile, wholeSize int64) bool {
-	if !isEmptied(file.listed, wholeSize) && (!isHalfOfASave(file) || !f.activity.Load().hasWritten(file.Path)) {
-		delete(f.emptySince, file.location())
+// isNew tells whether no snapshot has judged this version of a file.
+func (f *Folder) isNew(file *treeFile) bool {
+	isKnown := func(last *savedCopy) bool { return last != nil && last.matches(file) }
+	return !file.isBulk && !isKnown(f.copies[file.location()]) && !isKnown(f.unfinished[file.location()])
+}
+
+// looksCutOff tells whether a file was emptied, lacks the end that its format needs, or is a checkpoint's and has shrunk.
+func (f *Folder) looksCutOff(file *treeFile, wholeSize int64) bool {
+	if file.Size == 0 { // The earlier save may not have been copied.
+		return wholeSize > 0 || isHalfOfASave(file) && f.activity.Load().hasWritten(file.Path)
+	}
+	if !f.isNew(file) {
 		return false
 	}
-	if f.emptySince == nil {
-		f.emptySince = map[location]time.Time{}
+	if end := endOf(file); end != unknown {
+		return end == truncated
 	}
-	if f.emptySince[file.location()].IsZero() {
-		f.emptySince[file.location()] = f.now()
+	return f.steady && wholeSize >= smallestFailedSave && isShorter(file.listed, wholeSize)
+}
+
+// isBrokenBy tells whether the end of a command has left a file half-written.
+func (f *Folder) isBrokenBy(cut Cut, file *treeFile, wholeSize int64) bool {
+	if cut.breaks(file.listed, wholeSize) {
+		return true
 	}
-	return f.now().Sub(f.emptySince[file.location()]) < longestEmptying
+	if cut.failsSoonAfter(file.listed) {
+		return f.looksCutOff(file, wholeSize)
+	}
+	return (!cut.FailedAt.IsZero() || !cut.TermAt.IsZero()) && f.isNew(file) && endOf(file) == truncated
+}
+
+// doubt is about a file that looks cut off. A long save may follow its emptying, so each has a time of its own.
+type doubt struct {
+	location
+	isEmpty bool
+}
+
+// isInDoubt tells whether a file of a running command has only lately begun to look cut off.
+func (f *Folder) isInDoubt(file *treeFile, wholeSize int64) bool {
+	if !f.looksCutOff(file, wholeSize) {
+		delete(f.doubtSince, doubt{file.location(), false})
+		delete(f.doubtSince, doubt{file.location(), true})
+		return false
+	}
+	if f.doubtSince == nil {
+		f.doubtSince = map[doubt]time.Time{}
+	}
+	about := doubt{file.location(), file.Size == 0}
+	if f.doubtSince[about].IsZero() {
+		f.doubtSince[about] = f.now()
+	}
+	return f.now().Sub(f.doubtSince[about]) < longestDoubt
 }
 
 // setAside handles a file that a program has not finished. Its whole copy takes its place, unless the file only continues that.
@@ -210,10 +263,13 @@ func (f *Folder) brokenBy(cut Cut) map[location]bool {
 				continue
 			}
 			info, err := root.Lstat(at.path)
-			if err != nil || !info.Mode().IsRegular() || !cut.breaks(stampOf(info), whole.size) {
+			if err != nil || !info.Mode().IsRegular() {
 				continue
 			}
 			file := fileOf(root, at, info)
+			if !f.isBrokenBy(cut, file, whole.size) {
+				continue
+			}
 			if f.setAside(file, whole); file.earlier != nil && !whole.matches(file) {
 				broken[at] = true
 			}

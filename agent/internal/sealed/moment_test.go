@@ -163,6 +163,6 @@ func TestAFileThatStaysEmptyHoldsUpNoCheckpointForLong(t *testing.T) {
 		if must(t, err); moment.IsRepaired != isRepaired {
 			t.Errorf("got %+v", moment)
 		}
-		now = now.Add(longestEmptying)
+		now = now.Add(longestDoubt)
 	}
 }

@@ -76,7 +76,7 @@ func (f *Folder) RestoreShare(ctx context.Context, key *Key, store *Store, roots
 	if missing, err = unpack(ctx, name, key, store, unions...); err != nil || len(missing) > 0 {
 		return missing, report, err
 	}
-	f.copies, f.unfinished, f.openSince = map[location]*savedCopy{}, map[location]*savedCopy{}, nil
+	f.copies, f.unfinished, f.openSince, f.doubtSince = map[location]*savedCopy{}, map[location]*savedCopy{}, nil, nil
 	borrowed := map[string]borrowedFile{}
 	for at, want := range unions {
 		for _, file := range files[at] {

@@ -172,7 +172,7 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		told := a.told
 		a.lock.Unlock()
 		torchFault := a.container.TorchFault(exitCode)
-		cut := writing.cut(ending{exitCode, told != "", kills > 0, time.Now()})
+		cut := writing.cut(ending{exitCode, told, kills > 0, time.Now()})
 		if told == DiskFull {
 			a.container.ClearCaches() // The machine gets its space back before the files are copied.
 		}

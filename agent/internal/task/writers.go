@@ -38,7 +38,7 @@ type writers struct {
 // ending is how a command has ended.
 type ending struct {
 	exitCode      int
-	wasTold       bool
+	told          string // The reason for its SIGTERM, or "".
 	isOutOfMemory bool
 	at            time.Time
 }
@@ -105,24 +105,25 @@ func (w *writers) cutSoFar() sealed.Cut {
 
 // cut returns what the command's end has done to its files.
 func (w *writers) cut(end ending) sealed.Cut {
-	cut := w.cutSoFar()
+	cut, wasTold := w.cutSoFar(), end.told != ""
+	cut.IsForPeer = end.told == Peer
 	if end.exitCode == 0 {
 		return cut
 	}
 	w.lock.Lock()
 	defer w.lock.Unlock()
-	isKilled := end.isOutOfMemory || end.exitCode == exitKilled || !end.wasTold && end.exitCode > exitSignals
-	if isKilled || !end.wasTold {
+	isKilled := end.isOutOfMemory || end.exitCode == exitKilled || !wasTold && end.exitCode > exitSignals
+	if isKilled || !wasTold {
 		cut.FailedAt, cut.IsKilled = end.at, isKilled
 	}
 	for _, file := range w.before {
 		cut.Doubtful[idOf(file)] = cut.Doubtful[idOf(file)] || isKilled
 	}
 	// SIGKILL after the grace period and the kernel's OOM killer come at any moment. Other deaths may follow a save at once.
-	isSudden := end.isOutOfMemory || end.wasTold && isKilled
+	isSudden := end.isOutOfMemory || wasTold && isKilled
 	for _, file := range w.last {
 		id := idOf(file)
-		cut.Doubtful[id] = cut.Doubtful[id] || isKilled || !end.wasTold
+		cut.Doubtful[id] = cut.Doubtful[id] || isKilled || !wasTold
 		cut.Broken[id] = cut.Broken[id] || isSudden || isKilled && !hasChanged(file)
 	}
 	return cut
