@@ -85,6 +85,11 @@ describe("the steps have begun again", () => {
   ];
   for (const [when, run, spans, reached] of cases)
     it(when, () => equal(setbackOf(run, 0, { attempts: attemptsOf(...spans) })?.reached, reached));
+
+  it("not while the workers get their files for the next start", () => {
+    const status = { attempt: 1, attempts: attemptsOf([1, 52]), earlier: { attempt: 1, step: 52 } };
+    equal(setbackOf(aRun(), 0, status), undefined);
+  });
 });
 
 describe("a follower whose script starts from zero", () => {

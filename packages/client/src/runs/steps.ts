@@ -45,7 +45,7 @@ export interface Setback {
 export function setbackOf(
   run: KnownRun,
   site: number,
-  { attempts = [], earlier }: Pick<RunStatus, "attempts" | "earlier">,
+  { attempt, attempts = [], earlier }: Pick<RunStatus, "attempts" | "earlier"> & { attempt?: number },
 ): Setback | undefined {
   const { steps } = attempts.at(-1) ?? {};
   if (steps === undefined) return undefined;
@@ -53,7 +53,8 @@ export function setbackOf(
   const before = [...former.flatMap(({ progress }) => progress?.attempts ?? []), ...attempts.slice(0, -1)];
   const given = (run.leases[site] as Partial<HiredLease> | undefined)?.reached;
   const reached = Math.max(
-    earlier?.step ?? 0,
+    // Until the next start, the save that a restart has set aside is the newest start's own.
+    (earlier?.attempt !== attempt && earlier?.step) || 0,
     given?.step ?? 0,
     ...before.map(({ steps }) => steps?.last ?? 0),
   );
