@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"dekuper.io/agent/internal/net/nettest"
 	"dekuper.io/agent/internal/paths"
 	"dekuper.io/agent/internal/task"
 )
@@ -67,7 +68,7 @@ func startWorker(t *testing.T) *pod {
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(folder) })
 	number := pods.Add(1)
-	p := &pod{t: t, root: paths.Root(folder), address: fmt.Sprintf("127.29.%d.%d", os.Getpid()%250, number)}
+	p := &pod{t: t, root: paths.Root(folder), address: nettest.Address(number)}
 	for _, path := range []string{p.root.Input(), p.root.Output(), p.root.Checkpoint()} {
 		must(t, os.Mkdir(path, 0o755))
 	}

@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"os"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -19,6 +18,7 @@ import (
 	"time"
 
 	"dekuper.io/agent/internal/net/mesh"
+	"dekuper.io/agent/internal/net/nettest"
 )
 
 const agentPort = "29399"
@@ -64,7 +64,7 @@ func (s *site) serve(listen string) {
 	s.t.Helper()
 	s.meshes, s.addresses = map[int]*mesh.Mesh{}, map[int]string{}
 	for _, rank := range s.ranks {
-		s.addresses[rank] = fmt.Sprintf("127.28.%d.%d", os.Getpid()%250, agents.Add(1))
+		s.addresses[rank] = nettest.Address(agents.Add(1))
 		s.meshes[rank] = serveAgent(s.t, s.addresses[rank])
 	}
 	s.startDoor(listen)

@@ -17,9 +17,10 @@ import (
 	"testing"
 
 	"dekuper.io/agent/internal/net/gateway"
+	"dekuper.io/agent/internal/net/nettest"
 )
 
-const gatewayAddress = "127.29.253.1"
+var gatewayAddress = nettest.Address(1)
 
 // world is a task's proxy, its gateway, and a public server with and without TLS.
 type world struct {
