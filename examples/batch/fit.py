@@ -17,6 +17,7 @@ for source in sorted(Path("data").glob("*.csv"))[rank::workers]:
     with source.open() as file:
         points = torch.tensor([[float(x), float(y)] for x, y in csv.reader(file)])
     x, y = points[:, :1], points[:, 1:]
-    slope, offset = torch.linalg.lstsq(torch.cat([x, torch.ones_like(x)], dim=1), y).solution.flatten().tolist()
-    result.write_text(json.dumps({"slope": round(slope, 3), "offset": round(offset, 3)}))
+    line = torch.linalg.lstsq(torch.cat([x, torch.ones_like(x)], dim=1), y).solution.flatten().tolist()
+    slope, offset = (round(value, 3) + 0.0 for value in line)  # adding 0.0 turns -0.0 into 0.0
+    result.write_text(json.dumps({"slope": slope, "offset": offset}))
     print(f"{source.name}: y = {slope:.3f} x + {offset:.3f}")
