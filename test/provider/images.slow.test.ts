@@ -199,7 +199,10 @@ describe("a provider of that founder's market", { timeout: 1_800_000 }, () => {
   });
 
   it("sells with the images of the archive, without the registry", async () => {
-    await shell("helm uninstall dekuper -n dekuper-system --wait --cascade foreground");
+    // With --wait, Helm takes an object that it has not seen yet for a deleted one, and stops waiting.
+    await shell("helm uninstall dekuper -n dekuper-system");
+    const pods = "kubectl get pods -n dekuper-system -l app.kubernetes.io/name=dekuper -o name";
+    await until("the daemon is gone", async () => (await shell(pods)) === "");
     await registry.stop();
     await shell(`${CTR} remove --sync ${made().node} ${made().agent}`);
     // k3s imports in this way.
