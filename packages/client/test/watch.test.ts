@@ -48,6 +48,22 @@ describe("watchRun", () => {
     equal(events.filter((event) => event.kind === "notice" && event.notice === "restarted").length, 1);
   });
 
+  it("asks for a log once more if a request from before the run's end fails after it", async () => {
+    let requests = 0;
+    const isOver = Promise.withResolvers<void>();
+    async function* logs() {
+      if (++requests === 1) await isOver.promise.then(() => Promise.reject(away));
+      yield { offset: 0, bytes: Buffer.from("Traceback\n") };
+    }
+    const market = marketOf({ lease: async () => undefined });
+    let log = "";
+    for await (const event of watchRun({ market, links: linksOf([over], { logs }), run, key })) {
+      if (event.kind === "status") setImmediate(isOver.resolve);
+      if (event.kind === "log") log += Buffer.from(event.bytes);
+    }
+    deepEqual([log, requests], ["Traceback\n", 2]);
+  });
+
   it("warns once when the balance will not last for half an hour", async () => {
     const market = marketOf({ funds: async () => ({ free: 60n }) as never });
     const events = await watch({ market, links: linksOf([running, running, over]), run });

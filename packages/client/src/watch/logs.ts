@@ -44,7 +44,7 @@ export class Logs {
       }
   }
 
-  /** Call it when the lease is over. Logs that fail afterwards are not tried again. */
+  /** Call it when the lease is over. The next request for each log is the last one. */
   end(): void {
     this.isOver = true;
   }
@@ -63,6 +63,7 @@ export class Logs {
     const { links, lease, signal, onEvent } = this.options;
     const { taskId, index, node } = lease;
     for (let at = 0; ; ) {
+      const isLast = this.isOver;
       try {
         const request = { taskId, index, rank: place, offset: at, follow: true };
         for await (const { offset, bytes } of links.logs(node, request, signal)) {
@@ -73,7 +74,7 @@ export class Logs {
         return;
       } catch {
         // There is no log before the command starts, and the node may be unreachable.
-        if (signal.aborted || this.isOver) return;
+        if (signal.aborted || isLast) return;
         await pause(RETRY_MS, signal).catch(() => undefined);
       }
     }
