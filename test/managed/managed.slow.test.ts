@@ -164,6 +164,17 @@ describe("a managed run", { concurrency: 4 }, () => {
     for (const file of files) assert.equal(await readFile(join(folder, file), "utf8"), undisturbed);
   });
 
+  it("prints why it has failed, also if the user's machine slept from its launch to its end", async () => {
+    const command = "echo no module named torhc; exit 3";
+    const { path, folder, env, untilControllerEnds } = await user("typo", { command });
+    const run = start("dekuper", ["run", path, ...MANAGED, "--yes", "--to", join(folder, "got")], env);
+    await run.until(/waiting for the controller to start/);
+    run.child.kill("SIGSTOP");
+    await untilControllerEnds().finally(() => run.child.kill("SIGCONT"));
+    assert.notEqual(await run.ended, 0);
+    assert.match(run.stdout(), /^no module named torhc\n[\s\S]*^outcome /m, run.stderr());
+  });
+
   it("ends with the allowance that has started it", async () => {
     const { path, folder, env, market, ask, funds } = await user("nightly", { env: { HOLD: "1" } });
     const [before, key] = [await funds(), join(folder, "ci.key")];

@@ -13,6 +13,9 @@ import { copiesOf } from "./saved-work.ts";
 import { vacate } from "./steps/relocate.ts";
 import { dropResumed } from "./superseded.ts";
 
+/** How soon a supervisor sees what another process has written into the record, in milliseconds. */
+export const LOOK_MS = 1_000;
+
 /** A supervisor's eyes: keeps a watch in step with a run's record, and passes its events on. Each byte of a log passes once. */
 export class Observer {
   watch: RunWatch | undefined;
@@ -24,9 +27,12 @@ export class Observer {
   #phase: Phase | undefined;
   #saved: RunRecord["saved"];
   #hasDroppedResumed = false;
+  /** True if this program knew the run before its end, and has not seen that end at the providers. */
+  #owesLog: boolean;
 
-  constructor(account: Account, id: Hex, onEvent: (event: SupervisorEvent) => Promise<void>) {
-    [this.#account, this.#id, this.#onEvent] = [account, id, onEvent];
+  /** `isNew`: this program has submitted the run. */
+  constructor(account: Account, id: Hex, onEvent: (event: SupervisorEvent) => Promise<void>, isNew = false) {
+    [this.#account, this.#id, this.#onEvent, this.#owesLog] = [account, id, onEvent, isNew];
   }
 
   async tellPhase({ phase }: RunRecord): Promise<void> {
@@ -59,7 +65,8 @@ export class Observer {
         isNews: true,
       });
     };
-    this.#saved = record.saved;
+    while (this.#hasMissed(record) && !(await this.lookOn(record, signal))) await this.wait(LOOK_MS, signal);
+    [this.#saved, this.#owesLog] = [record.saved, false];
     if (this.watch === undefined && record.diskProblem !== undefined) await this.#noteDisk(undefined);
     await this.#sync(record, signal, { mayStop: record.run !== undefined, onStop }, true, async (event) => {
       if (event.kind === "status") await this.#noteSaved(event.sites);
@@ -73,6 +80,7 @@ export class Observer {
   /** Watches beside the run's supervisor. Returns true when there is nothing more to see. */
   async lookOn(record: RunRecord, signal: AbortSignal): Promise<boolean> {
     await this.tellPhase(record);
+    this.#owesLog ||= record.end === undefined;
     await this.#sync(record, signal, { mayStop: false }, this.#account.host.files.arePrivate === true);
     const { watch } = this;
     if (record.end === undefined || watch === undefined) return record.end !== undefined;
@@ -80,6 +88,7 @@ export class Observer {
       ({ status }) => status !== undefined && status.round !== watch.run.round,
     );
     if (!isTakenOver && !watch.sites.every(({ end }) => end !== undefined)) return false;
+    this.#owesLog = false;
     await this.#onEvent({ ...(await watch.conclude()), words: record.end.words });
     await this.close();
     return true;
@@ -96,6 +105,11 @@ export class Observer {
     await watch?.close();
   }
 
+  /** Tells whether the run has ended between two looks, and left a log. That of a kept machine may be the next run's by now. */
+  #hasMissed({ end, run }: RunRecord): boolean {
+    return this.#owesLog && end?.outcome !== undefined && run?.spec.keep === undefined;
+  }
+
   async #sync(
     record: RunRecord,
     signal: AbortSignal,
@@ -107,7 +121,7 @@ export class Observer {
     const run: KnownRun | undefined = record.pending === undefined ? runOf(record) : record.pending.before;
     if (run === undefined) return;
     if (this.watch !== undefined) return record.pending === undefined ? this.watch.update(run) : undefined;
-    if (record.end !== undefined) return;
+    if (record.end !== undefined && !this.#hasMissed(record)) return;
     const account = this.#account;
     const { files, clock } = account.host;
     const placed = isCopying ? await placeResult(account, record) : record;

@@ -22,7 +22,7 @@ import { copiesOf, hasSavedWork } from "./saved-work.ts";
 import type { Questions, Submitted } from "./steps/doing.ts";
 import { answered } from "./steps/wishes.ts";
 import { busyWith, type RunOptions } from "./submission.ts";
-import { Supervisor } from "./supervisor.ts";
+import { Supervisor, type SupervisorOptions } from "./supervisor.ts";
 
 /** How a run has ended, and what has arrived. */
 export interface RunResult {
@@ -80,7 +80,8 @@ export class RunHandle {
   constructor(account: Account, id: Hex, options: RunOptions, admission: Admission = { isNew: false }) {
     [this.#account, this.id, this.#options, this.admission] = [account, id, options, admission];
     this.#signal = AbortSignal.any([this.#released.signal, ...(options.signal ? [options.signal] : [])]);
-    this.#supervisor = this.#supervisorWith({ ...options, submitted: admission.submitted });
+    const { isNew, submitted } = admission;
+    this.#supervisor = this.#supervisorWith({ ...options, isNew, submitted });
   }
 
   /** @internal */
@@ -336,7 +337,7 @@ export class RunHandle {
     });
   }
 
-  #supervisorWith(options: Questions & Pick<Admission, "submitted">): Supervisor {
+  #supervisorWith(options: Omit<SupervisorOptions, "onEvent">): Supervisor {
     const onEvent = async (event: SupervisorEvent): Promise<void> => {
       await Promise.all([
         this.#options.onEvent?.(event),

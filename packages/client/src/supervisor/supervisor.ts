@@ -10,7 +10,7 @@ import { stopUnrecorded, waitingForRoom } from "./full-disk.ts";
 import type { Delivery, Release } from "./host.ts";
 import { catchUp } from "./managed/catch-up.ts";
 import { isControlled, takeoverWords } from "./managed/control.ts";
-import { Observer } from "./observer.ts";
+import { LOOK_MS, Observer } from "./observer.ts";
 import { keyOf, planRetry, planRun, planWish, type Step } from "./plan.ts";
 import { isOpen, type RunRecord, runOf, stopOf, type Wish } from "./record.ts";
 import { type Doing, isKeyRefused, type Questions, type Submitted, say } from "./steps/doing.ts";
@@ -21,12 +21,12 @@ import { answered, extend, stop, UNANSWERED } from "./steps/wishes.ts";
 import { errorOf, type StoredError, storedError } from "./stored-error.ts";
 import { withFormerTask } from "./stored-task.ts";
 
-/** How soon a supervisor sees what another process has written into the record, in milliseconds. */
-const LOOK_MS = 1_000;
 /** These steps change a run's leases, so one process at a time takes them. A stop ends them. */
 const CHANGES: readonly Step["kind"][] = ["hire", "settle", "catch-up", "replace", "move", "drain", "extend"];
 
 export interface SupervisorOptions extends Questions {
+  /** True if this program has submitted the run. */
+  readonly isNew?: boolean | undefined;
   readonly submitted?: Submitted | undefined;
   readonly onEvent: (event: SupervisorEvent) => Promise<void>;
 }
@@ -52,7 +52,7 @@ export class Supervisor {
   constructor(account: Account, id: Hex, options: SupervisorOptions) {
     [this.#account, this.#id, this.#options] = [account, id, options];
     this.#submitted = options.submitted;
-    this.#observer = new Observer(account, id, options.onEvent);
+    this.#observer = new Observer(account, id, options.onEvent, options.isNew);
   }
 
   /** Becomes the run's supervisor, unless it has one. */

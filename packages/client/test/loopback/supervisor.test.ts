@@ -85,6 +85,47 @@ describe("programs that share an account", () => {
     for (const run of runs) assert.ok((await run.result()).delivery);
   });
 
+  it("get the log of a run that begins and ends between two of their looks, unless they come after its end", async (t) => {
+    const { key } = await chain.account({ balance: 5 });
+    const resources = { memory: "64Mi", storage: "64Mi", duration: "30m" };
+    const task = { name: "brief", template: "batch", command: "echo at once", resources };
+    const stateFolder = scratchFolder({ "task.yaml": JSON.stringify(task) });
+    const open = () => connect({ network: chain.network, key, stateFolder });
+    await using launcher = await open();
+    await using onlooker = await open();
+    await using supervisor = await open();
+    // As under a controller, they cannot supervise the run.
+    for (const { account } of [launcher, onlooker])
+      t.mock.method(account.host.locks, "supervise", async () => undefined);
+    const seenBy = async (run: RunHandle | Promise<RunHandle>) => {
+      let seen = "";
+      for await (const event of (await run).events())
+        seen += event.kind === "log" ? Buffer.from(event.bytes) : event.kind === "over" ? "over" : "";
+      return seen;
+    };
+    const [looked, ended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const fallAsleep = () => {
+      looked.resolve();
+      return ended.promise;
+    };
+    let looking: Promise<string> | undefined;
+    const launched = await launcher.run(join(stateFolder, "task.yaml"), {
+      to: join(stateFolder, "got"),
+      onSubmitted: ({ id }) => {
+        looking = seenBy(onlooker.attach(id, { onEvent: fallAsleep }));
+      },
+      onEvent: () => looking && looked.promise,
+    });
+    const whole = await seenBy(supervisor.attach(launched.id));
+    assert.equal(whole, "at once\nover");
+
+    ended.resolve();
+    const afterSleep = await looking;
+    t.mock.restoreAll();
+    assert.deepEqual([afterSleep, await seenBy(launched)], [whole, whole]);
+    assert.equal(await seenBy(onlooker.attach(launched.id)), "");
+  });
+
   it(
     "can stop a run while no record can be written, and its supervisor waits for room",
     asRoot,
