@@ -1,0 +1,8 @@
+/** What the embedded Kubernetes needs and this machine lacks, such as `["root", "Debian"]`. Empty if it can run. */
+export function kubernetesBlockers(): string[];
+
+/** Tries whether this user can create the namespaces of a pod. */
+export function hasUserNamespaces(): boolean;
+
+/** Returns the mode that a flag forces, or else the best one. Throws an error with a `hint` if that mode cannot run here. */
+export function chooseMode(flags: { light?: boolean; kubernetes?: boolean }): "light" | "kubernetes";
