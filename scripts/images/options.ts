@@ -43,7 +43,7 @@ export function readImagesWish(args: readonly string[], cwd: string): ImagesWish
   if (!options.check && !options.archive && registry === undefined)
     throw usage("Name a registry, such as ghcr.io/north/dekuper, or give --archive.");
   if (!/^\d+\.\d+\.\d+(-[\dA-Za-z.-]{1,64})?$/.test(options.version))
-    throw usage(`--version: got ${options.version}, expected a version such as 0.3.0 or 0.3.0-north.1.`);
+    throw usage(`--version: got ${options.version}, expected a version such as 0.4.0 or 0.3.0-north.1.`);
   const names: readonly string[] = options.arch ?? ARCHITECTURES;
   const unknown = names.find((name) => !ARCHITECTURES.includes(name as Architecture));
   if (unknown !== undefined) throw usage(`--arch: got ${unknown}, expected ${ARCHITECTURES.join(" or ")}.`);
