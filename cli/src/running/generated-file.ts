@@ -58,7 +58,7 @@ export async function saveTask(
 /** `--save`: writes a task as a new file of the user's own. `from`: the task file that its paths start at. */
 export async function saveAs(path: string, file: TaskFile, from: string): Promise<void> {
   const moved = (named: string): string =>
-    isRemote(named) || isAbsolute(named) || named.startsWith("~")
+    isRemote(named) || isAbsolute(named) || /^~(?:$|[/\\])/.test(named)
       ? named
       : relative(dirname(resolve(path)), resolve(dirname(from), named)) || ".";
   if (file.translated || (file.inferred === undefined && dirname(resolve(path)) !== dirname(resolve(from))))

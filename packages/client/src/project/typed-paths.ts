@@ -20,7 +20,12 @@ const NO_INPUT = /cache|report|logger|log[-_]with|track|name$|project/i;
 const IN_EVERY_POD =
   /^\/(?:$|(?:dev|proc|sys|usr|bin|etc|input|workspace|output|checkpoint|dekuper)(?:\/|$))/;
 /** A program of a Python environment, whose place the pod has its own of. */
-const OF_AN_ENVIRONMENT = /^.*(?:env|conda|forge|mamba).*\/bin\/(?=[^/]+$)/;
+const OF_AN_ENVIRONMENT = /^(?!\w+=).*(?:env|conda|forge|mamba).*\/bin\/(?=[^/]+$)/;
+/** Starts at the root or in the home folder. Any other `~` is the program's own syntax, such as Hydra's `~key` or YAML's null. */
+const ABSOLUTE = /^~?\//;
+const EXPLICITLY_RELATIVE = /^\.\.?\//;
+/** Starts with a folder's name, and not with syntax that the program expands, as in `$ROOT/x` or `[a/b,c]`. */
+const IN_A_FOLDER = /^[\p{L}\p{N}_. -]+\//u;
 /** A script, or a settings file with its folder. Without a folder, a program such as Hydra may look elsewhere. */
 const MUST_EXIST = /^(?:[\w./-]+\.(?:py|sh|ipynb)|[\w.-]*\/[\w./-]+\.(?:ya?ml|toml|gin|cfg))$/;
 const MAX_PATH_LENGTH = 1024;
@@ -35,20 +40,22 @@ export async function typedPathsOf(
   folder: string,
   startsElsewhere = false,
 ): Promise<TypedPaths> {
-  const words = typed.map((word, at) => (at === 0 ? word.replace(OF_AN_ENVIRONMENT, "") : word));
+  const words = withoutEnvironment(typed);
   const named: TypedPaths["named"][number][] = [];
   const warnings: TaskWarning[] = [];
   for (const [at, word] of words.entries()) {
     const [, start = "", value = ""] = /^([^=/]*=)?(.*)$/s.exec(word) ?? [];
-    if (value === "" || value.length > MAX_PATH_LENGTH || /^-|[\0\n]|:\/\//.test(value)) continue;
+    if (value === "" || value.length > MAX_PATH_LENGTH || /^-|^~$|[\0\n]|:\/\//.test(value)) continue;
     const { path, exists = false, isIgnored = false } = (await files.locate?.(value, folder)) ?? {};
     const before = words[at - 1] ?? "";
     const option = start || (/^-[^=]*$/.test(before) ? before : "");
     const isOutput = WRITES.test(option.replace(/=$/, ""));
     const isInput = exists && !isOutput && !NO_INPUT.test(option.replace(/=$/, ""));
     if (path !== undefined) {
-      const isPath = isInput || isOutput ? exists || /\//.test(value) : /^\.\.?\//.test(value);
-      if (/^[/~]/.test(value) || (startsElsewhere && isPath)) words[at] = start + joined("/input", path);
+      const isPath =
+        isInput || (isOutput && (exists || IN_A_FOLDER.test(value))) || EXPLICITLY_RELATIVE.test(value);
+      if (ABSOLUTE.test(value) || (startsElsewhere && isPath))
+        words[at] = start + joined("/input", path) + (value.endsWith("/") ? "/" : "");
       if (!exists && !isOutput && MUST_EXIST.test(value) && (await files.read(path, 0)) === undefined)
         warnings.push({ kind: "path-missing", message: `There is no ${value} here. Is it mistyped?` });
       if (isInput && path !== "" && !isKeyPath(path, false)) named.push({ path, isIgnored });
@@ -67,6 +74,14 @@ export async function typedPathsOf(
     }
   }
   return { words, named, warnings };
+}
+
+/** Names the program without its environment's folder. A single word can be a whole shell script, which starts with its program. */
+function withoutEnvironment(typed: readonly string[]): string[] {
+  const program = typed.length === 1 ? /^\S+/ : /^.+/s;
+  return typed.map((word, at) =>
+    at === 0 ? word.replace(program, (path) => path.replace(OF_AN_ENVIRONMENT, "")) : word,
+  );
 }
 
 /** Says which paths are uploaded although git ignores them. */
