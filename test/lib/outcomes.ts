@@ -4,7 +4,12 @@ export interface TestOutcome {
   readonly name: string;
   readonly state: "passed" | "failed" | "skipped";
   readonly seconds: number;
+  /** Why it was skipped. */
+  readonly reason?: string;
 }
+
+/** Whether a test was skipped because this machine lacks something, rather than by design. */
+export const lacksSomething = ({ reason = "" }: TestOutcome): boolean => reason.startsWith("needs ");
 
 export type Counts = Readonly<Record<TestOutcome["state"], number>>;
 
@@ -21,15 +26,22 @@ export function nodeOutcomes(lines: string): TestOutcome[] {
     .map((line) => JSON.parse(line));
 }
 
-/** Reads the output of `go test -v`. A test counts once, with all its subtests. */
+/** Reads the output of `go test -v`. A test counts once with all its subtests, except that skipped ones are listed. */
 export function goOutcomes(output: string): TestOutcome[] {
-  return [...output.matchAll(/^--- (PASS|FAIL|SKIP): (\S+) \(([\d.]+)s\)$/gm)].map(
-    ([, state, name = "", seconds]) => ({
-      name,
-      state: state === "PASS" ? "passed" : state === "FAIL" ? "failed" : "skipped",
-      seconds: Number(seconds),
-    }),
-  );
+  const tests: TestOutcome[] = [];
+  const lastMessages = new Map<string, string>();
+  let current = "";
+  for (const line of output.split("\n")) {
+    current = /^=== \w+ +(\S+)/.exec(line)?.[1] ?? current;
+    const message = /^ +\S+\.go:\d+: (.+)/.exec(line)?.[1];
+    if (message !== undefined) lastMessages.set(current, message);
+    const [, indent, word, name = "", time] =
+      /^( *)--- (PASS|FAIL|SKIP): (\S+) \(([\d.]+)s\)$/.exec(line) ?? [];
+    const [seconds, reason] = [Number(time), lastMessages.get(name)];
+    if (word === "SKIP") tests.push({ name, state: "skipped", seconds, ...(reason && { reason }) });
+    else if (indent === "") tests.push({ name, state: word === "PASS" ? "passed" : "failed", seconds });
+  }
+  return tests;
 }
 
 /** Reads Hardhat's totals of all runners, such as "88 passing (12 solidity, 76 mocha)". */
@@ -39,15 +51,14 @@ export function hardhatCounts(output: string): Counts {
   return { passed: total("passing"), failed: total("failing"), skipped: total("skipped") };
 }
 
-/** Most lines of a failed suite's report. */
-const REPORT_LINES = 60;
+/** Lines with which Node, Mocha and Go report progress and success. */
+const SUCCESS = /^\s*(✔|▶|﹣|ℹ|=== (RUN|PAUSE|CONT)|--- (PASS|SKIP):|PASS$|ok {2}\t|\? {3}\t)/;
 
-/** The list of failures that a test runner prints last. Of Go, the lines up to the first failure; of other commands, the last lines. */
+/** A failed suite's output without the lines about what passed. */
 export function failuresIn(output: string): string {
   const lines = output.trimEnd().split("\n");
-  const list = lines.findLastIndex((line) => /^✖ failing tests:|^ *\d+ failing\b/.test(line));
-  const end = lines.findIndex((line) => line.startsWith("--- FAIL: ")) + 1 || lines.length;
-  const found = list === -1 ? lines.slice(0, end).slice(-REPORT_LINES) : lines.slice(list);
-  const left = found.length - REPORT_LINES;
-  return [...found.slice(0, REPORT_LINES), ...(left > 0 ? [`... and ${left} more lines`] : [])].join("\n");
+  const list = lines.lastIndexOf("✖ failing tests:");
+  // Node's own list has every cause, unless a file crashed: then the cause is in what that file printed.
+  const isListComplete = list !== -1 && !lines.includes("  'test failed'", list);
+  return (isListComplete ? lines.slice(list) : lines.filter((line) => !SUCCESS.test(line))).join("\n");
 }

@@ -5,7 +5,10 @@ import { mkdir, readdir, readFile, rm, stat, writeFile } from "node:fs/promises"
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import type { Suite } from "./run-suite.ts";
+import { stillHolds } from "./needs.ts";
+import { lacksSomething } from "./outcomes.ts";
+import type { SuiteResult } from "./run-suite.ts";
+import type { Suite } from "./suite.ts";
 
 /** Files that every suite depends on. */
 const COMMON_INPUTS = ["package-lock.json", "tsconfig.base.json", "test/lib"];
@@ -14,6 +17,11 @@ const KEPT_MS = 30 * 86_400_000;
 
 /** Where passes are remembered for all checkouts of this user. */
 export const passesFolder = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "dekuper", "tests");
+
+/** Variables that change what a suite tests. */
+const VARIABLES = ["DEKUPER_TEST_FULL", "DEKUPER_LIGHT_ISOLATION", "DEKUPER_KUBERNETES", "SEEDS", "MANAGED"];
+
+type Pass = Pick<SuiteResult, "passed" | "skipped" | "tests">;
 
 /** Remembers which suites have passed, by the content of the files on which they depend. */
 export class Passes {
@@ -26,14 +34,19 @@ export class Passes {
   }
 
   /**
-   * Digest of the suite's command, of Node's version and of all files that the suite depends on. Undefined if the suite names
+   * Digest of the suite's command and variables, of Node's version and of all files that the suite depends on. Undefined if the suite names
    * none, or if the checkout is no git repository.
    */
-  async digestOf({ command, inputs }: Pick<Suite, "command" | "inputs">): Promise<string | undefined> {
+  async digestOf({
+    command,
+    env,
+    inputs,
+  }: Pick<Suite, "command" | "env" | "inputs">): Promise<string | undefined> {
     if (inputs === undefined) return undefined;
     const files = await this.#filesIn([...COMMON_INPUTS, ...inputs]);
     if (files === undefined) return undefined;
-    const hash = createHash("sha256").update(JSON.stringify([process.version, command]));
+    const variables = VARIABLES.map((name) => process.env[name]);
+    const hash = createHash("sha256").update(JSON.stringify([process.version, command, env, variables]));
     for (const file of files) {
       const path = join(this.#checkout, file);
       if (!statSync(path, { throwIfNoEntry: false })?.isFile()) continue;
@@ -43,16 +56,21 @@ export class Passes {
     return hash.digest("hex");
   }
 
-  /** How many tests passed with this digest; undefined if none is remembered. */
-  async find(digest: string): Promise<number | undefined> {
-    const passed = await readFile(join(this.#folder, digest), "utf8").catch(() => undefined);
-    return passed === undefined ? undefined : Number(passed);
+  /** The pass with this digest, with its skipped tests. Undefined if there is none, or if one of those tests may run here now. */
+  async find(digest: string): Promise<Pass | undefined> {
+    const pass: Pass | undefined = await readFile(join(this.#folder, digest), "utf8")
+      .then(JSON.parse)
+      .catch(() => undefined);
+    return pass?.tests.filter(lacksSomething).every(({ reason = "" }) => stillHolds(reason))
+      ? pass
+      : undefined;
   }
 
   /** Remembers a pass, and forgets those that are older than 30 days. */
-  async remember(digest: string, passed: number): Promise<void> {
+  async remember(digest: string, { passed, skipped, tests }: Pass): Promise<void> {
     await mkdir(this.#folder, { recursive: true });
-    await writeFile(join(this.#folder, digest), `${passed}`);
+    const pass: Pass = { passed, skipped, tests: tests.filter(({ state }) => state === "skipped") };
+    await writeFile(join(this.#folder, digest), JSON.stringify(pass));
     for (const name of await readdir(this.#folder)) {
       const file = join(this.#folder, name);
       const age = await stat(file).then(

@@ -14,9 +14,10 @@ export default async function* report(events: AsyncIterable<TestEvent>): AsyncGe
     // Node reports nothing of the tests in a skipped `describe`, so that counts as one test.
     if (details.type === "suite" && !isSkipped) continue;
     const outcome: TestOutcome = {
-      name: `${relative("", file)}: ${name}${typeof skip === "string" ? ` (${skip})` : ""}`,
+      name: `${relative("", file)}: ${name}`,
       state: isSkipped ? "skipped" : event.type === "test:pass" ? "passed" : "failed",
       seconds: details.duration_ms / 1000,
+      ...(typeof skip === "string" && { reason: skip }),
     };
     yield `${JSON.stringify(outcome)}\n`;
   }

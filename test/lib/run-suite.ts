@@ -1,9 +1,12 @@
 import { spawn } from "node:child_process";
-import { readFile, rm } from "node:fs/promises";
+import { addAbortListener, once } from "node:events";
+import { existsSync, readFileSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { defaultCacheDir } from "@dekuper/kubernetes";
 import { signalProcess } from "@dekuper/kubernetes/processes";
+import { CpuMeter, timed } from "./cpu-meter.ts";
 import {
   type Counts,
   countsOf,
@@ -13,39 +16,21 @@ import {
   nodeOutcomes,
   type TestOutcome,
 } from "./outcomes.ts";
+import type { Suite } from "./suite.ts";
 import { TemporaryFolder } from "./temporary-folder.ts";
 
 export const root = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
 
-/** One command of the test run. */
-export interface Suite {
-  readonly group: string;
-  readonly name: string;
-  readonly command: readonly [string, ...string[]];
-  /** How to count tests: the command is a single check, or a test runner prints its totals. */
-  readonly counts: "command" | "node-test" | "go-test" | "mocha";
-  /**
-   * Files and folders that the suite depends on, as `git ls-files` takes them. A suite that passed is not run again while they
-   * stay the same. Left out: the suite prepares something for others and always runs.
-   */
-  readonly inputs?: readonly string[];
-  /** Variables that differ from those of the test run. */
-  readonly env?: NodeJS.ProcessEnv;
-  /** Groups whose suites wait until this one has ended. */
-  readonly neededBy?: readonly string[];
-  /** True if its files lie in memory: it waits for the disk at every commit, which takes seconds beside a cluster's start. */
-  readonly isInMemory?: boolean;
-  /** True if only `npm run test:slow` runs it, whatever its files are named. */
-  readonly isSlow?: boolean;
-  /** Whether it starts clusters: see `CLUSTER_SUITES`. */
-  readonly hasClusters?: boolean;
-}
-
 export interface SuiteResult extends Counts {
   readonly suite: Suite;
+  /** `unchanged` has the counts of an earlier pass. `interrupted` has those of the tests that ended before the signal. */
+  readonly state: "passed" | "failed" | "skipped" | "interrupted" | "unchanged";
+  /** Why it could not run. */
+  readonly reason?: string;
   /** Empty if the suite's runner gives only totals. */
   readonly tests: readonly TestOutcome[];
   readonly seconds: number;
+  readonly cpuSeconds: number;
   /** What the suite said of its failures; empty if it has none. */
   readonly report: string;
   /** What the suite left behind, in words. */
@@ -55,8 +40,6 @@ export interface SuiteResult extends Counts {
 /** Where a suite's output goes, as it comes. */
 export type Write = (text: string) => void;
 
-/** Most suites with clusters at a time. They often wait for a cluster, so two of them and another suite keep two cores busy. */
-export const CLUSTER_SUITES = 2;
 /** Compiled code, as the command uses it too: half of a test file's time is Node's start. */
 const COMPILED = join(defaultCacheDir(), "compiled");
 
@@ -70,25 +53,55 @@ const CLEAN_UP_MS = 60_000;
 
 /**
  * Runs a suite in a temporary folder of its own and counts its tests. A runner that fails without a failing test counts as
- * one failure. `signal` ends the suite early.
+ * one failure. `signal` ends the suite early, and what fails from then on does not count.
  */
 export async function runSuite(suite: Suite, write: Write, signal: AbortSignal): Promise<SuiteResult> {
   const started = performance.now();
   const folder = await TemporaryFolder.create(suite.isInMemory);
   const outcomes = `${folder.path}.jsonl`;
-  try {
-    const { code, output } = await runCommand(suite, { folder, outcomes, write, signal });
-    const seconds = (performance.now() - started) / 1000;
-    const tests =
+  let output = "";
+  const collect = (text: string): void => {
+    output += text;
+    write(text);
+  };
+  const read = (): Progress => ({
+    output,
+    tests:
       suite.counts === "go-test"
         ? goOutcomes(output)
-        : nodeOutcomes(await readFile(outcomes, "utf8").catch(() => ""));
-    const counts = totalsOf(suite, code, output, tests);
-    const report = counts.failed === 0 ? "" : failuresIn(output);
-    return { suite, ...counts, tests, seconds, report, leftovers: await folder.remove() };
+        : nodeOutcomes(existsSync(outcomes) ? readFileSync(outcomes, "utf8") : ""),
+  });
+  let atInterrupt: Progress | undefined;
+  using _ = addAbortListener(signal, () => {
+    atInterrupt = read();
+  });
+  try {
+    const { code, cpuSeconds } = await runCommand(suite, { folder, outcomes, write: collect, signal });
+    const seconds = (performance.now() - started) / 1000;
+    const { tests, output: printed } = atInterrupt ?? read();
+    const counts = atInterrupt ? countsOf(tests) : totalsOf(suite, code, printed, tests);
+    const state = atInterrupt ? "interrupted" : counts.failed === 0 ? "passed" : "failed";
+    const report = counts.failed === 0 ? "" : failuresIn(printed);
+    const left = await folder.remove();
+    return {
+      suite,
+      state,
+      ...counts,
+      tests,
+      seconds,
+      cpuSeconds,
+      report,
+      leftovers: atInterrupt ? [] : left,
+    };
   } finally {
     await rm(outcomes, { force: true });
   }
+}
+
+/** What a suite has reported so far. */
+interface Progress {
+  readonly output: string;
+  readonly tests: readonly TestOutcome[];
 }
 
 interface Surroundings {
@@ -102,13 +115,14 @@ interface Surroundings {
 async function runCommand(
   suite: Suite,
   { folder, outcomes, write, signal }: Surroundings,
-): Promise<{ code: number | null; output: string }> {
+): Promise<{ code: number | null; cpuSeconds: number }> {
   const [file, ...args] = suite.command;
   const reporters = suite.counts === "node-test" ? reportTo(outcomes) : [];
-  const child = spawn(file === "node" ? process.execPath : file, [...reporters, ...args], {
+  const child = spawn(...timed([file === "node" ? process.execPath : file, ...reporters, ...args]), {
     cwd: root,
     env: {
       ...process.env,
+      ...GO_BUILD,
       ...suite.env,
       AWS_EC2_METADATA_DISABLED: "true",
       FORCE_COLOR: "0",
@@ -116,12 +130,17 @@ async function runCommand(
       NODE_COMPILE_CACHE: COMPILED,
       TMPDIR: folder.path,
     },
-    stdio: ["ignore", "pipe", "pipe"],
+    stdio: ["ignore", "pipe", "pipe", "pipe"],
     detached: true,
   });
-  const sendToGroup = (name: NodeJS.Signals) => {
-    if (child.pid !== undefined) signalProcess(-child.pid, name);
-  };
+  const { pid } = child;
+  if (pid === undefined) throw (await once(child, "error"))[0];
+  const meter = new CpuMeter(pid, folder.path);
+  let times = "";
+  child.stdio[3]?.on("data", (text: Buffer) => {
+    times += text;
+  });
+  const sendToGroup = (name: NodeJS.Signals): void => signalProcess(-pid, name);
   let killTimer: NodeJS.Timeout | undefined;
   const end = () => {
     sendToGroup("SIGTERM");
@@ -132,24 +151,18 @@ async function runCommand(
     end();
   };
   let silence = setTimeout(endSilent, SILENCE_MS);
-  let output = "";
   for (const stream of [child.stdout, child.stderr]) {
-    stream.setEncoding("utf8").on("data", (text: string) => {
-      output += text;
+    stream?.setEncoding("utf8").on("data", (text: string) => {
       clearTimeout(silence);
       silence = setTimeout(endSilent, SILENCE_MS);
       write(text);
     });
   }
-  signal.addEventListener("abort", end);
-  if (signal.aborted) end();
-  const code = await new Promise<number | null>((resolve, reject) =>
-    child.once("error", reject).once("close", resolve),
-  );
+  using _ = addAbortListener(signal, end);
+  const [code] = await once(child, "close");
   clearTimeout(silence);
   clearTimeout(killTimer);
-  signal.removeEventListener("abort", end);
-  return { code, output };
+  return { code, cpuSeconds: meter.stop(times) };
 }
 
 /** Has Node's test runner write for people on stdout, and for us into `file`. */

@@ -1,4 +1,4 @@
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { chmod, glob, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -30,12 +30,13 @@ export class TemporaryFolder {
     return new TemporaryFolder(path);
   }
 
-  /** Removes the folders of test runs that were killed, and ends what still runs in them. Returns their paths. */
+  /** Removes the folders of this user's test runs that were killed, and ends what still runs in them. Returns their paths. */
   static async sweep(): Promise<string[]> {
     const swept: string[] = [];
     for await (const file of glob(
       [...new Set([PREFIX, PREFIX_IN_MEMORY])].map((prefix) => `${prefix}*${OWNER}`),
     )) {
+      if (statSync(file, { throwIfNoEntry: false })?.uid !== process.getuid?.()) continue;
       // Another run may be about to write the file, or may have removed it.
       const owner = await readFile(file, "utf8").catch(() => "");
       if (owner === "" || isAlive(JSON.parse(owner) as ProcessIdentity)) continue;

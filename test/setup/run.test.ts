@@ -5,16 +5,17 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { stripVTControlCharacters } from "node:util";
-import { signalProcess } from "@dekuper/kubernetes/processes";
+import { readOfProcess, signalProcess } from "@dekuper/kubernetes/processes";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { leftOf } from "../lib/leftovers.ts";
+import { unless } from "../lib/needs.ts";
 import { countsOf } from "../lib/outcomes.ts";
 import { Passes } from "../lib/passes.ts";
-import { GO_BUILD, runSuite, SILENCE_MS, type Suite } from "../lib/run-suite.ts";
+import { runSuite, SILENCE_MS } from "../lib/run-suite.ts";
 import { underStress } from "../lib/stress.ts";
+import type { Suite } from "../lib/suite.ts";
 import { summaryOf } from "../lib/summary.ts";
 import { TemporaryFolder } from "../lib/temporary-folder.ts";
-import { quickSuites, slowSuites } from "../suites.ts";
 
 const never = new AbortController().signal;
 
@@ -24,7 +25,7 @@ function suiteOf(script: string): Suite {
 }
 
 describe("a suite", { concurrency: true }, () => {
-  it("fails with its last lines if its command fails", async () => {
+  it("fails with its output if its command fails", async () => {
     const result = await runSuite(
       suiteOf('console.log("the reason"); process.exitCode = 3'),
       () => undefined,
@@ -92,12 +93,14 @@ it("a suite under stress runs in another order for each seed, and loses what onl
 describe("the end of a test run", () => {
   const run = (counts: Suite["counts"], command: Suite["command"]) =>
     runSuite(
-      { group: "units", name: counts, command, counts, env: { ...GO_BUILD, NODE_TEST_CONTEXT: undefined } },
+      { group: "units", name: counts, command, counts, env: { NODE_TEST_CONTEXT: undefined } },
       () => undefined,
       never,
     );
 
-  it("counts and names what Node's and Go's runners have passed, failed and skipped", async () => {
+  it("counts and names what Node's and Go's runners have passed, failed and skipped", {
+    skip: unless("go"),
+  }, async () => {
     const folder = scratchFolder({
       "a.test.mjs": `import { describe, it } from "node:test";
         describe("all", () => { it("holds", () => {}); it("breaks", () => { throw new Error("the cause"); }); });
@@ -108,16 +111,22 @@ describe("the end of a test run", () => {
         import "testing"
         func TestHolds(t *testing.T) { t.Run("part", func(*testing.T) {}) }
         func TestBreaks(t *testing.T) { t.Error("the reason") }
-        func TestLeftOut(t *testing.T) { t.Skip() }`,
+        func TestLeftOut(t *testing.T) { t.Parallel(); t.Skip("no disk") }`,
     });
     const results = await Promise.all([
       run("node-test", ["node", "--test", join(folder, "a.test.mjs")]),
       run("go-test", ["go", "-C", folder, "test", "-v"]),
     ]);
-    const summary = stripVTControlCharacters(summaryOf(results, []));
+    const summary = stripVTControlCharacters(summaryOf(results, [], true));
     assert.equal(summary.split("\n").at(-1), "2 passed, 2 failed, 3 skipped");
-    assert.match(summary, /Skipped\n.*: is left out\n.*: are left out \(no disk\)\n {2}TestLeftOut\n/);
-    assert.match(summary, /FAIL node-test\n.*the cause.*FAIL go-test\n.*the reason/s);
+    assert.match(
+      summary,
+      /1 no reason given\n.*left\sout\n +2 no disk\n.*are\s+left\s+out\n +- TestLeftOut\n/s,
+    );
+    assert.match(summary, /Failed\n.*breaks\n +- TestBreaks\n/s);
+    const reports = results.map(({ report }) => report).join("\n");
+    assert.match(reports, /the cause.*the reason/s);
+    assert.doesNotMatch(reports, /holds/i);
   });
 
   it("has a failure's cause also if its runner is killed before the end", async () => {
@@ -136,7 +145,8 @@ describe("the end of a test run", () => {
     const write = (text: string) => {
       const runner = /the cause under (\d+)\./.exec(text)?.[1];
       // After SIGTERM, the runner may still print its own list of failures.
-      if (runner !== undefined) signalProcess(-Number(runner), "SIGKILL");
+      const group = readOfProcess(Number(runner), "stat").split(" ")[4];
+      if (group !== undefined) signalProcess(-Number(group), "SIGKILL");
     };
     const { report } = await runSuite(suite, write, never);
     assert.match(report, /breaks: Error: the cause/);
@@ -148,9 +158,17 @@ describe("the end of a test run", () => {
       state: "passed" as const,
       seconds: at,
     }));
-    const result = { suite: suiteOf(""), ...countsOf(tests), tests, seconds: 1, report: "", leftovers: [] };
-    const [slowest = ""] = summaryOf([result], []).split("\n\n");
-    assert.deepEqual(slowest.split("\n").slice(1, 3), ["   29 s  test 29", "   28 s  test 28"]);
+    const result = {
+      suite: suiteOf(""),
+      ...countsOf(tests),
+      tests,
+      seconds: 1,
+      cpuSeconds: 1,
+      report: "",
+      leftovers: [],
+    };
+    const [slowest = ""] = summaryOf([{ ...result, state: "passed" }], [], true).split("\n\n");
+    assert.deepEqual(slowest.split("\n").slice(1, 3), ["  29 s test 29", "  28 s test 28"]);
     assert.doesNotMatch(slowest, /test 0/);
   });
 
@@ -205,10 +223,11 @@ describe("the passes that this machine remembers", () => {
     const digest = await here.digestOf(suite);
     assert.ok(digest);
     assert.equal(await here.find(digest), undefined);
-    await here.remember(digest, 7);
+    const pass = { passed: 7, skipped: 0, tests: [] };
+    await here.remember(digest, pass);
     second.write("other.ts", "two");
     assert.equal(await there.digestOf(suite), digest);
-    assert.equal(await there.find(digest), 7);
+    assert.deepEqual(await there.find(digest), pass);
     second.write("part/code.ts", "two");
     assert.notEqual(await there.digestOf(suite), digest);
     second.write("part/code.ts", "one");
@@ -216,16 +235,29 @@ describe("the passes that this machine remembers", () => {
     assert.notEqual(await there.digestOf(suite), digest);
   });
 
+  it("do not stand in for a run with full sizes or other variables", async (t) => {
+    const passes = new Passes(scratchFolder(), checkout().root);
+    t.mock.property(process, "env", { PATH: process.env.PATH });
+    const digest = await passes.digestOf(suite);
+    assert.notEqual(await passes.digestOf({ ...suite, env: { MODE: "other" } }), digest);
+    process.env.DEKUPER_TEST_FULL = "1";
+    assert.notEqual(await passes.digestOf(suite), digest);
+  });
+
+  it("expire once the machine has what a skipped test needed", async () => {
+    const passes = new Passes(scratchFolder(), checkout().root);
+    const findAfterSkip = async (reason: string) => {
+      const tests = [{ name: "one", state: "skipped", seconds: 0, reason }] as const;
+      await passes.remember("digest", { passed: 1, skipped: 1, tests });
+      return passes.find("digest");
+    };
+    assert.equal((await findAfterSkip("needs no-such-program"))?.skipped, 1);
+    assert.equal(await findAfterSkip("needs git"), undefined);
+  });
+
   it("are not used for a suite that names no files, or outside of a git repository", async () => {
     const folder = scratchFolder();
     assert.equal(await new Passes(folder, checkout().root).digestOf({ command: ["node"] }), undefined);
     assert.equal(await new Passes(folder, folder).digestOf(suite), undefined);
   });
-});
-
-it("--only can name every suite, since no name has a comma", () => {
-  assert.deepEqual(
-    [...quickSuites, ...slowSuites].map(({ name }) => name).filter((name) => name.includes(",")),
-    [],
-  );
 });

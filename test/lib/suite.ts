@@ -1,0 +1,54 @@
+import type { MachineNeed } from "./needs.ts";
+
+/** `npm test` runs the quick tier, `.ci/run` adds the CI tier, and `npm run test:slow` runs the rest. */
+export type Tier = "quick" | "ci" | "slow";
+
+/** What a preparation builds or installs. */
+export type Prepared =
+  | "contracts"
+  | "geth"
+  | "images"
+  | "kubernetes"
+  | "light"
+  | "light-torch"
+  | "newest-kubernetes"
+  | "newest-release"
+  | "releases";
+
+/** `git-history` stands for the commits of all releases. */
+export type Need = MachineNeed | Prepared | "git-history";
+
+/** One command of the test run. */
+export interface Suite {
+  readonly group: string;
+  readonly name: string;
+  readonly command: readonly [string, ...string[]];
+  /** How to count tests: the command is a single check, or a test runner reports them. */
+  readonly counts: "command" | "node-test" | "go-test" | "mocha";
+  /** The default is `quick`. */
+  readonly tier?: Tier;
+  readonly needs?: readonly Need[];
+  /** Set for a preparation, which runs before the suites that need one of these, and only for them. */
+  readonly prepares?: readonly Prepared[];
+  /** The test files that it runs. */
+  readonly files?: readonly string[];
+  /**
+   * Files and folders that the suite depends on, as `git ls-files` takes them. A suite that passed is not run again while they
+   * stay the same. A suite without them always runs.
+   */
+  readonly inputs?: readonly string[];
+  /** Variables that differ from those of the test run. */
+  readonly env?: NodeJS.ProcessEnv;
+  /** True if its temporary folder is in memory: it syncs at every commit, which takes seconds while a cluster starts. */
+  readonly isInMemory?: boolean;
+}
+
+export const startsClusters = ({ needs = [], prepares }: Suite): boolean =>
+  prepares === undefined &&
+  needs.some((need) => need === "kubernetes" || need === "light" || need === "light-torch");
+
+/** Returns those of `candidates` that prepare something for the suite. Preparations do not depend on each other. */
+export const preparationsOf = (suite: Suite, candidates: readonly Suite[]): Suite[] =>
+  suite.prepares
+    ? []
+    : candidates.filter(({ prepares }) => prepares?.some((need) => suite.needs?.includes(need)));

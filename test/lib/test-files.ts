@@ -1,0 +1,49 @@
+/** Assigns test files to suites. */
+import { spawnSync } from "node:child_process";
+import { existsSync, globSync } from "node:fs";
+import { join } from "node:path";
+import { root } from "./run-suite.ts";
+import type { Suite } from "./suite.ts";
+
+export interface NodeTests extends Omit<Suite, "command" | "counts" | "prepares"> {
+  /** Paths or globs. */
+  readonly files: readonly string[];
+  readonly inputs: readonly string[];
+  /** More options for `node --test`. */
+  readonly flags?: readonly string[];
+  /** How many files run at a time; one by default. */
+  readonly concurrency?: number;
+}
+
+/** Expands paths and globs. Throws if a plain path does not exist. */
+export function filesOf(...patterns: readonly string[]): string[] {
+  const missing = patterns.find((path) => !/[*{(]/.test(path) && !existsSync(join(root, path)));
+  if (missing !== undefined) throw new Error(`A suite names ${missing}, which does not exist.`);
+  return globSync(patterns, { cwd: root }).sort();
+}
+
+/** Declares tests for Node's runner. Without a `tier`, files named `*.slow.test.ts` form a slow suite, and the others a quick one. */
+export function nodeTests({ flags = [], concurrency = 1, ...suite }: NodeTests): Suite[] {
+  const tiers = Map.groupBy(
+    filesOf(...suite.files),
+    (file) => suite.tier ?? (file.endsWith(".slow.test.ts") ? "slow" : "quick"),
+  );
+  const options = ["--disable-warning=ExperimentalWarning", `--test-concurrency=${concurrency}`, ...flags];
+  return [...tiers].map(([tier, files]) => ({
+    ...suite,
+    tier,
+    files,
+    command: ["node", "--test", ...options, ...files],
+    counts: "node-test",
+  }));
+}
+
+/** Returns the checkout's test files that no suite runs. Finds none outside of a git repository. */
+export function unassignedFiles(suites: readonly Suite[], checkout: string): string[] {
+  const assigned = new Set(suites.flatMap(({ files = [] }) => files));
+  const args = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
+  return (spawnSync("git", args, { cwd: checkout, encoding: "utf8" }).stdout ?? "")
+    .split("\0")
+    .filter((file) => /(\.test\.[cm]?[jt]sx?|_test\.go|\.t\.sol)$/.test(file))
+    .filter((file) => !assigned.has(file) && existsSync(join(checkout, file)));
+}

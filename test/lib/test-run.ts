@@ -1,0 +1,91 @@
+import { lacksSomething } from "./outcomes.ts";
+import type { Passes } from "./passes.ts";
+import { runSuite, type SuiteResult } from "./run-suite.ts";
+import { schedule } from "./schedule.ts";
+import { preparationsFor, whyBlocked } from "./selection.ts";
+import { preparationsOf, type Suite } from "./suite.ts";
+
+export interface TestRunOptions {
+  readonly preparations: readonly Suite[];
+  readonly passes: Passes;
+  /** Whether an earlier pass with the same files stands in for a suite. */
+  readonly reusesPasses: boolean;
+  /** Whether a suite or test fails, rather than being skipped, if the machine lacks what it needs. */
+  readonly isStrict: boolean;
+  /** Suites that run at a time. */
+  readonly jobs: number;
+  readonly signal: AbortSignal;
+  onStart(suite: Suite): void;
+  onOutput(suite: Suite, text: string): void;
+  onResult(result: SuiteResult): void;
+}
+
+/** Runs the suites that can and must run, after the preparations that those need. A suite that `signal` kept from starting has no result. */
+export async function runSuites(suites: readonly Suite[], options: TestRunOptions): Promise<SuiteResult[]> {
+  const results: SuiteResult[] = [];
+  const record = (result: SuiteResult): void => {
+    results.push(result);
+    options.onResult(result);
+  };
+  const due: Suite[] = [];
+  for (const suite of suites) {
+    const known = await resultWithoutRunning(suite, options);
+    if (known) record(known);
+    else due.push(suite);
+  }
+  const run = async (suite: Suite): Promise<void> => {
+    const failed = results.filter(({ state }) => state === "failed").map((result) => result.suite);
+    const [broken] = preparationsOf(suite, failed);
+    record(
+      broken
+        ? { ...notRun(suite, "skipped"), skipped: 1, reason: `"${broken.name}" failed` }
+        : await runAndRemember(suite, options),
+    );
+  };
+  await schedule([...preparationsFor(due, options.preparations), ...due], options.jobs, run, options.signal);
+  return results;
+}
+
+async function resultWithoutRunning(
+  suite: Suite,
+  { preparations, passes, reusesPasses, isStrict }: TestRunOptions,
+): Promise<SuiteResult | undefined> {
+  const reason = await whyBlocked(suite, preparations);
+  if (reason) {
+    const state = isStrict ? "failed" : "skipped";
+    return { ...notRun(suite, state), [state]: 1, reason };
+  }
+  const digest = reusesPasses ? await passes.digestOf(suite) : undefined;
+  const earlier = digest === undefined ? undefined : await passes.find(digest);
+  return earlier && { ...notRun(suite, "unchanged"), ...earlier };
+}
+
+async function runAndRemember(suite: Suite, options: TestRunOptions): Promise<SuiteResult> {
+  const { passes, isStrict, signal } = options;
+  const digest = await passes.digestOf(suite);
+  options.onStart(suite);
+  const ran = await runSuite(suite, (text) => options.onOutput(suite, text), signal);
+  const result = isStrict ? failUnmetNeeds(ran) : ran;
+  // Files may have changed while the suite ran.
+  if (digest !== undefined && result.state === "passed" && digest === (await passes.digestOf(suite)))
+    await passes.remember(digest, result);
+  return result;
+}
+
+function failUnmetNeeds(result: SuiteResult): SuiteResult {
+  const unmet = result.tests.filter(lacksSomething);
+  if (unmet.length === 0) return result;
+  return {
+    ...result,
+    state: "failed",
+    failed: result.failed + unmet.length,
+    skipped: result.skipped - unmet.length,
+    tests: result.tests.map((test) => (unmet.includes(test) ? { ...test, state: "failed" } : test)),
+    report: [result.report, ...unmet.map(({ name, reason }) => `${name}: ${reason}`)].join("\n").trim(),
+  };
+}
+
+function notRun(suite: Suite, state: SuiteResult["state"]): SuiteResult {
+  const counts = { passed: 0, failed: 0, skipped: 0 };
+  return { suite, state, ...counts, tests: [], seconds: 0, cpuSeconds: 0, report: "", leftovers: [] };
+}

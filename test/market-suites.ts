@@ -1,0 +1,169 @@
+/** The suites that start markets or clusters, and what is prepared for them. */
+import { basename, dirname } from "node:path";
+import type { Need, Prepared, Suite } from "./lib/suite.ts";
+import { filesOf, type NodeTests, nodeTests } from "./lib/test-files.ts";
+import { frontend, type Inputs, kubernetes, network, oracle } from "./suite-inputs.ts";
+
+const KUBERNETES = "devnet/kubernetes/src/main.ts";
+const LIGHT = "devnet/light/src/prepare-main.ts";
+
+const preparation = (
+  name: string,
+  args: readonly string[],
+  prepares: readonly Prepared[],
+  needs: readonly Need[],
+): Suite => ({
+  group: "preparation",
+  name: `prepare ${name}`,
+  command: ["node", ...args],
+  counts: "command",
+  prepares,
+  needs,
+});
+
+export const marketPreparations: readonly Suite[] = [
+  preparation("Kubernetes", [KUBERNETES, "build"], ["kubernetes"], ["kubernetes", "go"]),
+  preparation("the pods' images", [KUBERNETES, "images"], ["kubernetes", "images"], ["kubernetes", "go"]),
+  preparation("the light cluster", [LIGHT], ["light"], []),
+  preparation("the light cluster's torch", [LIGHT, "torch"], ["light-torch"], []),
+  preparation("geth", ["devnet/market/src/geth.ts"], ["geth"], ["go"]),
+  preparation("the releases", ["test/releases/install.ts"], ["releases", "newest-release"], ["git-history"]),
+  {
+    ...preparation(
+      "the newest Kubernetes",
+      [KUBERNETES, "build"],
+      ["newest-kubernetes"],
+      ["kubernetes", "go"],
+    ),
+    env: { DEKUPER_KUBERNETES: "source" },
+  },
+];
+
+/** Declares a suite for each file, such as `integration/split`. `overrides` replaces settings of single files, by the name before the dot. */
+function eachFile(
+  common: Omit<NodeTests, "name">,
+  overrides: Readonly<Record<string, Partial<NodeTests>>> = {},
+): Suite[] {
+  return filesOf(...common.files).flatMap((file) => {
+    const [stem = ""] = basename(file).split(".");
+    const inputs = [...common.inputs, dirname(file)];
+    return nodeTests({
+      ...common,
+      name: `${common.group}/${stem}`,
+      files: [file],
+      inputs,
+      ...overrides[stem],
+    });
+  });
+}
+
+const realPods: readonly Need[] = ["contracts", "kubernetes"];
+const withApp: Inputs = [...network, ...frontend];
+
+/** The longest come first, so that short ones fill the end. */
+export const marketSuites: readonly Suite[] = [
+  eachFile(
+    {
+      group: "end-to-end",
+      files: ["test/end-to-end/*.test.ts"],
+      needs: realPods,
+      inputs: [...withApp, "test/integration", "docs/guides", "README.md"],
+    },
+    { start: { name: "npm start", needs: [...realPods, "chromium"] } },
+  ),
+  eachFile(
+    { group: "light", files: ["test/light/*.test.ts"], needs: ["contracts", "light"], inputs: network },
+    { "conformance-kubernetes": { tier: "ci", needs: realPods } },
+  ),
+  eachFile(
+    {
+      group: "integration",
+      files: ["test/integration/*.test.ts"],
+      needs: realPods,
+      inputs: [...network, "test/gpu"],
+    },
+    { packages: { needs: ["root", "images"] }, "torch-versions": { needs: ["conda"] } },
+  ),
+  eachFile({
+    group: "cases",
+    files: ["test/cases/*.test.ts"],
+    needs: [...realPods, "python-venv", "program:docker-registry"],
+    inputs: [...network, "frontend/features/draft", "README.md", "docs/guides"],
+  }),
+  eachFile({
+    group: "releases",
+    files: ["test/releases/*.slow.test.ts"],
+    needs: [...realPods, "releases"],
+    inputs: network,
+  }),
+  eachFile(
+    {
+      group: "chain",
+      files: ["test/chain/*.test.ts"],
+      needs: [...realPods, "geth"],
+      inputs: [...network, "test/packages", "scripts"],
+    },
+    { deploy: { needs: ["contracts", "geth"] }, gas: { needs: ["contracts", "geth"] } },
+  ),
+  eachFile(
+    {
+      group: "provider",
+      files: ["test/provider/*.test.ts"],
+      needs: realPods,
+      inputs: [...withApp, "test/chain", "test/packages", "scripts", "docs"],
+    },
+    {
+      chart: { needs: ["go"] },
+      "found-a-market": { needs: [...realPods, "geth", "program:docker-registry"] },
+      guide: { needs: [...realPods, "geth", "chromium", "program:docker-registry"] },
+      https: { needs: [...realPods, "chromium"] },
+      images: { needs: [...realPods, "program:docker-registry"] },
+      monitoring: { needs: ["contracts", "go", "program:apt-get"] },
+    },
+  ),
+  eachFile({
+    group: "app",
+    files: ["frontend/test/pods/*.test.ts"],
+    needs: [...realPods, "chromium"],
+    inputs: withApp,
+  }),
+  eachFile({
+    group: "histories",
+    files: ["test/histories/*.test.ts"],
+    needs: [...realPods, "chromium"],
+    inputs: withApp,
+  }),
+  eachFile({ group: "managed", files: ["test/managed/*.test.ts"], needs: realPods, inputs: network }),
+  eachFile(
+    { group: "bench", files: ["bench/test/*.slow.test.ts"], needs: realPods, inputs: [...withApp, "bench"] },
+    { benches: { needs: [...realPods, "chromium"] }, "runs-list": { needs: ["contracts", "chromium"] } },
+  ),
+  nodeTests({
+    group: "integration",
+    name: "cluster driver",
+    tier: "slow",
+    files: ["oracle/test/integration/!(*.slow).test.ts"],
+    // In one process, so that all files share one cluster.
+    flags: ["--test-isolation=none"],
+    needs: realPods,
+    inputs: [...oracle, ...kubernetes],
+  }),
+  eachFile(
+    {
+      group: "cluster",
+      files: ["oracle/test/integration/*.slow.test.ts"],
+      needs: realPods,
+      inputs: [...oracle, ...kubernetes],
+    },
+    { gangs: { needs: [...realPods, "newest-kubernetes"] } },
+  ),
+  eachFile(
+    {
+      group: "cluster",
+      files: ["devnet/kubernetes/test/integration/*.test.ts"],
+      needs: ["kubernetes"],
+      inputs: kubernetes,
+    },
+    { newest: { needs: ["kubernetes", "newest-kubernetes"] } },
+  ),
+].flat();
