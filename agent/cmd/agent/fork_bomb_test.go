@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -29,7 +30,7 @@ func limitPod(t *testing.T, p *pod, processes int) (group string) {
 	t.Helper()
 	group = filepath.Join("/sys/fs/cgroup/pids", filepath.Base(string(p.root)))
 	if err := os.Mkdir(group, 0o755); err != nil {
-		t.Skipf("this machine lets us make no control group: %v", err)
+		t.Skipf("this machine lets us make no control group: %v", errors.Unwrap(err))
 	}
 	t.Cleanup(func() {
 		p.run.Process.Kill()

@@ -8,6 +8,7 @@ import (
 
 // Root in a pod has no capabilities: it could not give a file away.
 func TestRootWithoutCapabilitiesUnpacksFilesOfOtherUsers(t *testing.T) {
+	requireContainers(t)
 	const unpack = `cd "$1" && echo 42 >answer && tar --owner=12 --group=34 -cf a.tar answer && rm answer &&
 		tar -xf a.tar && chown 12:34 answer && cat answer`
 	agent, err := os.Executable()

@@ -64,6 +64,7 @@ func startPod(t *testing.T) *pod {
 // startWorker starts another pod for a test that has one.
 func startWorker(t *testing.T) *pod {
 	t.Helper()
+	requireContainers(t)
 	folder, err := os.MkdirTemp("", "pod") // A socket's path must be short.
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(folder) })
@@ -100,16 +101,19 @@ func (p *pod) agent(words ...string) *exec.Cmd {
 
 // agentInContainer gives the agent a process namespace with its own /proc, where it is the first process.
 func (p *pod) agentInContainer(words ...string) *exec.Cmd {
-	command := p.agent(words...)
 	program, err := os.Executable()
 	must(p.t, err)
+	return inContainer(p.agent(words...), program)
+}
+
+func inContainer(command *exec.Cmd, program string) *exec.Cmd {
 	script := `mount --make-rprivate / && mount -t proc proc /proc && exec "$0" "$@"`
 	command.Path, command.Args = "/bin/sh", append([]string{"sh", "-c", script, program}, command.Args[1:]...)
 	command.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNS}
 	if os.Getuid() != 0 {
 		command.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
-		command.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: 1000, HostID: os.Getuid(), Size: 1}}
-		command.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: 1000, HostID: os.Getgid(), Size: 1}}
+		command.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getuid(), Size: 1}}
+		command.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getgid(), Size: 1}}
 	}
 	return command
 }

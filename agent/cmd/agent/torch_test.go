@@ -34,6 +34,8 @@ print("on", "cuda" if torch.cuda.is_available() else "cpu", torch.cuda.is_availa
 // startTorchPod starts a pod with a GPU, and with torch beside the script train.py.
 func startTorchPod(t *testing.T, isSimulated bool) *pod {
 	t.Helper()
+	requireCommand(t, "gcc with the C library", "echo '#include <stdlib.h>' | cc -E -")
+	requireCommand(t, "Python 3", "PATH=/usr/bin:/bin python3 -V")
 	p := startPod(t)
 	at := func(path string) string { return filepath.Join(string(p.root), path) }
 	for _, folder := range []string{"dev", "tmp", "own", "torch"} {

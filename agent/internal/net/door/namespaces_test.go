@@ -21,8 +21,13 @@ func connect(t testing.TB, line *wire.Wire, spaces [2]string) {
 // namespace makes an empty network.
 func namespace(t testing.TB) string {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("only root can make network namespaces")
+	if exec.Command("unshare", "--mount", "--net", "true").Run() != nil {
+		t.Skip("needs root with the right to mount")
+	}
+	for _, program := range []string{"ip", "nft"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skip("needs " + program)
+		}
 	}
 	name := fmt.Sprintf("dekuper-%d-%d", os.Getpid(), agents.Add(1))
 	shell(t, fmt.Sprintf("ip netns add %[1]s; ip -n %[1]s link set lo up", name))

@@ -36,11 +36,20 @@ func TestProgramsReachTheInternetByThemselves(t *testing.T) {
 		`python3 -m pip download --retries 1 --index-url https://pypi.example/simple demo 2>&1; true`:               "pypi.example is not in the task's network",
 		`python3 -c "import urllib.request as r; r.urlopen('https://pypi.example')" 2>&1; true`:                     "pypi.example is not in the task's network",
 	} {
-		command := exec.Command("sh", "-c", script)
-		command.Dir, command.Env = t.TempDir(), environment
-		if output, err := command.CombinedOutput(); err != nil || !strings.Contains(string(output), wanted) {
-			t.Errorf("%s: %v\n%s", script, err, output)
-		}
+		program := strings.Fields(script)[0]
+		t.Run(program, func(t *testing.T) {
+			if _, err := exec.LookPath(program); err != nil {
+				t.Skip("needs " + program)
+			}
+			if strings.Contains(script, "-m pip") && exec.Command(program, "-s", "-c", "import pip").Run() != nil {
+				t.Skip("needs Python 3 with pip")
+			}
+			command := exec.Command("sh", "-c", script)
+			command.Dir, command.Env = t.TempDir(), environment
+			if output, err := command.CombinedOutput(); err != nil || !strings.Contains(string(output), wanted) {
+				t.Errorf("%s: %v\n%s", script, err, output)
+			}
+		})
 	}
 }
 
