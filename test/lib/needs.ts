@@ -26,7 +26,7 @@ const probes = {
   go: runs("Go", ["go", "version"]),
   kubernetes() {
     const blockers = kubernetesBlockers();
-    return blockers.length === 0 ? undefined : `the embedded Kubernetes: ${blockers.join("; ")}`;
+    return blockers.length === 0 ? undefined : `${blockers.join(", ")} for the embedded Kubernetes`;
   },
   pip: runs("Python 3 with pip", ["python3", "-c", "import pip"]),
   python: runs("Python 3", ["python3", "-c", ""]),

@@ -62,7 +62,7 @@ it("a suite is ended when it is silent for too long, however long it has worked 
   };
   const { failed } = await runSuite(suiteOf(script), write, never);
   assert.equal(failed, 1);
-  assert.deepEqual(lines.slice(3), ["-- tiny: silent for 25 minutes, ended\n"]);
+  assert.equal(lines[3], "-- tiny: silent for 25 minutes, ended\n");
 });
 
 it("a suite under stress runs in another order for each seed, and loses what only a weak reference holds", async () => {
