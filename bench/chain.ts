@@ -3,17 +3,16 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Network } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
 import { DEV_DEPLOYER } from "../devnet/market/src/chain.ts";
-import { startDaemon } from "../devnet/market/src/provider.ts";
 import { startSimulatedNode } from "../frontend/test/simulated-node.ts";
 import { deployMarket, type TestAccount, testChainAt } from "../packages/client/test/chain.ts";
 import { scratchFolder } from "../packages/protocol/test/scratch.ts";
 import { BLOCKS, startChain, startStrictRpc } from "../test/chain/public-chain.ts";
-import { runJson, start } from "../test/lib/command-line.ts";
-import type { NetworkFixture } from "../test/lib/network-fixture.ts";
+import { restartDaemon } from "../test/kit/faults.ts";
+import { User } from "../test/kit/user.ts";
 import { cleanedUp } from "./clean-up.ts";
 import { addEarlierRuns } from "./earlier-runs.ts";
 import { measureGas } from "./gas.ts";
-import { openMarketWithClient } from "./local-market.ts";
+import { openLocalMarket } from "./local-market.ts";
 import { markdownTable, quantile, type Report, say } from "./report.ts";
 
 type Hooks = Parameters<typeof startChain>[0];
@@ -40,7 +39,7 @@ export async function measureChain(runs = 3): Promise<Report> {
   const { rpcUrl } = await startChain(hooks, { rules: "osaka" });
   const chain = testChainAt(await deployMarket(rpcUrl, "test/UsdcLike"));
   const where = { rpcUrl, deployerKey: DEV_DEPLOYER.privateKey, deployment: chain.network.deployment };
-  const fixture = ends.use(await openMarketWithClient({ ...where, providers: 1 }));
+  const fixture = ends.use(await openLocalMarket({ ...where, providers: 1 }));
   const node = await startSimulatedNode(chain, { name: "Bench" });
   hooks.after(() => node.stop());
   const samples: Record<keyof typeof BLOCKS, Calls[]> = { hour: [], year: [] };
@@ -54,7 +53,7 @@ export async function measureChain(runs = 3): Promise<Report> {
       const network = { ...chain.network, local: false, rpcUrls: [rpc.url] };
       const calls = await countCommands(network, consumer, node.address, () => rpc.asked.length);
       const before = rpc.asked.length;
-      await restartDaemon(fixture, rpc.url);
+      await restartDaemon(fixture, fixture.provider(0), { DEKUPER_ORACLE_RPC_URLS: `[${rpc.url}]` });
       samples[age].push({ ...calls, daemonStart: rpc.asked.length - before });
       asked = rpc.asked;
     }
@@ -107,22 +106,21 @@ async function countCommands(
     "long.yaml": task("long", "echo $((6 * 7)) begun; sleep 600"),
   };
   const folder = scratchFolder(files);
-  const envOf = () => ({
-    DEKUPER_NETWORK: join(folder, "network.json"),
-    DEKUPER_KEY: bytesToHex(key.reveal()),
-    DEKUPER_STATE: scratchFolder(),
-  });
+  const env = { DEKUPER_NETWORK: join(folder, "network.json"), DEKUPER_KEY: bytesToHex(key.reveal()) };
   const count = async (...args: string[]): Promise<number> => {
     const before = calls();
-    await runJson([...args, "--json", "--yes"], { env: envOf() });
+    await new User({ env }).json(...args);
     return calls() - before;
   };
   const run = await count("run", join(folder, "short.yaml"), "--to", join(folder, "short"));
   const [list, show] = [await count("list"), await count("show", "short")];
-  const follower = start(
-    "dekuper",
-    ["run", join(folder, "long.yaml"), "--to", join(folder, "long"), "--only", provider],
-    envOf(),
+  const follower = new User({ env }).start(
+    "run",
+    join(folder, "long.yaml"),
+    "--to",
+    join(folder, "long"),
+    "--only",
+    provider,
   );
   await follower.until(/42 begun/);
   follower.child.kill("SIGKILL");
@@ -135,13 +133,6 @@ async function countCommands(
     stop: await count("stop", "long", "--now"),
     withdraw: await count("account", "withdraw", "1"),
   };
-}
-
-async function restartDaemon(fixture: NetworkFixture, rpcUrl: string): Promise<void> {
-  const [provider] = fixture.record.providers;
-  if (provider === undefined) throw new Error("The market has no provider.");
-  await fixture.killDaemon(provider);
-  await startDaemon(fixture.state, provider, { env: { DEKUPER_ORACLE_RPC_URLS: `[${rpcUrl}]` } });
 }
 
 function medianOf(samples: readonly Calls[]): Calls {

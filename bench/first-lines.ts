@@ -6,9 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { taskRegistryAbi } from "@dekuper/protocol";
 import { createPublicClient, webSocket } from "viem";
 import { LEASE_PREFIX } from "../oracle/src/cluster/objects/names.ts";
+import type { TestMarket } from "../test/kit/market.ts";
 import { root } from "../test/lib/run-suite.ts";
 import { type Kubectl, openBareNamespace } from "./bare-jobs.ts";
-import type { LocalMarket } from "./local-market.ts";
 import { RoundTrips } from "./round-trips.ts";
 import { UPTIME_COMMAND, UPTIME_LINE, uptimeMs } from "./uptime.ts";
 
@@ -28,13 +28,13 @@ export interface TimedRun {
 /** Times `dekuper run` and `kubectl create job` with the same command and image, on the same idle cluster. */
 export class FirstLines implements AsyncDisposable {
   readonly kubectl: Kubectl;
-  readonly #market: LocalMarket;
+  readonly #market: TestMarket;
   readonly #chain;
   /** Uptime of the newest order's block. The chain tells it, because polling would slow down what is measured. */
   #orderedAt = Number.NaN;
   #count = 0;
 
-  private constructor(market: LocalMarket, kubectl: Kubectl) {
+  private constructor(market: TestMarket, kubectl: Kubectl) {
     const { rpcUrls, deployment } = market.record.network;
     this.#market = market;
     this.kubectl = kubectl;
@@ -50,7 +50,7 @@ export class FirstLines implements AsyncDisposable {
     });
   }
 
-  static async open(market: LocalMarket): Promise<FirstLines> {
+  static async open(market: TestMarket): Promise<FirstLines> {
     const resources = { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "1m" };
     const task = { name: "first-line", template: "batch", command: UPTIME_COMMAND, resources };
     await writeFile(market.state.path("task.yaml"), JSON.stringify(task));

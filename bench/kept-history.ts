@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { connect, resultName } from "@dekuper/client/node";
 import { bytesToHex } from "viem";
 import { type TestAccount, type TestChain, testChainAt } from "../packages/client/test/chain.ts";
+import type { TestMarket } from "../test/kit/market.ts";
 import { addEarlierRuns } from "./earlier-runs.ts";
-import type { LocalMarket } from "./local-market.ts";
 import { Project } from "./project.ts";
 import { quantile, say } from "./report.ts";
 
@@ -15,7 +15,7 @@ export const EARLIER_RUNS = 1_000;
  * medians, in milliseconds.
  */
 export async function timeWithHistory(
-  market: Pick<LocalMarket, "state" | "record">,
+  market: Pick<TestMarket, "state" | "record">,
   runs: number,
 ): Promise<{ readonly noneMs: number; readonly historyMs: number }> {
   const { network, accounts } = market.record;
@@ -38,7 +38,7 @@ interface User {
   readonly project: Project;
 }
 
-async function aUser({ state }: Pick<LocalMarket, "state">, chain: TestChain, name: string): Promise<User> {
+async function aUser({ state }: Pick<TestMarket, "state">, chain: TestChain, name: string): Promise<User> {
   const account = await chain.account({ balance: 100 });
   const dir = state.path(`user-${name}`);
   const networkFile = join(dir, "network.json");

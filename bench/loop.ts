@@ -1,7 +1,8 @@
+import type { TestMarket } from "../test/kit/market.ts";
 import { measureSsh } from "./checkpoints/ssh.ts";
 import { DISTANT_MS, FirstLines } from "./first-lines.ts";
 import { EARLIER_RUNS, timeWithHistory } from "./kept-history.ts";
-import { type LocalMarket, openLocalMarket } from "./local-market.ts";
+import { openLocalMarket } from "./local-market.ts";
 import { Project } from "./project.ts";
 import { markdownTable, numberIn, quantile, type Report, rounded } from "./report.ts";
 
@@ -79,7 +80,7 @@ export async function measureLoop(runs = 9): Promise<Report> {
   return { figures, section: { title: "The next run", table, method } };
 }
 
-async function receivedBy({ record }: LocalMarket): Promise<number> {
+async function receivedBy({ record }: TestMarket): Promise<number> {
   const metrics = await (await fetch(`${record.providers[0]?.statusUrl}/metrics`)).text();
   return numberIn(metrics, /event="blob_bytes_in"\} (\d+)/);
 }

@@ -1,8 +1,8 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { CommandLine } from "../test/lib/command-line.ts";
-import { until } from "../test/lib/until.ts";
+import type { Program } from "../test/kit/program.ts";
+import { until } from "../test/kit/until.ts";
 import { makeResult, type NatMarket, openNatMarket, peaksDuring } from "../test/provider/nat/nat-market.ts";
 import { cleanedUp } from "./clean-up.ts";
 import { markdownTable, type Report, rounded, say } from "./report.ts";
@@ -75,7 +75,7 @@ async function fetchOnce(market: NatMarket, way: string, planned: RegExp): Promi
   return { mbPerSecond, clientMiB };
 }
 
-async function succeeds(command: CommandLine): Promise<string> {
+async function succeeds(command: Program): Promise<string> {
   const code = await command.ended;
   const said = command.stdout() + command.stderr();
   if (code !== 0) throw new Error(said);

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { freePort } from "../devnet/market/src/processes.ts";
-import { startProgram } from "../test/lib/command-line.ts";
+import { Program } from "../test/kit/program.ts";
 
 /** An sshd on loopback, and the words that reach it. */
 export interface OpenSsh extends AsyncDisposable {
@@ -23,7 +23,7 @@ export async function startOpenSsh(cwd: string): Promise<OpenSsh> {
   mkdirSync(cwd);
   execFileSync("sh", ["-ec", UNPACK], { cwd });
   const port = `${await freePort()}`;
-  const server = startProgram("unshare", ["--mount", "sh", "-ec", SERVE, port], { cwd });
+  const server = new Program("unshare", ["--mount", "sh", "-ec", SERVE, port], { cwd });
   await server.until(/listening/);
   const options = ["StrictHostKeyChecking=no", `UserKnownHostsFile=${cwd}/known`].flatMap((option) => [
     "-o",

@@ -2,9 +2,9 @@ import { randomBytes } from "node:crypto";
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type CommandLine, startProgram } from "../test/lib/command-line.ts";
-import { root } from "../test/lib/run-suite.ts";
-import type { LocalMarket } from "./local-market.ts";
+import type { TestMarket } from "../test/kit/market.ts";
+import { Program } from "../test/kit/program.ts";
+import { DEKUPER } from "../test/kit/user.ts";
 import { say } from "./report.ts";
 import { UPTIME_COMMAND, UPTIME_LINE, uptimeMs } from "./uptime.ts";
 
@@ -16,7 +16,7 @@ export class Project {
   readonly env: Readonly<Record<string, string>>;
 
   constructor(
-    { state }: { readonly state: Pick<LocalMarket["state"], "dir" | "networkFile"> },
+    { state }: { readonly state: Pick<TestMarket["state"], "dir" | "networkFile"> },
     name: string,
     { template, storage }: Record<"template" | "storage", string>,
   ) {
@@ -46,13 +46,13 @@ export class Project {
       writeFileSync(join(this.folder, "data", `shard-${at}`), randomBytes(256 * MIB));
   }
 
-  dekuper(...args: string[]): CommandLine {
-    const words = [join(root, "cli/bin/dekuper.mjs"), "--yes", ...args];
-    return startProgram(process.execPath, words, { cwd: this.folder, env: this.env });
+  dekuper(...args: string[]): Program {
+    const words = [DEKUPER, "--yes", ...args];
+    return new Program(process.execPath, words, { cwd: this.folder, env: this.env });
   }
 
-  stop(): Promise<void> {
-    return succeeded(this.dekuper("stop"));
+  async stop(): Promise<void> {
+    await this.dekuper("stop").output();
   }
 
   /** Returns the milliseconds from Enter until the terminal shows the task's first line. */
@@ -65,14 +65,9 @@ export class Project {
     command.child.stdout?.on("data", () => {
       if (UPTIME_LINE.test(command.stdout())) shownAt ??= uptimeMs();
     });
-    await succeeded(command);
+    await command.output();
     const ms = (shownAt ?? Number.NaN) - enteredAt;
     say(`after an edit: ${ms} ms`);
     return ms;
   }
-}
-
-async function succeeded(command: CommandLine): Promise<void> {
-  if ((await command.ended) !== 0)
-    throw new Error(`${command.child.spawnargs.join(" ")}:\n${command.stderr()}`);
 }

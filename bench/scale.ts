@@ -8,9 +8,10 @@ import type { LocalProcess } from "../cli/src/processes.ts";
 import { DEV_DEPLOYER, mineEverySecond, rpc, startChain } from "../devnet/market/src/chain.ts";
 import { stopProcess } from "../devnet/market/src/processes.ts";
 import { startDaemon } from "../devnet/market/src/provider.ts";
+import type { TestMarket } from "../test/kit/market.ts";
 import { DaemonMeter } from "./daemon-meter.ts";
 import { HeartbeatCrowd } from "./heartbeats.ts";
-import { type LocalMarket, openLocalMarket } from "./local-market.ts";
+import { openLocalMarket } from "./local-market.ts";
 import { registerNodes } from "./registered-nodes.ts";
 import { markdownTable, quantile, type Report, rounded, say } from "./report.ts";
 import { RpcCounter } from "./rpc-counter.ts";
@@ -52,7 +53,7 @@ export async function measureScale(): Promise<Report> {
   return await measure(local, rpcUrl, counter);
 }
 
-async function measure({ state, record }: LocalMarket, rpcUrl: string, counter: RpcCounter): Promise<Report> {
+async function measure({ state, record }: TestMarket, rpcUrl: string, counter: RpcCounter): Promise<Report> {
   const { network, accounts } = record;
   const [provider] = record.providers;
   if (provider === undefined) throw new Error("the network has no provider");

@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Run, stopRun } from "@dekuper/client";
 import { HEARTBEAT_INTERVAL_MS, PREPAID_SECONDS } from "@dekuper/protocol";
-import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
+import { passTime } from "../../test/kit/faults.ts";
+import type { TestMarket } from "../../test/kit/market.ts";
 
 /** In an all-reduce of two processes, each sends as many bytes as the tensor has. DistributedDataParallel sends buckets of 25 MiB. */
 const ALL_REDUCE = `import os, time, torch, torch.distributed as dist
@@ -23,11 +24,7 @@ const CLAIM_ROUNDS = 6;
 const CLAIM_MS = 10_000;
 
 /** Saturates the link between two clusters with Gloo's all-reduce. Returns its rates, and how punctual the daemons are meanwhile. It takes turns with `baseline`. */
-export async function measureAllReduce(
-  network: NetworkFixture,
-  turns: number,
-  baseline: () => Promise<unknown>,
-) {
+export async function measureAllReduce(network: TestMarket, turns: number, baseline: () => Promise<unknown>) {
   const run = await network.start({
     script: "torchrun --nnodes $NNODES --node-rank $NODE_RANK --master-addr $MASTER_ADDR sum.py",
     inputs: { "sum.py": ALL_REDUCE },
@@ -49,7 +46,7 @@ export async function measureAllReduce(
 }
 
 /** Moves the chain's clock from claim to claim. A heartbeat is late if it takes twice the usual time. */
-async function countLate(network: NetworkFixture, { taskId, leases }: Run) {
+async function countLate(network: TestMarket, { taskId, leases }: Run) {
   const { market, links } = network.session;
   while (!leases.every(({ node }) => links.presence().has(node))) await sleep(500);
   const isLate = new Map<string, boolean>();
@@ -61,7 +58,7 @@ async function countLate(network: NetworkFixture, { taskId, leases }: Run) {
   }, 100);
   for (let round = 0; round < CLAIM_ROUNDS; round++) {
     const dueAt = Number((await market.head()).timestamp) + PREPAID_SECONDS / 2;
-    await network.pass(PREPAID_SECONDS / 2);
+    await passTime(network, PREPAID_SECONDS / 2);
     await sleep(CLAIM_MS);
     for (const { index } of leases)
       isLate.set(`${round} ${index}`, ((await market.lease(taskId, index))?.paidUntil ?? 0) < dueAt);

@@ -1,13 +1,13 @@
 import { join } from "node:path";
 import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
 import { root } from "../../test/lib/run-suite.ts";
-import { openMarketWithClient } from "../local-market.ts";
+import { openLocalMarket } from "../local-market.ts";
 import { markdownTable, numberIn, type Report, rounded, say } from "../report.ts";
 import { measureAllReduce } from "./all-reduce.ts";
 
 /** Measures how many bytes the link between two providers carries when no line limits it. */
 export async function measureLink(turns = 8): Promise<Report> {
-  await using network = await openMarketWithClient({ providers: 2, images: ["busybox", "torch"] });
+  await using network = await openLocalMarket({ providers: 2, images: ["busybox", "torch"] });
   const program = network.state.path("door.test");
   await runCommand("go", ["test", "-c", "-o", program, "./internal/net/door"], { cwd: join(root, "agent") });
   const texts: string[] = [];

@@ -3,15 +3,17 @@ import { join } from "node:path";
 import type { Run } from "@dekuper/client";
 import { stopProcess } from "../../devnet/market/src/processes.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
-import type { NetworkFixture, TestResult } from "../../test/lib/network-fixture.ts";
+import type { TestResult } from "../../test/kit/consumer.ts";
+import { processOf } from "../../test/kit/faults.ts";
+import type { TestMarket } from "../../test/kit/market.ts";
 import { Line } from "./line.ts";
 
 /** Restarts each daemon with its `links` at one end of the line. */
-export async function moveBehindLine(network: NetworkFixture): Promise<void> {
+export async function moveBehindLine(network: TestMarket): Promise<void> {
   const moving = network.record.providers.map(async (provider, at) => {
     const file = join(provider.nodeDir, "node.yaml");
     const config = JSON.parse(await readFile(file, "utf8")) as { links: object };
-    await stopProcess(network.process(`${provider.name} daemon`));
+    await stopProcess(processOf(network, provider));
     await writeFile(file, JSON.stringify({ ...config, links: { ...config.links, ...Line.ends[at] } }));
     await startDaemon(network.state, provider);
   });
@@ -20,7 +22,7 @@ export async function moveBehindLine(network: NetworkFixture): Promise<void> {
 
 /** Shows a run's log, and fetches its result. Throws unless its providers have seen the line's round trip between them. */
 export async function resultOverLine(
-  network: NetworkFixture,
+  network: TestMarket,
   run: Run,
   line: { readonly roundTripMs: number },
 ): Promise<TestResult> {

@@ -1,19 +1,18 @@
 import { stopRun } from "@dekuper/client";
-import { loseCluster } from "../../test/lib/disasters.ts";
-import { TrainingWatch } from "../../test/lib/training-watch.ts";
-import { openMarketWithClient } from "../local-market.ts";
+import { loseProvider } from "../../test/kit/faults.ts";
+import { TrainingWatch } from "../../test/kit/training-watch.ts";
+import { openLocalMarket } from "../local-market.ts";
 import { markdownTable, type Report, rounded } from "../report.ts";
 
 /** Kills the provider of worker 0, and measures the time until its replacement has synced with the other provider. */
 export async function measureRecovery(): Promise<Report> {
-  await using network = await openMarketWithClient({ providers: 3, images: ["busybox", "torch"] });
+  await using network = await openLocalMarket({ providers: 3, images: ["busybox", "torch"] });
   using watch = await TrainingWatch.start(network, "train-across");
   await watch.line(/^dekuper: step .* 2 of 2 providers/);
   await watch.keptCheckpoint();
   const lost = network.providerOf(watch.run);
   const killedAt = performance.now();
-  await network.killDaemon(lost);
-  await loseCluster(lost);
+  await loseProvider(network, lost);
   await watch.line(/^dekuper: provider 0 joins/, 600);
   const seconds = rounded((performance.now() - killedAt) / 1000);
   await stopRun({ ...network.session, run: watch.run });

@@ -1,7 +1,8 @@
 import { METRICS_FILE, readMetrics } from "@dekuper/protocol";
-import type { NetworkFixture, TestResult } from "../../test/lib/network-fixture.ts";
+import type { TestResult } from "../../test/kit/consumer.ts";
+import type { TestMarket } from "../../test/kit/market.ts";
 import { cleanedUp } from "../clean-up.ts";
-import { openMarketWithClient } from "../local-market.ts";
+import { openLocalMarket } from "../local-market.ts";
 import { markdownTable, numberIn, type Report, rounded, say } from "../report.ts";
 import { Line } from "./line.ts";
 import { moveBehindLine, resultOverLine } from "./market-on-line.ts";
@@ -32,7 +33,7 @@ const COUNT_PARAMETERS = `python -c 'import torch; print(sum(map(torch.numel, to
 /** Measures paid runs at two providers with a long line between them: one stream, and `examples/train-across`. */
 export async function measureTraining(rounds = 10): Promise<Report> {
   await using _ = await cleanedUp(() => Line.open(LINE));
-  await using network = await openMarketWithClient({ providers: 2, images: ["busybox", "torch"] });
+  await using network = await openLocalMarket({ providers: 2, images: ["busybox", "torch"] });
   await moveBehindLine(network);
   const wan = { ratio: await measureStream(network) };
   const diloco = await measureDiloco(network, rounds * STEPS_IN_ROUND);
@@ -49,7 +50,7 @@ export async function measureTraining(rounds = 10): Promise<Report> {
 }
 
 /** Returns the share of the line that a connection uses, from its start. */
-async function measureStream(network: NetworkFixture): Promise<number> {
+async function measureStream(network: TestMarket): Promise<number> {
   const run = await network.start({
     script: "python stream.py",
     inputs: { "stream.py": STREAM },
@@ -61,7 +62,7 @@ async function measureStream(network: NetworkFixture): Promise<number> {
 }
 
 /** Trains with two workers at each of two providers, and with the same four at one. */
-async function measureDiloco(network: NetworkFixture, stepsOfWorker: number) {
+async function measureDiloco(network: TestMarket, stepsOfWorker: number) {
   const taskAt = (providers: number) => ({
     providers,
     env: { OMP_NUM_THREADS: 1, GLOO_SOCKET_IFNAME: "eth0", STEPS: providers * stepsOfWorker, WIDTH },

@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { FollowedRun } from "../../test/lib/followed-run.ts";
-import { until } from "../../test/lib/until.ts";
+import { FollowedRun } from "../../test/kit/followed-run.ts";
+import { until } from "../../test/kit/until.ts";
 import type { MixedMarket, Provider } from "../../test/releases/mixed-market.ts";
 import { markdownTable, type Report, rounded } from "../report.ts";
 import { checkpointsOf, openBesideRelease } from "./beside-release.ts";

@@ -1,7 +1,7 @@
-import type { FollowedRun } from "../../test/lib/followed-run.ts";
-import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
-import { until } from "../../test/lib/until.ts";
-import { openMarketWithClient } from "../local-market.ts";
+import type { FollowedRun } from "../../test/kit/followed-run.ts";
+import type { TestMarket } from "../../test/kit/market.ts";
+import { until } from "../../test/kit/until.ts";
+import { openLocalMarket } from "../local-market.ts";
 import { STEP, startTraining } from "../long/language-model.ts";
 import { markdownTable, numberIn, type Report, rounded, say } from "../report.ts";
 
@@ -16,7 +16,7 @@ const ENV = { WIDTH: "1600", BATCH: "1", OMP_NUM_THREADS: "1" };
 
 /** Moves a training with 1 GiB of state, and then takes it back by `stop` and `--resume`. */
 export async function measureMove(): Promise<Report> {
-  await using network = await openMarketWithClient({ providers: 2, images: ["busybox", "torch"] });
+  await using network = await openLocalMarket({ providers: 2, images: ["busybox", "torch"] });
   const own = await ownPause(network);
   await using run = await startTraining(network, TASK, ENV);
   const hasCheckpoint = () => until("a checkpoint", async () => (await run.status()).checkpoint);
@@ -59,7 +59,7 @@ export async function measureMove(): Promise<Report> {
 }
 
 /** A shell starts the training again when it has ended, and its checkpoint lies where no snapshot looks. */
-async function ownPause(network: NetworkFixture): ReturnType<typeof pauseOf> {
+async function ownPause(network: TestMarket): ReturnType<typeof pauseOf> {
   const command = `export CHECKPOINT_DIR=/tmp/own GLOO_SOCKET_IFNAME=eth0; mkdir $CHECKPOINT_DIR
 while :; do torchrun train.py & echo $! > /tmp/pid; wait; done`;
   await using run = await startTraining(network, { ...TASK, command }, ENV);

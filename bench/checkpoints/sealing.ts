@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
-import { until } from "../../test/lib/until.ts";
+import { processOf } from "../../test/kit/faults.ts";
+import { until } from "../../test/kit/until.ts";
 import type { MixedMarket, Provider } from "../../test/releases/mixed-market.ts";
 import { cpuMsOf } from "../daemon-meter.ts";
 import { markdownTable, quantile, type Report, rounded, say } from "../report.ts";
@@ -76,7 +77,7 @@ dd if=/dev/urandom of='new\n' bs=1M count=${gib * 1024} conv=fsync 2>&-; mv new?
   const resources = { cpu: 2, memory: "1Gi", storage: `${gib + 1}Gi` };
   const run = await network.start({ script, resources, at: [provider] });
   await network.untilLogged(run, "begun");
-  const { pid } = network.process(`${provider.name} daemon`).identity;
+  const { pid } = processOf(network, provider).identity;
   const agents = (await podProcesses(network)).flatMap((one) => (one.isAgent ? one.pid : []));
   const pids = [pid, ...agents, ...textOf(`/proc/${pid}/task/${pid}/children`).split(" ").filter(Boolean)];
   const samples: { at: number; cpuMs: number; kiB: number }[] = [];

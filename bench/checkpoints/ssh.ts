@@ -1,9 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { startProgram } from "../../test/lib/command-line.ts";
+import type { TestMarket } from "../../test/kit/market.ts";
+import { Program } from "../../test/kit/program.ts";
 import { root } from "../../test/lib/run-suite.ts";
-import { type LocalMarket, openLocalMarket } from "../local-market.ts";
+import { openLocalMarket } from "../local-market.ts";
 import { startOpenSsh } from "../open-ssh.ts";
 import { markdownTable, quantile, type Report, rounded, say } from "../report.ts";
 
@@ -34,7 +35,7 @@ export async function measureRsync(runs = 5): Promise<Report> {
  * Copies 1 GiB with `rsync` into a run and to OpenSSH on loopback, in turns: 2,048 files of 128 KiB and 3 of 256 MiB. The market
  * needs the image `torch`, which has rsync.
  */
-export async function measureSsh({ state }: LocalMarket, runs = 3): Promise<SshFigures> {
+export async function measureSsh({ state }: TestMarket, runs = 3): Promise<SshFigures> {
   const cwd = state.path("rsync");
   const env = {
     DEKUPER_STATE: state.dir,
@@ -43,7 +44,7 @@ export async function measureSsh({ state }: LocalMarket, runs = 3): Promise<SshF
     XDG_CONFIG_HOME: state.dir,
   };
   const run = async (program: string, ...args: string[]): Promise<void> => {
-    const command = startProgram(program, args, { cwd, env });
+    const command = new Program(program, args, { cwd, env });
     if ((await command.ended) !== 0) throw new Error(`${program} ${args.join(" ")}:\n${command.stderr()}`);
   };
   const dekuper = (...args: string[]) =>

@@ -2,8 +2,8 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
-import { openMarketWithClient } from "../local-market.ts";
+import type { TestMarket } from "../../test/kit/market.ts";
+import { openLocalMarket } from "../local-market.ts";
 import { markdownTable, type Report, rounded } from "../report.ts";
 import { measureEcho } from "./shell-echo.ts";
 
@@ -13,7 +13,7 @@ const FILE_BYTES = 1024;
 
 /** Measures how fast many small files, and single keys, travel from a consumer into a pod. */
 export async function measurePods(): Promise<Report> {
-  await using network = await openMarketWithClient({ providers: 1 });
+  await using network = await openLocalMarket({ providers: 1 });
   const smallFiles = { seconds: await measureSmallFiles(network) };
   const shell = { echoMs: await measureEcho(network) };
   const table = markdownTable(
@@ -29,7 +29,7 @@ export async function measurePods(): Promise<Report> {
 }
 
 /** From the first look at the folder to the first word of a command that finds all files. */
-async function measureSmallFiles(network: NetworkFixture): Promise<number> {
+async function measureSmallFiles(network: TestMarket): Promise<number> {
   const folder = await mkdtemp(join(tmpdir(), "dekuper-small-"));
   try {
     const content = crypto.getRandomValues(new Uint8Array(FILE_BYTES));

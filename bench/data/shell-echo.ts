@@ -1,5 +1,5 @@
 import { placeOf, stopRun } from "@dekuper/client";
-import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
+import type { TestMarket } from "../../test/kit/market.ts";
 import { quantile } from "../report.ts";
 
 const KEYS = 200;
@@ -8,7 +8,7 @@ const WARM_UP = 20;
 const QUIET_MS = 500;
 
 /** Measures how long a key's echo takes in a task's shell: the median, milliseconds. */
-export async function measureEcho(network: NetworkFixture): Promise<number> {
+export async function measureEcho(network: TestMarket): Promise<number> {
   const { market, links } = network.session;
   const run = await network.start({ script: "echo begun; sleep 600" });
   await network.untilLogged(run, "begun");

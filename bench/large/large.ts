@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { watchRun } from "@dekuper/client";
-import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
-import { openMarketWithClient } from "../local-market.ts";
+import type { TestMarket } from "../../test/kit/market.ts";
+import { openLocalMarket } from "../local-market.ts";
 import { markdownTable, type Report, rounded, say } from "../report.ts";
 
 const INPUTS = ["train.py", "../long/lm/model.py", "../long/lm/text.py"].map((path) =>
@@ -22,7 +22,7 @@ interface Trained {
   readonly stallSeconds?: number;
 }
 
-const open = () => openMarketWithClient({ providers: 2, images: ["busybox", "torch"] });
+const open = () => openLocalMarket({ providers: 2, images: ["busybox", "torch"] });
 const precise = (value: number) => Number(value.toFixed(3));
 const millions = (runs: readonly Trained[]) =>
   `${rounded(meanOf(runs, "parameters") / 1e6)} million parameters`;
@@ -33,7 +33,7 @@ function meanOf(runs: readonly Trained[], key: keyof Trained): number {
 
 /** Runs train.py once for each of `starts`, which are its variables, in the same pods. */
 async function train(
-  network: NetworkFixture,
+  network: TestMarket,
   spread: { readonly providers: number; readonly workers: number },
   ...starts: readonly string[]
 ): Promise<Trained[]> {

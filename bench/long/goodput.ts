@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { FollowedRun } from "../../test/lib/followed-run.ts";
-import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
-import { openMarketWithClient } from "../local-market.ts";
+import type { FollowedRun } from "../../test/kit/followed-run.ts";
+import type { TestMarket } from "../../test/kit/market.ts";
+import { openLocalMarket } from "../local-market.ts";
 import { markdownTable, numberIn, type Report, rounded, say } from "../report.ts";
 import { STEP, startTraining } from "./language-model.ts";
 
@@ -12,7 +12,7 @@ const KILL =
 
 /** Kills the process of one of two workers each minute, and counts the new steps. */
 export async function measureGoodput(minutes = 10): Promise<Report> {
-  await using network = await openMarketWithClient({ providers: 2, images: ["busybox", "torch"] });
+  await using network = await openLocalMarket({ providers: 2, images: ["busybox", "torch"] });
   const twoProviders = await underKills(network, 2, minutes);
   const oneProvider = await underKills(network, 1, Math.min(minutes, 3));
   const table = markdownTable(
@@ -34,7 +34,7 @@ export async function measureGoodput(minutes = 10): Promise<Report> {
 }
 
 async function underKills(
-  network: NetworkFixture,
+  network: TestMarket,
   providers: number,
   kills: number,
 ): Promise<Record<"kills" | "goodput" | "shown", number>> {
@@ -49,7 +49,8 @@ async function underKills(
   });
   const after = await rateDuring(run, () => sleep(MINUTE_MS / 2));
   const { attempt } = await run.status(providers - 1);
-  if (attempt !== kills + 1) throw new Error(`${kills} kills led to attempt ${attempt}:\n${run.tail()}`);
+  if (attempt !== kills + 1)
+    throw new Error(`${kills} kills led to attempt ${attempt}:\n${run.command.tail()}`);
   const { share, seconds } = await run.goodput();
   say(`steps a second: ${[before, disturbed, after].map(rounded).join(", ")}; ${JSON.stringify(seconds)}`);
   return { kills, goodput: rounded((2 * disturbed) / (before + after)), shown: rounded(share) };

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { readTaskFile } from "@dekuper/client/node";
-import { FollowedRun } from "../../test/lib/followed-run.ts";
-import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
+import { FollowedRun } from "../../test/kit/followed-run.ts";
+import type { TestMarket } from "../../test/kit/market.ts";
 
 const FOLDER = join(import.meta.dirname, "lm");
 /** The line that `dekuper.torch` prints after its first step, and then every few seconds. It has the steps of the whole run. */
@@ -9,7 +9,7 @@ export const STEP = /dekuper: step (?:\d+ here, run at )?(\d+)/;
 
 /** Trains the language model under `dekuper run` until it is stopped. Returns after its first step. */
 export async function startTraining(
-  network: NetworkFixture,
+  network: TestMarket,
   change: object,
   env: object = {},
   flags: readonly string[] = [],

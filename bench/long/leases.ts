@@ -1,10 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { publicClientOf, type Run } from "@dekuper/client";
 import { isDekuperError, PREPAID_SECONDS, taskRegistryAbi } from "@dekuper/protocol";
-import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
-import { until } from "../../test/lib/until.ts";
+import { passTime } from "../../test/kit/faults.ts";
+import type { Consumer } from "../../test/kit/consumer.ts";
+import type { TestMarket } from "../../test/kit/market.ts";
+import { until } from "../../test/kit/until.ts";
 import { DaemonMeter } from "../daemon-meter.ts";
-import { openMarketWithClient } from "../local-market.ts";
+import { openLocalMarket } from "../local-market.ts";
 import { markdownTable, type Report, rounded, say } from "../report.ts";
 
 const SIZE = { count: 200, accounts: 16, machines: 6, calmMs: 20_000 };
@@ -32,7 +34,7 @@ export async function measureLeases(): Promise<Report> {
 }
 
 export async function holdLeases({ count, accounts, machines, calmMs }: typeof SIZE) {
-  await using network = await openMarketWithClient({ providers: 1, machines });
+  await using network = await openLocalMarket({ providers: 1, machines });
   const daemon = new DaemonMeter(network.state);
   const { runs, repeatedOrders } = await orderAll(network, count, accounts);
   await until("all commands", async () => {
@@ -62,11 +64,11 @@ export async function holdLeases({ count, accounts, machines, calmMs }: typeof S
   };
 }
 
-async function orderAll(network: NetworkFixture, count: number, accounts: number) {
-  const runs: { readonly consumer: NetworkFixture; readonly run: Run }[] = [];
+async function orderAll(network: TestMarket, count: number, accounts: number) {
+  const runs: { readonly consumer: Consumer; readonly run: Run }[] = [];
   let [left, repeatedOrders] = [count, 0];
   // All pods share this machine's cores, so one of the last may miss the client's time limit.
-  const order = (consumer: NetworkFixture): Promise<Run> =>
+  const order = (consumer: Consumer): Promise<Run> =>
     consumer.start(TASK).catch((error: unknown) => {
       if (!isDekuperError(error, "NO_NODE_FITS") || ++repeatedOrders > count / 4) throw error;
       say(`ordering again: ${error.hint}`);
@@ -84,10 +86,10 @@ async function orderAll(network: NetworkFixture, count: number, accounts: number
 }
 
 /** Makes all claims due. Returns the seconds from then to the block of each lease's claim. */
-async function claimDelays(network: NetworkFixture, count: number): Promise<number[]> {
+async function claimDelays(network: TestMarket, count: number): Promise<number[]> {
   const chain = publicClientOf(network.record.network);
   const { number: fromBlock, timestamp } = await chain.getBlock();
-  await network.pass(PREPAID_SECONDS / 2);
+  await passTime(network, PREPAID_SECONDS / 2);
   const dueAt = Number(timestamp) + PREPAID_SECONDS / 2;
   const { taskRegistry: address } = network.record.network.deployment;
   const filter = { address, abi: taskRegistryAbi, eventName: "LeaseClaimed", fromBlock } as const;

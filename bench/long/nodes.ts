@@ -6,7 +6,7 @@ import { type Address, toHex } from "viem";
 import { mineEverySecond, rpc } from "../../devnet/market/src/chain.ts";
 import { DEFAULT_PEER_LIMITS } from "../../oracle/src/peer/options.ts";
 import { NEWS_MINUTES, Signers } from "../../oracle/test/peer/signers.ts";
-import { until } from "../../test/lib/until.ts";
+import { until } from "../../test/kit/until.ts";
 import { DaemonMeter } from "../daemon-meter.ts";
 import { openLocalMarket } from "../local-market.ts";
 import { type RegisteredNode, registerNodes } from "../registered-nodes.ts";

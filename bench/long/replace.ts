@@ -1,12 +1,12 @@
 import { globSync } from "node:fs";
 import type { Address } from "viem";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
-import { loseCluster } from "../../test/lib/disasters.ts";
-import type { FollowedRun } from "../../test/lib/followed-run.ts";
-import { COPIED, peakMiBOf, untilLogged } from "../../test/lib/managed-run.ts";
-import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
-import { until } from "../../test/lib/until.ts";
-import { openMarketWithClient } from "../local-market.ts";
+import { loseProvider } from "../../test/kit/faults.ts";
+import type { FollowedRun } from "../../test/kit/followed-run.ts";
+import type { TestMarket } from "../../test/kit/market.ts";
+import { until } from "../../test/kit/until.ts";
+import type { User } from "../../test/kit/user.ts";
+import { openLocalMarket } from "../local-market.ts";
 import { markdownTable, numberIn, type Report, rounded } from "../report.ts";
 import { STEP, startTraining } from "./language-model.ts";
 
@@ -34,12 +34,9 @@ export async function measureReplace(): Promise<Report> {
 }
 
 async function measureFollowed() {
-  await using network = await openMarketWithClient({ providers: 3, images: ["busybox", "torch"] });
+  await using network = await openLocalMarket({ providers: 3, images: ["busybox", "torch"] });
   await using run = await startTraining(network, TASK);
-  await until(
-    "a copy of a checkpoint",
-    () => globSync("**/newest.json", { cwd: run.consumer.stateDir }).length,
-  );
+  await until("a copy of a checkpoint", () => globSync("**/newest.json", { cwd: run.user.stateDir }).length);
   const lose = async (signal: NodeJS.Signals): Promise<number> => {
     const [provider, { orders }] = [await run.provider(), await run.record()];
     return timeLoss(
@@ -54,30 +51,35 @@ async function measureFollowed() {
 }
 
 async function measureManaged() {
-  await using network = await openMarketWithClient({ providers: 3, images: ["busybox", "torch", "dekuper"] });
+  await using network = await openLocalMarket({ providers: 3, images: ["busybox", "torch", "dekuper"] });
   const { providers } = network.record;
   const flags = ["--controller", providers.at(-1)?.operator.address ?? ""];
   await using run = await startTraining(network, TASK, {}, flags);
   const { node, controller } = await run.ask<{ node: Address; controller: { taskId: string } }>("show");
-  await untilLogged(controller.taskId, COPIED, run.env);
+  await run.user.untilLogged(controller.taskId, /has a copy of the checkpoint/);
   const provider = providers.find(({ operator }) => operator.address === node) as LocalProvider;
   const isOrdered = async () => /was lost/.test(run.command.stderr());
   const managedSeconds = await timeLoss(network, run, provider, "SIGKILL", isOrdered);
-  return { managedSeconds, controllerMiB: await peakMiBOf(controller.taskId, run.env) };
+  return { managedSeconds, controllerMiB: await peakMiBOf(controller.taskId, run.user) };
 }
 
 async function timeLoss(
-  network: NetworkFixture,
+  network: TestMarket,
   run: FollowedRun,
   provider: LocalProvider,
   signal: NodeJS.Signals,
   isOrdered: () => Promise<boolean>,
 ): Promise<number> {
   const killedAt = performance.now() / 1000;
-  process.kill(network.process(`${provider.name} daemon`).identity.pid, signal);
-  await loseCluster(provider);
+  await loseProvider(network, provider, signal);
   await until("another order", isOrdered);
   const { text, at } = await run.line(STEP);
-  if (numberIn(text, STEP) <= 1) throw new Error(`The run began again:\n${run.tail()}`);
+  if (numberIn(text, STEP) <= 1) throw new Error(`The run began again:\n${run.command.tail()}`);
   return rounded(at - killedAt);
+}
+
+/** Returns the most memory that the controller's process has had, in MiB. */
+async function peakMiBOf(controller: string, user: User): Promise<number> {
+  const peaks = await user.run("shell", controller, "--", "sh", "-c", "cat /proc/[0-9]*/status | grep VmHWM");
+  return Math.ceil(Math.max(...[...peaks.matchAll(/(\d+) kB/g)].map(([, kiB]) => Number(kiB))) / 1024);
 }

@@ -1,10 +1,10 @@
 import { join } from "node:path";
-import type { TestResult } from "../../test/lib/network-fixture.ts";
+import type { TestResult } from "../../test/kit/consumer.ts";
 import { Line } from "../across/line.ts";
 import { moveBehindLine, resultOverLine } from "../across/market-on-line.ts";
 import { syncCostsIn } from "../across/sync-costs.ts";
 import { cleanedUp } from "../clean-up.ts";
-import { openMarketWithClient } from "../local-market.ts";
+import { openLocalMarket } from "../local-market.ts";
 import { markdownTable, type Report, rounded, say } from "../report.ts";
 
 const LINE = { mbit: 20, roundTripMs: 100 };
@@ -24,7 +24,7 @@ interface Trained {
 /** Trains a language model at two providers over a slow line, and on as many tokens with DDP at one. A round is 10 steps of each worker. */
 export async function measureSync(rounds = 75): Promise<Report> {
   await using _ = await cleanedUp(() => Line.open(LINE));
-  await using network = await openMarketWithClient({ providers: WORKERS, images: ["busybox", "torch"] });
+  await using network = await openLocalMarket({ providers: WORKERS, images: ["busybox", "torch"] });
   await moveBehindLine(network);
   const run = await network.startExample(TASK, { env: { STEPS: rounds * STEPS_IN_ROUND * WORKERS } });
   const result = await resultOverLine(network, run, LINE);

@@ -3,10 +3,11 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { logPath } from "../../packages/client/src/data/sink.ts";
+import type { TestMarket } from "../../test/kit/market.ts";
+import { until } from "../../test/kit/until.ts";
 import { root } from "../../test/lib/run-suite.ts";
-import { until } from "../../test/lib/until.ts";
 import { DaemonMeter } from "../daemon-meter.ts";
-import { type LocalMarket, openLocalMarket } from "../local-market.ts";
+import { openLocalMarket } from "../local-market.ts";
 import { markdownTable, type Report, rounded, say } from "../report.ts";
 import { UPTIME_COMMAND, uptimeMs } from "../uptime.ts";
 
@@ -40,7 +41,7 @@ export async function costsOf(sizes: typeof SIZES): Promise<{ few: RunCost; many
   return { few: await run(sizes.few), many: await run(sizes.many) };
 }
 
-async function timeRun({ state }: LocalMarket, daemon: DaemonMeter, workers: number): Promise<RunCost> {
+async function timeRun({ state }: TestMarket, daemon: DaemonMeter, workers: number): Promise<RunCost> {
   await until("the end of the last lease", async () => (await daemon.status()).leases.length === 0);
   const [file, to] = [state.path("task.yaml"), state.path(`result-${workers}`)];
   const resources = { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "10m" };

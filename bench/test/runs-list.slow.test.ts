@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openHistoryMarket } from "../../frontend/test/history-market.ts";
 import { firstViewKb } from "../../frontend/test/scripts-size.ts";
-import { until } from "../../test/lib/until.ts";
+import { until } from "../../test/kit/until.ts";
 import { addEarlierRuns } from "../earlier-runs.ts";
 
 test("a list of 500 runs has only the rows near the window, and its first view is under 200 kB", async () => {

@@ -1,7 +1,8 @@
 import { type Run, stopRun } from "@dekuper/client";
-import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
+import { killWorker } from "../../test/kit/faults.ts";
+import type { TestMarket } from "../../test/kit/market.ts";
 import { jobOf, type Kubectl, openBareNamespace } from "../bare-jobs.ts";
-import { openMarketWithClient } from "../local-market.ts";
+import { openLocalMarket } from "../local-market.ts";
 import { markdownTable, type Report, rounded, say } from "../report.ts";
 import { uptimeMs } from "../uptime.ts";
 
@@ -10,7 +11,7 @@ const GANG = 32;
 
 /** Measures how a training recovers, how output leaves the pods, and how a large gang starts. */
 export async function measureOperations(): Promise<Report> {
-  await using network = await openMarketWithClient({ providers: 1, images: ["busybox", "torch"] });
+  await using network = await openLocalMarket({ providers: 1, images: ["busybox", "torch"] });
   const kubectl = await openBareNamespace(network.record.providers[0]?.kubeconfig ?? "");
   const recovery = { workerSeconds: await measureRecovery(network) };
   const output = await measureOutput(network, kubectl, network.record.network.images.busybox ?? "");
@@ -33,11 +34,11 @@ export async function measureOperations(): Promise<Report> {
 }
 
 /** Seconds from a killed pod to the first steps of the next attempt. */
-async function measureRecovery(network: NetworkFixture): Promise<number> {
+async function measureRecovery(network: TestMarket): Promise<number> {
   const run = await network.startExample("train-ddp", { env: { OMP_NUM_THREADS: 1, STEPS: 100_000 } });
   await network.until(run, (event) => event.kind === "status" && event.status.checkpoint !== undefined);
   const killedAt = uptimeMs();
-  await network.killWorker(run, 2);
+  await killWorker(network, run, 2);
   await untilLog(network, run, /resuming at step \d+\n[\s\S]*step \d+ {2}loss/);
   const seconds = (uptimeMs() - killedAt) / 1_000;
   await stop(network, run);
@@ -45,7 +46,7 @@ async function measureRecovery(network: NetworkFixture): Promise<number> {
   return rounded(seconds);
 }
 
-async function measureOutput(network: NetworkFixture, kubectl: Kubectl, image: string) {
+async function measureOutput(network: TestMarket, kubectl: Kubectl, image: string) {
   const write = (folder: string) => `dd if=/dev/urandom of=${folder}/big bs=1M count=${OUTPUT_MIB} 2>&-`;
   const run = await network.start({
     script: `${write("/output")}; cat /proc/uptime`,
@@ -69,7 +70,7 @@ async function measureOutput(network: NetworkFixture, kubectl: Kubectl, image: s
 const speed = (milliseconds: number) => Math.round((OUTPUT_MIB * 2 ** 20) / 1_000 / milliseconds);
 
 /** The pods are made before the order: `seconds` counts from the order's block, `planSeconds` from the beginning. */
-async function measureGang(network: NetworkFixture) {
+async function measureGang(network: TestMarket) {
   const begun = uptimeMs();
   const run = await network.start({
     script: "sleep 300",
@@ -89,7 +90,7 @@ async function measureGang(network: NetworkFixture) {
 }
 
 /** Waits until worker 0's log matches. */
-async function untilLog(network: NetworkFixture, run: Run, pattern: RegExp): Promise<RegExpExecArray> {
+async function untilLog(network: TestMarket, run: Run, pattern: RegExp): Promise<RegExpExecArray> {
   let log = "";
   let found: RegExpExecArray | null = null;
   await network.until(run, (event) => {
@@ -101,6 +102,6 @@ async function untilLog(network: NetworkFixture, run: Run, pattern: RegExp): Pro
   return found;
 }
 
-function stop({ session: { market, links } }: NetworkFixture, run: Run): Promise<void> {
+function stop({ session: { market, links } }: TestMarket, run: Run): Promise<void> {
   return stopRun({ market, links, run });
 }

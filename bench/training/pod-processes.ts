@@ -1,10 +1,10 @@
 import { readFile } from "node:fs/promises";
 import { clusterLayout } from "@dekuper/kubernetes";
-import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
-import { podPids } from "../../test/lib/pod-pids.ts";
+import { podPids } from "../../test/kit/faults.ts";
+import type { TestMarket } from "../../test/kit/market.ts";
 
 /** Lists the processes in the pods of all local clusters of a network. Throws if there is no agent among them. */
-export async function podProcesses({ record }: NetworkFixture) {
+export async function podProcesses({ record }: TestMarket) {
   const found: { pid: number; isAgent: boolean }[] = [];
   for (const { clusterDir = "" } of record.providers)
     for (const pid of await podPids(clusterLayout(clusterDir).cgroup))

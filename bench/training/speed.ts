@@ -1,5 +1,5 @@
 import { kubernetesVersion, openBareNamespace } from "../bare-jobs.ts";
-import { openMarketWithClient } from "../local-market.ts";
+import { openLocalMarket } from "../local-market.ts";
 import { markdownTable, type Report, rounded } from "../report.ts";
 import { type Cores, type Round, TURN_MS, takeTurns } from "./turns.ts";
 
@@ -24,7 +24,7 @@ export async function measureShared(rounds = ROUNDS): Promise<Report> {
 }
 
 async function measureSpeed(cores: Cores, count: number) {
-  await using network = await openMarketWithClient({ providers: 1, images: ["busybox", "torch"] });
+  await using network = await openLocalMarket({ providers: 1, images: ["busybox", "torch"] });
   const kubectl = await openBareNamespace(network.record.providers[0]?.kubeconfig ?? "");
   const rounds: Round[] = [];
   while (rounds.length < count) rounds.push(await takeTurns(network, kubectl, cores, TURNS));

@@ -3,7 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { stopRun } from "@dekuper/client";
 import { clusterStatus } from "@dekuper/kubernetes";
 import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
-import type { NetworkFixture } from "../../test/lib/network-fixture.ts";
+import { processOf } from "../../test/kit/faults.ts";
+import type { TestMarket } from "../../test/kit/market.ts";
 import type { Kubectl } from "../bare-jobs.ts";
 import { say } from "../report.ts";
 import { startBareTraining } from "./bare-training.ts";
@@ -27,7 +28,7 @@ export interface Round {
  * Agents and daemon stand still in the bare Job's turns, so that all their work falls into ours.
  */
 export async function takeTurns(
-  network: NetworkFixture,
+  network: TestMarket,
   kubectl: Kubectl,
   cores: Cores,
   turns: number,
@@ -46,7 +47,7 @@ export async function takeTurns(
   await using bare = await startBareTraining(kubectl, image, scriptFor(1));
   await network.untilLogged(run, "step 100 ");
   while (!(await bare.log()).includes("step 100 ")) await sleep(1_000);
-  const { pid } = network.process("provider1 daemon").identity;
+  const { pid } = processOf(network, network.provider(0)).identity;
   const agents = await confine(network, cores, pid);
   const result = network.result(run);
   const first = 2 * Math.ceil(Date.now() / TURN_MS / 2);
@@ -68,7 +69,7 @@ export async function takeTurns(
 }
 
 /** Moves the pods, and on shared cores also the daemon and Kubernetes, to their cores. Returns the ids of the agents. */
-async function confine(network: NetworkFixture, cores: Cores, daemon: number): Promise<number[]> {
+async function confine(network: TestMarket, cores: Cores, daemon: number): Promise<number[]> {
   const allowed = /Cpus_allowed_list:\s*(.+)$/m.exec(await readFile("/proc/self/status", "utf8"))?.[1] ?? "0";
   const list = lastCores(allowed, cores === "shared" ? 2 : 1).join(",");
   const pods = await podProcesses(network);

@@ -5,8 +5,8 @@ import { describe, it } from "node:test";
 import type { Hex } from "@dekuper/protocol";
 import { parseEther } from "viem";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { askHere, runHere, startHere } from "../../test/kit/in-process.ts";
 import { MarketFixture } from "./market-fixture.ts";
-import { askHere, runHere, startHere } from "./run-command.ts";
 
 const SCRIPT = "echo $((6 * 7)) begun | tee /output/words; sleep 600";
 

@@ -9,7 +9,6 @@ import { fileURLToPath } from "node:url";
 import { until } from "../../oracle/test/until.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { MarketFixture } from "./market-fixture.ts";
-import { startCommand } from "./run-command.ts";
 
 const pathOf = (path: string) => fileURLToPath(new URL(path, import.meta.url));
 const [, unit = ""] = /```ini\n(.*?)```/s.exec(readFileSync(pathOf("../../docs/always-on.md"), "utf8")) ?? [];
@@ -52,15 +51,15 @@ describe("the service for a machine that is always on", () => {
       const file = await market.task(name, script, {
         resources: { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "1h" },
       });
-      const command = startCommand(["run", file, "--wait", "--to", place(name)], market);
+      const command = market.user.start("run", file, "--wait", "--to", place(name));
       const phase = name === "first" ? "running" : "waiting";
       await until(
         async () => (await market.list()).some((run) => run.name === name && run.phase === phase),
         phase,
         500,
       );
-      command.kill("SIGKILL");
-      await once(command, "exit");
+      command.child.kill("SIGKILL");
+      await command.ended;
     }
     for (const signal of ["SIGKILL", "SIGTERM"] as const) {
       const service = startService(t);

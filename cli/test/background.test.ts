@@ -1,6 +1,5 @@
 /** A run outlives the command that started it, unless the user says otherwise. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -9,7 +8,6 @@ import { until } from "../../oracle/test/until.ts";
 import { startPublicRpc } from "../../packages/client/test/public-rpc.ts";
 import { startWebhook } from "../../packages/client/test/webhook-server.ts";
 import { MarketFixture } from "./market-fixture.ts";
-import { startCommand } from "./run-command.ts";
 
 const market = new MarketFixture();
 const place = (path: string) => join(market.stateDir, path);
@@ -19,10 +17,10 @@ const untilFile = (name: string) => `until [ -e ${place(name)} ]; do sleep 0.1; 
 async function interrupt(name: string, signal: NodeJS.Signals, more: object, ...flags: string[]) {
   const script = `touch ${place(`${name}.begun`)}; ${untilFile(`${name}.go`)}; echo 42 > /output/answer`;
   const file = await market.task(name, script, more);
-  const command = startCommand(["run", file, "--to", place(name), ...flags], market);
+  const command = market.user.start("run", file, "--to", place(name), ...flags);
   await until(() => existsSync(place(`${name}.begun`)));
-  command.kill(signal);
-  return (await once(command, "exit"))[0];
+  command.child.kill(signal);
+  return command.ended;
 }
 
 describe("a command that is ended", () => {

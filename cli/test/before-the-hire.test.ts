@@ -1,10 +1,11 @@
 /** What the command says before it hires, and after a run that did not finish. */
+
 import assert from "node:assert/strict";
 import { mkdir, readFile } from "node:fs/promises";
 import { describe, it } from "node:test";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { askHere, startHere } from "../../test/kit/in-process.ts";
 import { MarketFixture } from "./market-fixture.ts";
-import { askHere, startHere } from "./run-command.ts";
 
 const market = new MarketFixture();
 

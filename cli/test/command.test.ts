@@ -1,4 +1,5 @@
 /** The command on a real chain, with a node that runs tasks as child processes. */
+
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -6,8 +7,9 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { stripVTControlCharacters } from "node:util";
+import { askHere } from "../../test/kit/in-process.ts";
 import { MarketFixture } from "./market-fixture.ts";
-import { askHere, runOnTerminal, startCommand } from "./run-command.ts";
 
 const market = new MarketFixture();
 
@@ -175,7 +177,7 @@ describe("dekuper", () => {
       const file = await market.task("killed", "wc -c < /input/weights", more);
       const before = market.node.received;
       const args = ["run", file, "--yes", "--to", join(market.stateDir, "killed")];
-      const first = startCommand(args, { stateDir: market.stateDir });
+      const first = market.user.start(...args).child;
       const ended = once(first, "exit");
       while (first.exitCode === null && market.node.received - before < 8 * MIB) await sleep(5);
       first.kill("SIGKILL");
@@ -251,14 +253,17 @@ describe("dekuper", () => {
       assert.equal(refused.code, 1);
       assert.equal(await orders(), before);
 
-      const answers = [
-        [question, "y\r"],
-        [/^begun$/m, "\u0003"],
-      ] as const;
-      const left = await runOnTerminal(["run", file], { ...options, answers });
-      assert.equal(left.code, 130, left.seen);
-      assert.match(left.seen, /long keeps running in the background/);
-      for (const line of left.seen.split("\n"))
+      await using left = market.user
+        .with({ env: { TERM: "xterm-256color", NO_COLOR: "" } })
+        .startOnTerminal("run", file);
+      const seen = () => stripVTControlCharacters(left.stdout()).replaceAll("\r\n", "\n");
+      await left.untilFound("the question", () => question.test(seen()));
+      left.type("y\r");
+      await left.untilFound("the log", () => /^begun$/m.test(seen()));
+      left.type("\u0003");
+      await left.output(130);
+      assert.match(seen(), /long keeps running in the background/);
+      for (const line of seen().split("\n"))
         assert.ok((line.split("\r").at(-1) ?? "").length <= 80, JSON.stringify(line));
 
       await using again = market.start(["run", file, "--to", join(folder, "long")]);

@@ -8,8 +8,8 @@ import { until } from "../../oracle/test/until.ts";
 import { registerNode } from "../../packages/client/test/operator.ts";
 import { startPublicRpc } from "../../packages/client/test/public-rpc.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { askHere, runHere } from "../../test/kit/in-process.ts";
 import { MarketFixture } from "./market-fixture.ts";
-import { askHere, runHere } from "./run-command.ts";
 
 const SCRIPT = "echo $((6 * 7)) begun | tee /output/words; sleep 600";
 const HOUR = { resources: { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "1h" } };

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { afterEach, before, describe, it } from "node:test";
 import { until } from "../../oracle/test/until.ts";
 import { startWebhook } from "../../packages/client/test/webhook-server.ts";
+import { askHere } from "../../test/kit/in-process.ts";
 import { MarketFixture } from "./market-fixture.ts";
-import { askHere } from "./run-command.ts";
 
 const market = new MarketFixture();
 

@@ -8,8 +8,9 @@ import type { SimulatedOptions } from "../../frontend/test/simulated-options.ts"
 import { until } from "../../oracle/test/until.ts";
 import { awaitAllOffers } from "../../packages/client/test/all-offers.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { runHere, startHere } from "../../test/kit/in-process.ts";
+import { User } from "../../test/kit/user.ts";
 import type { RunJson as Listed } from "../src/running/run-view.ts";
-import { runHere, startHere } from "./run-command.ts";
 
 const RESOURCES = { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "1m" };
 
@@ -74,6 +75,11 @@ export class MarketFixture {
 
   get market(): LocalMarket {
     return attached(this.chain);
+  }
+
+  /** The consumer, for commands that need a process of their own. */
+  get user(): User {
+    return new User({ stateDir: this.stateDir, project: this.stateDir });
   }
 
   newAccount(tokens?: bigint) {

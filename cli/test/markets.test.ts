@@ -9,8 +9,8 @@ import { bytesToHex, parseEther } from "viem";
 import { freePort } from "../../devnet/market/src/processes.ts";
 import { deployMarket, type TestAccount } from "../../packages/client/test/chain.ts";
 import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
+import { runHere } from "../../test/kit/in-process.ts";
 import { MarketFixture } from "./market-fixture.ts";
-import { runHere } from "./run-command.ts";
 
 describe("dekuper market", () => {
   const fixture = new MarketFixture();

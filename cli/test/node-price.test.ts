@@ -5,8 +5,8 @@ import { describe, it } from "node:test";
 import { loadConfig, readDrain } from "@dekuper/node";
 import { freePort } from "../../devnet/market/src/processes.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { runHere } from "../../test/kit/in-process.ts";
 import { configText } from "../src/node/config-text.ts";
-import { runHere } from "./run-command.ts";
 
 describe("dekuper node price", () => {
   /** A node's settings with this price for a GPU hour, and the command that changes them. */

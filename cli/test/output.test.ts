@@ -4,6 +4,7 @@ import { describe, it } from "node:test";
 import { stripVTControlCharacters } from "node:util";
 import type { DoctorReport } from "@dekuper/node";
 import { DekuperError, toJson } from "@dekuper/protocol";
+import { runHere } from "../../test/kit/in-process.ts";
 import { type Invocation, invocationOf, quoted } from "../src/invocation.ts";
 import { printReport } from "../src/node/doctor.ts";
 import { reachWords } from "../src/node/status.ts";
@@ -21,7 +22,6 @@ import { createProgress } from "../src/output/progress.ts";
 import { printFields, printTable } from "../src/output/table.ts";
 import { type Streams, Terminal } from "../src/output/terminal.ts";
 import { widthOf } from "../src/output/width.ts";
-import { runHere } from "./run-command.ts";
 
 /** A terminal whose output is kept. */
 function recorded(json = false, invocation?: Invocation) {

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { startProgram } from "../../test/lib/command-line.ts";
 import { root } from "../../test/lib/run-suite.ts";
 import { MarketFixture } from "./market-fixture.ts";
 
@@ -18,21 +17,7 @@ describe("programs", () => {
   const market = new MarketFixture();
   market.attach();
 
-  async function python(code: string): Promise<string> {
-    const { stateDir } = market;
-    const env = {
-      ...{
-        PYTHONPATH: PACKAGE,
-        PYTHONDONTWRITEBYTECODE: "1",
-        DEKUPER_STATE: stateDir,
-        XDG_CONFIG_HOME: stateDir,
-      },
-      DEKUPER_COMMAND: `'${process.execPath}' '${join(root, "cli", "bin", "dekuper.mjs")}'`,
-    };
-    const program = startProgram("python3", ["-c", code], { cwd: stateDir, env });
-    assert.equal(await program.ended, 0, program.stderr());
-    return program.stdout();
-  }
+  const python = (code: string): Promise<string> => market.user.python(code).output();
 
   it("read a run as a stream of events", async () => {
     const { stdout } = await market.run([

@@ -4,8 +4,8 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { runHere } from "../../test/kit/in-process.ts";
 import { identify } from "../src/processes.ts";
-import { runHere } from "./run-command.ts";
 
 const empty = {
   startedAt: "2026-01-31T00:00:00.000Z",

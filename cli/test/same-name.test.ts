@@ -1,4 +1,5 @@
 /** What `dekuper run` does while a run of the same name is running, and which run a name means. */
+
 import assert from "node:assert/strict";
 import { globSync } from "node:fs";
 import { mkdir, readFile, rm } from "node:fs/promises";
@@ -6,8 +7,8 @@ import { join } from "node:path";
 import { afterEach, describe, it } from "node:test";
 import { until } from "../../oracle/test/until.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { askHere, runHere, startHere } from "../../test/kit/in-process.ts";
 import { MarketFixture } from "./market-fixture.ts";
-import { askHere, runHere, startHere } from "./run-command.ts";
 
 const market = new MarketFixture();
 

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { SpendingKey } from "@dekuper/client";
 import { bytesToHex, getAddress } from "viem";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { runJson } from "../../test/lib/command-line.ts";
+import { User } from "../../test/kit/user.ts";
 import { launchBrowser, newProfile } from "./browser.ts";
 import { serveDapp } from "./dapp-server.ts";
 import { startLocalMarket } from "./local-market.ts";
@@ -46,15 +46,17 @@ export async function openHistoryMarket(stack: AsyncDisposableStack) {
       "task.yaml": JSON.stringify({ template: "batch", ...task, resources: small }),
     });
     const env = {
-      DEKUPER_STATE: folder,
       DEKUPER_KEY: bytesToHex(key.reveal()),
       DOOR_PASSWORD: "open sesame",
     };
     let runs = 0;
     return (...flags: string[]) =>
-      runJson<{ id: string }>(
-        ["run", join(folder, "task.yaml"), "--to", join(folder, `${runs++}`), "--json", ...flags],
-        { env },
+      new User({ stateDir: folder, env }).json<{ id: string }>(
+        "run",
+        join(folder, "task.yaml"),
+        "--to",
+        `${runs++}`,
+        ...flags,
       );
   }
   return { market, url, browserWith, commandWith };

@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { after, before, it } from "node:test";
 import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
-import { until } from "../../test/lib/until.ts";
+import { until } from "../../test/kit/until.ts";
 import { looksRight, type Page } from "./browser.ts";
 import { copiesIn, example, logs, panelOf, shows } from "./form-page.ts";
 import { type GpuMarket, startGpuMarket } from "./gpu-market.ts";

@@ -6,7 +6,7 @@ import type { Browser } from "playwright-core";
 import { bytesToHex, type Hex } from "viem";
 import { startPublicRpc } from "../../packages/client/test/public-rpc.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { start } from "../../test/lib/command-line.ts";
+import { User } from "../../test/kit/user.ts";
 import { launchBrowser, looksRight, newProfile } from "./browser.ts";
 import { serveDapp } from "./dapp-server.ts";
 import { type LocalMarket, startLocalMarket } from "./local-market.ts";
@@ -231,8 +231,8 @@ it("one user's runs in a browser, from the first visit to a new key", async (t) 
       });
       const download = page.waitForEvent("download");
       await page.getByRole("button", { name: "Save key as a file" }).click();
-      const env = { DEKUPER_KEY: await (await download).path(), DEKUPER_STATE: stateDir };
-      const run = start("dekuper", ["run", `${stateDir}/pair.yaml`, "--to", `${stateDir}/to`], env);
+      const env = { DEKUPER_KEY: await (await download).path() };
+      const run = new User({ stateDir, env }).start("run", `${stateDir}/pair.yaml`, "--to", `${stateDir}/to`);
       t.after(() => run.child.kill("SIGKILL"));
       t.after(() => page.goto(`${dapp.url}/account`));
       await run.until(/42 begun/); // the command prints the script too, before it orders

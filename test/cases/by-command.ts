@@ -4,40 +4,30 @@ import { hash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { it } from "node:test";
 import { REGISTRY } from "../../oracle/test/integration/registry.ts";
-import { type CommandLine, start } from "../lib/command-line.ts";
+import type { TestMarket } from "../kit/market.ts";
 import { filesWith } from "../lib/leftovers.ts";
-import type { NetworkFixture } from "../lib/network-fixture.ts";
 import type { openServers } from "./own-internet.ts";
 
 const linkTo = (file: string) => `https://${file}#sha256=${hash("sha256", `${file}\n`)}`;
 const REPOSITORY = `git init -q code && cd code && echo code > main.py && git add . &&
   git -c user.name=me -c user.email=me@example.org commit -qm first && git tag v1`;
 
-export async function logOf(command: CommandLine): Promise<string> {
-  assert.equal(await command.ended, 0, command.stderr() + command.stdout());
-  return command.stdout();
-}
-
 /** Makes an account of its own, because a node prepares only a few orders of an account at a time. */
-export async function consumerAt(network: NetworkFixture, servers: Awaited<ReturnType<typeof openServers>>) {
+export async function consumerAt(network: TestMarket, servers: Awaited<ReturnType<typeof openServers>>) {
   const { state } = network;
-  await using own = await network.consumer();
   const home = { HOME: state.dir, XDG_CACHE_HOME: "", DOCKER_CONFIG: state.dir };
-  const env = { ...servers.env, ...home, DEKUPER_STATE: own.stateDir };
+  const user = (await network.consumer()).user.with({ env: { ...servers.env, ...home } });
   const run = (name: string, task: object, ...options: string[]) => {
     const usual = { template: "batch", cpu: 1, memory: "64Mi", storage: "64Mi", duration: "5m" };
     const file = state.path(`${name}.yaml`);
     writeFileSync(file, JSON.stringify({ ...usual, ...task }));
-    return start("dekuper", ["run", file, "--yes", "--to", state.path(name), ...options], env);
+    return user.start("run", file, "--yes", "--to", state.path(name), ...options);
   };
-  return { run, env };
+  return { run, user, env: user.env };
 }
 
 /** Jobs that need more than one task file, and `dekuper run` itself. */
-export function testByCommand(
-  network: NetworkFixture,
-  servers: Awaited<ReturnType<typeof openServers>>,
-): void {
+export function testByCommand(network: TestMarket, servers: Awaited<ReturnType<typeof openServers>>): void {
   const { state, record } = network;
   const aConsumer = () => consumerAt(network, servers);
 
@@ -56,8 +46,8 @@ export function testByCommand(
     ];
     const command =
       "cat ~/.cache/huggingface/hub/models--org--tiny/snapshots/*/config.json onnx/weights 'train/a b+.csv' words code/main.py > /output/all";
-    await logOf(run("gather", { inputs, command }));
-    const log = await logOf(run("next", { inputs: ["run://gather/all"], command: "cat all" }));
+    await run("gather", { inputs, command }).output();
+    const log = await run("next", { inputs: ["run://gather/all"], command: "cat all" }).output();
     assert.match(log, /^\{\}\nweights\nrows\nfiles.example.org\/words\ncode\n/);
   });
 
@@ -65,16 +55,16 @@ export function testByCommand(
     const { run } = await aConsumer();
     const inputs = ["hf://me/private", "hf://org/tiny"];
     const task = { inputs, env: ["HF_TOKEN=hf_secret"], command: "cat private/weights tiny/config.json" };
-    assert.match(await logOf(run("gated", task, "--dry-run")), /^paid time +downloading 8 B.* HF_TOKEN$/m);
-    assert.match(await logOf(run("gated", task)), /^weights\n\{\}$/m);
+    assert.match(await run("gated", task, "--dry-run").output(), /^paid time +downloading 8 B.* HF_TOKEN$/m);
+    assert.match(await run("gated", task).output(), /^weights\n\{\}$/m);
     assert.deepEqual(await filesWith(record.providers[0]?.nodeDir ?? "", "hf_secret"), []);
   });
 
   it("shows how much a run has moved over the Internet", async () => {
-    const { run, env } = await aConsumer();
+    const { run, user } = await aConsumer();
     const command = "wget -qO- http://files.example.org/words";
-    await logOf(run("online", { network: ["files.example.org"], command }));
-    const shown = await logOf(start("dekuper", ["show", "online"], env));
+    await run("online", { network: ["files.example.org"], command }).output();
+    const shown = await user.start("show", "online").output();
     assert.match(shown, /^internet +[1-9]\d* B received, [1-9]\d* B sent$/m);
   });
 
@@ -91,7 +81,7 @@ export function testByCommand(
     const auth = btoa(`${username}:${password}`);
     writeFileSync(state.path("config.json"), JSON.stringify({ auths: { [REGISTRY]: { auth } } }));
     const hired = run("private", { image: `${REGISTRY}/private:1`, login: true, command: "echo $PRIVATE" });
-    assert.match(await logOf(hired), /^yes$/m);
+    assert.match(await hired.output(), /^yes$/m);
     for (const secret of [password, auth]) {
       assert.ok(!(hired.stdout() + hired.stderr()).includes(secret));
       assert.deepEqual(await filesWith(record.providers[0]?.nodeDir ?? "", secret), []);
@@ -107,6 +97,6 @@ export function testByCommand(
     t.after(() => second.child.kill());
     await second.until(/waiting for a free provider/);
     await network.exec(first, ["touch", "/tmp/go"]);
-    assert.match(await logOf(second), /^my turn$/m);
+    assert.match(await second.output(), /^my turn$/m);
   });
 }

@@ -6,7 +6,8 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, describe, it } from "node:test";
 import { promisify } from "node:util";
-import { NetworkFixture } from "../lib/network-fixture.ts";
+import type { Consumer } from "../kit/consumer.ts";
+import { TestMarket } from "../kit/market.ts";
 import type { testByCommand } from "./by-command.ts";
 import { checkResult, readExpected } from "./expected.ts";
 import { enterOwnNetwork, openServers } from "./own-internet.ts";
@@ -26,19 +27,19 @@ async function copyOf(path: string): Promise<string> {
 /** Runs a case, and then the one in its folder `next`, which can take the output as an input. */
 async function runCase(
   path: string,
-  network: NetworkFixture,
+  consumer: Consumer,
   env: Readonly<Record<string, string>>,
 ): Promise<void> {
   const expected = await readExpected(join(path, "expected.yaml"));
   const copy = await copyOf(path);
   try {
-    const started = network.startFile(join(copy, "task.yaml"), { ...env, ...expected.env });
-    if (expected.error === undefined) checkResult(expected, await network.result(await started));
+    const started = consumer.startFile(join(copy, "task.yaml"), { ...env, ...expected.env });
+    if (expected.error === undefined) checkResult(expected, await consumer.result(await started));
     else await assert.rejects(started, ({ message }) => message.includes(expected.error));
   } finally {
     await rm(copy, { recursive: true, force: true });
   }
-  if (existsSync(join(path, "next", "task.yaml"))) await runCase(join(path, "next"), network, env);
+  if (existsSync(join(path, "next", "task.yaml"))) await runCase(join(path, "next"), consumer, env);
 }
 
 /** Starts a market, and declares a test for each folder in `folders` that has a `task.yaml`. `more` declares other tests, and `pages` adds to the sites. */
@@ -52,7 +53,7 @@ export async function describeCases(
     .filter((path) => existsSync(join(path, "task.yaml")));
   await enterOwnNetwork();
   await using stack = new AsyncDisposableStack();
-  const network = stack.use(await NetworkFixture.open({ providers: 1, images: ["busybox", "torch"] }));
+  const network = stack.use(await TestMarket.open({ providers: 1, images: ["busybox", "torch"] }));
   const servers = await openServers(network, stack, pages);
   const opened = stack.move();
 

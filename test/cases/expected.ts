@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import type { Outcome } from "@dekuper/protocol";
 import { parse } from "yaml";
-import type { TestResult } from "../lib/network-fixture.ts";
+import type { TestResult } from "../kit/consumer.ts";
 
 /** The expected result of a case: its `expected.yaml`. */
 export interface Expected {

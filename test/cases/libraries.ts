@@ -7,10 +7,9 @@ import { readFigures } from "../../cli/src/output/figures.ts";
 import { EXAMPLES } from "../../frontend/features/draft/examples.ts";
 import { writeFiles } from "../../packages/protocol/test/scratch.ts";
 import { followGuide, readmeExamples, runLines } from "../end-to-end/guides.ts";
-import { startProgram } from "../lib/command-line.ts";
-import { root } from "../lib/run-suite.ts";
-import { until } from "../lib/until.ts";
-import { consumerAt, logOf, type testByCommand } from "./by-command.ts";
+import { killWorker } from "../kit/faults.ts";
+import { until } from "../kit/until.ts";
+import { consumerAt, type testByCommand } from "./by-command.ts";
 import { INDEX } from "./mirrors.ts";
 
 /** Two trainings share two cores with others. Their threads would spend most of the time in waiting for each other. */
@@ -21,15 +20,9 @@ const ENV_FLAGS = VARIABLES.flatMap((variable) => ["--env", variable]);
 export const testLibraries: typeof testByCommand = (network, servers) => {
   const { state } = network;
   const aConsumer = async (name: string) => {
-    const { env: own } = await consumerAt(network, servers);
-    const env = { ...own, DEKUPER_TASK_FLAGS: JSON.stringify({ env: VARIABLES }) };
-    const cwd = state.path(name);
-    const dekuper = (...args: string[]) =>
-      startProgram(process.execPath, [join(root, "cli", "bin", "dekuper.mjs"), ...args, "--yes"], {
-        cwd,
-        env,
-      });
-    return { env, cwd, dekuper };
+    const env = { DEKUPER_TASK_FLAGS: JSON.stringify({ env: VARIABLES }) };
+    const user = (await consumerAt(network, servers)).user.with({ env, project: state.path(name) });
+    return { env: user.env, cwd: user.project, dekuper: (...args: string[]) => user.start(...args, "--yes") };
   };
 
   it("tunes a real model as the README says, then again from the cache and over the loss of its pod", async () => {
@@ -45,10 +38,10 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
     const again = dekuper("run", "examples/fine-tune/task.yaml", ...flags);
     const saved = () => globSync("again/output/checkpoints/*/trainer_state.json", { cwd }).length > 0;
     await until("a checkpoint is here", () => saved() || again.child.exitCode !== null);
-    const [{ taskId, leases }] = JSON.parse(await logOf(dekuper("list", "--json")));
-    await network.killWorker({ taskId, leases: [{ ...leases[0], workers: 1 }] } as unknown as Run, 0);
+    const [{ taskId, leases }] = JSON.parse(await dekuper("list", "--json").output());
+    await killWorker(network, { taskId, leases: [{ ...leases[0], workers: 1 }] } as unknown as Run, 0);
     await again.until(/resuming from[\s\S]*\{'loss'[\s\S]*\{'loss'/);
-    await logOf(dekuper("stop", "fine-tune"));
+    await dekuper("stop", "fine-tune").output();
     await again.ended;
     const log = again.stdout();
     assert.doesNotMatch(log, /Downloading transformers/);
@@ -56,7 +49,7 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
       .split(/^resuming from checkpoints\/checkpoint-\d+$/m)
       .map((text) => [...text.matchAll(/^\{'loss': ([\d.]+)/gm)].map(([, loss]) => Number(loss)));
     assert.ok(after.length >= 2 && Math.max(...after) < (before[0] ?? 0), log);
-    assert.match(await logOf(dekuper("show")), /loss/);
+    assert.match(await dekuper("show").output(), /loss/);
   });
 
   it("runs the app's example Fine-tune, whose loss falls", async () => {
@@ -64,7 +57,7 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
     const { yaml, texts } = EXAMPLES["Fine-tune"];
     writeFiles(cwd, { ...texts, "task.yaml": yaml });
     const index = ["--env", `PIP_INDEX_URL=${INDEX}`, "--env", `PIP_TRUSTED_HOST=${new URL(INDEX).host}`];
-    await logOf(dekuper("run", "task.yaml", ...ENV_FLAGS, ...index, "--to", "done"));
+    await dekuper("run", "task.yaml", ...ENV_FLAGS, ...index, "--to", "done").output();
     const loss = (await readFigures(join(cwd, "done/output"))).get("loss") ?? [];
     assert.ok((loss.at(-1)?.value ?? 1) < (loss[0]?.value ?? 0) / 2, JSON.stringify(loss));
     assert.ok(existsSync(join(cwd, "done/output/adapter/adapter_model.safetensors")));
@@ -90,11 +83,11 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
     assert.match(await (await fetch(`${origin}/api/contents${search}`)).text(), /colour\.ipynb/);
     const body = JSON.stringify({ type: "file", format: "text", content: "an idea" });
     assert.ok((await fetch(`${origin}/api/contents/notes.txt${search}`, { method: "PUT", body })).ok);
-    assert.match(await logOf(dekuper("stats", "notebook")), /GPU MEMORY\nworker-0 .* 0% /);
+    assert.match(await dekuper("stats", "notebook").output(), /GPU MEMORY\nworker-0 .* 0% /);
     lab.child.kill("SIGINT");
     await lab.ended;
     assert.equal((await open()).search, search);
-    assert.equal(JSON.parse(await logOf(dekuper("list", "--json"))).length, 2);
+    assert.equal(JSON.parse(await dekuper("list", "--json").output()).length, 2);
     await until("the file is back", () => existsSync(join(cwd, "saved/output/notes.txt")));
   });
 };

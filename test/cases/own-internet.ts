@@ -7,12 +7,12 @@ import { readMachine } from "../../devnet/kubernetes/src/machine/machine-registr
 import { clusterAddresses } from "../../devnet/kubernetes/src/network/addresses.ts";
 import { serveNames } from "../../devnet/kubernetes/test/internet/dns.ts";
 import { openInternet, SITE } from "../../devnet/kubernetes/test/internet/internet.ts";
-import { startDaemon } from "../../devnet/market/src/provider.ts";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { openRegistry, REGISTRY } from "../../oracle/test/integration/registry.ts";
 import { installS3, startS3 } from "../../packages/client/test/s3-server.ts";
-import type { NetworkFixture } from "../lib/network-fixture.ts";
-import { enterNewNetwork } from "../lib/own-network.ts";
+import { restartDaemon } from "../kit/faults.ts";
+import type { TestMarket } from "../kit/market.ts";
+import { enterNewNetwork } from "../kit/own-network.ts";
 import { pages } from "./pages.ts";
 import { MIRROR } from "./private-mirror.ts";
 
@@ -46,7 +46,7 @@ export async function enterOwnNetwork(): Promise<void> {
 }
 
 /** Starts sites, buckets and a registry that client, daemon and pods reach at public addresses. `env` is for the consumer. */
-export async function openServers(network: NetworkFixture, stack: AsyncDisposableStack, more: object = {}) {
+export async function openServers(network: TestMarket, stack: AsyncDisposableStack, more: object = {}) {
   const { state, record } = network;
   const provider = record.providers[0] as Required<LocalProvider>;
   const stateDir = provider.clusterDir;
@@ -58,8 +58,7 @@ export async function openServers(network: NetworkFixture, stack: AsyncDisposabl
   const s3 = stack.adopt(await startS3(BUCKETS), close);
   const trust = { NODE_EXTRA_CA_CERTS: state.path("trusted.pem") };
   await writeFile(trust.NODE_EXTRA_CA_CERTS, sites.certificate + registry.certificate);
-  await network.killDaemon(provider);
-  await startDaemon(state, provider, { env: { ...trust, DEKUPER_ORACLE_IMAGE_HOSTS: `["${REGISTRY}"]` } });
+  await restartDaemon(network, provider, { ...trust, DEKUPER_ORACLE_IMAGE_HOSTS: `["${REGISTRY}"]` });
   const env = { ...trust, ...s3.env, CERTIFICATE: sites.certificate };
   return { env, s3, registry };
 }

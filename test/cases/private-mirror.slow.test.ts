@@ -4,10 +4,9 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import { startDaemon } from "../../devnet/market/src/provider.ts";
-import { start } from "../lib/command-line.ts";
-import { NetworkFixture } from "../lib/network-fixture.ts";
-import { until } from "../lib/until.ts";
+import { restartDaemon } from "../kit/faults.ts";
+import { TestMarket } from "../kit/market.ts";
+import { until } from "../kit/until.ts";
 import { enterOwnNetwork } from "./own-internet.ts";
 import { MIRROR, startMirror } from "./private-mirror.ts";
 
@@ -20,7 +19,7 @@ const REPOSITORY = `git init -q code && cd code && echo cloned > note && git add
   git -c user.name=me -c user.email=me@example.org commit -qm first && git update-server-info`;
 execFileSync("sh", ["-c", REPOSITORY], { cwd: join(folder, "wheels") });
 const mirror = stack.use(await startMirror(join(folder, "wheels")));
-const network = stack.use(await NetworkFixture.open({ providers: 1, images: ["busybox", "torch"] }));
+const network = stack.use(await TestMarket.open({ providers: 1, images: ["busybox", "torch"] }));
 const opened = stack.move();
 
 const ADVICE = "such as wheels, or ask the provider to name the host in `internet.privateHosts`";
@@ -30,8 +29,8 @@ const usual = { template: "pytorch", cpu: 1, memory: "256Mi", storage: "256Mi", 
 async function warningsFor(task: object): Promise<string> {
   const file = join(folder, "task.yaml");
   await writeFile(file, JSON.stringify({ ...usual, command: "true", ...task }));
-  const plan = start("dekuper", ["plan", file, "--json"], { DEKUPER_STATE: network.stateDir });
-  assert.equal(await plan.ended, 0, plan.stderr());
+  const plan = network.user.start("plan", file, "--json");
+  await plan.output();
   const { warnings } = JSON.parse(plan.stdout()) as { warnings: { kind: string; message: string }[] };
   return warnings.find(({ kind }) => kind === "unreachable-host")?.message ?? "";
 }
@@ -62,10 +61,7 @@ describe("a package mirror at a private address", { timeout: 900_000 }, () => {
 
   it("serves pip, uv and git once the provider names it, on that port and for tasks that allow it", async () => {
     const provider = network.record.providers[0] ?? assert.fail();
-    await network.killDaemon(provider);
-    await startDaemon(network.state, provider, {
-      env: { DEKUPER_ORACLE_INTERNET: JSON.stringify(mirror.hosts) },
-    });
+    await restartDaemon(network, provider, { DEKUPER_ORACLE_INTERNET: JSON.stringify(mirror.hosts) });
     assert.equal(await warningsFor({ network: "*", setup: install }), "");
     const get = (url: string) => `python3 -c 'import urllib.request as u; u.urlopen("${url}")' 2>/dev/null`;
     const log = await logOf(

@@ -9,10 +9,9 @@ import { json } from "node:stream/consumers";
 import { it } from "node:test";
 import { freePort } from "../../devnet/market/src/processes.ts";
 import { followGuide } from "../end-to-end/guides.ts";
-import { start, startProgram } from "../lib/command-line.ts";
+import { until } from "../kit/until.ts";
 import { root } from "../lib/run-suite.ts";
-import { until } from "../lib/until.ts";
-import { consumerAt, logOf, type testByCommand } from "./by-command.ts";
+import { consumerAt, type testByCommand } from "./by-command.ts";
 
 /** Returns a script that leads all TLS connections of a Node.js process to this port. */
 const divertingTls = (port: number) => `const tls = require("node:tls"), { connect } = tls;
@@ -24,16 +23,20 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
   const aConsumer = () => consumerAt(network, servers);
 
   it("runs a script of a fresh clone: installs its requirements, and has threads for its vCPUs", async () => {
-    const { env } = await aConsumer();
+    const { user } = await aConsumer();
     const folder = state.path("clone");
     cpSync(join(import.meta.dirname, "fresh-clone"), folder, { recursive: true });
     execFileSync("python3", ["make_wheels.py"], { cwd: folder });
-    const run = start(
-      "dekuper",
-      ["run", join(folder, "train.py"), "--yes", "--env", "LR=3e-4", "--to", state.path("cloned")],
-      env,
+    const run = user.start(
+      "run",
+      join(folder, "train.py"),
+      "--yes",
+      "--env",
+      "LR=3e-4",
+      "--to",
+      state.path("cloned"),
     );
-    assert.match(await logOf(run), /^loss 0.25, tqdm 99, hub 99, torch 2\.6, lr 3e-4, 2 threads$/m);
+    assert.match(await run.output(), /^loss 0.25, tqdm 99, hub 99, torch 2\.6, lr 3e-4, 2 threads$/m);
     assert.doesNotMatch(run.stderr(), /needs the Internet/);
   });
 
@@ -74,7 +77,7 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
     const asked = once(server, "request");
     const notify = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
     const task = { notify, setup: "export CODE=$((TWO + 1))", command: "exit $CODE" };
-    await logOf(run("told", task, "--detach", "--env", "TWO=2"));
+    await run("told", task, "--detach", "--env", "TWO=2").output();
     const [request, response] = await asked;
     const { event, text } = (await json(request)) as Record<string, string>;
     response.end();
@@ -83,15 +86,11 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
   });
 
   it("runs files of SkyPilot and dstack, with their variables and paths", async () => {
-    const { env } = await aConsumer();
-    const cwd = state.path("foreign");
+    const { user } = await aConsumer();
+    const cwd = user.project;
     cpSync(join(import.meta.dirname, "other-tools"), cwd, { recursive: true });
-    const run = (file: string, ...flags: string[]) => {
-      const words = ["run", file, "--yes", "--duration", "10m", "--to", `${file}.out`, ...flags];
-      return logOf(
-        startProgram(process.execPath, [join(root, "cli", "bin", "dekuper.mjs"), ...words], { cwd, env }),
-      );
-    };
+    const run = (file: string, ...flags: string[]) =>
+      user.run("run", file, "--duration", "10m", "--to", `${file}.out`, ...flags);
     const sky = await run("tasks/sky.yaml", "--env", "SEED=7");
     assert.match(sky, /rank 1 of 2 with 1 GPUs, head worker-0, port 1234, seed 7, lr 1e-4, words/);
     assert.equal(readFileSync(join(cwd, "tasks/sky.yaml.out/output/checkpoints/rank-0"), "utf8"), "saved\n");
@@ -99,11 +98,11 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
   });
 
   it("is reached by ssh, scp, rsync and cp, with forwarded ports", async (t) => {
-    const { run, env: own } = await aConsumer();
+    const { run, user: own } = await aConsumer();
     const cwd = state.path("desk");
     mkdirSync(join(cwd, ".ssh"), { recursive: true });
     writeFileSync(join(cwd, ".ssh", "config"), "Host mine\n  User me\n");
-    const env = { ...own, HOME: cwd };
+    const user = own.with({ project: cwd, env: { HOME: cwd } });
     const task = {
       template: "pytorch",
       memory: "256Mi",
@@ -111,53 +110,48 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
       duration: "15m",
       setup: "export FROM_SETUP=yes",
     };
-    await logOf(
-      run("box", { ...task, command: "echo serving; python3 -m http.server 8000 -b 127.0.0.1" }, "--detach"),
-    );
-    t.after(() => start("dekuper", ["stop", "box", "--now"], env).ended);
-    for (const _ of [1, 2]) await logOf(start("dekuper", ["ssh-config"], env));
+    await run(
+      "box",
+      { ...task, command: "echo serving; python3 -m http.server 8000 -b 127.0.0.1" },
+      "--detach",
+    ).output();
+    t.after(() => user.start("stop", "box", "--now").ended);
+    for (const _ of [1, 2]) await user.start("ssh-config").output();
     assert.match(
       readFileSync(join(cwd, ".ssh", "config"), "utf8"),
       /^Include [^\n]*\nHost mine\n {2}User me\n$/,
     );
-    const bin = `${process.execPath} ${join(root, "cli", "bin", "dekuper.mjs")}`;
-    const sh = (script: string) =>
-      startProgram("bash", ["-ec", `F="-F .ssh/config"; dekuper() { ${bin} "$@"; }; ${script}`], {
-        cwd,
-        env,
-      });
-    await until("the setup is done", async () => /serving/.test(await logOf(sh("dekuper logs box"))));
+    const sh = (script: string) => user.shell(`F="-F .ssh/config"; ${script}`);
+    await until("the setup is done", async () => /serving/.test(await sh("dekuper logs box").output()));
 
     const failing = sh("echo in | ssh $F box.dekuper 'cat; echo $PWD $FROM_SETUP; echo oh >&2; exit 3'");
     assert.deepEqual(
       [await failing.ended, failing.stdout(), failing.stderr()],
       [3, "in\n/input yes\n", "oh\n"],
     );
-    assert.match(await logOf(sh("ssh $F -tt 0.box.dekuper tty")), /^\/dev\/pts\/\d/);
+    assert.match(await sh("ssh $F -tt 0.box.dekuper tty").output(), /^\/dev\/pts\/\d/);
     // On the direct way, the sshd's input is a socket.
     const way = "ssh $F box.dekuper 'readlink /proc/$PPID/fd/0'";
-    assert.match(await logOf(sh(way)), /^socket:/);
-    await logOf(sh("ssh $F box.dekuper 'sleep 600 >/dev/null 2>&1 & echo $! > /tmp/left'"));
-    await logOf(
-      sh(`mkdir -p "a b/c"; head -c 20M /dev/urandom > "a b/c/data"; echo page > page
+    assert.match(await sh(way).output(), /^socket:/);
+    await sh("ssh $F box.dekuper 'sleep 600 >/dev/null 2>&1 & echo $! > /tmp/left'").output();
+    await sh(`mkdir -p "a b/c"; head -c 20M /dev/urandom > "a b/c/data"; echo page > page
         scp $F page box.dekuper:
         rsync -a -e "ssh $F" "a b/" box.dekuper:synced
         scp $F -r box.dekuper:synced back
         dekuper cp back box:/output/copied
         dekuper cp box:/output/copied/c/data data
-        cmp data "a b/c/data"`),
-    );
+        cmp data "a b/c/data"`).output();
     const firewall = createTcpServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
     t.after(() => firewall.close());
     await once(firewall, "listening");
     writeFileSync(join(cwd, "firewall.cjs"), divertingTls((firewall.address() as AddressInfo).port));
     const behindFirewall = `export NODE_OPTIONS="--require $PWD/firewall.cjs"; ${way}
       rsync -a -e "ssh $F" box.dekuper:synced/c/data again; cmp again data`;
-    assert.match(await logOf(sh(behindFirewall)), /^pipe:/);
+    assert.match(await sh(behindFirewall).output(), /^pipe:/);
     // The settings of release 0.2.0 name no ciphers.
     const former = `grep -v Ciphers .ssh/dekuper.conf > former; F="-F former"; ${way}`;
-    assert.match(await logOf(sh(former)), /^socket:/);
-    await logOf(sh("ssh $F box.dekuper 'kill -0 $(cat /tmp/left)'"));
+    assert.match(await sh(former).output(), /^socket:/);
+    await sh("ssh $F box.dekuper 'kill -0 $(cat /tmp/left)'").output();
     const [port, mine] = [await freePort(), createServer((_, response) => response.end("from home"))];
     await once(mine.listen(0, "127.0.0.1"), "listening");
     t.after(() => mine.close().closeAllConnections());
@@ -171,7 +165,7 @@ export const testResearcher: typeof testByCommand = (network, servers) => {
     const lost = sh("ssh $F nothing.dekuper true");
     assert.equal(await lost.ended, 255);
     assert.match(lost.stderr(), /NOT_FOUND/);
-    await logOf(sh("dekuper stop box --now"));
+    await sh("dekuper stop box --now").output();
     assert.equal(await tunnel.ended, 255);
     assert.equal(await sh("ssh $F box.dekuper true").ended, 255);
   });

@@ -1,4 +1,5 @@
 /** `npm run deploy` on geth. */
+
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -12,7 +13,7 @@ import { chargeL1Fee, deployMarket, startTestChain } from "../../packages/client
 import { startPublicRpc } from "../../packages/client/test/public-rpc.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import type { Verification } from "../../scripts/founding/verification.ts";
-import { startProgram } from "../lib/command-line.ts";
+import { Program } from "../kit/program.ts";
 import { startChain } from "./public-chain.ts";
 
 const geth = await startChain({ after } as never);
@@ -22,7 +23,7 @@ async function aFounder(coin = parseEther("1")) {
   if (coin > 0n) await geth.fund(address, coin);
   const folder = scratchFolder();
   const deploy = async (args: readonly string[], env = {}) => {
-    const run = startProgram(
+    const run = new Program(
       process.execPath,
       ["scripts/found-market.ts", "--name", "labs", "--to", folder, ...args],
       {

@@ -1,4 +1,5 @@
 /** A task from the deposit to the withdrawal: on geth, behind the strictest public RPC, with a token like USDC and a real pod. */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,16 +8,16 @@ import { createMarket } from "@dekuper/client";
 import { worth } from "@dekuper/protocol";
 import { BatchV1Api, KubeConfig } from "@kubernetes/client-node";
 import { type Hex, parseEther } from "viem";
-import { runHere } from "../../cli/test/run-command.ts";
 import { DEV_DEPLOYER } from "../../devnet/market/src/chain.ts";
 import { podOf } from "../../devnet/market/src/demo/pod.ts";
 import type { Rules } from "../../devnet/market/src/geth.ts";
 import { deployMarket, mint } from "../../packages/client/test/chain.ts";
 import { startPublicRpc } from "../../packages/client/test/public-rpc.ts";
 import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
-import { start } from "../lib/command-line.ts";
-import { NetworkFixture } from "../lib/network-fixture.ts";
-import { until } from "../lib/until.ts";
+import { runHere } from "../kit/in-process.ts";
+import { TestMarket } from "../kit/market.ts";
+import { until } from "../kit/until.ts";
+import { User } from "../kit/user.ts";
 import { BLOCKS, startChain, startStrictRpc } from "./public-chain.ts";
 
 interface Shown {
@@ -42,7 +43,7 @@ function testTask(rules: Rules): void {
   const stateDir = scratchFolder();
   let geth: Awaited<ReturnType<typeof startChain>>;
   let direct: Awaited<ReturnType<typeof deployMarket>>;
-  let fixture: NetworkFixture;
+  let fixture: TestMarket;
   let rpc: Awaited<ReturnType<typeof startStrictRpc>>;
   let account: Hex;
 
@@ -61,7 +62,7 @@ function testTask(rules: Rules): void {
       deployerKey: DEV_DEPLOYER.privateKey,
       deployment: direct.deployment,
     };
-    fixture = cleanUp.use(await NetworkFixture.open({ ...chain, providers: 1 }));
+    fixture = cleanUp.use(await TestMarket.open({ ...chain, providers: 1 }));
     Object.assign(ofDaemon.limits, { lagCalls: 2, isLimited: (_: string, count: number) => count % 7 === 0 });
     rpc = await startPublicRpc(t, geth.rpcUrl, { ...ofDaemon.limits });
     writeFiles(stateDir, {
@@ -100,10 +101,7 @@ function testTask(rules: Rules): void {
       "task.yaml": JSON.stringify({ name: "long", template: "batch", command, resources }),
     });
     const args = ["run", join(stateDir, "task.yaml"), "--to", join(stateDir, "result"), "--yes"];
-    const run = start("dekuper", args, {
-      DEKUPER_STATE: stateDir,
-      XDG_CONFIG_HOME: join(stateDir, "config"),
-    });
+    const run = new User({ stateDir }).start(...args);
     test.after(() => run.child.kill("SIGKILL"));
     await run.until(/42 begun/);
     assert.partialDeepStrictEqual(await dekuper("extend", "long", "48h"), { seconds: 172_800 });
@@ -113,7 +111,7 @@ function testTask(rules: Rules): void {
     });
     assert.ok((await deadlineOf(taskId)) > 172_800 + 1_800);
     await runHere(["shell", "long", "--", "touch", "/tmp/end"], { stateDir });
-    assert.equal(await run.ended, 0, run.stderr());
+    await run.output();
     assert.equal(readFileSync(join(stateDir, "result", "output", "answer"), "utf8"), "done\n");
     assert.deepEqual(
       (await dekuper<Shown[]>("list")).map(({ state }) => state),

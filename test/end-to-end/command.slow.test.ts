@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
 import { isAlive } from "../../cli/src/processes.ts";
-import { runHere } from "../../cli/test/run-command.ts";
 import { rpc } from "../../devnet/market/src/chain.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
 import { NetworkState } from "../../devnet/market/src/state.ts";
 import { loadConfig } from "../../oracle/src/config/load.ts";
-import { until } from "../../oracle/test/until.ts";
-import { runJson, start } from "../lib/command-line.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { killDaemon } from "../kit/faults.ts";
+import { runHere } from "../kit/in-process.ts";
+import { User } from "../kit/user.ts";
 import { leftOf } from "../lib/leftovers.ts";
 import { root } from "../lib/run-suite.ts";
 import { checkDemo, type DemoJson } from "./demo-result.ts";
@@ -21,26 +21,22 @@ import { describeLooks } from "./look.ts";
 
 /** Tests the command for consumers and providers on a real network. */
 describe("dekuper up, run, down", () => {
-  let folder = "";
-  let env: Record<string, string> = {};
-  const state = () => new NetworkState(env.DEKUPER_STATE ?? "");
+  const folder = scratchFolder();
+  const user = new User({
+    stateDir: join(folder, "state"),
+    env: { XDG_CONFIG_HOME: join(folder, "config") },
+  });
+  const state = new NetworkState(user.stateDir);
   /** Runs a command in this process, which saves the start of one. */
-  const here = (args: readonly string[]) => runHere(args, { stateDir: state().dir, env });
+  const here = (args: readonly string[]) => runHere(args, user);
   const json = async <Value = Record<string, unknown>>(args: readonly string[], exitCode = 0) => {
     const ran = await here([...args, "--json"]);
     assert.equal(ran.code, exitCode, ran.stdout + ran.stderr);
     return ran.json<Value>();
   };
 
-  before(async () => {
-    folder = await mkdtemp(join(tmpdir(), "dekuper-command-"));
-    env = { DEKUPER_STATE: join(folder, "state"), XDG_CONFIG_HOME: join(folder, "config") };
-    await runJson(["up", "--providers", "1", "--json"], { env });
-  });
-  after(async () => {
-    await here(["down"]);
-    await rm(folder, { recursive: true, force: true });
-  });
+  before(() => user.json("up", "--providers", "1"));
+  after(() => here(["down"]));
 
   it("shows the network that runs instead of starting another", async () => {
     const { isRunning, providers } = await json<{ isRunning: boolean; providers: object[] }>(["up"]);
@@ -54,35 +50,35 @@ describe("dekuper up, run, down", () => {
     assert.equal(run.code, 0, run.stderr);
     assert.match(run.stdout, /^hello from /);
     assert.equal(await readFile(join(to, "output", "answer.txt"), "utf8"), "42\n");
-    const [provider] = state().require().providers;
+    const [provider] = state.require().providers;
     const key = join(provider?.nodeDir ?? "", "owner-key");
     const { amount } = await json<{ amount: string }>(["node", "withdraw", "all", "--key", key, "--yes"]);
     assert.ok(BigInt(amount) > 0n);
   });
 
-  describeLooks({ env: () => env, folder: () => folder });
+  describeLooks(user);
 
   describe("a reader of a guide", { concurrency: 3 }, () => {
     for (const guide of quickGuides)
       it(`can do what docs/guides/${guide} says`, async () => {
-        await followGuide(guide, join(folder, guide.replace(".md", "")), env);
+        await followGuide(guide, join(folder, guide.replace(".md", "")), user.env);
       });
   });
 
   it("refuses a second daemon with the same key", async () => {
-    const [provider] = state().require().providers;
+    const [provider] = state.require().providers;
     const config = join(provider?.nodeDir ?? "", "node.yaml");
-    const sameFolder = start("dekuper", ["node", "start", "--config", config], env);
+    const sameFolder = user.start("node", "start", "--config", config);
     assert.equal(await sameFolder.ended, 1);
     assert.match(sameFolder.stderr(), /STATE_LOCKED/);
     const elsewhere = { DEKUPER_ORACLE_STATE_DIR: join(folder, "second"), DEKUPER_ORACLE_HTTP_PORT: "0" };
-    const second = start("dekuper", ["node", "start", "--config", config], { ...env, ...elsewhere });
+    const second = user.with({ env: elsewhere }).start("node", "start", "--config", config);
     assert.equal(await second.ended, 1);
     assert.match(second.stderr(), /LEADER_LOCK_HELD/);
   });
 
   it("sets up a provider's node, but not one that gives its GPUs away", async () => {
-    const { network, providers } = state().require();
+    const { network, providers } = state.require();
     const { kubeconfig = "", owner } = providers[0] ?? {};
     const init = [
       ...["node", "init", "--dir", join(folder, "node"), "--name", "mine", "--owner", `${owner?.address}`],
@@ -95,26 +91,21 @@ describe("dekuper up, run, down", () => {
   });
 
   it("ends a daemon at SIGTERM", async () => {
-    const { providers, processes } = state().require();
-    const daemon = processes.find(({ name }) => name.endsWith("daemon")) ?? assert.fail();
-    signalProcess(daemon.identity.pid, "SIGTERM");
-    await until(() => !isAlive(daemon.identity));
-    await startDaemon(state(), providers[0] ?? assert.fail());
+    const provider = state.require().providers[0] ?? assert.fail();
+    await killDaemon({ state }, provider, "SIGTERM");
+    await startDaemon(state, provider);
   });
 
   it("runs the demo on a chain and a cluster that exist already, and leaves both as they were", async () => {
-    const { network, providers, accounts } = state().require();
+    const { network, providers, accounts } = state.require();
     const { kubeconfig = "" } = providers[0] ?? {};
     const [rpcUrl = ""] = network.rpcUrls;
     const { busybox = "", agent = "" } = network.images;
     const own = join(folder, "existing");
-    const demo = await runJson<DemoJson>(
-      [
-        ...["demo", "--json", "--keep", "--sample", "hello", "--state", own],
-        ...["--rpc-url", rpcUrl, "--deployer-key", accounts.deployer.privateKey],
-        ...["--kubeconfig", kubeconfig, "--image", busybox, "--agent-image", agent],
-      ],
-      { env },
+    const demo = await user.json<DemoJson>(
+      ...["demo", "--keep", "--sample", "hello", "--state", own],
+      ...["--rpc-url", rpcUrl, "--deployer-key", accounts.deployer.privateKey],
+      ...["--kubeconfig", kubeconfig, "--image", busybox, "--agent-image", agent],
     );
     try {
       await checkDemo(demo);
@@ -134,17 +125,17 @@ describe("dekuper up, run, down", () => {
   });
 
   it("takes everything down, also after kill -9 of a daemon, and a second time does no harm", async () => {
-    const { dir } = state();
-    for (const { identity, name } of state().load()?.processes ?? [])
+    const { dir } = state;
+    for (const { identity, name } of state.load()?.processes ?? [])
       if (name.endsWith("daemon") && isAlive(identity)) signalProcess(identity.pid, "SIGKILL");
-    assert.deepEqual(await runJson(["down", "--json"], { env }), { stopped: true });
+    assert.deepEqual(await user.json("down"), { stopped: true });
     assert.deepEqual(await leftOf(dir), []);
     assert.deepEqual(await json(["down"]), { stopped: false });
   });
 
   it("leaves nothing if it is interrupted while it starts", async () => {
     const own = join(folder, "early"); // a cluster's sockets need a short path
-    const up = start("dekuper", ["up", "--providers", "1", "--state", own], env);
+    const up = user.start("up", "--providers", "1", "--state", own);
     await up.until(/contracts deployed/);
     process.kill(up.child.pid ?? 0, "SIGINT");
     assert.equal(await up.ended, 130, `${up.child.signalCode}: ${up.stderr()}`);

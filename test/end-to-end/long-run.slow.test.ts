@@ -3,9 +3,9 @@ import { cp, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { it } from "node:test";
 import { readTaskFile } from "@dekuper/client/node";
-import { loseCluster } from "../lib/disasters.ts";
-import { asOwner, FollowedRun } from "../lib/followed-run.ts";
-import { NetworkFixture } from "../lib/network-fixture.ts";
+import { drain, loseProvider } from "../kit/faults.ts";
+import { FollowedRun } from "../kit/followed-run.ts";
+import { TestMarket } from "../kit/market.ts";
 import { root } from "../lib/run-suite.ts";
 
 /** Slows the steps down. From step 7,000 on they crawl until /tmp/go exists, so that no machine finishes before both providers are replaced. */
@@ -13,7 +13,7 @@ const PAUSE =
   '__import__("time").sleep(0.05 if scheduler.last_epoch < 7000 or os.path.exists("/tmp/go") else 1)';
 
 it("one model at three providers, of which one drains and one dies, reaches the loss of an undisturbed run within 2 %", async (context) => {
-  await using network = await NetworkFixture.open({ providers: 4, images: ["busybox", "torch"] });
+  await using network = await TestMarket.open({ providers: 4, images: ["busybox", "torch"] });
   const from = network.state.path("example");
   await cp(join(root, "examples/train-across"), from, { recursive: true });
   const script = await readFile(join(from, "train.py"), "utf8");
@@ -24,10 +24,10 @@ it("one model at three providers, of which one drains and one dies, reaches the 
 
   async function lossOf(run: FollowedRun) {
     for (const rank of [0, 1, 2]) await run.consumer.exec(await run.record(), ["touch", "/tmp/go"], rank);
-    assert.equal(await run.command.ended, 0, run.tail());
+    await run.command.output();
     const losses = await Promise.all(
       ["", "worker-1", "worker-2"].map(async (worker) => {
-        const lines = (await readFile(join(run.folder, "got/output", worker, "metrics.jsonl"), "utf8"))
+        const lines = (await readFile(run.user.path("got/output", worker, "metrics.jsonl"), "utf8"))
           .trim()
           .split("\n");
         return JSON.parse(lines.at(-1) ?? "").loss;
@@ -44,15 +44,14 @@ it("one model at three providers, of which one drains and one dies, reaches the 
   await using run = await FollowedRun.start(network, { task, from });
   await run.line(/run at ([5-9]\d\d|\d{4}) .* 3 of 3 providers/);
   const [drained, killed] = [await run.provider(1), await run.provider(0)];
-  await asOwner(drained, "drain", "--by", "10m");
+  const notice = await drain(drained, "10m");
   const saved = await run.line(/saved at step/, 0);
   const step = Number(/step (\d+)/.exec(saved.text)?.[1]);
   const next = await run.line(/^\W*(worker-)?1\W.*dekuper: step/, run.lines.indexOf(saved));
   assert.match(next.text, new RegExp(`step ${step + 1} here`));
   assert.notEqual((await run.provider(1)).name, drained.name);
-  await asOwner(drained, "resume");
-  await network.killDaemon(killed);
-  await loseCluster(killed);
+  await notice[Symbol.asyncDispose]();
+  await loseProvider(network, killed);
   await run.command.until(/ is lost\./);
   await run.line(/^\W*(worker-)?0\W.* 3 of 3 providers/);
   const loss = await lossOf(run);

@@ -1,14 +1,10 @@
 import assert from "node:assert/strict";
-import { writeFile } from "node:fs/promises";
-import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { signalProcess } from "@dekuper/kubernetes/processes";
-import { isAlive } from "../../cli/src/processes.ts";
-import { runHere, startHere } from "../../cli/test/run-command.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
 import { NetworkState } from "../../devnet/market/src/state.ts";
-import { until } from "../../oracle/test/until.ts";
-import { start } from "../lib/command-line.ts";
+import { killDaemon } from "../kit/faults.ts";
+import { runHere, startHere } from "../kit/in-process.ts";
+import type { User } from "../kit/user.ts";
 
 /** A progress bar as tqdm writes it, and a web page on the pod's loopback. */
 const SCRIPT = `
@@ -16,32 +12,23 @@ const SCRIPT = `
   i=0; while true; do i=$((i + 1)); printf '\\rstep %d' $i >&2; sleep 0.2; done`;
 
 /** Looks into a running task with the command alone. A test file that has a local network calls it. */
-export function describeLooks(network: {
-  readonly env: () => Record<string, string>;
-  readonly folder: () => string;
-}): void {
+export function describeLooks(user: User): void {
   describe("a look into a running task", () => {
-    let env: Record<string, string> = {};
-    const options = () => ({ stateDir: env.DEKUPER_STATE ?? "", env });
     const here = async (args: readonly string[], exitCode = 0) => {
-      const ran = await runHere(args, options());
+      const ran = await runHere(args, user);
       assert.equal(ran.code, exitCode, ran.stdout + ran.stderr);
       return ran;
     };
     before(async () => {
-      env = network.env();
-      const resources = { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "1h" };
-      const task = { name: "look", template: "batch", command: SCRIPT, env: { LR: "3.10" }, resources };
-      const path = join(network.folder(), "look.yaml");
-      await writeFile(path, JSON.stringify(task));
-      await here(["run", path, "--detach", "--to", join(network.folder(), "look")]);
+      const file = user.task("look", SCRIPT, { env: { LR: "3.10" } });
+      await here(["run", user.path(file), "--detach", "--to", user.path("look")]);
     });
     after(async () => {
       await here(["stop", "look"]);
     });
 
     it("follows a progress bar while it is being written", async () => {
-      const logs = start("dekuper", ["logs", "look", "--follow"], env);
+      const logs = user.start("logs", "look", "--follow");
       await logs.until(/\rstep 10/);
       assert.doesNotMatch(logs.stdout(), /\n/);
       logs.child.kill("SIGINT");
@@ -49,14 +36,12 @@ export function describeLooks(network: {
     });
 
     it("opens a shell on a terminal, with the task's variables and Ctrl-C", async () => {
-      const command = `"${process.execPath}" cli/bin/dekuper.mjs shell look`;
-      const shell = start("terminal", [command], env);
-      const type = (text: string) => shell.child.stdin?.write(text);
+      const shell = user.startOnTerminal("shell", "look");
       await shell.until(/[$#] /);
-      type(`sh -c 'echo "LR is $LR at $(tty)"; exec sleep 300'\r`);
+      shell.type(`sh -c 'echo "LR is $LR at $(tty)"; exec sleep 300'\r`);
       await shell.until(/^LR is 3\.10 at \/dev\/pts\/\d+/m);
-      type("\x03");
-      type("exit 7\r");
+      shell.type("\x03");
+      shell.type("exit 7\r");
       assert.equal(await shell.ended, 7, shell.stdout());
     });
 
@@ -76,28 +61,24 @@ export function describeLooks(network: {
     });
 
     it("forwards a port and keeps a shell open while the provider's daemon is killed and started again", async () => {
-      const shell = start("terminal", [`"${process.execPath}" cli/bin/dekuper.mjs shell look`], env);
+      const shell = user.startOnTerminal("shell", "look");
       await shell.until(/[$#] /);
-      shell.child.stdin?.write("kept=yes; echo re''ady\r");
+      shell.type("kept=yes; echo re''ady\r");
       await shell.until(/^ready/m);
-      await using forward = startHere(["forward", "look", "0:8888"], options());
+      await using forward = startHere(["forward", "look", "0:8888"], user);
       const url = await forward.until(/^http:\S+$/m);
       const read = async () => (await fetch(url, { headers: { connection: "close" } })).text();
       assert.equal(await read(), "page of the task\n");
-      const state = new NetworkState(env.DEKUPER_STATE ?? "");
-      const { providers, processes } = state.require();
-      const [provider] = providers;
-      const daemon = processes.findLast(({ name }) => name === `${provider?.name} daemon`);
-      assert.ok(provider && daemon);
-      signalProcess(daemon.identity.pid, "SIGKILL");
-      await until(() => !isAlive(daemon.identity));
+      const state = new NetworkState(user.stateDir);
+      const provider = state.require().providers[0] ?? assert.fail();
+      await killDaemon({ state }, provider);
       const reading = read();
       await forward.until(/The provider cannot be reached\. Connections wait until it can\./);
       await startDaemon(state, provider);
       assert.equal(await reading, "page of the task\n");
       await forward[Symbol.asyncDispose]();
       assert.equal(await forward.code, 0);
-      shell.child.stdin?.write('echo "kept: $kept"; exit 3\r');
+      shell.type('echo "kept: $kept"; exit 3\r');
       assert.equal(await shell.ended, 3, shell.stdout());
       assert.match(shell.stdout(), /^kept: yes/m);
     });

@@ -1,11 +1,12 @@
 /** A new user's way: the README's commands for a repository, and the three numbered guides. */
+
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { runJson } from "../lib/command-line.ts";
-import { until } from "../lib/until.ts";
+import { until } from "../kit/until.ts";
+import { User } from "../kit/user.ts";
 import { followGuide, readmeExamples, runLines, tutorial } from "./guides.ts";
 
 /** Counts its starts in a checkpoint. It runs until it is stopped, and ends by itself at the third. */
@@ -20,10 +21,10 @@ if os.environ["RANK"] == "0":
 `;
 
 describe("a new user", { concurrency: 1 }, () => {
-  const folder = scratchFolder();
-  const env = { DEKUPER_STATE: join(folder, "state"), XDG_CONFIG_HOME: join(folder, "config") };
-  before(() => runJson(["up", "--json"], { env }));
-  after(() => runJson(["down", "--json"], { env }));
+  const user = new User();
+  const { env, project: folder } = user;
+  before(() => user.json("up"));
+  after(() => user.json("down"));
 
   it("gets from a script to a resumed run on four GPUs by the three guides", async () => {
     const place = join(folder, "tutorial");

@@ -1,22 +1,23 @@
 /** `npm start`, and a task's life in the market that it leaves running: a real chain, two real clusters, and the app. */
+
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { runHere } from "../../cli/test/run-command.ts";
 import { launchBrowser, newProfile } from "../../frontend/test/browser.ts";
 import { endOfRun, field, openDraft, openTab, runDraft } from "../../frontend/test/task-path.ts";
 import { testMove } from "../integration/moves.ts";
 import { testResumeByCommand } from "../integration/resume.ts";
 import { testRuns } from "../integration/runs.ts";
-import { start } from "../lib/command-line.ts";
+import { runHere } from "../kit/in-process.ts";
+import { TestMarket } from "../kit/market.ts";
+import { Program } from "../kit/program.ts";
 import { leftOf } from "../lib/leftovers.ts";
-import { NetworkFixture } from "../lib/network-fixture.ts";
 
 it("npm start trains the sample, serves the app, and Ctrl-C stops everything", async () => {
   const state = await mkdtemp(join(tmpdir(), "dekuper-start-"));
-  const command = start("terminal", ["npm", "start", "--", "--state", state]);
+  const command = new Program("npm", ["start", "--", "--state", state], { hasTerminal: true });
   const results = () => /files +(\S*dekuper-demo-\w+)/.exec(command.stdout())?.[1];
   try {
     await command.until(/Ctrl-C stops everything/);
@@ -28,7 +29,7 @@ it("npm start trains the sample, serves the app, and Ctrl-C stops everything", a
 
     await testMarket(state, /Open (http:\/\/localhost:\d+)/.exec(shown)?.[1] ?? "");
 
-    command.child.stdin?.write("\u0003");
+    command.type("\u0003");
     await command.ended;
     assert.deepEqual(await leftOf(state), []);
   } finally {
@@ -42,14 +43,13 @@ it("npm start trains the sample, serves the app, and Ctrl-C stops everything", a
 });
 
 async function testMarket(state: string, url: string): Promise<void> {
-  await using network = await NetworkFixture.join(state);
+  await using network = await TestMarket.join(state);
   const [first, second] = network.record.providers;
   assert.ok(first && second);
-  const own = await network.consumer();
   await describe("in its market", { concurrency: 5 }, () => {
     it("a run goes from sign-in to its files in a real browser", () => runInBrowser(url));
     testMove(network, first, second);
-    testResumeByCommand(own, "H100");
+    testResumeByCommand(network, "H100");
     testRuns(network, second);
   });
 }

@@ -3,7 +3,7 @@ import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { readMetrics } from "@dekuper/protocol";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { runJson } from "../lib/command-line.ts";
+import { Program } from "../kit/program.ts";
 import { leftOf } from "../lib/leftovers.ts";
 import { checkDemo, type DemoJson } from "./demo-result.ts";
 
@@ -14,7 +14,7 @@ export async function demoTrainsAcross(
 ): Promise<void> {
   const state = scratchFolder();
   const args = ["run", "-s", "demo", "--", "--json", "--task", taskFile, "--state", state];
-  const demo = await runJson<DemoJson>(args, { program: "npm" });
+  const demo = await new Program("npm", args).json<DemoJson>();
   try {
     await checkDemo(demo, expected.workers, 2);
     assert.ok(demo.heartbeats.peers >= 1 && demo.heartbeats.received >= 1, "the two nodes hear each other");

@@ -1,10 +1,10 @@
 /** The examples and the slow guides at their full size. */
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { runJson } from "../lib/command-line.ts";
-import { NetworkFixture } from "../lib/network-fixture.ts";
+import { TestMarket } from "../kit/market.ts";
+import { User } from "../kit/user.ts";
 import { whyMissing } from "../releases/history.ts";
 import { installRelease } from "../releases/install.ts";
 import { firstRelease } from "../releases/releases.ts";
@@ -20,7 +20,7 @@ it("a copy of train-across from the first release, with its own outer optimizer,
   skip,
 }, async () => {
   const example = join(await installRelease(firstRelease), "examples/train-across");
-  await using network = await NetworkFixture.open({ providers: 2, images: ["busybox", "torch"] });
+  await using network = await TestMarket.open({ providers: 2, images: ["busybox", "torch"] });
   const { log, output } = await network.result(await network.startExample(example, { workers: 2 }));
   const losses = ["metrics.jsonl", "worker-1/metrics.jsonl"].map(
     (path) => JSON.parse(output.get(path)?.trim().split("\n").at(-1) ?? "{}").loss,
@@ -30,10 +30,10 @@ it("a copy of train-across from the first release, with its own outer optimizer,
 });
 
 describe("a reader", { concurrency: 1 }, () => {
-  const folder = scratchFolder();
-  const env = { DEKUPER_STATE: join(folder, "state"), XDG_CONFIG_HOME: join(folder, "config") };
-  before(() => runJson(["up", "--providers", "1", "--json"], { env }));
-  after(() => runJson(["down", "--json"], { env }));
+  const user = new User();
+  const { env, project: folder } = user;
+  before(() => user.json("up", "--providers", "1"));
+  after(() => user.json("down"));
 
   for (const guide of slowGuides)
     it(`can do what docs/guides/${guide} says`, () =>

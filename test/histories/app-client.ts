@@ -11,7 +11,7 @@ import {
   PAY,
   type SmallTask,
 } from "../../frontend/test/task-path.ts";
-import type { NetworkFixture } from "../lib/network-fixture.ts";
+import type { Consumer } from "../kit/consumer.ts";
 import type { Client } from "./clients.ts";
 
 type Visitor = Awaited<ReturnType<AppMarket["visitor"]>>;
@@ -19,7 +19,7 @@ type Visitor = Awaited<ReturnType<AppMarket["visitor"]>>;
 /** The app in Chromium. It knows only what its pages show. */
 export class App implements Client {
   readonly name = "app";
-  readonly consumer: NetworkFixture;
+  readonly consumer: Consumer;
   readonly #visitor: Visitor;
   readonly #url: string;
   #page: Page;
@@ -29,7 +29,7 @@ export class App implements Client {
     return new App(consumer, await market.visitor(bytesToHex(consumer.session.key.reveal())), market.url);
   }
 
-  private constructor(consumer: NetworkFixture, visitor: Visitor, url: string) {
+  private constructor(consumer: Consumer, visitor: Visitor, url: string) {
     [this.consumer, this.#visitor, this.#url, this.#page] = [consumer, visitor, url, visitor.page];
   }
 

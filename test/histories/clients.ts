@@ -1,14 +1,15 @@
 /** The command, the SDK and Python behind one interface. Each uses only what it offers to its users. */
+
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { RunHandle } from "@dekuper/client";
 import { connect, type NodeDekuper } from "@dekuper/client/node";
 import type { RunJson } from "../../cli/src/running/run-view.ts";
-import { type CommandLine, runJson, start, startProgram } from "../lib/command-line.ts";
-import type { NetworkFixture } from "../lib/network-fixture.ts";
-import { root } from "../lib/run-suite.ts";
-import { until } from "../lib/until.ts";
+import type { Consumer } from "../kit/consumer.ts";
+import type { Program } from "../kit/program.ts";
+import { until } from "../kit/until.ts";
+import type { User } from "../kit/user.ts";
 
 /** The name of every run. */
 export const NAME = "history";
@@ -16,7 +17,7 @@ export const NAME = "history";
 export interface Client extends AsyncDisposable {
   readonly name: string;
   /** Its account, for looks at chain and pods. */
-  readonly consumer: NetworkFixture;
+  readonly consumer: Consumer;
   /** Submits a task, and follows its run. It waits if no provider is free. */
   run(task: object, options?: { resume: boolean }): Promise<void>;
   /** Of the newest run, as the client shows it. */
@@ -35,16 +36,16 @@ export interface Client extends AsyncDisposable {
 
 /** A client with a task file, and a folder for each result. */
 abstract class NodeClient {
-  readonly consumer: NetworkFixture;
-  protected readonly env: Readonly<Record<string, string>>;
+  readonly consumer: Consumer;
+  protected readonly user: User;
   protected readonly file: string;
   protected to = "";
   #runs = 0;
 
-  constructor(consumer: NetworkFixture) {
+  constructor(consumer: Consumer) {
     this.consumer = consumer;
-    this.env = { DEKUPER_STATE: consumer.stateDir };
-    this.file = join(consumer.stateDir, "project", "task.yaml");
+    this.user = consumer.user;
+    this.file = this.user.path("project", "task.yaml");
   }
 
   async deleteProject(): Promise<void> {
@@ -58,7 +59,7 @@ abstract class NodeClient {
   protected write(task: object): void {
     mkdirSync(join(this.file, ".."), { recursive: true });
     writeFileSync(this.file, JSON.stringify(task));
-    this.to = join(this.consumer.stateDir, `result-${++this.#runs}`);
+    this.to = this.user.path(`result-${++this.#runs}`);
   }
 
   protected starts(): string {
@@ -68,16 +69,16 @@ abstract class NodeClient {
 
 export class Command extends NodeClient implements Client {
   readonly name = "command";
-  #follower: CommandLine | undefined;
+  #follower: Program | undefined;
 
   async run(task: object, { resume = false } = {}): Promise<void> {
     this.write(task);
     const flags = ["--to", this.to, "--yes", "--wait", ...(resume ? ["--resume"] : [])];
-    this.#follower = start("dekuper", ["run", this.file, ...flags], this.env);
+    this.#follower = this.user.start("run", this.file, ...flags);
   }
 
   async phase(): Promise<string | undefined> {
-    return (await runJson<RunJson[]>(["list", "--json"], { env: this.env }))[0]?.phase;
+    return (await this.user.json<RunJson[]>("list"))[0]?.phase;
   }
 
   async extend(): Promise<void> {
@@ -90,7 +91,7 @@ export class Command extends NodeClient implements Client {
 
   async crash(): Promise<void> {
     await this[Symbol.asyncDispose]();
-    this.#follower = start("dekuper", ["attach", NAME], this.env);
+    this.#follower = this.user.start("attach", NAME);
   }
 
   async result(): ReturnType<Client["result"]> {
@@ -106,7 +107,7 @@ export class Command extends NodeClient implements Client {
   }
 
   #ask(verb: string, ...args: string[]): Promise<RunJson> {
-    return runJson([verb, NAME, ...args, "--yes", "--json"], { env: this.env });
+    return this.user.json(verb, NAME, ...args);
   }
 }
 
@@ -147,8 +148,8 @@ export class Sdk extends NodeClient implements Client {
 
   async #connect(): Promise<NodeDekuper> {
     await this.#dekuper?.close();
-    const { stateDir, session } = this.consumer;
-    this.#dekuper = await connect({ network: join(stateDir, "network.json"), key: session.key });
+    const { user, session } = this.consumer;
+    this.#dekuper = await connect({ network: join(user.stateDir, "network.json"), key: session.key });
     return this.#dekuper;
   }
 
@@ -160,7 +161,7 @@ export class Sdk extends NodeClient implements Client {
 
 export class Python extends NodeClient implements Client {
   readonly name = "Python";
-  #waiting: CommandLine | undefined;
+  #waiting: Program | undefined;
 
   async run(task: object, { resume = false } = {}): Promise<void> {
     this.write(task);
@@ -200,19 +201,11 @@ export class Python extends NodeClient implements Client {
     return this.#value(`dekuper.find("${NAME}").${method}`);
   }
 
-  async #value<Value>(expression: string): Promise<Value> {
-    const program = this.#start(expression);
-    assert.equal(await program.ended, 0, program.stderr());
-    return JSON.parse(program.stdout());
+  #value<Value>(expression: string): Promise<Value> {
+    return this.#start(expression).json();
   }
 
-  #start(expression: string): CommandLine {
-    const env = {
-      ...this.env,
-      PYTHONPATH: join(root, "packages", "python"),
-      PYTHONDONTWRITEBYTECODE: "1",
-      DEKUPER_COMMAND: `'${process.execPath}' '${join(root, "cli", "bin", "dekuper.mjs")}'`,
-    };
-    return startProgram("python3", ["-c", `import dekuper, json; print(json.dumps(${expression}))`], { env });
+  #start(expression: string): Program {
+    return this.user.python(`import dekuper, json; print(json.dumps(${expression}))`);
   }
 }

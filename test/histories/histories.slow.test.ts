@@ -1,10 +1,11 @@
 /** Five histories of the supervisor's simulation on real parts. The four clients go through each side by side, and must agree. */
+
 import assert from "node:assert/strict";
 import { after, describe, it, type TestContext } from "node:test";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { openAppMarket } from "../../frontend/test/pods/app-market.ts";
-import { asOwner } from "../lib/followed-run.ts";
-import { until } from "../lib/until.ts";
+import { drain, killDaemon } from "../kit/faults.ts";
+import { until } from "../kit/until.ts";
 import { App } from "./app-client.ts";
 import { type Client, Command, NAME, Python, Sdk } from "./clients.ts";
 
@@ -94,18 +95,13 @@ async function openClients(t: TestContext) {
   };
 }
 
-/** A provider that drains takes no orders. Dear must drain for Cheap to be sure of one, since a search passes over a slow node. */
-async function draining(provider: LocalProvider): Promise<AsyncDisposable> {
-  await asOwner(provider, "drain", "--by", "20m");
-  return { [Symbol.asyncDispose]: async () => void (await asOwner(provider, "resume")) };
-}
-
+// Dear must drain for Cheap to be sure of an order, since a search passes over a slow node.
 describe("the command, the SDK, Python and the app", () => {
   it("wait for a free provider, and order once", async (t) => {
     const clients = await openClients(t);
-    await using _dear = await draining(dear);
+    await using _dear = await drain(dear);
     {
-      await using _cheap = await draining(cheap);
+      await using _cheap = await drain(cheap);
       await clients.all((client) => client.run(TASK));
       await clients.phase("waiting");
     }
@@ -117,7 +113,7 @@ describe("the command, the SDK, Python and the app", () => {
 
   it("stop a run, and resume it", async (t) => {
     const clients = await openClients(t);
-    await using _dear = await draining(dear);
+    await using _dear = await drain(dear);
     await clients.all((client) => client.run(TASK));
     await clients.running(1);
     const stopped = clients.all((client) => client.stop());
@@ -134,7 +130,7 @@ describe("the command, the SDK, Python and the app", () => {
 
   it("start the next run on a kept machine", async (t) => {
     const clients = await openClients(t);
-    await using _dear = await draining(dear);
+    await using _dear = await drain(dear);
     for (const round of ["first", "second"]) {
       const command = `${TASK.command}; echo ${round} >> /output/starts`;
       await clients.all((client) => client.run({ ...TASK, command, keep: "10m" }));
@@ -150,13 +146,13 @@ describe("the command, the SDK, Python and the app", () => {
   it("extend a run, lose its supervisor, and move it with its time when the provider drains", async (t) => {
     const clients = await openClients(t);
     {
-      await using _dear = await draining(dear);
+      await using _dear = await drain(dear);
       await clients.all((client) => client.run(TASK));
       await clients.running(1);
     }
     await clients.all((client) => client.extend());
     await clients.all((client) => client.crash());
-    await using _cheap = await draining(cheap);
+    await using _cheap = await drain(cheap);
     await clients.phase("moving");
     await clients.letGo("test -e /tmp/told");
     await clients.running(2);
@@ -170,12 +166,12 @@ describe("the command, the SDK, Python and the app", () => {
   it("replace a lost provider after the project was deleted, as soon as another one is free", async (t) => {
     const clients = await openClients(t);
     {
-      await using _dear = await draining(dear);
+      await using _dear = await drain(dear);
       await clients.all((client) => client.run(TASK));
       await clients.running(1);
       await clients.all((client) => client.untilCopied());
       await clients.all((client) => client.deleteProject());
-      await fixture.killDaemon(cheap);
+      await killDaemon(fixture, cheap);
       await clients.phase("replacing");
     }
     await clients.running(2);

@@ -1,19 +1,17 @@
 /** Commands of a repository as people type them, on real pods. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { startProgram } from "../lib/command-line.ts";
-import { NetworkFixture } from "../lib/network-fixture.ts";
-import { root } from "../lib/run-suite.ts";
-import { until } from "../lib/until.ts";
+import { TestMarket } from "../kit/market.ts";
+import { until } from "../kit/until.ts";
 
-const network = await NetworkFixture.open({ providers: 1, images: ["busybox", "torch"] });
+const network = await TestMarket.open({ providers: 1, images: ["busybox", "torch"] });
 after(() => network[Symbol.asyncDispose]());
 
-const DEKUPER = `${process.execPath} ${join(root, "cli/bin/dekuper.mjs")}`;
 const SMALL = "--cpu 1 --memory 1Gi --storage 1Gi --yes";
 const TRAIN = `import os, sys
 import torch.distributed as dist
@@ -37,26 +35,11 @@ async function repository() {
   });
   const git = (line: string) => `${execFileSync("sh", ["-c", line], { cwd: folder })}`;
   git("git init -q && git add -A && git -c user.name=t -c user.email=t@example.org commit -qm first");
-  const { stateDir } = await network.consumer();
-  const env = {
-    DEKUPER_STATE: stateDir,
-    DEKUPER_COMMAND: DEKUPER,
-    PYTHONPATH: join(root, "packages/python"),
-  };
-  const begin = (line: string, hasStdin = false) =>
-    startProgram("sh", ["-c", line.replaceAll("dekuper ", `${DEKUPER} `)], {
-      env,
-      cwd: join(folder, "src"),
-      hasStdin,
-    });
-  const type = async (line: string, exitCode = 0) => {
-    const command = begin(line);
-    assert.equal(await command.ended, exitCode, command.stdout() + command.stderr());
-    return command.stdout();
-  };
+  const user = (await network.consumer()).user.with({ project: join(folder, "src") });
+  const type = (line: string) => user.shell(line).output();
   const saved = (pattern: string) =>
     globSync(join(folder, "src", pattern)).map((path) => readFileSync(path, "utf8"));
-  return { git, begin, type, saved };
+  return { git, user, type, saved };
 }
 
 describe("a repository", () => {
@@ -77,18 +60,21 @@ describe("a repository", () => {
   });
 
   it("runs a command from Python", async () => {
-    const { type, saved } = await repository();
+    const { user, saved } = await repository();
     const call =
       'dekuper.run("python", ["fit.py", "../data/tiny.txt"], cpu=1, memory="1Gi", storage="1Gi", budget=5)';
-    assert.equal(await type(`python3 -c 'import dekuper; print(${call}.fetch()["outcome"])'`), "Success\n");
+    assert.equal(
+      await user.python(`import dekuper; print(${call}.fetch()["outcome"])`).output(),
+      "Success\n",
+    );
     assert.deepEqual(saved("fit-*/output/checkpoints/*"), ["weights"]);
   });
 
   it("is on the machine of `shell --gpu`, which is paid until the shell ends", async () => {
-    const { begin, type, saved } = await repository();
-    const shell = begin(`script --quiet --return --command "dekuper shell --gpu 1 ${SMALL}" /dev/null`, true);
-    await until("the prompt", () => (/\/input\/src[#$] /.test(shell.stdout()) ? true : undefined));
-    shell.child.stdin?.write("cat pkg/__init__.py > note; exit 3\n");
+    const { user, type, saved } = await repository();
+    const shell = user.startOnTerminal("shell", "--gpu", "1", ...SMALL.split(" "));
+    await shell.until(/\/input\/src[#$] /);
+    shell.type("cat pkg/__init__.py > note; exit 3\n");
     assert.equal(await shell.ended, 3, shell.stdout());
     assert.equal(JSON.parse(await type("dekuper show shell --json")).leases[0].state === "running", false);
     await until("the saved file", () =>

@@ -1,23 +1,23 @@
 /** The chain falls silent, or its clock jumps. That concerns all runs of the market. */
+
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { placeOf } from "@dekuper/client";
-import { signalProcess } from "@dekuper/kubernetes/processes";
 import { lowestRateOf } from "@dekuper/protocol";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
-import type { NetworkFixture } from "../lib/network-fixture.ts";
-import { until } from "../lib/until.ts";
+import { freeze, passTime } from "../kit/faults.ts";
+import type { TestMarket } from "../kit/market.ts";
+import { until } from "../kit/until.ts";
 
-export function testChainOutage(network: NetworkFixture): void {
+export function testChainOutage(network: TestMarket): void {
   it("a run goes on while no RPC answers, and ends when one is back", async () => {
     const run = await network.start({
       script: "echo begun; until [ -e /tmp/go ]; do sleep 0.1; done; echo survived > /output/x",
     });
     await network.untilLogged(run, "begun");
     const { node, taskId, index } = placeOf(run, 0, 1);
-    const { identity } = network.process("chain");
-    signalProcess(identity.pid, "SIGSTOP");
-    try {
+    {
+      using _ = freeze(network, "chain");
       const readiness = async () => (await fetch(`${network.providerOf(run).statusUrl}/readyz`)).text();
       await until("a daemon that misses the chain", async () => /chain/.test(await readiness()));
       await network.exec(run, ["touch", "/tmp/go"]);
@@ -25,15 +25,13 @@ export function testChainOutage(network: NetworkFixture): void {
         const { workers } = await network.session.links.ask(node, "status", { taskId, index });
         return workers[0] !== "running";
       });
-    } finally {
-      signalProcess(identity.pid, "SIGCONT");
     }
     const { statement, output } = await network.result(run);
     assert.deepEqual([statement.outcome, output.get("x")], ["Success", "survived\n"]);
   });
 }
 
-export function testMoneyRunningOut(network: NetworkFixture, provider: LocalProvider): void {
+export function testMoneyRunningOut(network: TestMarket, provider: LocalProvider): void {
   it("a run is handed over before the consumer's money runs out", async () => {
     const { offer = assert.fail() } = await network.session.market.node(provider.operator.address);
     const small = {
@@ -51,7 +49,7 @@ export function testMoneyRunningOut(network: NetworkFixture, provider: LocalProv
     await poor.untilLogged(run, "begun");
     const { fundedUntil = 0 } = (await poor.session.market.lease(run.taskId)) ?? {};
     const { timestamp } = await poor.session.market.head();
-    await network.pass(fundedUntil - Number(timestamp) - 300);
+    await passTime(network, fundedUntil - Number(timestamp) - 300);
     const { statement, output } = await poor.result(run);
     assert.equal(statement.outcome, "OutOfMoney");
     assert.equal(output.get("x"), "begun\n");

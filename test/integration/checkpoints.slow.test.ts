@@ -1,4 +1,5 @@
 /** Checkpoints on real pods: whatever ends a command, the next one finds one whole save. */
+
 import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
 import { readFile } from "node:fs/promises";
@@ -7,14 +8,14 @@ import { after, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { podOf } from "../../devnet/market/src/demo/pod.ts";
 import { pythonPackages } from "../../scripts/python-programs.ts";
-import { killInPod } from "../lib/disasters.ts";
-import { FollowedRun } from "../lib/followed-run.ts";
-import { NetworkFixture } from "../lib/network-fixture.ts";
+import { killInPod, killWorker } from "../kit/faults.ts";
+import { FollowedRun } from "../kit/followed-run.ts";
+import { TestMarket } from "../kit/market.ts";
+import { until } from "../kit/until.ts";
 import { root } from "../lib/run-suite.ts";
-import { until } from "../lib/until.ts";
 import { assertNoStepLost, counter } from "./moves.ts";
 
-const network = await NetworkFixture.open({ providers: 2, images: ["busybox", "torch"] });
+const network = await TestMarket.open({ providers: 2, images: ["busybox", "torch"] });
 after(() => network[Symbol.asyncDispose]());
 
 const BEGAN = /(?:began after (\d+)|MIXED.*|PARTIAL.*)$/;
@@ -28,7 +29,7 @@ async function nextCheckpoint(run: FollowedRun) {
 
 /** Fetches the checkpoint, and returns its folder. */
 async function fetched(run: FollowedRun, to: string) {
-  return (await run.ask<{ path: string }>("fetch", ["--checkpoint", "--to", join(run.folder, to)])).path;
+  return (await run.ask<{ path: string }>("fetch", ["--checkpoint", "--to", run.user.path(to)])).path;
 }
 
 /** Kills a worker's process or its pod at ten random moments. Each start must find a whole checkpoint that is newer than the last. */
@@ -37,7 +38,7 @@ async function killTenTimes(run: FollowedRun, workers: number) {
   for (let kills = 0; ; kills++) {
     const { text } = await run.line(BEGAN, from);
     const step = Number(BEGAN.exec(text)?.[1]);
-    assert.ok(step > last, `after ${kills} kills and a start at ${last}: ${text}\n${run.tail()}`);
+    assert.ok(step > last, `after ${kills} kills and a start at ${last}: ${text}\n${run.command.tail()}`);
     if (kills === 10) return;
     // A provider gives up on a command that fails soon, and has spent most of its time starting.
     const stepping = sleep(kills % 3 === 2 ? 1.2 * (performance.now() - killedAt) : 0);
@@ -49,7 +50,7 @@ async function killTenTimes(run: FollowedRun, workers: number) {
     [from, killedAt, last] = [run.lines.length, performance.now(), step];
     await (kills % 2 === 0
       ? killInPod(podUid, /^[^\0]*python[^\0]*\0(-u\0)?\w+\.py\0/)
-      : network.killWorker(record, rank));
+      : killWorker(network, record, rank));
     // Not a diagnostic, which is printed at the end: a silent suite counts as stuck.
     console.log(
       `began after ${step}; killed the ${kills % 2 ? "pod" : "process"} of worker ${rank} after ${delay} ms`,

@@ -1,15 +1,16 @@
 /** Parts of one provider fail in the middle of a training. */
+
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { podOf } from "../../devnet/market/src/demo/pod.ts";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
-import { killComponent, killInPod, setRoom } from "../lib/disasters.ts";
-import type { NetworkFixture } from "../lib/network-fixture.ts";
-import type { TrainingWatch } from "../lib/training-watch.ts";
+import { killComponent, killInPod, killWorker, restartDaemon, setSchedulable } from "../kit/faults.ts";
+import type { TestMarket } from "../kit/market.ts";
+import type { TrainingWatch } from "../kit/training-watch.ts";
 import { assertOneCurve, startLockstep } from "./lockstep.ts";
 
 /** No other test may use `provider` meanwhile. */
-export function testClusterFailures(network: NetworkFixture, provider: LocalProvider): void {
+export function testClusterFailures(network: TestMarket, provider: LocalProvider): void {
   describe("a training that may go on with one of two workers", { concurrency: 1 }, () => {
     let watch: TrainingWatch;
     before(async () => {
@@ -19,10 +20,10 @@ export function testClusterFailures(network: NetworkFixture, provider: LocalProv
     after(() => watch?.[Symbol.dispose]());
 
     it("goes on without worker 0 while there is no machine for another, and takes it back", async () => {
-      await setRoom(provider, false);
-      await Promise.all([watch.line(/^rank 0 of 1 on worker-1$/), network.killWorker(watch.run, 0)]);
+      await setSchedulable(provider, false);
+      await Promise.all([watch.line(/^rank 0 of 1 on worker-1$/), killWorker(network, watch.run, 0)]);
       await watch.progress();
-      await Promise.all([watch.line(/^rank 0 of 2 on worker-0$/), setRoom(provider, true)]);
+      await Promise.all([watch.line(/^rank 0 of 2 on worker-0$/), setSchedulable(provider, true)]);
       await watch.progress();
     });
 
@@ -54,7 +55,7 @@ export function testClusterFailures(network: NetworkFixture, provider: LocalProv
       });
       await network.untilLogged(run, "begun");
       const pod = await podOf(provider.kubeconfig, run.taskId);
-      await network.crash(provider);
+      await restartDaemon(network, provider);
       await network.exec(run, ["true"]); // the daemon has found its pod again
       assert.deepEqual(await podOf(provider.kubeconfig, run.taskId), pod);
       await network.exec(run, ["touch", "/output/go"]);

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { memorySink, placeOf, type Run, workersOf } from "@dekuper/client";
 import type { Digest } from "@dekuper/protocol";
 import { download } from "../../packages/client/src/data/download.ts";
-import type { NetworkFixture } from "../lib/network-fixture.ts";
-import { until } from "../lib/until.ts";
+import type { Consumer } from "../kit/consumer.ts";
+import { until } from "../kit/until.ts";
 
 /** Waits until the node's newest copy of a folder has a file with this text. */
 export async function untilCopied(
-  { session: { links, key } }: NetworkFixture,
+  { session: { links, key } }: Consumer,
   run: Run,
   folder: "output" | "checkpoint",
   path: string,

@@ -1,14 +1,15 @@
 /** A script that saves but never loads, on real pods: no kind of restart destroys what it had saved. */
+
 import assert from "node:assert/strict";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import { runJson } from "../lib/command-line.ts";
-import { FollowedRun } from "../lib/followed-run.ts";
-import { NetworkFixture } from "../lib/network-fixture.ts";
-import { until } from "../lib/until.ts";
+import { killDaemon, killWorker } from "../kit/faults.ts";
+import { FollowedRun } from "../kit/followed-run.ts";
+import { TestMarket } from "../kit/market.ts";
+import { until } from "../kit/until.ts";
 
-const network = await NetworkFixture.open({ providers: 2, images: ["busybox"] });
+const network = await TestMarket.open({ providers: 2, images: ["busybox"] });
 after(() => network[Symbol.asyncDispose]());
 
 /** Each start saves up to its last epoch and then rests. Only the first one comes far. */
@@ -29,8 +30,8 @@ async function atEpoch52(name: string): Promise<FollowedRun> {
 }
 
 async function untilSaved(run: FollowedRun, epoch: number): Promise<void> {
-  const [to, text] = [join(run.folder, "checkpoint"), `epoch ${epoch}\n`];
-  await until(text, async () => (await textAt(run.folder, "got/output/last.pt")) === text);
+  const [to, text] = [run.user.path("checkpoint"), `epoch ${epoch}\n`];
+  await until(text, async () => (await textAt(run.user.project, "got/output/last.pt")) === text);
   await until(`the checkpoint of ${text}`, async () => {
     await run.ask("fetch", ["--checkpoint", "--to", to]).catch(() => undefined);
     return (await textAt(to, "output/last.pt")) === text;
@@ -43,11 +44,11 @@ async function assertKept(run: FollowedRun, beforeFetch?: () => Promise<void>): 
   assert.match(run.command.stderr(), /steps began again at \d, but the run had reached step 52\./);
   await run.ask("stop");
   await run.command.ended;
-  assert.equal(await textAt(run.folder, "got/earlier-1/output/last.pt"), "epoch 52\n");
-  await rm(join(run.folder, "got"), { recursive: true });
-  await runJson(["copies", "clear", "--yes", "--json"], { env: run.env });
+  assert.equal(await textAt(run.user.project, "got/earlier-1/output/last.pt"), "epoch 52\n");
+  await rm(run.user.path("got"), { recursive: true });
+  await run.user.json("copies", "clear");
   await beforeFetch?.();
-  const to = join(run.folder, "earlier");
+  const to = run.user.path("earlier");
   assert.equal((await run.ask("fetch", ["--earlier", "--to", to])).step, 52);
   for (const folder of ["output", "checkpoint"])
     assert.equal(await textAt(to, folder, "last.pt"), "epoch 52\n");
@@ -56,7 +57,7 @@ async function assertKept(run: FollowedRun, beforeFetch?: () => Promise<void>): 
 describe("what a script that starts from zero had saved can be fetched", () => {
   it("after a lost pod, and a run can go on from it", async () => {
     await using run = await atEpoch52("lost-pod");
-    await network.killWorker(await run.record(), 0);
+    await killWorker(network, await run.record(), 0);
     await assertKept(run);
     const from = run.lines.length;
     run.follow("--resume", "--earlier");
@@ -67,6 +68,6 @@ describe("what a script that starts from zero had saved can be fetched", () => {
     await using run = await atEpoch52("moved");
     const old = await run.provider();
     await run.ask("move");
-    await assertKept(run, () => network.killDaemon(old));
+    await assertKept(run, () => killDaemon(network, old));
   });
 });

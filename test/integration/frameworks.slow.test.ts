@@ -1,16 +1,17 @@
 /** Third-party launchers and frameworks, with real torch. */
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { readTaskFile } from "@dekuper/client/node";
 import { pythonPackages } from "../../scripts/python-programs.ts";
-import { NetworkFixture } from "../lib/network-fixture.ts";
+import { TestMarket } from "../kit/market.ts";
 import { root } from "../lib/run-suite.ts";
 
 describe("a third-party framework", { timeout: 1_800_000 }, () => {
-  let network: NetworkFixture;
+  let network: TestMarket;
   before(async () => {
-    network = await NetworkFixture.open({ providers: 2, images: ["busybox", "torch"] });
+    network = await TestMarket.open({ providers: 2, images: ["busybox", "torch"] });
   });
   after(() => network?.[Symbol.asyncDispose]());
 

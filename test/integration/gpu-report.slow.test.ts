@@ -1,4 +1,5 @@
 /** `npm run test:gpu`, as far as simulated GPUs allow. */
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -11,7 +12,7 @@ import { binDir, cacheDir } from "../../devnet/kubernetes/test/integration/clust
 import { freePort } from "../../devnet/market/src/processes.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { pullImage, testOnGpus } from "../gpu/steps.ts";
-import { until } from "../lib/until.ts";
+import { until } from "../kit/until.ts";
 
 process.env.TMPDIR = tmpdir();
 

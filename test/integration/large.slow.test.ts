@@ -1,12 +1,13 @@
 /** Models under FSDP2 at two providers with two workers each, of which one provider is lost. */
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { pythonPackages } from "../../scripts/python-programs.ts";
 import { downloadModel } from "../cases/mirrors.ts";
-import { loseCluster } from "../lib/disasters.ts";
-import { FollowedRun } from "../lib/followed-run.ts";
-import { NetworkFixture } from "../lib/network-fixture.ts";
+import { loseProvider } from "../kit/faults.ts";
+import { FollowedRun } from "../kit/followed-run.ts";
+import { TestMarket } from "../kit/market.ts";
 import { root } from "../lib/run-suite.ts";
 
 const ENDED = /ended: rank (\d) of (\d+) bytes has (\w+) and (\[.*\]), loss (\S+) (\S+)/;
@@ -20,7 +21,7 @@ async function trainThroughALoss(
   resources: object,
   inputs: readonly string[] = [],
 ): Promise<number> {
-  await using network = await NetworkFixture.open({ providers: 3, images: ["busybox", "torch"] });
+  await using network = await TestMarket.open({ providers: 3, images: ["busybox", "torch"] });
   const task = {
     name: "large",
     template: "pytorch",
@@ -36,24 +37,23 @@ async function trainThroughALoss(
   await run.line(/^\W*(worker-)?0\W.*holding/, 0);
   await run.line(/^\W*(worker-)?2\W.*holding/, 0);
   const [lost, from] = [await run.provider(1), run.lines.length];
-  await network.killDaemon(lost);
-  await loseCluster(lost);
+  await loseProvider(network, lost);
   console.log(`${script}: ${lost.name} is lost`);
   await run.line(/provider 1 joins the run after [1-9]/, from);
   console.log(`${script}: its replacement has joined`);
   await run.consumer.exec(await run.record(), ["touch", "/tmp/go"]);
   await run.command.ended;
-  assert.equal(run.command.child.exitCode, 0, run.tail());
+  assert.equal(run.command.child.exitCode, 0, run.command.tail());
   assert.notEqual((await run.provider(1)).name, lost.name);
 
   const ends = run.lines.map(({ text }) => ENDED.exec(text)).filter((found) => found !== null);
-  assert.equal(ends.length, 4, run.tail());
-  assert.equal(new Set(ends.map(([, rank, , digest]) => `${rank} ${digest}`)).size, 2, run.tail());
+  assert.equal(ends.length, 4, run.command.tail());
+  assert.equal(new Set(ends.map(([, rank, , digest]) => `${rank} ${digest}`)).size, 2, run.command.tail());
   for (const [line, rank, , , large, before, after] of ends) {
     const ours: number[] = JSON.parse(`${large}`);
     const theirs: number[] = JSON.parse(`${ends.find((end) => end[1] === rank)?.[4]}`);
     const apart = ours.filter((weight, at) => !(Math.abs(Number(theirs[at]) / weight - 1) <= ROUNDING));
-    assert.deepEqual([ours.length, apart], [theirs.length, []], run.tail());
+    assert.deepEqual([ours.length, apart], [theirs.length, []], run.command.tail());
     assert.ok(Number(after) < 0.9 * Number(before), line);
   }
   return Number(ends[0]?.[2]);

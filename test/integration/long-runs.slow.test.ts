@@ -1,4 +1,5 @@
 /** Runs that outlive their providers, through the command. The market has a network namespace, in which a bucket can have a public address. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { globSync, statSync } from "node:fs";
@@ -7,22 +8,21 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { moveRun } from "@dekuper/client";
-import { checkpointBucket, loadTask } from "@dekuper/client/node";
+import { checkpointBucket } from "@dekuper/client/node";
 import { DekuperError, NO_COPY } from "@dekuper/protocol";
-import { isAlive } from "../../cli/src/processes.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
 import { BUCKETS, enterOwnNetwork } from "../cases/own-internet.ts";
-import { start } from "../lib/command-line.ts";
-import { asOwner, FollowedRun } from "../lib/followed-run.ts";
-import { NetworkFixture } from "../lib/network-fixture.ts";
-import { until } from "../lib/until.ts";
+import { drain, killDaemon, restartDaemon } from "../kit/faults.ts";
+import { FollowedRun } from "../kit/followed-run.ts";
+import { TestMarket } from "../kit/market.ts";
+import { until } from "../kit/until.ts";
 import { installMinio } from "../provider/programs.ts";
 import { startMinio } from "./minio.ts";
 import { assertNoStepLost, counter } from "./moves.ts";
 
 await installMinio();
 await enterOwnNetwork();
-const network = await NetworkFixture.open({ providers: 3, images: ["busybox"] });
+const network = await TestMarket.open({ providers: 3, images: ["busybox"] });
 const minio = await startMinio(network.state.path("minio"), BUCKETS);
 after(async () => {
   await minio.close();
@@ -39,13 +39,7 @@ async function started(task: ReturnType<typeof counter>, env = {}) {
 async function bySdk(run: FollowedRun) {
   const { session } = run.consumer;
   const record = await run.record();
-  const task = await loadTask({
-    ...session,
-    runs: session,
-    network: session.market.network,
-    path: join(run.folder, "task.yaml"),
-    salt: record.spec.salt,
-  });
+  const task = await run.consumer.load(run.user.path("task.yaml"), {}, { salt: record.spec.salt });
   return { ...session, store: session.runs, run: record, task };
 }
 
@@ -64,7 +58,7 @@ describe("a move", { concurrency: 3 }, () => {
   it("passes the state from node to node, with the run's volume, and `logs -f` follows it", async () => {
     const before = `${WEIGHTS}; echo x >> /data/starts; echo starts $(wc -l < /data/starts)`;
     await using run = await started(counter("direct", { volumes: { data: "/data" } }, { before }));
-    const logs = start("dekuper", ["logs", "direct", "-f"], run.env);
+    const logs = run.user.start("logs", "direct", "-f");
     await logs.until(/starts 1/);
     const options = await bySdk(run);
     let bytes = 0;
@@ -149,15 +143,15 @@ describe("a move", { concurrency: 3 }, () => {
     const [first, second] = network.record.providers.map(({ operator }) => operator.address);
     const task = counter("bound", { only: [first, second] });
     await using run = await started(task);
-    const refusalOf = async ({ env }: FollowedRun, ...flags: string[]) => {
-      const command = start("dekuper", ["move", "bound", ...flags], env);
+    const refusalOf = async ({ user }: FollowedRun, ...flags: string[]) => {
+      const command = user.start("move", "bound", ...flags);
       assert.notEqual(await command.ended, 0);
       return command.stderr().replace(/\s+/g, " ");
     };
     const refusal = (...flags: string[]) => refusalOf(run, ...flags);
-    const asked = start("terminal", [`"${process.execPath}" cli/bin/dekuper.mjs move bound`], run.env);
+    const asked = run.user.startOnTerminal("move", "bound");
     await asked.until(/costs .* an hour instead of .*Move there\?/s);
-    asked.child.stdin?.write("n\r");
+    asked.type("n\r");
     assert.notEqual(await asked.ended, 0);
     assert.match(await refusal("--to", "provider3"), /`only` does not name.* hint: The run stays/);
     assert.match(await refusal("--to", (await run.provider()).name), /at that provider already/);
@@ -180,8 +174,7 @@ describe("a move", { concurrency: 3 }, () => {
 
 describe("checkpoints in a bucket", () => {
   const checkpoints = "s3://mine/my runs/";
-  const heldHere = (run: FollowedRun) =>
-    globSync("**/checkpoints/**/0x*/*/0x*", { cwd: run.consumer.stateDir });
+  const heldHere = (run: FollowedRun) => globSync("**/checkpoints/**/0x*/*/0x*", { cwd: run.user.stateDir });
   const nextUpload = async (run: FollowedRun) => {
     const since = Date.now() / 1000;
     await until(
@@ -228,14 +221,14 @@ describe("checkpoints in a bucket", () => {
     await nextUpload(run);
     await run.switchOff();
     const lost = await run.provider();
-    await network.crash(lost);
+    await restartDaemon(network, lost);
     await nextUpload(run);
     run.follow();
     await run.line(/^step 3$/);
     const reached = (await run.status()).attempts?.at(-1)?.steps?.last ?? assert.fail();
     await nextUpload(run);
-    await writeFile(join(run.folder, "code"), "edited since");
-    await network.killDaemon(lost);
+    await writeFile(run.user.path("code"), "edited since");
+    await killDaemon(network, lost);
     try {
       const { text } = await run.line(/^began after [1-9]/);
       assert.ok(Number(text.split(" ")[2]) >= reached, `${text}, but ${reached} was saved`);
@@ -259,12 +252,12 @@ describe("checkpoints in a bucket", () => {
     await until("the last upload", async () => (await run.status()).bucket?.grantedAt === 0);
     assert.deepEqual(heldHere(run), []);
     const gone = await run.provider();
-    await network.killDaemon(gone);
+    await killDaemon(network, gone);
     try {
       const { path } = await run.ask<{ path: string }>("fetch", [
         "--checkpoint",
         "--to",
-        join(run.folder, "fetched"),
+        run.user.path("fetched"),
       ]);
       assert.equal(await readFile(join(path, "n"), "utf8"), `${last}\n`);
       run.follow("--resume");
@@ -281,7 +274,7 @@ describe("checkpoints in a bucket", () => {
       await run.command.until(/cannot write to the bucket: 127.0.0.1:9000 leads to/);
       const sizes = () =>
         heldHere(run).map(
-          (file) => statSync(join(run.consumer.stateDir, file), { throwIfNoEntry: false })?.size ?? 0,
+          (file) => statSync(join(run.user.stateDir, file), { throwIfNoEntry: false })?.size ?? 0,
         );
       await until("a copy", () => sizes().reduce((sum, size) => sum + size, 0) > 20e6);
     } finally {
@@ -295,14 +288,10 @@ describe("a follower", () => {
     it(`moves the run unasked when its provider drains by ${by}`, async () => {
       await using run = await started(counter("drained"));
       const old = await run.provider();
-      await asOwner(old, "drain", "--by", by);
-      try {
-        await run.line(/^began after [1-9]/, 0);
-        assert.notEqual((await run.provider()).name, old.name);
-        await assertNoStepLost(run);
-      } finally {
-        await asOwner(old, "resume");
-      }
+      await using _ = await drain(old, by);
+      await run.line(/^began after [1-9]/, 0);
+      assert.notEqual((await run.provider()).name, old.name);
+      await assertNoStepLost(run);
     });
 
   it("stops nothing when its line is broken: first to the nodes, then for over two minutes to the chain too", async () => {
@@ -344,9 +333,7 @@ describe("a follower", () => {
     await until("40 s of steps", async () => ((await run.status()).attempts?.[0]?.steps?.last ?? 0) > 80);
     run.command.child.kill("SIGCONT");
     await run.line(/^step 90$/);
-    const { identity } = network.process(`${provider.name} daemon`);
-    process.kill(identity.pid, "SIGTERM");
-    await until("the daemon's end", () => !isAlive(identity));
+    await killDaemon(network, provider, "SIGTERM");
     await run.command.until(/The node does not answer/);
     assert.deepEqual(await links.ask(witness, "probe", { node }), { isGone: false });
     await startDaemon(network.state, provider);

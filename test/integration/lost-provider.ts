@@ -1,13 +1,14 @@
 /** A provider loses its power while it has three runs. */
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { type Run, stopRun, watchRun } from "@dekuper/client";
 import { folderSink, loadTask } from "@dekuper/client/node";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
-import { loseCluster } from "../lib/disasters.ts";
-import type { NetworkFixture } from "../lib/network-fixture.ts";
-import type { TrainingWatch } from "../lib/training-watch.ts";
+import { loseProvider } from "../kit/faults.ts";
+import type { TestMarket } from "../kit/market.ts";
+import type { TrainingWatch } from "../kit/training-watch.ts";
 import { assertOneCurve, startLockstep } from "./lockstep.ts";
 import { countingProject } from "./resume.ts";
 
@@ -15,7 +16,7 @@ import { countingProject } from "./resume.ts";
 const LOST_AFTER = 15;
 
 /** `lost` must be the cheapest provider, so that it has worker 0. The market needs a third one. */
-export function testLostProvider(network: NetworkFixture, lost: LocalProvider, other: LocalProvider): void {
+export function testLostProvider(network: TestMarket, lost: LocalProvider, other: LocalProvider): void {
   describe("when its provider is lost", { concurrency: true }, () => {
     const { market, links, key, token } = network.session;
     const project = countingProject("lost", { duration: "30m" });
@@ -42,8 +43,7 @@ export function testLostProvider(network: NetworkFixture, lost: LocalProvider, o
       ]);
       assert.equal(network.providerOf(across.run).name, lost.name);
       await alone.keptCheckpoint();
-      await network.killDaemon(lost);
-      await loseCluster(lost);
+      await loseProvider(network, lost);
     });
     after(() => {
       for (const watch of [alone, across]) watch?.[Symbol.dispose]();

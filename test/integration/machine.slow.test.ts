@@ -1,17 +1,21 @@
 /** Tasks that name only their GPUs, on real pods with real torch. `packages/client/test/fit.test.ts` has the rules. */
+
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it, type TestContext } from "node:test";
 import type { RunHandle } from "@dekuper/client";
 import { connect } from "@dekuper/client/node";
-import { NetworkFixture } from "../lib/network-fixture.ts";
+import { TestMarket } from "../kit/market.ts";
 
-const network = await NetworkFixture.open({ providers: 2, images: ["busybox", "torch"] });
+const network = await TestMarket.open({ providers: 2, images: ["busybox", "torch"] });
 after(() => network[Symbol.asyncDispose]());
 
 async function aUser(t: TestContext) {
-  const { stateDir, session } = await network.consumer();
+  const {
+    user: { stateDir },
+    session,
+  } = await network.consumer();
   const dekuper = await connect({ network: network.record.network, key: session.key, stateFolder: stateDir });
   t.after(() => dekuper.close());
   const path = join(stateDir, "task.yaml");

@@ -2,9 +2,10 @@
  * A task's failures, in one market with a real chain and three real clusters. Tests run side by side as long as
  * each one harms only a provider of its own. Choose some with `--test-name-pattern`.
  */
+
 import assert from "node:assert/strict";
 import { after, describe } from "node:test";
-import { NetworkFixture } from "../lib/network-fixture.ts";
+import { TestMarket } from "../kit/market.ts";
 import { testChainOutage, testMoneyRunningOut } from "./chain.ts";
 import { testClusterFailures } from "./cluster-failures.ts";
 import { testLostProvider } from "./lost-provider.ts";
@@ -12,7 +13,7 @@ import { testCutOff, testTwoProviders } from "./providers.ts";
 import { testResumeElsewhere } from "./resume.ts";
 import { testTorch } from "./training.ts";
 
-const network = await NetworkFixture.open({ providers: 3, images: ["busybox", "torch"] });
+const network = await TestMarket.open({ providers: 3, images: ["busybox", "torch"] });
 after(() => network[Symbol.asyncDispose]());
 const [first, second, third] = network.record.providers;
 assert.ok(first && second && third);

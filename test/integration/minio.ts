@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { until } from "../lib/until.ts";
+import { until } from "../kit/until.ts";
 import { installMinio } from "../provider/programs.ts";
 
 /** Starts MinIO with the bucket `mine`. Unlike moto, it checks signatures and their expiry. */

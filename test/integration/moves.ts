@@ -1,11 +1,11 @@
 /** A run changes its provider by `dekuper move`. */
+
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
-import { join } from "node:path";
 import { it } from "node:test";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
-import { FollowedRun } from "../lib/followed-run.ts";
-import type { NetworkFixture } from "../lib/network-fixture.ts";
+import { FollowedRun } from "../kit/followed-run.ts";
+import type { TestMarket } from "../kit/market.ts";
 
 const SAVE = "echo $n > $CHECKPOINT_DIR/n.new; mv $CHECKPOINT_DIR/n.new $CHECKPOINT_DIR/n";
 
@@ -25,8 +25,8 @@ ${SAVE}`;
 /** Lets a counter end, and checks that it made each step exactly once. */
 export async function assertNoStepLost(run: FollowedRun) {
   await run.consumer.exec(await run.record(), ["touch", "/tmp/end"]);
-  assert.equal(await run.command.ended, 0, run.tail());
-  const made = (await readFile(join(run.folder, "got/output/made"), "utf8")).trim().split("\n").map(Number);
+  await run.command.output();
+  const made = run.user.read("got/output/made").trim().split("\n").map(Number);
   assert.deepEqual(
     made,
     made.map((_, at) => at + 1),
@@ -34,7 +34,7 @@ export async function assertNoStepLost(run: FollowedRun) {
   return made;
 }
 
-export function testMove(network: NetworkFixture, ...providers: LocalProvider[]): void {
+export function testMove(network: TestMarket, ...providers: LocalProvider[]): void {
   it("a run moves with its checkpoint, its files and the inputs of its start, loses no step, and ends the old lease last", async () => {
     const only = providers.map(({ operator }) => operator.address);
     await using run = await FollowedRun.start(network, {
@@ -44,7 +44,7 @@ export function testMove(network: NetworkFixture, ...providers: LocalProvider[])
     await run.line(/^step 5$/);
     const [old, at] = [await run.provider(), run.lines.length];
     const other = providers.find(({ name }) => name !== old.name)?.name ?? "";
-    await writeFile(join(run.folder, "code"), "edited since\n");
+    await writeFile(run.user.path("code"), "edited since\n");
     assert.equal((await run.ask("move", ["--to", other])).provider, other);
     await run.line(/^as it was sent$/, at);
     await run.line(/^began after [1-9]/, at);
@@ -54,7 +54,7 @@ export function testMove(network: NetworkFixture, ...providers: LocalProvider[])
     assert.match(run.command.stderr(), /has moved from \w+ to \w+, with its checkpoint and files/);
     assert.match(run.command.stdout(), new RegExp(`paid .* to ${old.name} and ${other}`));
     const logs = await Promise.all(
-      ["earlier-logs/1/worker-0", "log"].map((path) => readFile(join(run.folder, "got", path), "utf8")),
+      ["earlier-logs/1/worker-0", "log"].map((path) => readFile(run.user.path("got", path), "utf8")),
     );
     assert.deepEqual(
       logs

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { after, describe } from "node:test";
-import { NetworkFixture } from "../lib/network-fixture.ts";
+import { TestMarket } from "../kit/market.ts";
 import { testKeptMachine, testNextRun } from "./next-run.ts";
 
-const network = await NetworkFixture.open({ providers: 2, images: ["busybox"] });
+const network = await TestMarket.open({ providers: 2, images: ["busybox"] });
 after(() => network[Symbol.asyncDispose]());
 const [first, second] = network.record.providers;
 assert.ok(first && second);

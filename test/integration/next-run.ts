@@ -5,29 +5,25 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { identify } from "../../cli/src/processes.ts";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
-import { startProgram } from "../lib/command-line.ts";
+import type { TestMarket } from "../kit/market.ts";
+import type { Env } from "../kit/program.ts";
+import { until } from "../kit/until.ts";
 import { filesWith } from "../lib/leftovers.ts";
-import type { NetworkFixture } from "../lib/network-fixture.ts";
 import { root } from "../lib/run-suite.ts";
-import { until } from "../lib/until.ts";
 
 const USUAL = { name: "loop", template: "batch", cpu: 1, memory: "64Mi", storage: "128Mi", duration: "20m" };
 
 /** Makes a project of a new account, in a folder that is called the same for each. */
-async function aProject(network: NetworkFixture) {
+async function aProject(network: TestMarket) {
   const own = await network.consumer();
-  const cwd = join(own.stateDir, "project");
+  const cwd = join(own.user.stateDir, "project");
   mkdirSync(cwd);
   const write = (name: string, content: string | Buffer) => writeFileSync(join(cwd, name), content);
-  const start = (args: readonly string[], more: Readonly<Record<string, string>> = {}) => {
-    const words = [join(root, "cli", "bin", "dekuper.mjs"), "--yes", ...args];
-    const env = { DEKUPER_STATE: own.stateDir, XDG_RUNTIME_DIR: own.stateDir, ...more };
-    return startProgram(process.execPath, words, { cwd, env });
-  };
+  const user = own.user.with({ project: cwd, env: { XDG_RUNTIME_DIR: own.user.stateDir } });
+  const start = (args: readonly string[], env?: Env) => user.with({ env }).start("--yes", ...args);
   const dekuper = async (args: readonly string[], exitCode = 0) => {
     const command = start(args);
-    assert.equal(await command.ended, exitCode, command.stderr() + command.stdout());
-    return { text: command.stdout(), notes: command.stderr() };
+    return { text: await command.output(exitCode), notes: command.stderr() };
   };
   const json = async (args: readonly string[], exitCode = 0) =>
     JSON.parse((await dekuper([...args, "--json"], exitCode)).text);
@@ -42,7 +38,7 @@ async function aProject(network: NetworkFixture) {
 const only = ({ operator }: LocalProvider) => ["--only", operator.address];
 
 /** The project's next run: what it need not send, what it finds, and the machine that waits for it. */
-export function testNextRun(network: NetworkFixture, first: LocalProvider, second: LocalProvider): void {
+export function testNextRun(network: TestMarket, first: LocalProvider, second: LocalProvider): void {
   it("keeps inputs, caches and a volume for the project alone, and moves only the volume to another provider", async () => {
     const { own, cwd, write, dekuper, json, run } = await aProject(network);
     write("data.bin", randomBytes(24 * 2 ** 20));
@@ -91,7 +87,7 @@ export function testNextRun(network: NetworkFixture, first: LocalProvider, secon
   });
 }
 
-export function testKeptMachine(network: NetworkFixture, provider: LocalProvider): void {
+export function testKeptMachine(network: TestMarket, provider: LocalProvider): void {
   it("keeps its machine after a failure, and the next runs start there without an order", async () => {
     const { own, cwd, write, dekuper, json, run } = await aProject(network);
     const task = {
@@ -168,7 +164,7 @@ export function testKeptMachine(network: NetworkFixture, provider: LocalProvider
     const { own, write, start, dekuper, json, run } = await aProject(network);
     const flags = ["--keep", "30m", ...only(provider)];
     const hasStandby = () =>
-      globSync("dekuper-*/*-*", { cwd: own.stateDir }).some((name) => !name.includes("."));
+      globSync("dekuper-*/*-*", { cwd: own.user.stateDir }).some((name) => !name.includes("."));
     /** Starts a run that waits for the file `go`, and returns the process that supervises it. */
     const begin = async (WORD: string, ...more: string[]) => {
       await until("a standby listens", hasStandby);

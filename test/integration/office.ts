@@ -1,4 +1,5 @@
 /** A company's network: a namespace whose only way out is Debian's tinyproxy. */
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, readFile, writeFile } from "node:fs/promises";
@@ -7,8 +8,8 @@ import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { LOCAL_MARKET } from "@dekuper/protocol";
 import { freePort } from "../../devnet/market/src/processes.ts";
-import { type CommandLine, startProgram } from "../lib/command-line.ts";
-import { until } from "../lib/until.ts";
+import { Program } from "../kit/program.ts";
+import { until } from "../kit/until.ts";
 import { installTinyproxy } from "../provider/programs.ts";
 
 export const PROXY = "127.0.0.1:3128";
@@ -19,7 +20,7 @@ const HOLDER = `const server = require("node:net").createServer().listen(3128, "
 
 export interface Office extends Disposable {
   /** Runs a script of `sh` in the namespace. */
-  run(script: string, env: Readonly<Record<string, string>>): CommandLine;
+  run(script: string, env: Readonly<Record<string, string>>): Program;
   /** How many tunnels the proxy has opened to a port. */
   tunnelsTo(port: number): Promise<number>;
 }
@@ -52,7 +53,7 @@ export async function openOffice(parent: string, ports: readonly number[]): Prom
   server.on("connection", (near) => pipeline(near, connect(port, "127.0.0.1"), near, () => undefined));
   return {
     run: (script, env) =>
-      startProgram("nsenter", [`--net=/proc/${holder.pid}/ns/net`, "sh", "-ec", script], { env, cwd }),
+      new Program("nsenter", [`--net=/proc/${holder.pid}/ns/net`, "sh", "-ec", script], { env, cwd }),
     tunnelsTo: async (to) => (await log()).split(`CONNECT ${LOCAL_MARKET.host}:${to} `).length - 1,
     [Symbol.dispose]() {
       server.close();

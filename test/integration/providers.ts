@@ -1,17 +1,18 @@
 /** Runs whose workers are in the clusters of two providers. */
+
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { stopRun } from "@dekuper/client";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { CUT_OFF_SECONDS } from "../../oracle/src/plan/sites.ts";
-import { blockPorts, killDoor } from "../lib/disasters.ts";
-import type { NetworkFixture } from "../lib/network-fixture.ts";
-import type { TrainingWatch } from "../lib/training-watch.ts";
+import { blockPorts, killMeshRelay, passTime, restartDaemon } from "../kit/faults.ts";
+import type { TestMarket } from "../kit/market.ts";
+import type { TrainingWatch } from "../kit/training-watch.ts";
 import { assertOneCurve, startLockstep } from "./lockstep.ts";
 
 /** Cuts the line between a run's providers until both have noticed it and `meanwhile` has returned. */
 async function partition(
-  network: NetworkFixture,
+  network: TestMarket,
   watch: TrainingWatch,
   how: "drop" | "reject",
   meanwhile: () => Promise<void>,
@@ -26,7 +27,7 @@ async function partition(
 }
 
 /** No other test may use `harmed` meanwhile, nor the mesh relay of `other`. */
-export function testTwoProviders(network: NetworkFixture, harmed: LocalProvider, other: LocalProvider): void {
+export function testTwoProviders(network: TestMarket, harmed: LocalProvider, other: LocalProvider): void {
   const at = [harmed, other];
 
   it("a training stands still in both halves of a partition, and keeps its connection when that heals", async () => {
@@ -65,8 +66,8 @@ print(dist.get_world_size(), "processes,", int(total.max()), "in all")
         summed.add(event.rank);
       return summed.size === 2;
     });
-    await killDoor(network.process(`${harmed.name} daemon`).identity.pid);
-    await network.crash(harmed);
+    await killMeshRelay(network, harmed);
+    await restartDaemon(network, harmed);
     await network.exec(run, ["touch", "/output/go"]);
     await network.untilLogged(run, "again");
     const { market, links } = network.session;
@@ -77,12 +78,12 @@ print(dist.get_world_size(), "processes,", int(total.max()), "in all")
 }
 
 /** Moves the chain's clock forward. */
-export function testCutOff(network: NetworkFixture, ...at: readonly LocalProvider[]): void {
+export function testCutOff(network: TestMarket, ...at: readonly LocalProvider[]): void {
   it("both halves of a partition stop their pay after ten minutes, and go on from their checkpoints", async () => {
     using watch = await startLockstep(network, at);
     const { run } = watch;
     await partition(network, watch, "reject", async () => {
-      await network.pass(CUT_OFF_SECONDS);
+      await passTime(network, CUT_OFF_SECONDS);
       const ends = () => watch.lines.filter((line) => line.includes("out of reach for 10 minutes"));
       await watch.until("end of both", () => ends().length === 2);
     });

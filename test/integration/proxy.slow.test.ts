@@ -1,4 +1,5 @@
 /** The command where a proxy is the only way out: in a pod, and in a company's network. */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,11 +8,11 @@ import { hiringTask } from "@dekuper/client";
 import { LOCAL_MARKET } from "@dekuper/protocol";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { startWebhook } from "../../packages/client/test/webhook-server.ts";
-import { NetworkFixture } from "../lib/network-fixture.ts";
+import { TestMarket } from "../kit/market.ts";
 import { root } from "../lib/run-suite.ts";
 import { openOffice, PROXY } from "./office.ts";
 
-const network = await NetworkFixture.open({ providers: 2, images: ["busybox", "dekuper"] });
+const network = await TestMarket.open({ providers: 2, images: ["busybox", "dekuper"] });
 after(() => network[Symbol.asyncDispose]());
 const market = network.record.network;
 const [first, second] = network.record.providers as [LocalProvider, LocalProvider];
@@ -85,7 +86,7 @@ describe("the command behind tinyproxy", () => {
       `${begin}; ${hiring({ notify }).trim()}`,
       await envWith(`http://ada:secret@${PROXY}`),
     );
-    assert.equal(await command.ended, 0, command.stderr());
+    await command.output();
     assert.match(command.stdout(), /the inner task run2/);
     assert.partialDeepStrictEqual(webhook.got, [{ event: "ended" }]);
     assert.ok((await office.tunnelsTo(parts)) > 1, "uploads and downloads have lines of their own");

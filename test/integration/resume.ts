@@ -1,4 +1,5 @@
 /** A script that knows nothing of Dekuper goes on in other pods, at other providers. */
+
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -7,8 +8,7 @@ import { findSavedWork, prepareTask, resumeTask } from "@dekuper/client";
 import { parseTaskFile } from "@dekuper/protocol";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { start } from "../lib/command-line.ts";
-import type { NetworkFixture } from "../lib/network-fixture.ts";
+import type { TestMarket } from "../kit/market.ts";
 
 /** Counts its starts at three places, and waits for its end after the first. */
 const SCRIPT = `mkdir -p out
@@ -33,13 +33,13 @@ export function countingProject(name: string, more: { duration: string; gpu?: st
 }
 
 /** `gpu` chooses the provider. */
-export function testResumeByCommand(network: NetworkFixture, gpu: string): void {
+export function testResumeByCommand(network: TestMarket, gpu: string): void {
   it("goes on with --resume after its time limit, with a longer one and a changed input", async () => {
     const limited = countingProject("limited", { duration: "8s", gpu });
     const file = join(limited, "task.yaml");
+    const { user } = await network.consumer();
     const run = async (...more: string[]) => {
-      const args = ["run", file, "--yes", "--wait", "--to", join(limited, "got"), ...more];
-      const command = start("dekuper", args, { DEKUPER_STATE: network.stateDir });
+      const command = user.start("run", file, "--yes", "--wait", "--to", join(limited, "got"), ...more);
       return { code: await command.ended, shown: command.stdout() + command.stderr() };
     };
     assert.match((await run()).shown, /time limit.*--resume/s);
@@ -52,7 +52,7 @@ export function testResumeByCommand(network: NetworkFixture, gpu: string): void 
   });
 }
 
-export function testResumeElsewhere(network: NetworkFixture, from: LocalProvider, to: LocalProvider): void {
+export function testResumeElsewhere(network: TestMarket, from: LocalProvider, to: LocalProvider): void {
   it("gets each worker's files from the earlier node to another provider, although nobody followed the run", async () => {
     const { market, links, key, token } = network.session;
     const command = `if [ -e sum ]; then md5sum -c sum && cat rank $CHECKPOINT_DIR/* > /output/found

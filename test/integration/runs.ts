@@ -1,28 +1,29 @@
 /** Complete runs on a real chain and a real cluster, with failures that concern only one run. */
+
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { it } from "node:test";
 import { fetchCheckpoint, memorySink, placeOf, stopRun } from "@dekuper/client";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
-import { start } from "../lib/command-line.ts";
+import { killWorker } from "../kit/faults.ts";
+import type { TestMarket } from "../kit/market.ts";
 import { filesWith } from "../lib/leftovers.ts";
-import type { NetworkFixture } from "../lib/network-fixture.ts";
 import { untilCopied } from "./copies.ts";
 
-export function testRuns(shared: NetworkFixture, provider: LocalProvider): void {
+export function testRuns(network: TestMarket, provider: LocalProvider): void {
   const at = [provider];
 
   it("carries inputs in and output out, and costs the seconds that it ran", async () => {
-    await using network = await shared.consumer();
-    const { market, key } = network.session;
+    await using consumer = await network.consumer();
+    const { market, key } = consumer.session;
     const { address } = key.account;
     const before = await market.account(address);
-    const run = await network.start({
+    const run = await consumer.start({
       at,
       inputs: { "words.txt": "one two three\n" },
       script: "wc -w < /input/words.txt > /output/count; mkdir /output/d; echo x > /output/d/x; echo counted",
     });
-    const { statement, output, log } = await network.result(run);
+    const { statement, output, log } = await consumer.result(run);
     assert.equal(statement.outcome, "Success");
     assert.deepEqual(Object.fromEntries(output), { count: "3\n", "d/x": "x\n" });
     assert.equal(log, "counted\n");
@@ -35,15 +36,15 @@ export function testRuns(shared: NetworkFixture, provider: LocalProvider): void 
   });
 
   it("leaves nothing readable on the node's disk: command, environment, inputs, output and log", async () => {
-    await using network = await shared.consumer();
+    await using consumer = await network.consumer();
     const secret = `secret-${randomBytes(8).toString("hex")}`;
-    const run = await network.start({
+    const run = await consumer.start({
       at,
       inputs: { "data.txt": `${secret}-input\n` },
       script: `: ${secret}-script; cp /input/data.txt /output/data; echo "$MARK" > /output/env; echo ${secret}-log`,
       more: { env: { MARK: `${secret}-env` } },
     });
-    const { output, log } = await network.result(run);
+    const { output, log } = await consumer.result(run);
     assert.deepEqual([output.get("data"), output.get("env")], [`${secret}-input\n`, `${secret}-env\n`]);
     assert.equal(log, `${secret}-log\n`);
     for (const part of ["input", "env", "script", "log"])
@@ -51,72 +52,72 @@ export function testRuns(shared: NetworkFixture, provider: LocalProvider): void 
   });
 
   it("keeps the output of a pod that is lost, ends its shell, and shows the restart", async () => {
-    await using network = await shared.consumer();
-    const run = await network.start({
+    await using consumer = await network.consumer();
+    const run = await consumer.start({
       at,
       script:
         "echo $ATTEMPT >> /output/attempts; echo $ATTEMPT >> epochs; until [ -e /tmp/go ]; do sleep 0.1; done",
     });
-    await untilCopied(network, run, "output", "epochs", "1\n");
+    await untilCopied(consumer, run, "output", "epochs", "1\n");
     const { node, ...worker } = placeOf(run, 0, 1);
-    const shell = await network.session.links.shell(node, { ...worker, command: ["sleep", "600"] });
+    const shell = await consumer.session.links.shell(node, { ...worker, command: ["sleep", "600"] });
     const ended = assert.rejects(shell.pieces().next(), { message: /its pod was replaced/ });
-    await network.killWorker(run, 0);
+    await killWorker(consumer, run, 0);
     await ended;
     shell.close();
-    await network.until(
+    await consumer.until(
       run,
       (event) =>
         event.kind === "status" && event.status.attempt === 2 && event.status.workers[0] === "running",
     );
-    await network.exec(run, ["touch", "/tmp/go"]);
-    const { output } = await network.result(run);
-    const show = start("dekuper", ["show", run.taskId], { DEKUPER_STATE: network.stateDir });
-    assert.equal(await show.ended, 0, show.stderr());
+    await consumer.exec(run, ["touch", "/tmp/go"]);
+    const { output } = await consumer.result(run);
+    const show = consumer.user.start("show", run.taskId);
+    await show.output();
     assert.match(show.stdout(), /^restarts +1$/m);
     assert.deepEqual(Object.fromEntries(output), { attempts: "1\n2\n", epochs: "1\n2\n" });
   });
 
   it("keeps the whole copies of files that a stop leaves half-written", async () => {
-    await using network = await shared.consumer();
-    const run = await network.start({
+    await using consumer = await network.consumer();
+    const run = await consumer.start({
       at,
       script: `echo whole | tee last.pt > /checkpoint/last.pt; until [ -e /tmp/go ]; do sleep 0.1; done
         exec 3> last.pt 4> /checkpoint/last.pt; echo half >&3; echo half >&4; echo saving; sleep 600`,
     });
     for (const folder of ["output", "checkpoint"] as const)
-      await untilCopied(network, run, folder, "last.pt", "whole\n");
-    await network.exec(run, ["touch", "/tmp/go"]);
-    await network.untilLogged(run, "saving");
-    const { market, links } = network.session;
+      await untilCopied(consumer, run, folder, "last.pt", "whole\n");
+    await consumer.exec(run, ["touch", "/tmp/go"]);
+    await consumer.untilLogged(run, "saving");
+    const { market, links } = consumer.session;
     await stopRun({ market, links, run });
-    const { output, log } = await network.result(run);
+    const { output, log } = await consumer.result(run);
     assert.equal(output.get("last.pt"), "whole\n");
     assert.match(log, /last.pt was half-written/);
-    await untilCopied(network, run, "checkpoint", "last.pt", "whole\n");
+    await untilCopied(consumer, run, "checkpoint", "last.pt", "whole\n");
   });
 
   it("ends when the consumer stops it, and delivers what it has written", async () => {
-    await using network = await shared.consumer();
-    const { market, links } = network.session;
-    const run = await network.start({
+    await using consumer = await network.consumer();
+    const { market, links } = consumer.session;
+    const run = await consumer.start({
       at,
       script:
         "trap 'echo 7 > $CHECKPOINT_DIR/step; exit 0' TERM; echo begun > /output/x; echo begun; sleep 600",
     });
-    await network.untilLogged(run, "begun");
+    await consumer.untilLogged(run, "begun");
     await stopRun({ market, links, run });
-    const { statement, output } = await network.result(run);
+    const { statement, output } = await consumer.result(run);
     assert.equal(statement.outcome, "Stopped");
     const sink = memorySink();
-    await fetchCheckpoint({ ...network.session, run, sink });
+    await fetchCheckpoint({ ...consumer.session, run, sink });
     assert.deepEqual([...sink.files.keys()], ["step"]);
     assert.equal(output.get("x"), "begun\n");
   });
 
   it("splits the files of examples/batch among its workers", async () => {
-    await using network = await shared.consumer();
-    const { output } = await network.result(await network.startExample("batch", {}, at));
+    await using consumer = await network.consumer();
+    const { output } = await consumer.result(await consumer.startExample("batch", {}, at));
     const files = [
       "amsterdam.json",
       "cadiz.json",

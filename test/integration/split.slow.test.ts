@@ -1,17 +1,16 @@
 /** Inputs with `split`, through the command and on real pods. */
+
 import assert from "node:assert/strict";
 import { hash, randomBytes } from "node:crypto";
-import { readFile, rm, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { rm, writeFile } from "node:fs/promises";
 import { after, describe, it } from "node:test";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { start } from "../lib/command-line.ts";
-import { FollowedRun } from "../lib/followed-run.ts";
-import { NetworkFixture } from "../lib/network-fixture.ts";
-import { until } from "../lib/until.ts";
+import { FollowedRun } from "../kit/followed-run.ts";
+import { TestMarket } from "../kit/market.ts";
+import { until } from "../kit/until.ts";
 import { counter } from "./moves.ts";
 
-const network = await NetworkFixture.open({ providers: 3, images: ["busybox"] });
+const network = await TestMarket.open({ providers: 3, images: ["busybox"] });
 after(() => network[Symbol.asyncDispose]());
 const [first, second] = network.record.providers.map(({ operator }) => operator.address);
 
@@ -35,13 +34,13 @@ function sharesOf(run: FollowedRun, workers: number, from = 0): Promise<string[]
   return until("the workers' lists", () => {
     const lists = run.lines.slice(from).flatMap(({ text }) => /has (\d: .*)/.exec(text)?.[1] ?? []);
     if (lists.length >= workers) return lists.sort();
-    assert.equal(run.command.child.exitCode, null, run.tail());
+    assert.equal(run.command.child.exitCode, null, run.command.tail());
     return undefined;
   });
 }
 
 async function ended(run: FollowedRun, ...words: string[]) {
-  const command = start("dekuper", [...words, join(run.folder, "task.yaml")], run.env);
+  const command = run.user.start(...words, run.user.path("task.yaml"));
   await command.ended;
   return command.stdout() + command.stderr();
 }
@@ -62,22 +61,22 @@ describe("a split input", { timeout: 1_200_000 }, () => {
     };
     await using run = await FollowedRun.start(network, { task, from: dataOf(10 * MiB) });
     assert.deepEqual(await sharesOf(run, 2), ["0: a d 0 wrong", "1: b c 0 wrong"]);
-    assert.equal(await run.command.ended, 0, run.tail());
+    await run.command.output();
     assert.match(
       await ended(run, "plan", "--verbose"),
       /split +worker-0 gets 2 files, 20.0 MiB\n +worker-1 gets 2 files/,
     );
 
-    for (const path of ["data/a", "got"]) await rm(join(run.folder, path), { recursive: true });
+    for (const path of ["data/a", "got"]) await rm(run.user.path(path), { recursive: true });
     const at = run.lines.length;
     run.follow();
     assert.deepEqual(await sharesOf(run, 2, at), ["0: b 0 wrong", "1: c d 0 wrong"]);
-    assert.equal(await run.command.ended, 0, run.tail());
+    await run.command.output();
     assert.equal((await run.record()).round, 2);
 
-    await writeFile(join(run.folder, "data/a"), randomBytes(10 * MiB));
+    await writeFile(run.user.path("data/a"), randomBytes(10 * MiB));
     await writeFile(
-      join(run.folder, "task.yaml"),
+      run.user.path("task.yaml"),
       JSON.stringify({
         ...task,
         inputs: ["data"],
@@ -99,9 +98,9 @@ describe("a split input", { timeout: 1_200_000 }, () => {
     await run.ask("stop");
     await run.command.ended;
 
-    const again = JSON.parse(await readFile(join(run.folder, "task.yaml"), "utf8"));
+    const again = JSON.parse(run.user.read("task.yaml"));
     await writeFile(
-      join(run.folder, "task.yaml"),
+      run.user.path("task.yaml"),
       JSON.stringify({ ...again, workers: 3, providers: 1, only: [second] }),
     );
     const resumed = run.lines.length;

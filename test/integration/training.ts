@@ -1,10 +1,12 @@
 /** The examples with real torch. Each import of it takes seconds, so there are only two runs. */
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { METRICS_FILE, type MetricPoint, readMetrics } from "@dekuper/protocol";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
-import type { NetworkFixture, TestResult } from "../lib/network-fixture.ts";
+import type { Consumer, TestResult } from "../kit/consumer.ts";
+import { killWorker } from "../kit/faults.ts";
 import { root } from "../lib/run-suite.ts";
 import { untilCopied } from "./copies.ts";
 
@@ -13,7 +15,7 @@ const IN_TWO_HALVES = `set -e
 STEPS=$((ATTEMPT == 1 ? 100 : 200)) torchrun train.py
 if [ $ATTEMPT = 1 ]; then [ $NODE_RANK != 0 ] || echo saved > $CHECKPOINT_DIR/half; sleep 1800; fi`;
 
-export function testTorch(network: NetworkFixture, provider: LocalProvider): void {
+export function testTorch(consumer: Consumer, provider: LocalProvider): void {
   const at = [provider];
 
   describe("with real torch", { concurrency: 1 }, () => {
@@ -25,13 +27,13 @@ export function testTorch(network: NetworkFixture, provider: LocalProvider): voi
         join(root, "packages/python/test"),
         ...["train-ddp", "tiny-lm"].map((name) => join(root, "examples", name)),
       ];
-      const run = await network.start({
+      const run = await consumer.start({
         at,
         script: "python3 -u examples.py && cd test && { python3 -B -m unittest || true; }",
         resources: { memory: "2Gi", storage: "256Mi", duration: "30m" },
         more: { template: "pytorch", inputs, env: { OMP_NUM_THREADS: "1" } },
       });
-      examples = await network.result(run);
+      examples = await consumer.result(run);
     });
 
     it("train-ddp has the same loss in four processes as in one, within rounding", () => {
@@ -53,14 +55,14 @@ export function testTorch(network: NetworkFixture, provider: LocalProvider): voi
 
     it("train-ddp on two workers goes on after a pod is lost, with the same loss as one process", async () => {
       const resources = { cpu: 1, memory: "1Gi", storage: "1Gi", duration: "30m" };
-      const run = await network.startExample(
+      const run = await consumer.startExample(
         "train-ddp",
         { workers: 2, command: IN_TWO_HALVES, resources },
         at,
       );
-      await untilCopied(network, run, "checkpoint", "half", "saved\n");
-      await network.killWorker(run, 0);
-      const result = await network.result(run);
+      await untilCopied(consumer, run, "checkpoint", "half", "saved\n");
+      await killWorker(consumer, run, 0);
+      const result = await consumer.result(run);
       assert.match(result.log, /^resuming at step 101$/m);
       assertClose(lossOf(result, METRICS_FILE), curve("ddp-alone"));
     });

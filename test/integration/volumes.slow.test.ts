@@ -1,15 +1,17 @@
 /** Runs that meet in one volume, on real pods. `packages/client/test/volume-saves.test.ts` has the rules. */
+
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import { signalProcess } from "@dekuper/kubernetes/processes";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
-import { NetworkFixture } from "../lib/network-fixture.ts";
-import { until } from "../lib/until.ts";
-import { foundIn, HOLD, SHOW, textOf, VolumeUser } from "../lib/volume-user.ts";
+import { freeze, killWorker } from "../kit/faults.ts";
+import { TestMarket } from "../kit/market.ts";
+import { HOLD } from "../kit/tasks.ts";
+import { until } from "../kit/until.ts";
+import { foundIn, SHOW, textOf, VolumeUser } from "./volume-user.ts";
 
-const network = await NetworkFixture.open({ providers: 2, images: ["busybox"] });
+const network = await TestMarket.open({ providers: 2, images: ["busybox"] });
 after(() => network[Symbol.asyncDispose]());
 const [first, second] = network.record.providers as [LocalProvider, LocalProvider];
 
@@ -92,7 +94,7 @@ describe("a volume", { concurrency: 3, timeout: 1_800_000 }, () => {
     const run = await user.hold("train", second, `${SHOW}; echo 1 > near`);
     await until("a save at the second provider", async () => (await user.copies()).length === 2);
     const runs = await user.consumer.session.runs.all();
-    await network.killWorker(runs.find(({ spec }) => spec.name === "train") ?? assert.fail(), 0);
+    await killWorker(network, runs.find(({ spec }) => spec.name === "train") ?? assert.fail(), 0);
     await run.until(/^holding$.*^holding$/ms);
     assert.equal(foundIn(await user.release("train", run)), "far=0 near=1");
   });
@@ -121,17 +123,14 @@ describe("a volume", { concurrency: 3, timeout: 1_800_000 }, () => {
 describe("a run with a volume", { timeout: 1_800_000 }, () => {
   it("is replaced when its provider is lost, and the volume gets the files of both when that returns", async () => {
     const user = await aUser();
-    const run = user.start("train", undefined, `${SHOW}; mktemp -p . >/dev/null; ${HOLD}`);
+    const run = user.start("train", undefined, `${SHOW}; mktemp -p . >/dev/null; echo holding; ${HOLD}`);
     await run.until(/^holding$/m);
     await user.untilSaved();
     const lost = await providerOf(user);
-    const { pid } = network.process(`${lost.name} daemon`).identity;
-    signalProcess(pid, "SIGSTOP");
-    try {
+    {
+      using _ = freeze(network, lost);
       await run.until(/^holding$.*^holding$/ms);
       assert.match(inOneLine(await user.release("train", run)), /data was last at .* So it begins empty/);
-    } finally {
-      signalProcess(pid, "SIGCONT");
     }
     await until("the lost provider answers", async () => (await user.copies()).length === 2);
     assert.match(await user.look(otherThan(lost)), /^tmp\S+ tmp\S+$/);

@@ -11,7 +11,7 @@ import type { SuiteResult } from "./run-suite.ts";
 import type { Suite } from "./suite.ts";
 
 /** Files that every suite depends on. */
-const COMMON_INPUTS = ["package-lock.json", "tsconfig.base.json", "test/lib"];
+const COMMON_INPUTS = ["package-lock.json", "tsconfig.base.json", "test/kit", "test/lib"];
 /** How long to remember that a suite has passed, in milliseconds. */
 const KEPT_MS = 30 * 86_400_000;
 

@@ -1,4 +1,5 @@
 /** A made-up Internet for the founder's guide, in this process's own network namespace. Its public addresses and names exist only there. */
+
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -18,8 +19,8 @@ import {
   serveRegistry,
 } from "../../devnet/kubernetes/test/internet/docker-registry.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { FORMER_NETWORK } from "../lib/own-network.ts";
-import { until } from "../lib/until.ts";
+import { FORMER_NETWORK } from "../kit/own-network.ts";
+import { until } from "../kit/until.ts";
 import { Namespace } from "./nat/namespace.ts";
 import { addStorage } from "./storage.ts";
 

@@ -1,4 +1,5 @@
 /** Types every line of docs/guides/found-a-market.md, with real Helm, registry and geth, and a cluster for each group. */
+
 import assert from "node:assert/strict";
 import { copyFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
@@ -11,10 +12,10 @@ import { ensureGeth } from "../../devnet/market/src/geth.ts";
 import { startPublicRpc } from "../../packages/client/test/public-rpc.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { startChain } from "../chain/public-chain.ts";
-import { type CommandLine, startProgram } from "../lib/command-line.ts";
-import { enterNewNetwork } from "../lib/own-network.ts";
+import { enterNewNetwork } from "../kit/own-network.ts";
+import { Program } from "../kit/program.ts";
+import { until } from "../kit/until.ts";
 import { root } from "../lib/run-suite.ts";
-import { until } from "../lib/until.ts";
 import { publishWorkingTree } from "../packages/working-tree.ts";
 import { Internet, NORTH } from "./campuses.ts";
 import { installHelm } from "./programs.ts";
@@ -64,10 +65,10 @@ class Party {
     };
   }
 
-  start(line: string): CommandLine {
+  start(line: string): Program {
     const filled = line.replace(/\b[A-Z][A-Z_]+\b/g, (word) => this.words[word] ?? word);
     const [program = "", ...args] = [...this.machine, "bash", "-c", filled];
-    return startProgram(program, args, { cwd: this.folder, env: this.env });
+    return new Program(program, args, { cwd: this.folder, env: this.env });
   }
 
   /** Returns what the line printed. */
@@ -87,7 +88,7 @@ class Party {
 
   async json(words: string) {
     const command = this.start(`dekuper ${words} --json`);
-    assert.equal(await command.ended, 0, command.stderr());
+    await command.output();
     return JSON.parse(command.stdout());
   }
 }
@@ -228,7 +229,7 @@ it("two groups found a market, and pay each other before and after chain and dae
   await each((group) => group.runAll(["restart", "status"].map(rollout)));
   await untilSelling();
   await south.run("dekuper shell second -- touch /tmp/end");
-  assert.equal(await run.ended, 0, run.stderr());
+  await run.output();
   assert.equal(readFileSync(join(south.folder, "result/output/when"), "utf8"), "late\n");
   assert.deepEqual(await balances("OWNER"), [BigInt((await south.json("show")).paid), 0n]);
   await north.run("dekuper fetch --to again");

@@ -1,4 +1,5 @@
 /** Follows docs/running-a-node.md with real Helm, on a cluster of two machines that is set up like k3s. */
+
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
@@ -15,9 +16,10 @@ import { injectWallet } from "../../frontend/test/test-wallet.ts";
 import { startTestChain } from "../../packages/client/test/chain.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { BLOCKS, startStrictRpc } from "../chain/public-chain.ts";
-import { type CommandLine, start, startProgram } from "../lib/command-line.ts";
+import { Program } from "../kit/program.ts";
+import { until } from "../kit/until.ts";
+import { User } from "../kit/user.ts";
 import { root } from "../lib/run-suite.ts";
-import { until } from "../lib/until.ts";
 import { CAMPUS_RPC, startCampusProxy } from "./campus-proxy.ts";
 import { buildNodeImages } from "./node-image.ts";
 import { installHelm } from "./programs.ts";
@@ -33,7 +35,7 @@ const UPGRADE = "helm upgrade dekuper CHART -n dekuper-system --reset-then-reuse
 
 const home = scratchFolder();
 const stateDir = join(home, "cluster");
-const runs: CommandLine[] = [];
+const runs: Program[] = [];
 after(async () => {
   for (const { child } of runs) child.kill("SIGKILL");
   await stopCluster(stateDir, { remove: true });
@@ -78,11 +80,11 @@ async function shell(line: string, exitCode = 0): Promise<string> {
   const PATH = [helmDir, binDir, process.env.PATH].join(delimiter);
   const env = { PATH, KUBECONFIG: cluster.kubeconfigPath, HOME: home };
   const filled = line.replace(/\b[A-Z][A-Z_]+\b/g, (word) => words[word] ?? word);
-  const command = startProgram("bash", ["-c", filled], { cwd: home, env });
+  const command = new Program("bash", ["-c", filled], { cwd: home, env });
   const code = await command.ended;
   const said = command.stdout() + command.stderr();
   if (code !== exitCode) {
-    const log = startProgram(
+    const log = new Program(
       "bash",
       ["-c", "kubectl describe pods -n dekuper-system; kubectl logs -n dekuper-system deploy/dekuper"],
       { env },
@@ -107,19 +109,17 @@ const podsOf = (selector: string) =>
 const daemonPod = () => podsOf("app.kubernetes.io/name=dekuper");
 const isSelling = async () => !(await inPod("status")).includes("no orders");
 
-function dekuper(...args: string[]): CommandLine {
-  const own = { DEKUPER_STATE: join(home, "consumer"), XDG_CONFIG_HOME: join(home, "config") };
+function dekuper(...args: string[]): Program {
   const env = {
-    ...own,
     DEKUPER_NETWORK: join(home, "network.json"),
     DEKUPER_KEY: bytesToHex(consumer.key.reveal()),
   };
-  const command = start("dekuper", args, env);
+  const command = new User({ stateDir: join(home, "consumer"), project: root, env }).start(...args);
   runs.push(command);
   return command;
 }
 
-function run(name: string, command: string, gpu: string, more: object = {}): CommandLine {
+function run(name: string, command: string, gpu: string, more: object = {}): Program {
   const file = join(home, `${name}.yaml`);
   const resources = { gpu, cuda: "12.4", memory: "64Mi", storage: "64Mi", duration: "1h" };
   writeFileSync(file, JSON.stringify({ name, image: "busybox", command, resources, ...more }));
@@ -128,7 +128,7 @@ function run(name: string, command: string, gpu: string, more: object = {}): Com
 
 describe("a provider who follows docs/running-a-node.md", { timeout: 3_600_000 }, () => {
   let node: Address;
-  let long: CommandLine;
+  let long: Program;
 
   it("gets a chart that refuses wrong values", async () => {
     for (const [at, image] of images.entries()) {
@@ -169,7 +169,7 @@ describe("a provider who follows docs/running-a-node.md", { timeout: 3_600_000 }
       /\/udp\/4001\/webrtc-direct\/certhash\//,
     );
     const first = run("first", "ls /dev/nvidia*; nvidia-smi -L", "H100");
-    assert.equal(await first.ended, 0, first.stderr());
+    await first.output();
     assert.equal(first.stdout().match(/^\/dev\/nvidia\d$/gm)?.length, 1, first.stdout());
     assert.equal(first.stdout().match(/^GPU \d: NVIDIA H100/gm)?.length, 1);
     assert.ok((await owner.market.funds(owner.address)).free >= 10_000n, "a cent");

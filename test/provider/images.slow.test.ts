@@ -1,4 +1,5 @@
 /** Follows deploy/README.md: a founder publishes to a real registry, and a provider's Helm and cluster pull from it. */
+
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
@@ -12,8 +13,8 @@ import { anOrder, node as otherNode } from "../../oracle/test/cluster/builders.t
 import { startTestChain } from "../../packages/client/test/chain.ts";
 import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
 import { readImagesFile } from "../../scripts/images/images-file.ts";
+import { until } from "../kit/until.ts";
 import { root } from "../lib/run-suite.ts";
-import { until } from "../lib/until.ts";
 import { OWN_ARCHITECTURE } from "./node-image.ts";
 import { installHelm } from "./programs.ts";
 import { forwardToCluster, startRegistry } from "./registry.ts";

@@ -12,9 +12,9 @@ import { chain } from "../../oracle/test/life/chain.ts";
 import { startConsumer } from "../../oracle/test/life/consumer.ts";
 import { startOracle } from "../../oracle/test/life/running-oracle.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { startProgram } from "../lib/command-line.ts";
+import { Program } from "../kit/program.ts";
+import { until } from "../kit/until.ts";
 import { root } from "../lib/run-suite.ts";
-import { until } from "../lib/until.ts";
 import { installPrometheus } from "./programs.ts";
 
 const files = join(root, "deploy", "chart", "files");
@@ -59,7 +59,7 @@ it("Prometheus finds the series of every alert and panel at a running daemon, an
     "--storage.tsdb.path=data",
     `--web.listen-address=${address}`,
   ];
-  const server = startProgram(prometheus, flags, { cwd });
+  const server = new Program(prometheus, flags, { cwd });
   t.after(() => server.child.kill("SIGKILL"));
   await server.until(/Server is ready/);
   const query = async (expr: string): Promise<{ metric: Record<string, string> }[]> => {

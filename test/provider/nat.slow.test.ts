@@ -1,12 +1,12 @@
 /** A provider and a consumer behind real NAT, in network namespaces without a way out. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import type { CommandLine } from "../lib/command-line.ts";
-import { until } from "../lib/until.ts";
+import { until } from "../kit/until.ts";
 import { type Daemon, makeResult, openNatMarket, peaksDuring, residentMiBOf } from "./nat/nat-market.ts";
 
 const folder = scratchFolder();
@@ -14,16 +14,9 @@ const stack = new AsyncDisposableStack();
 after(() => stack.disposeAsync());
 const market = await openNatMarket(stack, folder);
 
-async function said(command: CommandLine, exitCode = 0): Promise<string> {
-  const code = await command.ended;
-  const text = command.stdout() + command.stderr();
-  assert.equal(code, exitCode, text);
-  return text.replace(/\s+/g, " ");
-}
-
 const sumOf = (path: string) =>
   execFileSync("sha256sum", [join(folder, path)], { encoding: "utf8" }).slice(0, 64);
-const plan = () => said(market.atBox("plan", "large.yaml"));
+const plan = () => market.atBox("plan", "large.yaml").said();
 
 describe("a node without an open port", { timeout: 2_400_000 }, () => {
   let hub: Daemon;
@@ -34,7 +27,7 @@ describe("a node without an open port", { timeout: 2_400_000 }, () => {
   async function fetchLarge(t: { diagnostic(text: string): void }, to: string): Promise<void> {
     const before = [residentMiBOf(hub.command), residentMiBOf(box.command), 100];
     const fetch = market.consumer("fetch", "large", "--to", to);
-    const peaks = await peaksDuring(said(fetch), [hub.command, box.command, fetch]);
+    const peaks = await peaksDuring(fetch.said(), [hub.command, box.command, fetch]);
     t.diagnostic(`MiB at hub, box and client: ${before} before, ${peaks} at most`);
     for (const [at, peak] of peaks.entries())
       assert.ok(peak - (before[at] ?? 0) < 512, `${before}, then ${peaks}`);
@@ -44,11 +37,11 @@ describe("a node without an open port", { timeout: 2_400_000 }, () => {
 
   it("says that nobody can reach it, until a node with an open port joins", async () => {
     box = await market.start("box", {});
-    assert.match(await said(market.owner("box", "status")), /reached only from its own network/);
+    assert.match(await market.owner("box", "status").said(), /reached only from its own network/);
     hub = await market.start("hub", {});
     box = await market.start("box", {}, ({ relays }) => relays?.[0] === hub.address);
-    assert.match(await said(market.owner("box", "status")), /reached through the relays at 0x/);
-    assert.match(await said(market.owner("hub", "status")), /reached at /);
+    assert.match(await market.owner("box", "status").said(), /reached through the relays at 0x/);
+    assert.match(await market.owner("hub", "status").said(), /reached at /);
   });
 
   it("sells through a relay: an order, inputs, the log, a shell and a small result", async () => {
@@ -67,17 +60,17 @@ describe("a node without an open port", { timeout: 2_400_000 }, () => {
     const run = market.atBox("run", "small.yaml", "--yes", "--to", "small");
     await run.until(/^relayed/m);
     assert.match(
-      await said(market.consumer("shell", "small", "--", "sh", "-c", "echo $((6 * 7)) | tee /output/done")),
+      await market.consumer("shell", "small", "--", "sh", "-c", "echo $((6 * 7)) | tee /output/done").said(),
       /42/,
     );
     assert.match(
-      await said(run),
+      await run.said(),
       /Files will be slow: box has no open port, so they pass through another node, which now allows you 6\d/,
     );
   });
 
   it("keeps a large result while its relay offers no files, and says why", async () => {
-    const text = await said(makeResult(market, "large", 1024), 1);
+    const text = await makeResult(market, "large", 1024).said(1);
     assert.match(text, /its relays carry no more files for you now.*Results wait at the provider/);
     [, sum = ""] = /([0-9a-f]{64}) \/output\/model/.exec(text) ?? assert.fail(text);
   });
@@ -89,7 +82,7 @@ describe("a node without an open port", { timeout: 2_400_000 }, () => {
       /allows you 1\.3 ?Gi?B/,
     );
     await fetchLarge(t, "relayed");
-    assert.match(await said(market.consumer("fetch", "large", "--to", "again"), 1), /carry no more files/);
+    assert.match(await market.consumer("fetch", "large", "--to", "again").said(1), /carry no more files/);
   });
 
   it("hands over 1 GiB by WebRTC through two routers, and takes inputs that way", async (t) => {
@@ -105,7 +98,7 @@ describe("a node without an open port", { timeout: 2_400_000 }, () => {
       resources: { memory: "64Mi", storage: "512Mi", duration: "20m" },
     };
     writeFileSync(join(folder, "up.yaml"), JSON.stringify(task));
-    assert.ok((await said(market.atBox("run", "up.yaml", "--yes"))).includes(sumOf("data/word")));
+    assert.ok((await market.atBox("run", "up.yaml", "--yes").said()).includes(sumOf("data/word")));
   });
 
   it("opens its router's ports by UPnP, and then needs no relay", async (t) => {

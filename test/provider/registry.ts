@@ -1,4 +1,5 @@
 /** A founder's registry for tests: Debian's docker-registry, which chosen programs and clusters reach by one name. */
+
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
@@ -13,14 +14,14 @@ import {
 } from "../../devnet/kubernetes/test/internet/docker-registry.ts";
 import { freePort } from "../../devnet/market/src/processes.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { startProgram } from "../lib/command-line.ts";
+import { Program } from "../kit/program.ts";
 
 export interface FoundersRegistry {
   /** `registry.example.org:PORT`. */
   readonly host: string;
   readonly login: typeof LOGIN;
-  /** As `startProgram`, for a program that finds and trusts the registry, as its children do. Other programs do not know the name. */
-  readonly start: typeof startProgram;
+  /** Starts a program that finds and trusts the registry, as its children do. Other programs do not know the name. */
+  readonly start: (...how: ConstructorParameters<typeof Program>) => Program;
   /** Lets a running cluster pull from it. Call it before that cluster's first pull. */
   serve(stateDir: string): Promise<void>;
   /** From now on, nobody needs a login. */
@@ -39,7 +40,7 @@ export async function startRegistry(): Promise<FoundersRegistry> {
     host: `${REGISTRY_NAME}:${port}`,
     login: LOGIN,
     start: (file, args, options) =>
-      startProgram("unshare", ["--mount", "sh", "-c", script, "sh", file, ...args], options),
+      new Program("unshare", ["--mount", "sh", "-c", script, "sh", file, ...args], options),
     serve: async (stateDir) => introduceRegistry(stateDir, dir, await forwardToCluster(stateDir, port)),
     makePublic: async () => {
       await stop();

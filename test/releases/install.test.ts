@@ -82,7 +82,7 @@ describe("a source archive", () => {
 
   it("installs no release and skips the tests that need one, with a line that says why", () => {
     const archive = scratchFolder();
-    const copied = ["test/lib", "test/releases", "package.json"];
+    const copied = ["test/integration", "test/kit", "test/lib", "test/releases", "package.json"];
     for (const path of copied) cpSync(join(root, path), join(archive, path), { recursive: true });
     for (const name of readdirSync(root))
       if (![".git", "test", ...copied].includes(name)) symlinkSync(join(root, name), join(archive, name));

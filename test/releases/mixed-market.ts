@@ -1,7 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { clusterLayout } from "@dekuper/kubernetes";
-import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
 import type { Hex } from "viem";
 import { parse } from "yaml";
 import { importImage } from "../../devnet/kubernetes/src/images/image-store.ts";
@@ -11,9 +10,10 @@ import { stopProcess } from "../../devnet/market/src/processes.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import type { UpOptions } from "../../devnet/market/src/up.ts";
-import { NetworkFixture } from "../lib/network-fixture.ts";
+import { coreOf, processOf } from "../kit/faults.ts";
+import { TestMarket } from "../kit/market.ts";
 import { buildPodPrograms } from "./install.ts";
-import { User } from "./user.ts";
+import { TourUser } from "./tour-user.ts";
 import { checkout, type Version } from "./version.ts";
 
 /** One provider of the market. */
@@ -31,20 +31,19 @@ const DEPOSIT = 100_000_000n;
 
 /** A local market of two providers. One runs the daemon, agent and mesh relay of a release, the other those of the checkout. */
 export class MixedMarket implements AsyncDisposable {
-  readonly network: NetworkFixture;
+  readonly network: TestMarket;
   readonly released: Provider;
   readonly current: Provider;
-  private readonly users: User[] = [];
 
-  private constructor(network: NetworkFixture) {
+  private constructor(network: TestMarket) {
     this.network = network;
-    this.released = this.provider("provider1", "H100");
-    this.current = this.provider("provider2", "L40S");
+    this.released = this.provider(0, "H100");
+    this.current = this.provider(1, "L40S");
   }
 
   static async open(release: Version, options: Partial<UpOptions> = {}): Promise<MixedMarket> {
     const { agentImage, linksProgram } = await buildPodPrograms(release.folder);
-    const network = await NetworkFixture.open({
+    const network = await TestMarket.open({
       ...options,
       providers: 2,
       adaptCluster: async (cluster) => {
@@ -55,27 +54,22 @@ export class MixedMarket implements AsyncDisposable {
         return { ...cluster, command: release.command, agentImage: agentImage.reference, linksProgram };
       },
     });
-    const market = new MixedMarket(network);
-    // The users' commands have process groups of their own. The fixture stops the rest.
-    for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => market.endUsers());
-    return market;
+    return new MixedMarket(network);
   }
 
   /** Makes a user with an account, a project and a state folder of their own, so that tests can run side by side. */
-  async user(version: Version): Promise<User> {
+  async user(version: Version): Promise<TourUser> {
     const { privateKey } = await this.network.account(DEPOSIT);
     // A release must read a network file with the fields that came after it.
     const chain = { name: "Anvil", coin: "ETH", explorer: "https://scan.test" };
-    const user = new User(version, { ...this.network.record.network, chain }, privateKey);
-    this.users.push(user);
-    return user;
+    return this.network.use(new TourUser(version, { ...this.network.record.network, chain }, privateKey));
   }
 
   /** Upgrades the released provider as its owner would: stops the daemon, names the new programs, starts the new daemon. */
   async upgrade(): Promise<void> {
     const { released } = this;
     const { agentImage, linksProgram: program } = await buildPodPrograms(checkout.folder);
-    await stopProcess(this.network.process(`${released.name} daemon`));
+    await stopProcess(processOf(this.network, released));
     const config = parse(readFileSync(released.config, "utf8"));
     const changed = { ...config, agentImage: agentImage.reference, links: { ...config.links, program } };
     writeFileSync(released.config, JSON.stringify(changed));
@@ -85,25 +79,17 @@ export class MixedMarket implements AsyncDisposable {
   /** Asks the cluster for the pod of a run's worker 0, and for the image that gave it its agent. */
   async pod({ kubeconfig }: Provider, taskId: Hex): Promise<{ uid: string; agent: string | undefined }> {
     const { namespace, podName: name, podUid: uid } = await podOf(kubeconfig, taskId);
-    const config = new KubeConfig();
-    config.loadFromFile(kubeconfig);
-    const { spec } = await config.makeApiClient(CoreV1Api).readNamespacedPod({ namespace, name });
+    const { spec } = await coreOf(kubeconfig).readNamespacedPod({ namespace, name });
     const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])];
     return { uid, agent: containers.find(({ name }) => name === "prepare")?.image };
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.endUsers();
-    await this.network[Symbol.asyncDispose]();
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.network[Symbol.asyncDispose]();
   }
 
-  private async endUsers(): Promise<void> {
-    await Promise.all(this.users.map((user) => user.endAll()));
-  }
-
-  private provider(name: string, gpu: string): Provider {
-    const provider = this.network.record.providers.find((each) => each.name === name);
-    if (provider === undefined) throw new Error(`The market has no ${name}.`);
+  private provider(index: number, gpu: string): Provider {
+    const provider = this.network.provider(index);
     const config = join(provider.nodeDir, "node.yaml");
     return { ...provider, gpu, config, agentImage: parse(readFileSync(config, "utf8")).agentImage };
   }

@@ -1,9 +1,10 @@
 /** A run that changes its provider, and goes on after a stop. It needs release 0.2.0 or newer. */
+
 import assert from "node:assert/strict";
 import type { Hex } from "viem";
-import { until } from "../lib/until.ts";
+import { until } from "../kit/until.ts";
 import type { MixedMarket } from "./mixed-market.ts";
-import type { User } from "./user.ts";
+import type { TourUser } from "./tour-user.ts";
 import type { Version } from "./version.ts";
 
 /** Counts on from its checkpoint, and saves after each step and on SIGTERM. Its third start ends after three steps. */
@@ -19,7 +20,7 @@ done
 save`;
 
 /** Waits until the log of the run `counting` shows this. */
-async function untilLogged(user: User, pattern: RegExp): Promise<void> {
+async function untilLogged(user: TourUser, pattern: RegExp): Promise<void> {
   await until(`${pattern} in the log`, async () => {
     const { logs } = await user.json<{ logs: { log: string }[] }>("logs", "counting");
     return pattern.test(logs[0]?.log ?? "");
@@ -27,7 +28,7 @@ async function untilLogged(user: User, pattern: RegExp): Promise<void> {
 }
 
 /** Starts the run `counting` with `--detach`, and waits until it has saved a step. Either provider may get it. */
-export async function startCounting(user: User): Promise<{ file: string; node: Hex; taskId: Hex }> {
+export async function startCounting(user: TourUser): Promise<{ file: string; node: Hex; taskId: Hex }> {
   const file = user.task("counting", COUNTING);
   const { node, taskId } = await user.json<{ node: Hex; taskId: Hex }>("run --detach", file);
   await untilLogged(user, /^step 2$/m);
@@ -45,7 +46,7 @@ export async function moveTour(
   const user = await market.user(starter);
   const { file, node, taskId } = await startCounting(user);
   await user.endBackground();
-  user.version = version;
+  user.command = version.command;
 
   const other = node === market.released.operator.address ? market.current : market.released;
   assert.equal((await user.json("move", "counting", "--to", other.name)).provider, other.name);

@@ -1,4 +1,5 @@
 /** A release and the checkout in one market, on a real chain with real pods. */
+
 import assert from "node:assert/strict";
 import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -7,13 +8,13 @@ import { findOffers } from "@dekuper/client";
 import { loadTask } from "@dekuper/client/node";
 import type { Hex } from "viem";
 import { readJson } from "../../cli/src/node/own-node.ts";
-import { until } from "../lib/until.ts";
+import { until } from "../kit/until.ts";
 import { whyMissing } from "./history.ts";
 import { MixedMarket, type Provider } from "./mixed-market.ts";
 import { firstRelease, type Release } from "./releases.ts";
 import { assertOffers } from "./snapshots.ts";
+import { SECRET, type TourUser } from "./tour-user.ts";
 import { accountTour, retireTour, runTour, type Shown, twoProvidersTour } from "./tours.ts";
-import { SECRET, type User } from "./user.ts";
 import { checkout, type Version, versionOf } from "./version.ts";
 
 /** Counts in its log until the test lets it end. A second start would show in the log and in /output/starts. */
@@ -27,7 +28,7 @@ echo $step > /output/steps`;
 const RESUMING =
   "set -e\nif [ -e /output/state ]; then cp /output/state /output/found; else echo saved > state; exit 3; fi";
 
-const endCounting = (user: User, name: string): Promise<unknown> =>
+const endCounting = (user: TourUser, name: string): Promise<unknown> =>
   user.start("shell", name, "--", "touch", "/tmp/end").ended;
 
 /** The log of `COUNTING` if nothing is lost or repeated. */
@@ -56,16 +57,22 @@ export async function describeTogether(release: Release): Promise<void> {
       const script =
         'set -e\necho 42 > /output/answer\necho 7 > "$CHECKPOINT_DIR/step"\necho ready\nsleep 900';
       const file = user.task("program", script, { gpu: provider.gpu, env: ["TOKEN"] });
-      assert.deepEqual(await user.answerOf("program", user.node("program.mts", file, user.privateKey)), {
-        node: provider.operator.address,
-        log: "ready\n",
-        shell: `${SECRET}\n`,
-        usesMemory: true,
-        checkpoint: "7\n",
-        heard: [market.released.operator.address, market.current.operator.address].sort(),
-        outcome: "Stopped",
-        output: "42\n",
-      });
+      assert.deepEqual(
+        await user.answerOf(
+          "program",
+          user.program(process.execPath, ["program.mts", file, user.privateKey]),
+        ),
+        {
+          node: provider.operator.address,
+          log: "ready\n",
+          shell: `${SECRET}\n`,
+          usesMemory: true,
+          checkpoint: "7\n",
+          heard: [market.released.operator.address, market.current.operator.address].sort(),
+          outcome: "Stopped",
+          output: "42\n",
+        },
+      );
     }
 
     async function copyOverSsh(version: Version, { gpu }: Provider): Promise<void> {
@@ -89,7 +96,7 @@ export async function describeTogether(release: Release): Promise<void> {
     }
 
     // A run that the released provider cannot resume, and that goes on after its upgrade.
-    let waiting: User;
+    let waiting: TourUser;
     let file: string;
     const resume = (): string[] => ["run", file, "--resume", "--yes", "--json", "--to", "resumed"];
 
@@ -137,13 +144,13 @@ export async function describeTogether(release: Release): Promise<void> {
         await first.until(/^step 2$/m);
         first.child.kill("SIGINT");
         await first.ended;
-        user.version = checkout;
+        user.command = checkout.command;
         const second = user.start("run", file, "--yes");
         await second.until(/^step 3$/m);
         assert.match(second.stderr(), /Reattaching to run/);
         assert.equal((await user.json<unknown[]>("list")).length, 1, second.stderr());
         await endCounting(user, "begun");
-        assert.equal(await second.ended, 0, second.stderr());
+        await second.output();
         assert.equal(user.read("begun/log"), countedTo(user.read("begun/output/steps")));
       });
 
@@ -172,7 +179,7 @@ export async function describeTogether(release: Release): Promise<void> {
           assert.notEqual(await move.ended, 0);
           assert.match(move.stderr(), /upgrade/i);
           await endCounting(user, "stays");
-          assert.equal(await follower.ended, 0, follower.stderr());
+          await follower.output();
           assert.equal(user.read("stays/output/starts"), "started\n");
         },
       );
@@ -208,7 +215,7 @@ export async function describeTogether(release: Release): Promise<void> {
 
     // One after the other: these tests change the released provider.
     describe("an upgrade of the released provider", () => {
-      let absent: User;
+      let absent: TourUser;
 
       it("in the middle of a lease keeps the pod, and the released follower gets the whole log and one result", async () => {
         const { gpu, agentImage } = market.released;
@@ -238,7 +245,7 @@ export async function describeTogether(release: Release): Promise<void> {
         });
         await endCounting(user, "long");
 
-        assert.equal(await follower.ended, 0, follower.stderr());
+        await follower.output();
         const log = countedTo(user.read("long/output/steps"));
         assert.equal(user.read("long/log"), log);
         assert.equal(

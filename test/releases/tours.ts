@@ -1,11 +1,12 @@
 /** What users do with the command. Each tour checks the answers, and returns their JSON keys for a snapshot. */
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import type { Hex } from "viem";
 import { freePort } from "../../devnet/market/src/processes.ts";
-import { until } from "../lib/until.ts";
+import { until } from "../kit/until.ts";
 import type { MixedMarket, Provider } from "./mixed-market.ts";
-import { SECRET } from "./user.ts";
+import { SECRET } from "./tour-user.ts";
 import type { Version } from "./version.ts";
 
 /** The parts of the answer of `show` that tests wait for. */
@@ -70,7 +71,7 @@ export async function runTour(
   await user.answerOf("forward", forwarding);
 
   assert.equal((await user.json("stop", "tour")).state, "completed");
-  assert.equal(await following.ended, 0, following.stderr());
+  await following.output();
   await user.untilBackgroundEnded();
   assert.equal(user.read("followed/output/words"), "from home\n");
   assert.equal((await user.json("fetch", "tour", "--to", "fetched")).outcome, "Stopped");

@@ -35,7 +35,7 @@ for (const release of releases.filter((each) => each !== firstRelease)) {
       it(`${release.version}'s background follower hires no provider after the checkout's \`${stop}\``, async () => {
         const user = await market.user(released);
         const { node, taskId } = await startCounting(user);
-        user.version = checkout;
+        user.command = checkout.command;
         assert.ok(user.hasBackground());
         await user.json(stop, "counting");
         // A follower that hired a replacement would go on following it.

@@ -6,7 +6,7 @@ import { createMarket, publicClientOf } from "@dekuper/client";
 import { taskRegistryAbi } from "@dekuper/protocol";
 import type { LocalProcess } from "../../../cli/src/processes.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { until } from "../../../test/lib/until.ts";
+import { until } from "../../../test/kit/until.ts";
 import { areContractsCompiled } from "../src/artifacts.ts";
 import { DEV_DEPLOYER, rpc, startChain } from "../src/chain.ts";
 import { deployMarket } from "../src/deploy.ts";

@@ -3,8 +3,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { bytesToHex, getAddress, type Hex } from "viem";
-import { NetworkFixture } from "../../../test/lib/network-fixture.ts";
-import { until } from "../../../test/lib/until.ts";
+import { TestMarket } from "../../../test/kit/market.ts";
+import { until } from "../../../test/kit/until.ts";
 import { launchBrowser, newProfile } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
 import { startLocalMarket } from "../local-market.ts";
@@ -20,7 +20,7 @@ export async function openAppMarket(
   const chain = stack.adopt(await startLocalMarket(), (open) => open.stop());
   const { deployment } = chain.network;
   const fixture = stack.use(
-    await NetworkFixture.open({
+    await TestMarket.open({
       rpcUrl: chain.rpcUrl,
       deployment,
       providers: names.length,

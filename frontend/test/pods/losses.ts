@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { stopProcess } from "../../../devnet/market/src/processes.ts";
-import { asOwner } from "../../../test/lib/followed-run.ts";
+import { drain, processOf } from "../../../test/kit/faults.ts";
 import {
   button,
   endOfRun,
@@ -31,19 +31,15 @@ export function describeLosses({ fixture, providers, url, visitor }: AppMarket):
     const drained = providers[0] ?? assert.fail();
     await orderRun(page, url, { script: COUNTING, resources: { gpu: 1, duration: "30m" } });
     await page.getByRole("log").getByText("step 3", { exact: true }).waitFor();
-    await asOwner(drained, "drain", "--by", "10m");
-    try {
-      await page
-        .getByText(/has moved from .*Halle.* to Oslo, with its checkpoint/)
-        .first()
-        .waitFor();
-      await page.getByRole("heading", { name: "Done" }).waitFor();
-      const goodput = page.getByRole("region", { name: "Goodput" });
-      await goodput.getByText(/\d+ % of the paid time made new steps/).waitFor();
-      await goodput.getByText(/ moving/).waitFor();
-    } finally {
-      await asOwner(drained, "resume");
-    }
+    await using _ = await drain(drained, "10m");
+    await page
+      .getByText(/has moved from .*Halle.* to Oslo, with its checkpoint/)
+      .first()
+      .waitFor();
+    await page.getByRole("heading", { name: "Done" }).waitFor();
+    const goodput = page.getByRole("region", { name: "Goodput" });
+    await goodput.getByText(/\d+ % of the paid time made new steps/).waitFor();
+    await goodput.getByText(/ moving/).waitFor();
   });
 
   describe("a provider that is switched off", () => {
@@ -64,7 +60,7 @@ export function describeLosses({ fixture, providers, url, visitor }: AppMarket):
         await openTab(tab, "Overview");
       }
       // After SIGTERM, pages wait two minutes for the daemon. A killed one might be replaced before the click.
-      await stopProcess(fixture.process(`${providers[0]?.name} daemon`));
+      await stopProcess(processOf(fixture, fixture.provider(0)));
 
       const state = stopper.page.getByRole("heading", { name: /^No answer for/ });
       assert.equal(await state.getAttribute("data-tone"), "warning");

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { it } from "node:test";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { runJson } from "../../../test/lib/command-line.ts";
-import { until } from "../../../test/lib/until.ts";
+import { until } from "../../../test/kit/until.ts";
+import { User } from "../../../test/kit/user.ts";
 import { looksRight } from "../browser.ts";
 import { button, download, endOfRun, openPage, openTab, PAY, stopRun, untilRunning } from "../task-path.ts";
 import { openAppMarket } from "./app-market.ts";
@@ -21,9 +21,11 @@ it("the app shows a managed run of the command as one run, extends and stops it,
     "task.yaml": JSON.stringify({ name: "night", template: "batch", command, resources, budget: 0.5 }),
   });
   const flags = ["--controller", providers[1]?.operator.address ?? "", "--detach", "--json"];
-  await runJson(["run", `${folder}/task.yaml`, ...flags], {
-    env: { DEKUPER_STATE: folder, DEKUPER_KEY: user.secret },
-  });
+  await new User({ stateDir: folder, env: { DEKUPER_KEY: user.secret } }).run(
+    "run",
+    `${folder}/task.yaml`,
+    ...flags,
+  );
   await openPage(page, url, "My runs");
   await page.getByRole("link", { name: "night" }).click();
   await untilRunning(page);

@@ -5,7 +5,7 @@ import { readKeyFile } from "@dekuper/client";
 import { parseEther } from "viem";
 import { mint } from "../../../packages/client/test/chain.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { start } from "../../../test/lib/command-line.ts";
+import { User } from "../../../test/kit/user.ts";
 import {
   button,
   download,
@@ -140,11 +140,10 @@ export function describeOrders({ chain, network, url, visitor }: AppMarket): voi
         "elsewhere.yaml":
           "template: batch\ncommand: nvidia-smi -L\ngpu: 2x H100\nmemory: 64Mi\nduration: 10m\n",
       });
-      const command = start("dekuper", ["run", `${folder}/elsewhere.yaml`, "--to", `${folder}/to`], {
-        DEKUPER_KEY: user.secret,
-        DEKUPER_STATE: folder,
-      });
-      assert.equal(await command.ended, 0, command.stderr());
+      await new User({ stateDir: folder, env: { DEKUPER_KEY: user.secret } }).run(
+        "run",
+        `${folder}/elsewhere.yaml`,
+      );
       await page.goto(`${url}/runs`);
       await page.getByRole("article", { name: "elsewhere" }).getByText("2 × H100").waitFor();
       await button(page, "Run again").click();

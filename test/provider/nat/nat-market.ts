@@ -7,15 +7,15 @@ import { endingWithUs } from "../../../devnet/kubernetes/src/machine/command.ts"
 import { cacheDir } from "../../../devnet/kubernetes/test/integration/cluster-fixture.ts";
 import { mineEverySecond } from "../../../devnet/market/src/chain.ts";
 import { startTestChain } from "../../../packages/client/test/chain.ts";
-import { type CommandLine, startProgram } from "../../lib/command-line.ts";
+import { Program } from "../../kit/program.ts";
+import { until } from "../../kit/until.ts";
 import { root } from "../../lib/run-suite.ts";
-import { until } from "../../lib/until.ts";
 import type { Namespace } from "./namespace.ts";
 import { Home, openInternet, PUBLIC_HOST } from "./routers.ts";
 
 export interface Daemon {
   readonly address: Address;
-  readonly command: CommandLine;
+  readonly command: Program;
 }
 
 /** Time that a command has to end after SIGTERM, in milliseconds. */
@@ -52,10 +52,10 @@ export async function openNatMarket(stack: AsyncDisposableStack, folder: string)
     DEKUPER_NETWORK: join(folder, "network.json"),
   };
 
-  const dekuper = (place: Namespace, args: readonly string[], env = {}): CommandLine => {
+  const dekuper = (place: Namespace, args: readonly string[], env = {}): Program => {
     const words = [process.execPath, join(root, "cli", "bin", "dekuper.mjs"), ...args];
     const [program = "", ...rest] = endingWithUs(place.around(words));
-    const command = startProgram(program, rest, { cwd: folder, env: { ...own, ...env } });
+    const command = new Program(program, rest, { cwd: folder, env: { ...own, ...env } });
     stack.defer(() => end(command));
     return command;
   };
@@ -65,7 +65,7 @@ export async function openNatMarket(stack: AsyncDisposableStack, folder: string)
     const { address } = JSON.parse(readFileSync(join(folder, name, "key.json"), "utf8"));
     return getAddress(`0x${address.replace("0x", "")}`);
   };
-  const daemons = new Map<Provider, CommandLine>();
+  const daemons = new Map<Provider, Program>();
 
   return {
     ...{ home, office, network, folder, chain },
@@ -73,7 +73,7 @@ export async function openNatMarket(stack: AsyncDisposableStack, folder: string)
     consumer: (...args: string[]) =>
       dekuper(office.machine, args, { DEKUPER_KEY: bytesToHex(consumer.key.reveal()) }),
     /** The same for `run` and `plan`, which then ask only `box`. */
-    atBox(...args: string[]): CommandLine {
+    atBox(...args: string[]): Program {
       return this.consumer(...args, "--only", addressOf("box"));
     },
     /** Runs `dekuper node ...` at a provider. */
@@ -120,7 +120,7 @@ export async function openNatMarket(stack: AsyncDisposableStack, folder: string)
 }
 
 /** Runs a task at `box` that leaves a random file of this size. Returns the command, which prints the file's SHA-256. */
-export function makeResult(market: NatMarket, name: string, mib: number, ...flags: string[]): CommandLine {
+export function makeResult(market: NatMarket, name: string, mib: number, ...flags: string[]): Program {
   const command = `head -c ${mib * 2 ** 20} /dev/urandom > /output/model; sha256sum /output/model`;
   const resources = { memory: "128Mi", storage: `${2 * mib + 64}Mi`, duration: "30m" };
   writeFileSync(
@@ -131,10 +131,7 @@ export function makeResult(market: NatMarket, name: string, mib: number, ...flag
 }
 
 /** Returns the most memory that each of these processes holds until `work` is done, in MiB. */
-export async function peaksDuring(
-  work: Promise<unknown>,
-  commands: readonly CommandLine[],
-): Promise<number[]> {
+export async function peaksDuring(work: Promise<unknown>, commands: readonly Program[]): Promise<number[]> {
   let peaks = commands.map(residentMiBOf);
   const watch = setInterval(() => {
     peaks = commands.map((command, at) => Math.max(peaks[at] ?? 0, residentMiBOf(command)));
@@ -144,7 +141,7 @@ export async function peaksDuring(
 }
 
 /** Returns 0 for a process that has ended. */
-export function residentMiBOf({ child }: CommandLine): number {
+export function residentMiBOf({ child }: Program): number {
   try {
     const [, kib = 0] = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, "utf8")) ?? [];
     return Math.round(Number(kib) / 1024);
@@ -153,7 +150,7 @@ export function residentMiBOf({ child }: CommandLine): number {
   }
 }
 
-async function end(command: CommandLine | undefined): Promise<void> {
+async function end(command: Program | undefined): Promise<void> {
   command?.child.kill();
   const late = setTimeout(() => command?.child.kill("SIGKILL"), END_MS);
   await command?.ended.finally(() => clearTimeout(late));

@@ -1,17 +1,15 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
-import { dirname, join } from "node:path";
+/** The command in the test's own process, which saves the start of one. A `User` serves as the options. */
+
 import { PassThrough, type Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { finished } from "node:stream/promises";
-import { fileURLToPath } from "node:url";
 import { stripVTControlCharacters } from "node:util";
-import { quoted } from "../src/invocation.ts";
-import { runCommandLine } from "../src/main.ts";
-import type { Streams } from "../src/output/terminal.ts";
-import { runtimeOf } from "../src/run.ts";
-
-const entry = join(dirname(fileURLToPath(import.meta.url)), "..", "bin", "dekuper.mjs");
+import { runCommandLine } from "../../cli/src/main.ts";
+import type { Streams } from "../../cli/src/output/terminal.ts";
+import { runtimeOf } from "../../cli/src/run.ts";
+import { environmentWith } from "./program.ts";
+import { until } from "./until.ts";
+import { User } from "./user.ts";
 
 export interface RunOptions {
   readonly stateDir: string;
@@ -41,13 +39,12 @@ export function startHere(args: readonly string[], options: RunOptions) {
   return {
     code,
     /** Waits until stdout or stderr shows this, and returns what it matched. */
-    until: async (pattern: RegExp) => {
-      for (const end = Date.now() + DEADLINE_MS; ; await new Promise((resolve) => setTimeout(resolve, 20))) {
-        const [found] = pattern.exec(seen) ?? [];
-        if (found !== undefined) return found;
-        if (Date.now() > end) throw new Error(`${args.join(" ")} never showed ${pattern}:\n${seen}`);
-      }
-    },
+    until: (pattern: RegExp) =>
+      until(`${pattern}`, () => pattern.exec(seen)?.[0], {
+        timeoutMs: DEADLINE_MS,
+        intervalMs: 20,
+        context: () => seen,
+      }),
     [Symbol.asyncDispose]: async () => {
       interrupt.abort();
       await code;
@@ -90,7 +87,7 @@ function answerOn(screen: Readable, answers: Answers, type: (keys: string) => vo
   return () => stripVTControlCharacters(seen).replaceAll("\r\n", "\n");
 }
 
-/** Like `runOnTerminal`, but in this process, on streams that say that they are a terminal. */
+/** Runs one command line on streams that say that they are a terminal, and answers its questions. */
 export async function askHere(args: readonly string[], options: TerminalOptions) {
   const { columns = 80, answers = [] } = options;
   const screen = Object.assign(new PassThrough(), { isTTY: true, columns });
@@ -107,41 +104,6 @@ export async function askHere(args: readonly string[], options: TerminalOptions)
   return { code, seen: seen() };
 }
 
-/** Starts one command line as a process of its own, whose end the caller sees to. */
-export function startCommand(args: readonly string[], options: RunOptions): ChildProcess {
-  return spawn(process.execPath, [entry, ...args], { stdio: "ignore", env: environment(options) });
-}
-
-/**
- * Runs one command line on a terminal of its own (script(1)) and types each answer once its question is there. Returns all
- * that was seen, without colours.
- */
-export async function runOnTerminal(
-  args: readonly string[],
-  options: TerminalOptions,
-): Promise<{ readonly code: number | null; readonly seen: string }> {
-  const { columns = 80, answers = [] } = options;
-  const command = [process.execPath, entry, ...args].map(quoted).join(" ");
-  const child = spawn(
-    "script",
-    ["--quiet", "--return", "--command", `stty cols ${columns} -echo; exec ${command}`, "/dev/null"],
-    {
-      cwd: options.stateDir,
-      stdio: ["pipe", "pipe", "inherit"],
-      env: { ...environment(options), TERM: "xterm-256color" },
-      timeout: DEADLINE_MS,
-    },
-  );
-  const seen = answerOn(child.stdout, answers, (keys) => child.stdin.write(keys));
-  const [code] = await once(child, "close");
-  return { code, seen: seen() };
-}
-
-/** Nothing of the user's own, and nothing of how the tests were started. */
 function environment({ stateDir, env }: RunOptions): NodeJS.ProcessEnv {
-  const inherited = Object.entries(process.env).filter(
-    ([name]) => !/^(DEKUPER_|npm_|NO_COLOR$|FORCE_COLOR$|NODE_|CI$)/.test(name),
-  );
-  const own = { DEKUPER_STATE: stateDir, XDG_CONFIG_HOME: join(stateDir, "config") };
-  return { ...Object.fromEntries(inherited), ...own, ...env };
+  return environmentWith(new User({ stateDir, env, project: process.cwd() }).env);
 }

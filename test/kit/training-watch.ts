@@ -1,8 +1,10 @@
-import { setTimeout as sleep } from "node:timers/promises";
+import { resolve } from "node:path";
 import { type Run, type RunEvent, watchRun } from "@dekuper/client";
 import { checkpointFolder } from "@dekuper/client/node";
 import type { RunStatus, TaskFile } from "@dekuper/protocol";
-import type { NetworkFixture, TaskWish } from "./network-fixture.ts";
+import { root } from "../lib/run-suite.ts";
+import type { Consumer, ScriptTask } from "./consumer.ts";
+import { until } from "./until.ts";
 
 type Over = RunEvent & { readonly kind: "over" };
 
@@ -16,7 +18,7 @@ const ENDLESS = {
 
 /** Follows an example that prints `step 50  loss 0.1234`. Keeps its checkpoints and replaces lost providers as `dekuper run` does. */
 export class TrainingWatch {
-  readonly network: NetworkFixture;
+  readonly consumer: Consumer;
   /** The last event. */
   over!: Promise<Over>;
   /** With its newest providers. */
@@ -31,25 +33,29 @@ export class TrainingWatch {
   private readonly rests = new Map<number, string>();
   private readonly closed = new AbortController();
 
-  private constructor(network: NetworkFixture) {
-    this.network = network;
+  private constructor(consumer: Consumer) {
+    this.consumer = consumer;
   }
 
   /** Starts an example that trains until it is stopped. `lostAfter`: how long a provider may be away, seconds. */
   static async start(
-    network: NetworkFixture,
+    consumer: Consumer,
     name: string,
     more: Partial<TaskFile> = {},
-    { lostAfter, at }: Pick<TaskWish, "at"> & { readonly lostAfter?: number | undefined } = {},
+    { lostAfter, at }: Pick<ScriptTask, "at"> & { readonly lostAfter?: number | undefined } = {},
   ): Promise<TrainingWatch> {
-    const [watch, change] = [new TrainingWatch(network), { ...ENDLESS, ...more }];
-    const run = await network.startExample(name, change, at);
-    const checkpoints = (site: number) => checkpointFolder(network.state.path(run.taskId, `${site}`));
-    const replace = (lost: Run, site: number) =>
-      network.replaceExample(name, lost, change, checkpoints, site);
+    const [watch, change] = [new TrainingWatch(consumer), { ...ENDLESS, ...more }];
+    const run = await consumer.startExample(name, change, at);
+    const checkpoints = (site: number) => checkpointFolder(consumer.state.path(run.taskId, `${site}`));
+    const replace = async (lost: Run, site: number): Promise<Run> => {
+      const task = await consumer.load(resolve(root, "examples", name, "task.yaml"), change, {
+        salt: lost.spec.salt,
+      });
+      return consumer.replace({ run: lost, task, checkpoints, site });
+    };
     const { signal } = watch.closed;
     watch.run = run;
-    watch.over = watch.read(watchRun({ ...network.session, run, checkpoints, replace, lostAfter, signal }));
+    watch.over = watch.read(watchRun({ ...consumer.session, run, checkpoints, replace, lostAfter, signal }));
     watch.over.catch(() => undefined);
     return watch;
   }
@@ -93,9 +99,8 @@ export class TrainingWatch {
 
   /** Waits until something holds. Fails after `most` seconds, with the last lines. */
   async until(what: string, holds: () => boolean, most = 400): Promise<void> {
-    for (const end = performance.now() + most * 1000; !holds(); await sleep(100))
-      if (performance.now() > end)
-        throw new Error(`no ${what} in ${most} s:\n${this.lines.slice(-40).join("\n")}`);
+    const context = (): string => this.lines.slice(-40).join("\n");
+    await until(what, holds, { timeoutMs: most * 1000, intervalMs: 100, context });
   }
 
   /** Losses of steps that were taken twice: before a restart and after it. */
