@@ -65,11 +65,4 @@ describe("programs from conda-forge", () => {
     const machine = await machineWith("exit 0");
     await assert.rejects(machine.install(), { code: "CONDA_FAILED", message: /bin\/kube-apiserver/ });
   });
-
-  it("fail with a way on if the PATH has no installer", async () => {
-    await assert.rejects(ensureCondaPrograms({ cacheDir: folder, env: { PATH: folder } }), {
-      code: "CONDA_FAILED",
-      hint: /install one of them, or set DEKUPER_KUBERNETES=source/,
-    });
-  });
 });

@@ -27,14 +27,11 @@ function stateWith(settings: object, hasData = true): DistributionFacts["existin
 }
 
 describe("a new cluster's Kubernetes", () => {
-  for (const program of ["micromamba", "mamba", "conda"]) {
-    it(`comes from conda-forge if ${program} is on the PATH`, () => {
-      assert.equal(chooseDistribution({}, machineWith(program)), "conda");
-    });
-  }
+  it("comes from conda-forge, also if no conda client is installed", () => {
+    assert.equal(chooseDistribution({}, machineWith("pip")), "conda");
+  });
 
-  it("is built without them, and on a processor that has no pinned packages", () => {
-    assert.equal(chooseDistribution({}, machineWith("pip")), "source");
+  it("is built on a processor that has no pinned packages", () => {
     assert.equal(chooseDistribution({}, { ...machineWith("conda"), arch: "arm64" }), "source");
   });
 

@@ -2,9 +2,11 @@ import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { tellEachSecond } from "../progress.ts";
+import { goEnvironment } from "../tools/go.ts";
+import type { CondaOptions } from "../tools/micromamba.ts";
 import { BINARY_RECIPES, type BinaryRecipe, buildArguments, CONTAINERD_RECIPE } from "./binary-recipes.ts";
 import { BuildProgress } from "./build-progress.ts";
-import { type CondaOptions, ensureCondaPrograms } from "./conda.ts";
+import { ensureCondaPrograms } from "./conda.ts";
 import { chooseDistribution, type DistributionWish } from "./distribution.ts";
 import { buildPrograms, type GoOptions, listPackages, readGoVersion } from "./go-build.ts";
 import { type CacheOptions, makeOnce } from "./make-once.ts";
@@ -33,14 +35,15 @@ async function buildBinaries(
   installed: readonly string[] = [],
 ): Promise<string> {
   const { cacheDir, signal } = options;
-  const goVersion = await readGoVersion();
+  const env = { ...process.env, GOFLAGS: "", ...(await goEnvironment({ ...options, env: process.env })) };
+  const goVersion = await readGoVersion(env);
   const keys = recipes.map((recipe) => recipeKey(recipe, goVersion));
   const root = join(cacheDir, "kubernetes", "binaries");
   const binDir = join(root, `bin-${digest([...keys, ...installed].join("\n"))}`);
   const lockFile = join(root, "build.lock");
   return makeOnce(binDir, { ...options, lockFile }, async (draft, onProgress, scratch) => {
     const outputs = recipes.map((recipe, index) => join(root, `${recipe.name}-${keys[index]}`));
-    await buildMissing(recipes, outputs, { onProgress, signal, scratch });
+    await buildMissing(recipes, outputs, { onProgress, signal, scratch, env });
     for (const [index, { programs, links }] of recipes.entries()) {
       const built = outputs[index] ?? "";
       for (const program of programs) symlinkSync(join(built, program), join(draft, program));

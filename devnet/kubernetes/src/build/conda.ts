@@ -1,10 +1,11 @@
 import { createHash } from "node:crypto";
-import { accessSync, constants, rmSync, statSync, symlinkSync } from "node:fs";
-import { basename, delimiter, join } from "node:path";
+import { accessSync, constants, rmSync, symlinkSync } from "node:fs";
+import { basename, join } from "node:path";
 import { KubernetesError } from "../errors.ts";
-import { runCommand } from "../machine/command.ts";
+import { findExecutable, runCommand } from "../machine/command.ts";
 import { tellEachSecond } from "../progress.ts";
-import { type CacheOptions, makeOnce } from "./make-once.ts";
+import { type CondaOptions, ensureMicromamba } from "../tools/micromamba.ts";
+import { makeOnce } from "./make-once.ts";
 
 /** The version of Kubernetes that comes from conda-forge. */
 export const STOCK_VERSION = "1.34.3";
@@ -33,15 +34,9 @@ const LINES_OF_ERROR = 12;
 
 const WITHOUT_CONDA = "set DEKUPER_KUBERNETES=source to build Kubernetes with Go, which takes much longer";
 
-export interface CondaOptions extends CacheOptions {
-  /** Has the PATH, and the settings of conda. Default: this process's. */
-  env?: NodeJS.ProcessEnv;
-}
-
 /** Returns the path of the program that installs conda packages, if the PATH has one. */
-export function findConda({ PATH = "" }: NodeJS.ProcessEnv): string | undefined {
-  const folders = PATH.split(delimiter).filter(Boolean);
-  return INSTALLERS.flatMap((name) => folders.map((folder) => join(folder, name))).find(isExecutable);
+export function findConda(env: NodeJS.ProcessEnv): string | undefined {
+  return findExecutable(INSTALLERS, env);
 }
 
 /** Installs the packages, or finds them in the cache. Returns a folder with their programs. Throws `CONDA_FAILED`. */
@@ -52,12 +47,7 @@ export function ensureCondaPrograms(options: CondaOptions): Promise<string> {
   // Conda writes an environment's path into its programs, so only the folder of links is made as a draft.
   const [folder, prefix] = [join(root, `bin-${key}`), join(root, `env-${key}`)];
   return makeOnce(folder, { ...options, lockFile: join(root, "install.lock") }, async (draft, tell) => {
-    const conda = findConda(env);
-    if (conda === undefined) {
-      throw new KubernetesError("CONDA_FAILED", "the PATH has no micromamba, mamba or conda", {
-        hint: `install one of them, or ${WITHOUT_CONDA}`,
-      });
-    }
+    const conda = findConda(env) ?? (await ensureMicromamba({ ...options, onProgress: tell }));
     const clear = (): void => rmSync(prefix, { recursive: true, force: true, maxRetries: 3 });
     const line = (seconds: number): string =>
       `installing Kubernetes ${STOCK_VERSION} from conda-forge, ${Math.round(seconds)} s`;
@@ -102,13 +92,4 @@ function installFailed(conda: string, cause: unknown): KubernetesError {
     details: { conda },
     hint: `check that ${name} reaches conda-forge and start again, or ${WITHOUT_CONDA}`,
   });
-}
-
-function isExecutable(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return statSync(path).isFile();
-  } catch {
-    return false;
-  }
 }

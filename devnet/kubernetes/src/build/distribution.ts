@@ -1,9 +1,8 @@
 import { KubernetesError } from "../errors.ts";
 import type { Distribution } from "../settings.ts";
-import { findConda } from "./conda.ts";
 
 export interface DistributionWish {
-  /** Default: `DEKUPER_KUBERNETES`, else `conda` on x86-64 if micromamba, mamba or conda is on the PATH, else `source`. */
+  /** Default: `DEKUPER_KUBERNETES`, else `conda` on x86-64, else `source`. */
   distribution?: Distribution | undefined;
   /** Whether to have the PodGroup API, by which pods start together or not at all. Implies `source`. Default: false. */
   gang?: boolean;
@@ -37,7 +36,7 @@ export function chooseDistribution(
   if (existing) return existing.distribution;
   if (asked === "conda" && arch !== "x64")
     throw invalid(`the pinned conda packages are for x64, not ${arch}`, "set DEKUPER_KUBERNETES=source");
-  return asked ?? (arch === "x64" && findConda(env) !== undefined ? "conda" : "source");
+  return asked ?? (arch === "x64" ? "conda" : "source");
 }
 
 function readDistribution(text: string | undefined): Distribution | undefined {

@@ -14,18 +14,13 @@ export interface GoOptions {
   readonly signal: AbortSignal | undefined;
   /** Folder for the compiler's temporary files, which remain if the compiler is killed. */
   readonly scratch: string;
+  /** Has the compiler on its PATH. */
+  readonly env: NodeJS.ProcessEnv;
 }
 
 /** The compiler's version and target, such as `go1.26.1 amd64`. */
-export async function readGoVersion(): Promise<string> {
-  try {
-    return (await runCommand("go", ["env", "GOVERSION", "GOARCH"])).trim().replace("\n", " ");
-  } catch (cause) {
-    throw new KubernetesError("TOOL_MISSING", "the embedded Kubernetes is built with Go, which is missing", {
-      cause,
-      hint: "install Go 1.26 or newer",
-    });
-  }
+export async function readGoVersion(env: NodeJS.ProcessEnv): Promise<string> {
+  return (await runCommand("go", ["env", "GOVERSION", "GOARCH"], { env })).trim().replace("\n", " ");
 }
 
 /** Lists each recipe's packages. On a new machine this downloads their sources. */
@@ -87,15 +82,14 @@ async function runGo(
   recipe: BinaryRecipe,
   args: readonly string[],
   onLine: Progress,
-  { signal, scratch }: GoOptions,
+  { signal, scratch, env }: GoOptions,
 ): Promise<string> {
   try {
     return await runCommand("go", args, {
       cwd: recipe.moduleDir,
       env: {
-        ...process.env,
+        ...env,
         CGO_ENABLED: recipe.cgo ? "1" : "0",
-        GOFLAGS: "",
         ...(recipe.compilesFast && { GOGC: "400" }), // the compiler collects its own garbage less often
         GOWORK: "off",
         GOTMPDIR: scratch,
@@ -110,11 +104,11 @@ async function runGo(
   }
 }
 
-function buildFailed({ name }: BinaryRecipe, said: string, cause: unknown): KubernetesError {
+function buildFailed({ name, cgo }: BinaryRecipe, said: string, cause: unknown): KubernetesError {
   return new KubernetesError("BUILD_FAILED", `${name} did not build: ${said}`, {
     cause,
     details: { recipe: name },
-    hint: "install what devnet/kubernetes/debian-packages.txt lists, and check that the Go module proxy answers",
+    hint: `${cgo ? "install what devnet/kubernetes/debian-packages.txt lists, and " : ""}check that the Go module proxy answers`,
   });
 }
 

@@ -1,4 +1,6 @@
 import { spawn } from "node:child_process";
+import { accessSync, constants, statSync } from "node:fs";
+import { delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
 import { KubernetesError } from "../errors.ts";
 
@@ -74,6 +76,24 @@ export async function succeeds(command: string, args: readonly string[]): Promis
     () => true,
     () => false,
   );
+}
+
+/** Returns the path of the first of these programs that the PATH has. */
+export function findExecutable(
+  names: readonly string[],
+  { PATH = "" }: NodeJS.ProcessEnv,
+): string | undefined {
+  const folders = PATH.split(delimiter).filter(Boolean);
+  return names.flatMap((name) => folders.map((folder) => join(folder, name))).find(isExecutable);
+}
+
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
 }
 
 function collect(stream: NodeJS.ReadableStream, onLine?: (line: string) => void): { text(): string } {
