@@ -2,6 +2,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"dekuper.io/agent/internal/sealed"
 	"dekuper.io/agent/internal/serve"
 	"dekuper.io/agent/internal/sessions/sshd"
+	"dekuper.io/agent/internal/unconfined"
 	"dekuper.io/agent/internal/userland"
 	"dekuper.io/agent/internal/userland/stats"
 	"dekuper.io/agent/internal/userland/torchcheck"
@@ -23,7 +25,7 @@ import (
 const usage = "usage: agent init | run | serve | connect | rsh HOST COMMAND..."
 
 func main() {
-	root := flag.String("root", "/", "folder under which all paths lie")
+	root := flag.String("root", cmp.Or(os.Getenv(unconfined.RootVariable), "/"), "folder under which all paths lie")
 	peers := flag.String("peers", ":"+remote.Port, "address where `serve` waits for the agents of the same run")
 	flag.Parse()
 	code, err := run(paths.Root(*root), *peers, flag.Args())
@@ -78,7 +80,7 @@ func run(root paths.Root, peers string, words []string) (exitCode int, err error
 		userland.TakeExports(root.SetupDone())
 		return 0, sshd.Serve()
 	case command == "stats": // `serve` calls it where the task's devices are.
-		return 0, stats.Write(os.Stdout, !slices.Contains(words, "disk=false"))
+		return 0, stats.Write(os.Stdout, os.Getenv(unconfined.RootVariable), !slices.Contains(words, "disk=false"))
 	case command == "gpus" && len(words) >= 1: // The same.
 		if len(words) == 2 && words[1] == "rdma" {
 			if err := userland.CheckRDMA(string(root)); err != nil {

@@ -74,6 +74,9 @@ func (f *first) start(order Order, standard [3]*os.File) (process int, ended <-c
 			}
 		}
 	}()
+	if isUnconfined() {
+		order = relocated(order, f.root)
+	}
 	words := append([]string{"-root", string(f.root), "limit", strconv.Itoa(order.Processes)}, order.Command...)
 	command := exec.Command("/proc/self/exe", words...)
 	if command.Stdout = standard[1]; standard[0] != nil {
@@ -112,6 +115,10 @@ func (f *first) start(order Order, standard [3]*os.File) (process int, ended <-c
 // killEverything kills all other processes of the container with one system call, so that a fork bomb cannot
 // escape. It waits until they are gone.
 func killEverything() {
+	if os.Getpid() != 1 {
+		killDescendants()
+		return
+	}
 	for patience := time.Now().Add(killPatience); time.Now().Before(patience); time.Sleep(2 * time.Millisecond) {
 		if syscall.Kill(-1, syscall.SIGKILL) == syscall.ESRCH {
 			return

@@ -25,7 +25,7 @@ var launcher = regexp.MustCompile(`(^|[/\x00])(torchrun|torch\.distributed\.(run
 
 // end sends SIGTERM to a process group, and returns when that has ended, its grace period is over, or it has stopped saving.
 func end(group int, grace time.Duration) {
-	deadline, saving := time.Now().Add(grace), progress{written: func() counts { return writtenBy(processes()) }}
+	deadline, saving := time.Now().Add(grace), progress{written: func() counts { return writtenBy(descendants()) }}
 	goesOn := func() bool { return time.Now().Before(deadline) && !saving.hasStalled() }
 	if grace > launcherPatience {
 		workers := workersOf(processes(), group)

@@ -37,7 +37,13 @@ type first struct {
 
 // Run starts commands for the helper until the kubelet ends the container. It returns the container's exit code.
 func Run(root paths.Root) (int, error) {
-	if os.Getpid() != 1 {
+	if isUnconfined() {
+		if err := adoptOrphans(); err != nil {
+			return 1, err
+		}
+		defer killDescendants()
+		memoryEvents = []string{os.DevNull} // The machine's own counter says nothing about the task.
+	} else if os.Getpid() != 1 {
 		return 1, errors.New("`agent run` must be the first process of its container: it kills all others")
 	}
 	userland.MoveIn(string(root), root.Input())

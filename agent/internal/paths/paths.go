@@ -54,7 +54,11 @@ func (r Root) Caches() string { return r.Volume("cache") }
 // Mounts are the paths of the named volumes in the task's container.
 func (r Root) Mounts() (folders []string) {
 	for _, folder := range filepath.SplitList(os.Getenv("DEKUPER_VOLUMES")) {
-		folders = append(folders, r.join(folder))
+		folder = r.join(folder)
+		if target, err := filepath.EvalSymlinks(folder); err == nil { // The kernel reports open files by their real paths.
+			folder = target
+		}
+		folders = append(folders, folder)
 	}
 	return folders
 }

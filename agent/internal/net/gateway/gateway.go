@@ -59,7 +59,7 @@ type Server struct {
 
 // Run serves until the pod ends. It reads the token for callers, the provider's own addresses, private hosts and proxy from the environment.
 func Run(names []string) error {
-	listener, err := net.Listen("tcp", ":"+port)
+	listener, err := net.Listen("tcp", net.JoinHostPort(os.Getenv("GATEWAY_HOST"), port))
 	if err != nil {
 		return err
 	}
@@ -80,6 +80,7 @@ func Run(names []string) error {
 	if s.Private, err = parsePrivate(os.Getenv("GATEWAY_PRIVATE")); err != nil {
 		return fmt.Errorf("GATEWAY_PRIVATE: %w", err)
 	}
+	redirectToLoopback(s.Private, os.Getenv("GATEWAY_LOOPBACK"))
 	if s.Upstream, err = parseUpstream(os.Getenv("GATEWAY_PROXY"), os.Getenv("GATEWAY_PROXY_LOGIN")); err != nil {
 		return fmt.Errorf("GATEWAY_PROXY: %w", err)
 	}

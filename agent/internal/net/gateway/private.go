@@ -22,3 +22,14 @@ func parsePrivate(text string) (map[string][]netip.Addr, error) {
 	}
 	return hosts, nil
 }
+
+// redirectToLoopback replaces the address that stands for a local market's machine. A light cluster's gateway runs on that machine.
+func redirectToLoopback(hosts map[string][]netip.Addr, alias string) {
+	for _, addresses := range hosts {
+		for at, address := range addresses {
+			if address.String() == alias {
+				addresses[at] = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+			}
+		}
+	}
+}

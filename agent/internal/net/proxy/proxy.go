@@ -36,6 +36,8 @@ type Proxy struct {
 	traffic *Traffic
 	plain   *httputil.ReverseProxy
 
+	endpoint endpoint
+
 	lock sync.Mutex // Guards the fields below.
 	way  gateway.Way
 	told map[string]bool
@@ -43,7 +45,7 @@ type Proxy struct {
 
 // New makes a proxy that counts its bytes, and writes to the log what it refuses.
 func New(taskLog io.Writer, traffic *Traffic) *Proxy {
-	p := &Proxy{log: taskLog, traffic: traffic, told: map[string]bool{}}
+	p := &Proxy{endpoint: configuredEndpoint(), log: taskLog, traffic: traffic, told: map[string]bool{}}
 	p.plain = &httputil.ReverseProxy{
 		Rewrite: func(*httputil.ProxyRequest) {}, // The request goes where it says.
 		Transport: &http.Transport{
@@ -69,7 +71,7 @@ func (p *Proxy) Use(way gateway.Way) error {
 	p.lock.Lock()
 	defer p.lock.Unlock()
 	if p.way.Address == "" {
-		listener, err := net.Listen("tcp", Address)
+		listener, err := net.Listen("tcp", p.endpoint.address)
 		if err != nil {
 			return fmt.Errorf("cannot open the task's proxy: %w", err)
 		}
@@ -95,6 +97,9 @@ func (p *Proxy) serve(listener net.Listener) error {
 
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
+	case !p.endpoint.admits(r):
+		w.Header().Set("Proxy-Authenticate", `Basic realm="task"`)
+		http.Error(w, "This proxy needs the login in the task's HTTPS_PROXY.", http.StatusProxyAuthRequired)
 	case r.Method == http.MethodConnect:
 		p.tunnel(w, r)
 	case r.URL.Host == "":

@@ -22,9 +22,10 @@ type Stats struct {
 }
 
 // Write writes the container's figures as one line of JSON. Counting the files on its disk can take seconds.
-func Write(out io.Writer, withDisk bool) error {
+// root is the folder under which /sys lies.
+func Write(out io.Writer, root string, withDisk bool) error {
 	now := Stats{At: time.Now().UnixMilli(), GPUs: readGPUs()}
-	now.readGroup("/sys/fs/cgroup")
+	now.readGroup(root + "/sys/fs/cgroup")
 	if mounts, err := os.ReadFile("/proc/self/mountinfo"); err == nil && withDisk {
 		now.DiskBytes = diskUse(volumes(string(mounts)))
 	}
