@@ -28,7 +28,8 @@ module.exports = {
     only(kubernetes, []),
     only("frontend", [protocol, client]),
     only("cli", [protocol, client, "oracle"]),
-    only("devnet/market", [protocol, client, "oracle", "cli", kubernetes]),
+    only("devnet/market", [protocol, client, "oracle", "cli", "devnet"]),
+    only("devnet/light", [kubernetes, "devnet/machine", "oracle/src/cluster/objects"]),
     {
       name: "only-the-table-imports-a-command",
       severity: "error",

@@ -4,8 +4,9 @@
  *
  *   node scripts/setup.mjs [--with-cluster] [--with-tests] [--with-bench] [--with-go] [-- FILE ARGS...]
  *
- * Installs Node 24 and the npm packages, and bundles the command; with `--with-cluster` also the Debian packages that build and run the embedded
- * Kubernetes, and with `--with-tests` or `--with-bench` those that the tests or the benchmarks need. `--with-go` checks for Go.
+ * Installs Node 24 and the npm packages, and bundles the command. `--with-cluster` first checks which local market this machine can run,
+ * and installs the Debian packages of the embedded Kubernetes if that is the one. `--with-tests` and `--with-bench` add their Debian
+ * packages and Go, and `--with-go` only Go.
  * Then runs FILE under Node 24 in this terminal.
  *
  * Each step is skipped if it was done before, and can be interrupted or run twice at once: it holds a lock, and its
@@ -14,14 +15,15 @@
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { delimiter, dirname, join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isBundleFresh } from "../cli/bin/launcher/bundle-stamp.mjs";
 import { withLock } from "../cli/bin/launcher/lock.mjs";
-import { isNodeAtLeast, isOnPath } from "../cli/bin/launcher/machine.mjs";
+import { isNodeAtLeast } from "../cli/bin/launcher/machine.mjs";
 import { exitWith, SetupError, say, toSetupError } from "../cli/bin/launcher/messages.mjs";
 import { installNode } from "../cli/bin/launcher/newer-node.mjs";
 import { handOn, run, withNode } from "../cli/bin/launcher/programs.mjs";
+import { chooseMode, kubernetesBlockers } from "../devnet/machine/check.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const cloneKey = createHash("sha256").update(root).digest("hex").slice(0, 12);
@@ -31,32 +33,37 @@ const [file, ...args] = separator < 0 ? [] : process.argv.slice(separator + 1);
 
 // Any failure ends with the code SETUP_FAILED.
 try {
-  const withCluster = options.includes("--with-cluster");
-  if (withCluster) requireDebian();
+  const [withTests, withBench] = ["--with-tests", "--with-bench"].map((name) => options.includes(name));
+  const withKubernetes = options.includes("--with-cluster") && needsEmbeddedKubernetes(withBench);
+  // Elsewhere, the tests that lack a program are skipped.
+  const canInstall = withTests && process.getuid?.() === 0 && !kubernetesBlockers().includes("Debian");
   await installDebianPackages([
-    ...(withCluster ? ["devnet/kubernetes/debian-packages.txt"] : []),
-    ...(options.includes("--with-tests") ? ["test/debian-packages.txt"] : []),
-    ...(options.includes("--with-bench") ? ["bench/debian-packages.txt"] : []),
+    ...(withKubernetes ? ["devnet/kubernetes/debian-packages.txt"] : []),
+    ...(canInstall ? ["test/debian-packages.txt"] : []),
+    ...(withBench ? ["bench/debian-packages.txt"] : []),
   ]);
-  if (withCluster || options.includes("--with-go")) requireGo();
   const node = isNodeAtLeast(24, 9) ? process.execPath : await installNode();
   await installPackages(node);
+  if (withTests || withBench || options.includes("--with-go")) provideGo(node);
   bundleCommand(node);
   if (file !== undefined) handOn(node, join(root, file), args);
 } catch (thrown) {
   exitWith(toSetupError(thrown));
 }
 
-/** Stops before anything is installed on a machine that cannot run the local market, such as a Mac. */
-function requireDebian() {
-  if (process.platform === "linux" && ["dpkg", "dpkg-query", "flock"].every(isOnPath)) return;
-  throw new SetupError(
-    "the local market needs Debian Linux with dpkg and flock, so start it in a Debian virtual machine, " +
-      "or use a market that runs elsewhere: `npm run dekuper -- --network FILE run train.py`.",
+/**
+ * Reads the command's own flags, and stops before anything is installed if its market cannot run here.
+ * @type {(isRequired: boolean) => boolean}
+ */
+function needsEmbeddedKubernetes(isRequired) {
+  const has = (flag) => args.some((arg) => arg.split("=")[0] === flag);
+  if (has("--kubeconfig")) return false;
+  return (
+    chooseMode({ light: has("--light"), kubernetes: isRequired || has("--kubernetes") }) === "kubernetes"
   );
 }
 
-/** Installs the missing packages of these lists. Fails and names them if this user is not root. */
+/** Installs the missing packages of these lists. */
 async function installDebianPackages(lists) {
   const wanted = new Set(
     lists
@@ -68,12 +75,6 @@ async function installDebianPackages(lists) {
   const isMissing = (name) => !isInstalled(name);
   const lacks = [...wanted].filter(isMissing);
   if (lacks.length === 0) return;
-  if (process.getuid() !== 0) {
-    throw new SetupError(
-      `these Debian packages are missing: ${lacks.join(" ")}.`,
-      `Run as root: apt-get install --no-install-recommends ${lacks.join(" ")}`,
-    );
-  }
   await withLock("debian-packages", async (lock) => {
     const missing = lacks.filter(isMissing);
     if (missing.length === 0) return;
@@ -93,17 +94,16 @@ function isInstalled(name) {
   return query.stdout === "installed";
 }
 
-/** The embedded cluster and the programs of pods are built from Go modules. */
-function requireGo() {
-  process.env.PATH = [process.env.PATH, "/usr/local/go/bin", "/usr/lib/go/bin"].join(delimiter);
-  const version = /go(\d+)\.(\d+)/.exec(spawnSync("go", ["version"], { encoding: "utf8" }).stdout ?? "");
-  if (version && (Number(version[1]) > 1 || Number(version[2]) >= 26)) return;
-  throw new SetupError(
-    version
-      ? `Go ${version[1]}.${version[2]} is too old to build Dekuper's programs.`
-      : "cannot find Go on the PATH.",
-    "Install Go 1.26 or newer.",
-  );
+/**
+ * Puts Go on the PATH: the user's own if it is new enough, or else a pinned one.
+ * @type {(node: string) => void}
+ */
+function provideGo(node) {
+  const installer = join(root, "devnet/kubernetes/src/tools/go.ts");
+  const { status, stdout } = spawnSync(node, [installer], { stdio: ["ignore", "pipe", 2], encoding: "utf8" });
+  if (status !== 0)
+    throw new SetupError("cannot install Go.", "Read the lines above, or install Go 1.26 or newer yourself.");
+  Object.assign(process.env, JSON.parse(stdout));
 }
 
 /** Runs `npm ci` under the chosen Node, once for each version of the lock file. */

@@ -239,7 +239,9 @@ export const accountCommands: readonly Entry[] = [
 
 const parts = [
   ["--state <folder>", "folder for all data of the network (default: in this user's home)"],
-  ["--providers <count>", "number of providers, each with its own Kubernetes", "2"],
+  ["--providers <count>", "number of providers, each with its own cluster", "2"],
+  ["--light", "run pods as local processes, which needs no root (default where Kubernetes cannot run)"],
+  ["--kubernetes", "run pods on the embedded Kubernetes, which needs Debian and root"],
   ["--rpc-url <url>", "use this development chain instead of a new one; needs --deployer-key"],
   ["--deployer-key <hex>", "key that deploys the contracts and pays on that chain"],
   ["--kubeconfig <file...>", "use these clusters instead of new ones, one provider each"],
@@ -257,7 +259,7 @@ export const networkCommands: readonly Entry[] = [
   },
   {
     usage: "up",
-    about: "start a local market, or show the running one: chain, contracts, providers with real Kubernetes",
+    about: "start a local market, or show the running one: chain, contracts and providers",
     options: [...parts, ["--dapp", "serve the app too"]],
     load: fromLocalMarket("up"),
   },

@@ -1,8 +1,10 @@
-import { existsSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { createRequire } from "node:module";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
 import { type LocalProcess, startDetached } from "../../../cli/src/processes.ts";
+import { newSecret } from "../../light/src/secret.ts";
+import { IPC_SOCKET } from "./private-rpc.ts";
 import { freePort, untilReady } from "./processes.ts";
 import type { LocalAccount } from "./state.ts";
 
@@ -12,26 +14,41 @@ export const DEV_DEPLOYER: LocalAccount = {
   privateKey: "0xac0974bec39a17e36ba4a6b4d238ff944bacb478cbed5efcae784d7bf4f2ff80",
 };
 
+/** Anvil always opens a TCP port. This is loopback's broadcast address, which Linux lets it bind, and nobody connect to. */
+const UNREACHABLE = "127.255.255.255";
+
 /** Starts a local EVM chain that mines each transaction at once until `mineEverySecond` is called. */
 export async function startChain(options: {
   logFile: string;
   /** See `anvil`. */
   statesFolder: string;
+  /** Whether it answers only through `private-rpc.ts`. Default: false. */
+  isPrivate?: boolean;
   /** More arguments for anvil. */
   args?: readonly string[];
   signal?: AbortSignal | undefined;
   onStarted: (process: LocalProcess) => void;
 }): Promise<{ rpcUrl: string }> {
+  const { logFile, statesFolder, isPrivate = false } = options;
   const port = await freePort();
-  const rpcUrl = `http://127.0.0.1:${port}`;
-  const { file, args } = anvil(port, options.statesFolder);
+  const rpcUrl = `http://127.0.0.1:${port}${isPrivate ? `/${newSecret()}` : ""}`;
+  mkdirSync(statesFolder, { recursive: true, mode: 0o700 });
+  const { file, args } = anvil(port, resolve(statesFolder), isPrivate ? UNREACHABLE : undefined);
   const chain = startDetached({
     name: "chain",
     file,
-    args: [...args, ...(options.args ?? [])],
-    logFile: options.logFile,
+    args: [...args, ...(isPrivate ? ["--ipc", IPC_SOCKET] : []), ...(options.args ?? [])],
+    logFile,
+    cwd: statesFolder,
   });
   options.onStarted(chain);
+  if (isPrivate) {
+    const proxy = { file: process.execPath, args: [join(import.meta.dirname, "private-rpc.ts")] };
+    // Other accounts can read a process's arguments, but not its environment.
+    options.onStarted(
+      startDetached({ ...proxy, name: "chain proxy", logFile, cwd: statesFolder, env: { RPC_URL: rpcUrl } }),
+    );
+  }
   await untilReady(chain, async () => (await rpc(rpcUrl, "eth_chainId", [])) === "0x7a69", {
     timeoutMs: 20_000,
     signal: options.signal,
@@ -65,16 +82,10 @@ export async function rpc(url: string, method: string, params: readonly unknown[
 export function anvil(
   port: number,
   statesFolder: string,
+  host = "127.0.0.1",
 ): { readonly file: string; readonly args: readonly string[] } {
-  const manifest = createRequire(import.meta.url).resolve("@foundry-rs/anvil-linux-amd64/package.json");
-  const file = join(dirname(manifest), "bin", "anvil");
-  if (!existsSync(file)) {
-    throw new DekuperError("COMPONENT_FAILED", "The local chain's binary is missing.", {
-      hint: "The local network needs Linux on amd64; elsewhere give --rpc-url of a dev chain.",
-    });
-  }
   const options = {
-    host: "127.0.0.1",
+    host,
     port,
     "chain-id": 31_337,
     accounts: 1,
@@ -82,7 +93,19 @@ export function anvil(
     "cache-path": statesFolder,
   };
   return {
-    file,
+    file: anvilProgram(),
     args: [...Object.entries(options).flatMap(([name, value]) => [`--${name}`, `${value}`]), "--quiet"],
   };
+}
+
+function anvilProgram(): string {
+  const name = `@foundry-rs/anvil-linux-${process.arch === "x64" ? "amd64" : process.arch}`;
+  try {
+    return join(dirname(createRequire(import.meta.url).resolve(`${name}/package.json`)), "bin", "anvil");
+  } catch (cause) {
+    throw new DekuperError("COMPONENT_FAILED", `The local chain's binary is missing: ${name}.`, {
+      cause,
+      hint: "It exists for Linux on amd64 and arm64. Run `npm ci` without --omit=optional.",
+    });
+  }
 }

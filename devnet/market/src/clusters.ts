@@ -9,10 +9,20 @@ import {
   type Gpus,
   prepareCluster,
   startCluster,
+  stopCluster,
   type TaskImageName,
 } from "@dekuper/kubernetes";
+import {
+  type Isolation,
+  isLightCluster,
+  preferredIsolation,
+  prepareLightCluster,
+  startLightCluster,
+  stopLightCluster,
+} from "@dekuper/light-cluster";
 import { DekuperError, LOCAL_MARKET } from "@dekuper/protocol";
 import { bundleCommand } from "./command-image.ts";
+import { describeMode, type MarketMode } from "./mode.ts";
 import type { Progress } from "./progress.ts";
 import type { NetworkState } from "./state.ts";
 
@@ -20,13 +30,17 @@ import type { NetworkState } from "./state.ts";
 export interface ClusterOptions {
   readonly state: NetworkState;
   readonly progress: Progress;
+  /** Whether the clusters are Kubernetes or light ones. Default: `kubernetes`. */
+  readonly mode?: MarketMode | undefined;
+  /** For light clusters. Default: namespaces where they work. */
+  readonly isolation?: Isolation | undefined;
   /** How many providers with an embedded cluster each. Default: 2. */
   readonly providers?: number;
   /** How many machines each embedded cluster has. Only the first has GPUs. Default: 1. */
   readonly machines?: number;
   /** Images to have on the embedded clusters. With `dekuper`, tasks can reach the market too. Default: busybox. */
   readonly images?: readonly TaskImageName[];
-  /** Where the embedded clusters get Kubernetes. Default: `DEKUPER_KUBERNETES`, else conda-forge if conda is on the PATH. */
+  /** Where the embedded clusters get Kubernetes. Default: `DEKUPER_KUBERNETES`, else conda-forge on amd64. */
   readonly distribution?: Distribution | undefined;
   /** Existing clusters instead of embedded ones, one provider each. */
   readonly kubeconfigs?: readonly string[] | undefined;
@@ -45,6 +59,8 @@ export interface ClusterSource {
   readonly clusterDir?: string;
   /** True for an embedded cluster without real GPUs. */
   readonly isSimulated?: boolean;
+  /** Set for a light cluster. */
+  readonly light?: Isolation;
   /** By digest. */
   readonly agentImage: string;
   /** Program on this machine that connects workers of different providers. */
@@ -63,12 +79,14 @@ const SIMULATED = [
   { count: 4, product: "NVIDIA-L40S", memoryMiB: 46_068 },
 ] as const;
 
+const simulatedGpus = (provider: number): Gpus => SIMULATED[provider % SIMULATED.length] ?? SIMULATED[0];
+
 /** Connects to the existing clusters of the kubeconfigs, or starts embedded ones. */
 export async function openClusters(options: ClusterOptions): Promise<ClusterSource[]> {
   const { kubeconfigs, agentImage, state } = options;
   if (kubeconfigs === undefined || kubeconfigs.length === 0) {
     const names = Array.from({ length: options.providers ?? 2 }, (_, index) => `provider${index + 1}`);
-    return startEmbedded(state, names, options);
+    return options.mode === "light" ? startLight(names, options) : startEmbedded(state, names, options);
   }
   if (agentImage === undefined) {
     throw new DekuperError(
@@ -85,6 +103,48 @@ export async function openClusters(options: ClusterOptions): Promise<ClusterSour
   }));
 }
 
+/** Kills an embedded or a light cluster with all its pods. */
+export async function stopLocalCluster(clusterDir: string): Promise<void> {
+  await (isLightCluster(clusterDir) ? stopLightCluster(clusterDir) : stopCluster(clusterDir));
+}
+
+async function startLight(names: readonly string[], options: ClusterOptions): Promise<ClusterSource[]> {
+  const { state, progress, signal, images = ["busybox"], isolation = preferredIsolation() } = options;
+  progress.step(describeMode(isolation));
+  if (images.includes("dekuper")) await bundleCommand(signal);
+  const toolchain = await prepareLightCluster({
+    cacheDir: defaultCacheDir(),
+    images,
+    isolation,
+    signal,
+    onProgress: progress.activity,
+    onFallback: (reason) => {
+      progress.detail(`pods cannot start in namespaces: ${reason}`);
+      progress.step(describeMode("processes"));
+    },
+  });
+  const references = Object.fromEntries(toolchain.images.map(({ name, reference }) => [name, reference]));
+  const clusters: ClusterSource[] = [];
+  for (const [index, name] of names.entries()) {
+    const [clusterDir, gpus] = [state.path("providers", name, "cluster"), simulatedGpus(index)];
+    state.update((record) => ({ ...record, clusterDirs: [...record.clusterDirs, clusterDir] }));
+    const settings = { ...toolchain, name, gpus, loopbackAlias: LOCAL_MARKET.address };
+    clusters.push({
+      provider: name,
+      kubeconfig: await startLightCluster(clusterDir, settings),
+      clusterDir,
+      light: toolchain.isolation,
+      internet: true,
+      isSimulated: true,
+      linksProgram: join(toolchain.programs, "internet"),
+      images: references,
+      agentImage: references.agent ?? "",
+    });
+    progress.done(`${name}: cluster ready with ${gpus.count}x ${gpus.product} (simulated)`);
+  }
+  return clusters;
+}
+
 /** Each cluster is in the record before it starts. */
 async function startEmbedded(
   state: NetworkState,
@@ -92,6 +152,7 @@ async function startEmbedded(
   options: ClusterOptions,
 ): Promise<ClusterSource[]> {
   const { progress, signal, distribution, machines = 1, images = ["busybox"] } = options;
+  progress.step(describeMode(undefined));
   const dirs = names.map((name) => state.path("providers", name, "cluster"));
   for (const dir of dirs) clusterLayout(dir); // throws if the path is too long, before the long build
   const loopbackAt = images.includes("dekuper") ? LOCAL_MARKET.address : undefined;
@@ -105,8 +166,7 @@ async function startEmbedded(
   const settled = await Promise.allSettled(
     names.map(async (name, index): Promise<ClusterSource> => {
       const stateDir = dirs[index] ?? state.path(name);
-      const gpus: Gpus =
-        (index === 0 ? real : undefined) ?? SIMULATED[index % SIMULATED.length] ?? SIMULATED[0];
+      const gpus: Gpus = (index === 0 ? real : undefined) ?? simulatedGpus(index);
       const cluster = await startCluster({
         name: clusterName(state, name),
         stateDir,

@@ -17,18 +17,17 @@ import { besideDappBuild, startDapp } from "./dapp.ts";
 import { printDemo } from "./demo/page.ts";
 import { runDemo, type Sample, samples } from "./demo/run.ts";
 import { stopNetwork } from "./down.ts";
+import { describeMode, type ModeFlags, modeOf, requireMode } from "./mode.ts";
 import { privateHostsOf, requirePrivateHosts } from "./private-hosts.ts";
 import { terminalProgress } from "./progress.ts";
 import { NetworkState } from "./state.ts";
 import { startNetwork, type UpOptions } from "./up.ts";
 import { watchNetwork } from "./watch.ts";
 
-interface PartOptions {
+interface PartOptions extends ModeFlags {
   readonly state?: string;
   readonly providers: string;
-  readonly rpcUrl?: string;
   readonly deployerKey?: Hex;
-  readonly kubeconfig?: readonly string[];
   readonly agentImage?: string;
   readonly image?: string;
   readonly privateHost?: readonly string[];
@@ -39,8 +38,10 @@ export const up: Handler<PartOptions & { dapp?: boolean }> = async (context, _, 
   const plan = await planOf(context, options, true);
   const { state, progress } = plan;
   const isRunning = state.load()?.processes.some(({ identity }) => isAlive(identity)) === true;
-  if (isRunning) requirePrivateHosts(state.load()?.providers ?? [], plan.hosts ?? {});
-  else {
+  if (isRunning) {
+    requirePrivateHosts(state.load()?.providers ?? [], plan.hosts ?? {});
+    requireMode(options, state.require().network.light);
+  } else {
     await startNetwork(plan);
     if (context.signal.aborted) await stopNetwork(state, progress);
   }
@@ -109,13 +110,16 @@ export const demo: Handler<DemoOptions> = async (context, _, options) => {
   };
 };
 
-/** `dekuper start`: everything with the app and a sample task, until Ctrl-C. */
+/** `dekuper start`: everything with the app and a sample task, until Ctrl-C or `dekuper down`. */
 export const startUntilInterrupted: Handler<PartOptions> = async (context, _, options) => {
   const plan = await planOf(context, options, true);
   const { state, progress } = plan;
-  const { signal, out } = context;
+  const { out } = context;
   warnOfOtherMarket(out, state);
   await besideDappBuild(plan, () => startNetwork(plan)); // if it finds another network there, that one must keep running
+  const ended = new AbortController();
+  const signal = AbortSignal.any([context.signal, ended.signal]);
+  const wasRemoved = watchNetwork(state, progress, signal).finally(() => ended.abort());
   try {
     const [url, result] = await Promise.all([
       startDapp(state, progress, signal),
@@ -123,9 +127,13 @@ export const startUntilInterrupted: Handler<PartOptions> = async (context, _, op
     ]);
     printDemo(out, result, await readFigures(result.outputPath));
     out.line(`\nOpen ${url}\nCtrl-C stops everything.`);
-    await watchNetwork(state, progress, signal);
+  } catch (error) {
+    ended.abort();
+    if (!(await wasRemoved)) throw error;
   } finally {
-    await stopNetwork(state, progress);
+    // By now the folder may belong to a newer market.
+    if (await wasRemoved) progress.done("stopped by `dekuper down`");
+    else await stopNetwork(state, progress);
   }
   return { json: { stopped: true }, print: () => undefined };
 };
@@ -149,6 +157,7 @@ function describe(state: NetworkState): Answer {
   return {
     json: {
       isRunning,
+      mode: network.light === undefined ? "kubernetes" : "light",
       network: state.networkFile,
       rpcUrl: network.rpcUrls[0],
       dappUrl: dappUrl ?? null,
@@ -169,6 +178,7 @@ function describe(state: NetworkState): Answer {
       );
       out.line();
       printFields(out, [
+        ["mode", describeMode(network.light)],
         ["chain", network.rpcUrls[0]],
         ["app", dappUrl],
       ]);
@@ -220,6 +230,7 @@ async function planOf(
   return {
     state: new NetworkState(options.state ?? stateFolder(env)),
     progress: terminalProgress(),
+    mode: modeOf(options),
     providers: Number(options.providers),
     images: withTorch ? ["busybox", "torch", "dekuper"] : ["busybox", "dekuper"],
     rpcUrl,

@@ -5,7 +5,9 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { acquireLock } from "@dekuper/kubernetes";
+import { newSecret } from "@dekuper/light-cluster";
 import { startDetached } from "../../../cli/src/processes.ts";
+import { admitConsumers, appAccounts } from "./admission.ts";
 import { repositoryRoot, runNode } from "./deploy.ts";
 import { freePort, untilReady } from "./processes.ts";
 import type { Progress } from "./progress.ts";
@@ -36,9 +38,11 @@ export async function startDapp(
   signal?: AbortSignal,
 ): Promise<string> {
   await buildDapp(progress, signal);
-  const dapp = await launchDapp(state.networkFile, state.path("dapp.log"));
+  const token = state.require().network.light && newSecret();
+  const dapp = await launchDapp(state.networkFile, state.path("dapp.log"), token);
   const { url, server } = dapp;
   state.update((record) => ({ ...record, dappUrl: url, processes: [...record.processes, server] }));
+  if (token) await admitConsumers(state, await appAccounts(state.require(), new URL(url).origin));
   await dapp.isReady(signal);
   progress.done(`app at ${url}`);
   return url;
@@ -65,17 +69,20 @@ export async function besideDappBuild(
   }
 }
 
-/** Starts the server of the built dApp. `isReady` resolves when it answers. */
-export async function launchDapp(networkFile: string, logFile: string) {
+/** Starts the server of the built dApp. `isReady` resolves when it answers. With a token, only its URL opens the network file. */
+export async function launchDapp(networkFile: string, logFile: string, token?: string) {
   const port = await freePort();
-  const url = `http://localhost:${port}`;
+  // `localhost` is ::1 too, where another account could listen at the same port and read the token.
+  const url = token ? `http://127.0.0.1:${port}/#token=${token}` : `http://localhost:${port}`;
   const server = startDetached({
     name: "dapp",
     file: process.execPath,
     args: [join(import.meta.dirname, "static-site.ts"), dappFolder, networkFile, String(port)],
     logFile,
+    env: { SITE_TOKEN: token ?? "" },
   });
-  const answers = async () => (await fetch(`${url}/network.json`)).ok;
+  const answers = async () =>
+    (await fetch(new URL("/network.json", url), { headers: { authorization: `Bearer ${token}` } })).ok;
   const isReady = (signal?: AbortSignal) => untilReady(server, answers, { timeoutMs: START_MS, signal });
   return { url, server, isReady };
 }

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { backgroundSupervisorsIn } from "@dekuper/client/node";
-import { stopCluster } from "@dekuper/kubernetes";
 import { runsFolder } from "../../../cli/src/folders.ts";
+import { stopLocalCluster } from "./clusters.ts";
 import { clearCluster } from "./external-cluster.ts";
 import { stopProcess } from "./processes.ts";
 import type { Progress } from "./progress.ts";
@@ -14,10 +14,11 @@ import type { NetworkState } from "./state.ts";
 export async function stopNetwork(state: NetworkState, progress: Progress): Promise<{ stopped: boolean }> {
   const record = state.load();
   if (record === undefined) return { stopped: false };
+  state.markStopping();
   const followers = record.network ? backgroundSupervisorsIn(runsFolder(state.dir, record.network)) : [];
   await Promise.all(followers.map((identity) => stopProcess({ name: "run", identity, logFile: "" })));
-  const chain = record.processes.filter(({ name }) => name === "chain");
-  const others = record.processes.filter(({ name }) => name !== "chain");
+  const chain = record.processes.filter(({ name }) => name.startsWith("chain"));
+  const others = record.processes.filter((process) => !chain.includes(process));
   await Promise.all(others.map((process) => stopProcess(process)));
   progress.detail("daemons stopped");
   for (const provider of record.providers.filter(({ clusterDir }) => clusterDir === undefined)) {
@@ -26,7 +27,7 @@ export async function stopNetwork(state: NetworkState, progress: Progress): Prom
     );
   }
   const clusters = record.clusterDirs.filter((dir) => existsSync(dir));
-  await Promise.all(clusters.map((dir) => stopCluster(dir)));
+  await Promise.all(clusters.map(stopLocalCluster));
   progress.detail("clusters stopped");
   await Promise.all(chain.map((process) => stopProcess(process)));
   state.remove();

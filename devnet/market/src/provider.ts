@@ -61,6 +61,7 @@ export async function startProvider(options: {
     region: "this machine",
     owner: owner.address,
     rates: ratesOf(name),
+    ...(network.light && { consumers: [state.require().accounts.consumer.address] }),
     kubeconfig,
     agentImage,
     internet: internet ? { allow: ["*"], ...options.hosts } : { allow: [] },

@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, rmdirSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { RecordFormat } from "@dekuper/client";
 import { readRecord, writeRecord } from "@dekuper/client/node";
@@ -69,6 +69,8 @@ const FORMAT: RecordFormat<LocalNetwork> = {
 /** A local network that has started. */
 export type StartedNetwork = LocalNetwork & { readonly network: Network };
 
+const STOPPING = "stopping";
+
 /** The record of one local network in its state folder. */
 export class NetworkState {
   readonly dir: string;
@@ -119,12 +121,21 @@ export class NetworkState {
     return this.save(change(record));
   }
 
+  /** Tells `dekuper start` that the parts are about to end on purpose. The file is empty, so this works on a full disk. */
+  markStopping(): void {
+    writeFileSync(this.path(STOPPING), "");
+  }
+
+  get isStopping(): boolean {
+    return existsSync(this.path(STOPPING));
+  }
+
   /** Removes this network's files. The folder stays if it holds others, such as the runs on another network. */
   remove(): void {
     const { network } = this.load() ?? {};
     const own = ["providers", "chain-states", "chain.log", "dapp.log"].map((name) => this.path(name));
     if (network !== undefined) own.push(runsFolder(this.dir, network));
-    for (const path of [...own, this.networkFile, this.recordFile])
+    for (const path of [...own, this.networkFile, this.recordFile, this.path(STOPPING)])
       rmSync(path, { recursive: true, force: true });
     for (const folder of [this.path("runs"), this.dir])
       if (existsSync(folder) && readdirSync(folder).length === 0) rmdirSync(folder);

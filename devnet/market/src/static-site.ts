@@ -3,9 +3,10 @@ import { readFile } from "node:fs/promises";
 import { createServer, type RequestListener } from "node:http";
 import { join } from "node:path";
 import sirv from "sirv";
+import { isSameSecret } from "../../light/src/secret.ts";
 
-/** Reads the network file for each request, because `dekuper up` may write it later. */
-export function staticSite(folder: string, networkFile: string): RequestListener {
+/** Reads the network file for each request, because `dekuper up` may write it later. It holds the local key, which `token` protects. */
+export function staticSite(folder: string, networkFile: string, token?: string): RequestListener {
   const files = sirv(folder, { dev: true, etag: true });
   return (request, response) => {
     const send = (status: number, type: string, path: string): void =>
@@ -15,7 +16,10 @@ export function staticSite(folder: string, networkFile: string): RequestListener
         () => response.writeHead(404).end(),
       );
     const [path = ""] = (request.url ?? "").split("?");
-    if (path === "/network.json") send(200, "application/json", networkFile);
+    const isAllowed = !token || isSameSecret(request.headers.authorization, `Bearer ${token}`);
+    if (path === "/network.json" && !isAllowed)
+      response.writeHead(401, { "www-authenticate": "Bearer" }).end();
+    else if (path === "/network.json") send(200, "application/json", networkFile);
     else
       files(request, response, () =>
         send(path.startsWith("/runs/") ? 200 : 404, "text/html", join(folder, "404.html")),
@@ -25,5 +29,5 @@ export function staticSite(folder: string, networkFile: string): RequestListener
 
 if (import.meta.main) {
   const [folder = "", networkFile = "", port] = process.argv.slice(2);
-  createServer(staticSite(folder, networkFile)).listen(Number(port), "127.0.0.1");
+  createServer(staticSite(folder, networkFile, process.env.SITE_TOKEN)).listen(Number(port), "127.0.0.1");
 }

@@ -12,7 +12,7 @@ import { stopNetwork } from "./down.ts";
 import { fundAccounts } from "./funding.ts";
 import type { PrivateHosts } from "./private-hosts.ts";
 import { providerPorts, startProvider } from "./provider.ts";
-import { freshAccount, type NetworkState, type StartedNetwork } from "./state.ts";
+import { freshAccount, type LocalAccount, type NetworkState, type StartedNetwork } from "./state.ts";
 
 /** What the consumer of a local network has in escrow at the start: 500 dollars, in token base units. */
 const DEPOSIT = 500_000_000n;
@@ -41,8 +41,8 @@ export interface UpOptions extends ClusterOptions {
 export async function startNetwork(options: UpOptions): Promise<StartedNetwork> {
   const { state, progress } = options;
   if (process.platform !== "linux") {
-    throw new DekuperError("COMPONENT_FAILED", "The local market needs Debian Linux.", {
-      hint: "Start it in a Debian virtual machine, or give --network FILE of a market that runs elsewhere.",
+    throw new DekuperError("COMPONENT_FAILED", "The local market needs Linux.", {
+      hint: "Start it in the dev container, or give --network FILE of a market that runs elsewhere.",
     });
   }
   const running = state.load();
@@ -77,9 +77,13 @@ async function start(options: UpOptions): Promise<StartedNetwork> {
     clusterDirs: [],
   });
   const [clusters, chain] = await all(openClusters(options), openChain(options, deployer.privateKey));
+  const operators = clusters.map(freshAccount);
+  const light = clusters[0]?.light;
   const network: Network = {
     name: "local",
     local: true,
+    // A stranger's node that hosted a controller would get an allowance, and could order with it.
+    ...(light && { light, providers: operators.map(({ address }) => address) }),
     rpcUrls: [chain.rpcUrl],
     deployment: chain.deployment,
     images: { ...clusters[0]?.images, ...options.imageNames },
@@ -87,10 +91,10 @@ async function start(options: UpOptions): Promise<StartedNetwork> {
   state.update((record) => ({ ...record, network }));
   const adapted = await all(...clusters.map(async (cluster) => options.adaptCluster?.(cluster) ?? cluster));
   const keys = await all(
-    ...adapted.map(async (cluster) => ({
+    ...adapted.map(async (cluster, index) => ({
       cluster,
       owner: freshAccount(),
-      operator: freshAccount(),
+      operator: operators[index] as LocalAccount,
       ports: await providerPorts(),
     })),
   );
@@ -145,17 +149,18 @@ async function depositFor(state: NetworkState, network: Network, consumer: Hex):
 }
 
 async function openChain(options: UpOptions, deployerKey: Hex) {
-  const { state, progress, rpcUrl, signal } = options;
-  const url = rpcUrl === undefined ? await startLocalChain(state, signal) : await requireChain(rpcUrl);
-  progress.done(rpcUrl === undefined ? `chain at ${url}` : `using the chain at ${url}`);
+  const { progress, rpcUrl, signal } = options;
+  const url = rpcUrl === undefined ? await startLocalChain(options) : await requireChain(rpcUrl);
+  progress.done(rpcUrl === undefined ? `chain at ${new URL(url).origin}` : `using the chain at ${url}`);
   const deployment = options.deployment ?? (await deployMarket({ rpcUrl: url, deployerKey, signal }));
   progress.done(`contracts deployed at ${deployment.taskRegistry}`);
   return { rpcUrl: url, deployment };
 }
 
-async function startLocalChain(state: NetworkState, signal: AbortSignal | undefined): Promise<string> {
+async function startLocalChain({ state, mode, signal }: UpOptions): Promise<string> {
   const { rpcUrl } = await startChain({
     logFile: state.path("chain.log"),
+    isPrivate: mode === "light",
     statesFolder: state.path("chain-states"),
     signal,
     onStarted: (process) => {

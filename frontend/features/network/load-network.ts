@@ -1,6 +1,7 @@
 import { parseNetwork } from "@dekuper/client";
 import { DekuperError, LOCAL_CHAIN_IDS, type Network } from "@dekuper/protocol";
 import { type Hex, isHex, size } from "viem";
+import { siteCredentials } from "./site-token.ts";
 
 /** The network file as the page gets it: a local network may name a throw-away key whose funds are worth nothing. */
 export interface SiteNetwork extends Network {
@@ -9,7 +10,12 @@ export interface SiteNetwork extends Network {
 
 /** Fetches `/network.json`. Ignores a burner key unless the network is local and on a development chain. */
 export async function loadNetwork(signal: AbortSignal): Promise<SiteNetwork> {
-  const response = await fetch("/network.json", { signal, cache: "no-store" });
+  const response = await fetch("/network.json", { signal, cache: "no-store", headers: siteCredentials() });
+  if (response.status === 401) {
+    throw new DekuperError("NETWORK_UNKNOWN", "This local market opens only with its own link.", {
+      hint: "Open the whole address that `npm start` printed, with its #token. `dekuper up` shows it again.",
+    });
+  }
   const content: unknown = await response.json().catch(() => undefined);
   if (!response.ok) {
     throw new DekuperError("NETWORK_UNKNOWN", "This site has no network file yet.", {

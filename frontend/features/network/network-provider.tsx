@@ -1,5 +1,5 @@
 import { QueryClient, QueryClientProvider, useQuery } from "@tanstack/react-query";
-import { createContext, type ReactNode, use, useState } from "react";
+import { createContext, type ReactNode, use, useEffect, useState } from "react";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { loadNetwork, type SiteNetwork } from "./load-network.ts";
 
@@ -31,6 +31,13 @@ function WithNetwork({ children }: { children: ReactNode }) {
     retry: false,
     staleTime: Number.POSITIVE_INFINITY,
   });
+  // Pasting a link with a token over the same address loads no new page.
+  useEffect(() => {
+    if (error === null) return;
+    const retry = () => void refetch();
+    addEventListener("hashchange", retry);
+    return () => removeEventListener("hashchange", retry);
+  }, [error, refetch]);
   if (data === undefined) return error && <ErrorNotice error={error} onRetry={() => void refetch()} />;
   return <NetworkContext value={data}>{children}</NetworkContext>;
 }

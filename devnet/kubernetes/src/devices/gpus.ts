@@ -37,6 +37,18 @@ export function gpuDevices({ count, real }: Gpus): Devices {
   };
 }
 
+/** The contents of a simulated GPU's device file, which our `nvidia-smi` reads. */
+export function simulatedDevice({ product, memoryMiB }: Gpus): string {
+  return JSON.stringify({
+    name: product.replaceAll("-", " "),
+    uuid: `GPU-${randomUUID()}`,
+    "memory.total": String(memoryMiB),
+    "memory.used": "0",
+    "utilization.gpu": "0",
+    "ecc.errors.uncorrected.volatile.total": "0",
+  });
+}
+
 /** Writes a device file for each simulated GPU into a folder, and the CDI file that names them. `programs` has `nvidia-smi`. */
 export function simulateGpus(folder: string, gpus: Gpus, programs: string): void {
   mkdirSync(folder, { recursive: true });
@@ -47,15 +59,7 @@ export function simulateGpus(folder: string, gpus: Gpus, programs: string): void
   });
   const devices = gpuDevices(gpus).ids.map((name) => {
     const file = join(folder, `nvidia${name}`);
-    const values = {
-      name: gpus.product.replaceAll("-", " "),
-      uuid: `GPU-${randomUUID()}`,
-      "memory.total": String(gpus.memoryMiB),
-      "memory.used": "0",
-      "utilization.gpu": "0",
-      "ecc.errors.uncorrected.volatile.total": "0",
-    };
-    writeFileSync(file, JSON.stringify(values));
+    writeFileSync(file, simulatedDevice(gpus));
     return { name, containerEdits: { mounts: [mount(file, `/dev/nvidia${name}`)] } };
   });
   const all = {

@@ -20,6 +20,7 @@ import { slipsIn } from "../command/slips.ts";
 import { variablesOf } from "../env/task-variables.ts";
 import { excludedPathWarnings } from "../project/excluded-paths.ts";
 import { cudaInConfig, cudaOfImage } from "../task/image-cuda.ts";
+import { requireAvailableImage } from "../task/light-market.ts";
 import type { EarlierRuns } from "../task/run-inputs.ts";
 import { imageNameOf, imageOf, type PreparedTask, prepareTask } from "../task/task.ts";
 import { locateVolumes } from "../volumes/project.ts";
@@ -170,6 +171,7 @@ async function resolveTaskImage(
   readonly imageCuda?: string | undefined;
 }> {
   const named = imageNameOf(file);
+  requireAvailableImage(named, network);
   const isKnown = Object.hasOwn(network.images, named);
   const login = file.login && !isKnown ? await dockerLogin(registryOf(named), env) : undefined;
   const image =

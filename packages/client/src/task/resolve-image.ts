@@ -2,6 +2,7 @@ import { DekuperError, isImageByDigest, parseTag, refusalWords, type TaskFile } 
 import type { Market } from "../chain/market.ts";
 import { chosenNodes, type NodeSource } from "../order/chosen-nodes.ts";
 import type { Links } from "../peer/links.ts";
+import { requireAvailableImage } from "./light-market.ts";
 import { choiceOf } from "./provider-choice.ts";
 import { imageNameOf, imageOf } from "./task.ts";
 
@@ -21,6 +22,7 @@ export async function resolveImageAtNodes(from: {
 }): Promise<string> {
   const { market, links, file } = from;
   const named = imageNameOf(file);
+  requireAvailableImage(named, market.network);
   if (Object.hasOwn(market.network.images, named) || isImageByDigest(named))
     return imageOf(file, market.network);
   const [image = "", pinned] = named.split("@");

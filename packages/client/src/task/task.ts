@@ -47,6 +47,7 @@ import { cudaOfImage } from "./image-cuda.ts";
 import type { InputFacts } from "./input-facts.ts";
 import { inputSizesOf } from "./input-sizes.ts";
 import { inputsOf, type Sealing } from "./input-trees.ts";
+import { reviewForLightMarket } from "./light-market.ts";
 import { type MissingNetwork, missingNetworkOf } from "./missing-network.ts";
 import { usedIndexesOf } from "./needed-hosts.ts";
 import { choiceOf, type ProviderChoice } from "./provider-choice.ts";
@@ -170,7 +171,8 @@ export async function prepareTask(
   if (mounts.length > 0) needs.push("volumes");
   if (file.keep !== undefined) needs.push("keep");
   if (from.remoteInputs?.some(({ select }) => select !== undefined)) needs.push("hub-paths");
-  needs.push(...torchNeeds(await sourcesOf(command, folder), (file.providers ?? 1) !== 1));
+  const scripts = await sourcesOf(command, folder);
+  needs.push(...torchNeeds(scripts, (file.providers ?? 1) !== 1));
   const restartCommand = restartCommandOf(file);
   if (restartCommand !== undefined) needs.push("on-restart");
   if (file.shards === "own") needs.push("shards");
@@ -247,6 +249,7 @@ export async function prepareTask(
         (await commandWarnings(command, spec, folder))),
       ...(await missingLauncher(file.translated?.commandText ?? command.text, spec, folder)),
       ...warnings,
+      ...reviewForLightMarket(spec, scripts, network),
     ],
     secrets,
     unusedPackageFiles: await unusedPackageFilesOf(`${setup ?? ""}\n${command.text}`, folder),

@@ -36,6 +36,8 @@ export const networkSchema = z.object({
   name: z.string().min(1).max(63),
   /** True only for a network on a development chain: burner accounts and `localhost/` images are allowed there. */
   local: z.boolean(),
+  /** Set if the pods of a local market are processes of its user: whether they have Linux namespaces. */
+  light: z.enum(["namespaces", "processes"]).optional(),
   rpcUrls: z.array(z.url()).min(1),
   /** What people and wallets call the chain. Without it, messages name only the chain's id. */
   chain: chainSchema.optional(),

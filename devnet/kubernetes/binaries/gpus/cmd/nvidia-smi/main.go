@@ -35,7 +35,8 @@ func main() {
 }
 
 func readGPUs() ([]map[string]string, error) {
-	paths, _ := filepath.Glob("/dev/nvidia[0-9]*")
+	// A pod of plain processes has its devices below a folder of its own.
+	paths, _ := filepath.Glob(os.Getenv("DEKUPER_ROOT") + "/dev/nvidia[0-9]*")
 	gpus := make([]map[string]string, len(paths))
 	for at, path := range paths {
 		text, err := os.ReadFile(path)

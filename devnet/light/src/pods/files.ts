@@ -1,0 +1,101 @@
+/** A pod's folder. It is laid out like a container's root, so the agent can use it with or without mounts. */
+import { mkdir, symlink, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { V1Container } from "@kubernetes/client-node";
+import { GPU_RESOURCE, simulatedDevice } from "../../../kubernetes/src/devices/gpus.ts";
+import { pythonFiles } from "../../../kubernetes/src/images/agent-layer.ts";
+import { runCommand } from "../../../kubernetes/src/machine/command.ts";
+import { linkPython } from "../images/python.ts";
+import type { ClusterSettings } from "../settings.ts";
+
+/** Paths in a pod. */
+export const HOME = "/root";
+const IMAGE = "/dekuper/image";
+const PYTHON = "/dekuper/python";
+const TOOLS = "/dekuper/tools";
+export const SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/** The two containers of a worker that keep running. `createPodFiles` does the work of the third, `prepare`. */
+export interface Worker {
+  readonly hostname: string;
+  readonly helper: V1Container;
+  readonly main: V1Container;
+}
+
+export interface PodFiles {
+  readonly root: string;
+  /** The folder of each Kubernetes volume, by name. */
+  readonly volumes: ReadonlyMap<string, string>;
+  /** Paths below the root that the task has beside its volumes. */
+  readonly own: readonly string[];
+  /** What all pods share and none may change: the machine's path for each path in the pod. */
+  readonly shared: Readonly<Record<string, string>>;
+  /** What an image's configuration would set. Nothing comes from the user's own environment. */
+  readonly env: Readonly<Record<string, string>>;
+}
+
+export async function createPodFiles(
+  root: string,
+  { helper, main }: Worker,
+  settings: ClusterSettings,
+): Promise<PodFiles> {
+  const image = settings.images.find(({ reference }) => reference === main.image);
+  if (image === undefined) throw new Error(`a light cluster cannot pull ${main.image}`);
+  const visible = (path: string): string => (settings.isolation === "processes" ? root + path : path);
+
+  // Where both containers mount a volume, it lies at the helper's path.
+  const mounts = [main, helper].flatMap(({ volumeMounts = [] }) => volumeMounts);
+  const volumes = new Map(mounts.map(({ name, mountPath }) => [name, join(root, mountPath)]));
+  for (const folder of [...volumes.values(), root + HOME]) await mkdir(folder, { recursive: true });
+
+  await runCommand(join(settings.programs, "agent"), ["-root", root, "init"]);
+  for (const [path, source] of pythonFiles()) await writeWithParents(join(root, "dekuper/bin", path), source);
+
+  const gpuCount = Number(main.resources?.limits?.[GPU_RESOURCE] ?? 0);
+  const devices = Array.from({ length: gpuCount }, (_, index) => `/dev/nvidia${index}`);
+  for (const device of devices) await writeWithParents(root + device, simulatedDevice(settings.gpus));
+
+  const { folder, isPython } = image;
+  if (folder && isPython)
+    await linkPython({
+      source: folder,
+      visibleSource: visible(IMAGE),
+      target: root + PYTHON,
+      visibleTarget: visible(PYTHON),
+    });
+  return {
+    root,
+    volumes,
+    own: [HOME, ...devices, ...(isPython ? [PYTHON] : [])],
+    shared: {
+      [`${TOOLS}/node`]: process.execPath,
+      ...(gpuCount > 0 && { [`${TOOLS}/nvidia-smi`]: join(settings.programs, "nvidia-smi") }),
+      ...(folder && { [IMAGE]: folder }),
+    },
+    env: {
+      PATH: [visible(`${isPython ? PYTHON : IMAGE}/bin`), visible(TOOLS), SYSTEM_PATH].join(":"),
+      HOME: visible(HOME),
+      LANG: "C.UTF-8",
+      ...(isPython && { SSL_CERT_FILE: visible(`${IMAGE}/ssl/cacert.pem`) }),
+    },
+  };
+}
+
+export const variablesOf = ({ env = [] }: V1Container): Record<string, string> =>
+  Object.fromEntries(env.map(({ name, value = "" }) => [name, value]));
+
+export async function writeWithParents(path: string, content: string): Promise<void> {
+  await mkdir(dirname(path), { recursive: true });
+  await writeFile(path, content);
+}
+
+export async function linkWithParents(target: string, path: string): Promise<void> {
+  await mkdir(dirname(path), { recursive: true });
+  await symlink(target, path);
+}
+
+/** Removes a tree, even if a task has made folders in it read-only. Follows no link. */
+export async function removeTree(folder: string): Promise<void> {
+  const remove = () => runCommand("rm", ["-rf", "--", folder]);
+  await remove().catch(() => runCommand("chmod", ["-R", "u+rwX", "--", folder]).then(remove, remove));
+}

@@ -1,0 +1,55 @@
+/** Serves a chain's IPC socket over HTTP, at one secret URL: `RPC_URL=… node private-rpc.ts`, in the socket's folder. */
+import { createServer, type RequestListener } from "node:http";
+import { connect } from "node:net";
+import { json } from "node:stream/consumers";
+import { isSameSecret } from "../../light/src/secret.ts";
+
+/** Relative, because the path of a Unix socket must be short. */
+export const IPC_SOCKET = "chain.ipc";
+
+/** The app calls from another origin. The secret, not the origin, keeps other pages out. */
+const CORS = {
+  "access-control-allow-origin": "*",
+  "access-control-allow-headers": "content-type",
+  "access-control-max-age": "7200",
+};
+
+/**
+ * What a public chain offers, and the clock. Anvil's other methods can act as any account, and so forge an allowance. The URL alone
+ * must not allow that: a task that orders others has it in its command line, which other accounts can read.
+ */
+const ALLOWED_METHODS = [
+  /^eth_(get\w+|\w+Filter|call|chainId|blockNumber|estimateGas|gasPrice|maxPriorityFeePerGas|feeHistory)$/,
+  /^eth_(fillTransaction|sendRawTransaction(Sync)?)$/,
+  /^(net_version|web3_clientVersion|evm_(mine|increaseTime|setAutomine|setIntervalMining))$/,
+];
+
+/** Renames any other method, so that the chain itself answers "method not found", also within a batch. */
+function restricted(call: unknown): object {
+  const { id, method, params } = Object(call);
+  const isAllowed = typeof method === "string" && ALLOWED_METHODS.some((pattern) => pattern.test(method));
+  return { jsonrpc: "2.0", id: id ?? 0, method: isAllowed ? method : "forbidden", params };
+}
+
+function privateRpc(secretPath: string): RequestListener {
+  return async (request, response) => {
+    if (!isSameSecret(request.url, secretPath))
+      return response.writeHead(403).end("This chain is private. `dekuper up` shows its URL.\n");
+    if (request.method === "OPTIONS") return response.writeHead(204, CORS).end();
+    const call = await json(request).catch(() => undefined);
+    if (typeof call !== "object" || call === null) return response.writeHead(400, CORS).end();
+    const chain = connect(IPC_SOCKET);
+    chain.write(JSON.stringify(Array.isArray(call) ? call.map(restricted) : restricted(call)));
+    response
+      .writeHead(200, { ...CORS, "content-type": "application/json" })
+      .on("close", () => chain.destroy());
+    // A response is one line.
+    chain.on("data", (bytes: Buffer) => (bytes.includes("\n") ? response.end(bytes) : response.write(bytes)));
+    chain.on("error", () => chain.destroy()).on("close", () => response.writableEnded || response.destroy());
+  };
+}
+
+if (import.meta.main) {
+  const { hostname, port, pathname } = new URL(process.env.RPC_URL ?? "");
+  createServer({ keepAliveTimeout: 600_000 }, privateRpc(pathname)).listen(Number(port), hostname);
+}

@@ -1,0 +1,60 @@
+/** What a plan says on a light local market, whose pods are processes of the user. See docs/local-market.md. */
+import { DekuperError, type Network, type TaskSpec } from "@dekuper/protocol";
+import type { TaskWarning } from "./warning.ts";
+
+const WITH_KUBERNETES = "start the market with --kubernetes, which needs Debian and root";
+
+/** Throws `IMAGE_INVALID` if a light market would have to pull this image. */
+export function requireAvailableImage(image: string, { light, images }: Network): void {
+  if (light === undefined || Object.entries(images).flat().includes(image)) return;
+  throw new DekuperError(
+    "IMAGE_INVALID",
+    `image: a light market cannot run ${image}, because its pods are local processes.`,
+    {
+      details: { got: image },
+      hint: `Use \`template: pytorch\` or \`batch\` in place of the image, or ${WITH_KUBERNETES}.`,
+    },
+  );
+}
+
+/**
+ * Throws `TASK_FILE_INVALID` if the task declares a need that this market cannot meet, and warns of those that its code suggests.
+ * `sources`: the text of the scripts that it runs.
+ */
+export function reviewForLightMarket(
+  spec: TaskSpec,
+  sources: readonly string[],
+  network: Network,
+): TaskWarning[] {
+  if (network.light === undefined) return [];
+  requireAvailableImage(spec.image, network);
+  const warnings: TaskWarning[] = [];
+  const shellText = [spec.setup ?? "", spec.command.join(" ")].join("\n");
+  if (/\bapt(-get)? .*\binstall\b/.test(shellText))
+    warnings.push({
+      kind: "no-apt",
+      message: `A light market has no system of its own for apt to install into. Use pip or conda, or ${WITH_KUBERNETES}.`,
+    });
+  if (network.light === "namespaces") return warnings;
+
+  if (spec.providers !== undefined)
+    throw new DekuperError(
+      "TASK_FILE_INVALID",
+      "providers: this light market cannot connect workers at several providers, because it has no user namespaces.",
+      { details: { field: "providers" }, hint: `Use one provider, or ${WITH_KUBERNETES}.` },
+    );
+  warnings.push({
+    kind: "not-isolated",
+    message:
+      "The task is not isolated: it runs as you, and can reach your files and network. " +
+      "Paths such as /output and /tmp in its command are rewritten to its own folder.",
+  });
+  const paths = sources.flatMap((source) => source.match(/(?<=^|[\s"'=>])\/[\w./-]+/g) ?? []);
+  for (const folder of ["/input", "/output", "/checkpoint", ...(spec.mounts ?? [])])
+    if (paths.some((path) => `${path}/`.startsWith(`${folder}/`)))
+      warnings.push({
+        kind: "fixed-path",
+        message: `A script names ${folder}, which is not the task's folder on this light market. Pass that path as an argument or a variable.`,
+      });
+  return warnings;
+}
