@@ -5,13 +5,14 @@ import { glob, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { placeOf, type Run, workersOf } from "@dekuper/client";
-import { clusterStatus, stopCluster } from "@dekuper/kubernetes";
+import { clusterStatus } from "@dekuper/kubernetes";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
 import type { LocalProcess } from "../../cli/src/processes.ts";
 import { isAlive } from "../../cli/src/processes.ts";
 import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
 import { rpc } from "../../devnet/market/src/chain.ts";
+import { stopLocalCluster } from "../../devnet/market/src/clusters.ts";
 import { podOf } from "../../devnet/market/src/demo/pod.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
@@ -53,7 +54,7 @@ export async function loseProvider(
   signal: NodeJS.Signals = "SIGKILL",
 ): Promise<void> {
   signalProcess(processOf(market, provider).identity.pid, signal);
-  await stopCluster(provider.clusterDir ?? assert.fail(`${provider.name} has no local cluster.`));
+  await stopLocalCluster(provider.clusterDir ?? assert.fail(`${provider.name} has no local cluster.`));
 }
 
 /** Suspends the chain or a daemon until the result is disposed. Its connections stay open, and nothing answers. */

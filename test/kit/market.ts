@@ -6,6 +6,7 @@ import { createMarket, walletClientOf } from "@dekuper/client";
 import { backgroundSupervisorsIn } from "@dekuper/client/node";
 import { privateKeyToAccount } from "viem/accounts";
 import { runsFolder } from "../../cli/src/folders.ts";
+import { admitConsumers } from "../../devnet/market/src/admission.ts";
 import { stopNetwork } from "../../devnet/market/src/down.ts";
 import { fundAccounts } from "../../devnet/market/src/funding.ts";
 import { stopProcess } from "../../devnet/market/src/processes.ts";
@@ -21,7 +22,7 @@ import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { Consumer, connectTo } from "./consumer.ts";
 import { User } from "./user.ts";
 
-export type MarketOptions = Partial<Omit<UpOptions, "state">> & { readonly mode?: "kubernetes" | "light" };
+export type MarketOptions = Partial<Omit<UpOptions, "state">>;
 
 const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 
@@ -69,7 +70,10 @@ export class TestMarket extends Consumer {
     this.#funding = this.#funding.then(fund, fund);
     await this.#funding;
     const wallet = walletClientOf(network, privateKeyToAccount(account.privateKey));
-    await createMarket({ network, wallet }).deposit(deposit);
+    await Promise.all([
+      createMarket({ network, wallet }).deposit(deposit),
+      admitConsumers(this.state, [account.address]),
+    ]);
     return account;
   }
 
