@@ -27,7 +27,7 @@ export async function timeWithHistory(
   for (let run = 0; run <= runs + 1; run++)
     for (const [at, { project }] of [fresh, old].entries())
       times[at]?.push(await project.editAndRun("--keep", "15m"));
-  for (const { project } of [fresh, old]) await project.stop();
+  for (const { project } of [fresh, old]) await project.run("stop");
   // The first run hires, and the second fills caches.
   return { noneMs: quantile(times[0].slice(2), 0.5), historyMs: quantile(times[1].slice(2), 0.5) };
 }
@@ -63,7 +63,7 @@ async function repeatRun(chain: TestChain, { account, stateFolder, project }: Us
   const { name, run, createdAt } = real;
   const orders = await addEarlierRuns(chain, account, EARLIER_RUNS - 1, name);
   for (const [at, { taskId, order }] of orders.entries()) {
-    const folder = join(project.folder, resultName({ name, taskId }));
+    const folder = project.path(resultName({ name, taskId }));
     cpSync(real.folder, folder, { recursive: true });
     const leases = run.leases.map((lease) => ({ ...lease, taskId }));
     await dekuper.account.host.store.save({

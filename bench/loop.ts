@@ -18,7 +18,7 @@ export async function measureLoop(runs = 9): Promise<Report> {
   const roundTrips = Math.max(await lines.countRoundTrips(), await lines.countRoundTrips());
   const small = new Project(market, "small", { template: "batch", storage: "64Mi" });
   for (let run = 0; run <= runs + 1; run++) again.push(await small.editAndRun("--keep", "15m"));
-  await small.stop();
+  await small.run("stop");
 
   const large = new Project(market, "large", { template: "pytorch", storage: "4Gi" });
   large.fill();
@@ -29,7 +29,7 @@ export async function measureLoop(runs = 9): Promise<Report> {
     sent.push((await receivedBy(market)) - before);
   }
   const largeMs = await large.editAndRun("--keep", "15m");
-  await large.stop();
+  await large.run("stop");
   const { noneMs, historyMs } = await timeWithHistory(market, runs);
 
   // The first of each fills caches.

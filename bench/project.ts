@@ -3,31 +3,22 @@ import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TestMarket } from "../test/kit/market.ts";
-import { Program } from "../test/kit/program.ts";
-import { DEKUPER } from "../test/kit/user.ts";
+import { User } from "../test/kit/user.ts";
 import { say } from "./report.ts";
 import { UPTIME_COMMAND, UPTIME_LINE, uptimeMs } from "./uptime.ts";
 
 const MIB = 2 ** 20;
 
 /** A folder with a task that prints one line, and the real command in it. */
-export class Project {
-  readonly folder: string;
-  readonly env: Readonly<Record<string, string>>;
-
+export class Project extends User {
   constructor(
     { state }: { readonly state: Pick<TestMarket["state"], "dir" | "networkFile"> },
     name: string,
     { template, storage }: Record<"template" | "storage", string>,
   ) {
-    this.folder = join(state.dir, name);
-    this.env = {
-      DEKUPER_STATE: state.dir,
-      DEKUPER_NETWORK: state.networkFile,
-      HOME: state.dir,
-      XDG_CONFIG_HOME: state.dir,
-    };
-    mkdirSync(join(this.folder, "data"), { recursive: true });
+    const env = { DEKUPER_NETWORK: state.networkFile, HOME: state.dir, XDG_CONFIG_HOME: state.dir };
+    super({ stateDir: state.dir, project: join(state.dir, name), env });
+    mkdirSync(this.path("data"), { recursive: true });
     const task = {
       name,
       template,
@@ -35,32 +26,21 @@ export class Project {
       inputs: ["."],
       resources: { cpu: 2, memory: "512Mi", storage, duration: "10m" },
     };
-    writeFileSync(join(this.folder, "task.yaml"), JSON.stringify(task));
-    writeFileSync(join(this.folder, "job.sh"), `${UPTIME_COMMAND.join(" ")}\n`);
+    writeFileSync(this.path("task.yaml"), JSON.stringify(task));
+    writeFileSync(this.path("job.sh"), `${UPTIME_COMMAND.join(" ")}\n`);
   }
 
   fill(): void {
-    for (let at = 0; at < 2_048; at++)
-      writeFileSync(join(this.folder, "data", `item-${at}`), randomBytes(MIB / 8));
-    for (let at = 0; at < 3; at++)
-      writeFileSync(join(this.folder, "data", `shard-${at}`), randomBytes(256 * MIB));
-  }
-
-  dekuper(...args: string[]): Program {
-    const words = [DEKUPER, "--yes", ...args];
-    return new Program(process.execPath, words, { cwd: this.folder, env: this.env });
-  }
-
-  async stop(): Promise<void> {
-    await this.dekuper("stop").output();
+    for (let at = 0; at < 2_048; at++) writeFileSync(this.path("data", `item-${at}`), randomBytes(MIB / 8));
+    for (let at = 0; at < 3; at++) writeFileSync(this.path("data", `shard-${at}`), randomBytes(256 * MIB));
   }
 
   /** Returns the milliseconds from Enter until the terminal shows the task's first line. */
   async editAndRun(...flags: string[]): Promise<number> {
-    appendFileSync(join(this.folder, "job.sh"), "# an edit\n");
+    appendFileSync(this.path("job.sh"), "# an edit\n");
     await sleep(2_000); // a person's pause, in which the cluster comes to rest
     const enteredAt = uptimeMs();
-    const command = this.dekuper("run", "task.yaml", ...flags);
+    const command = this.start("--yes", "run", "task.yaml", ...flags);
     let shownAt: number | undefined;
     command.child.stdout?.on("data", () => {
       if (UPTIME_LINE.test(command.stdout())) shownAt ??= uptimeMs();

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
 import { join } from "node:path";
 import { quoted } from "../../cli/src/invocation.ts";
 import { until } from "./until.ts";
@@ -12,6 +12,8 @@ export interface ProgramOptions {
   readonly cwd?: string;
   /** Runs the program on a terminal of its own, 80 columns wide. All its output is then stdout. */
   readonly hasTerminal?: boolean;
+  /** Runs the program as somebody else, who has only the variables of this `env`. */
+  readonly as?: Pick<SpawnOptions, "uid" | "gid" | "env">;
 }
 
 /** The developer's own settings, and what npm, CI and the test runner leave behind. They would change what a command does. */
@@ -46,6 +48,7 @@ export class Program implements AsyncDisposable {
       env: environmentWith({ NO_COLOR: "1", ...env }),
       stdio: [hasTerminal ? "pipe" : "ignore", "pipe", "pipe"],
       detached: true,
+      ...options.as,
     });
     for (const name of ["stdout", "stderr"] as const)
       this.child[name]?.setEncoding("utf8").on("data", (text: string) => {

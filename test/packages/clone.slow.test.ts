@@ -4,10 +4,10 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { type Dekuper, followInTheBackground, planRunAndFetch, startMarketOf } from "./consumer.ts";
-import { endOf, succeeded, User } from "./user.ts";
+import { BareUser } from "./user.ts";
 
 describe("a clone on a machine without dpkg and flock", () => {
-  let user: User;
+  let user: BareUser;
   let cwd = "";
   let stopMarket: (() => Promise<void>) | undefined;
   /** npm chooses the packages of a Mac. So the clone has no anvil, and no binary that runs here. */
@@ -15,7 +15,7 @@ describe("a clone on a machine without dpkg and flock", () => {
   const dekuper: Dekuper = (...args) => user.start("npm", ["run", "-s", "dekuper", "--", ...args], { cwd });
 
   before(async () => {
-    user = await User.create();
+    user = await BareUser.create();
     cwd = join(user.home, "dekuper");
     await user.run("git", ["clone", "--quiet", `file://${user.publishWorkingTree()}`, cwd]);
     stopMarket = await startMarketOf(user);
@@ -23,9 +23,8 @@ describe("a clone on a machine without dpkg and flock", () => {
   after(() => stopMarket?.());
 
   it("says what `npm start` needs, and installs nothing for it", async () => {
-    const { code, stderr } = await endOf(user.start("npm", ["start", "--silent"], { cwd }));
-    assert.equal(code, 1);
-    assert.match(stderr, /needs Debian.+`npm run dekuper -- --network FILE/);
+    const said = await user.start("npm", ["start", "--silent"], { cwd }).said(1);
+    assert.match(said, /needs Debian.+`npm run dekuper -- --network FILE/);
     assert.ok(!existsSync(join(cwd, "node_modules")));
   });
 
@@ -41,7 +40,7 @@ describe("a clone on a machine without dpkg and flock", () => {
   it("follows a run in the background, and looks into it", (t) => followInTheBackground(t, user, dekuper));
 
   it("manages the account", async () => {
-    const account = async (...args: string[]) => succeeded(await endOf(dekuper("account", ...args))).stdout;
+    const account = async (...args: string[]) => dekuper("account", ...args).output();
     assert.match(await account(), /dUSD/);
     assert.match(await account("statement"), /Test GPUs/);
     assert.match(await account("withdraw", "1", "--yes"), /dUSD/);

@@ -1,34 +1,28 @@
 /** What a consumer does with the command, however it was installed. */
 import assert from "node:assert/strict";
-import type { ChildProcessWithoutNullStreams } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import type { TestContext } from "node:test";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import { identify } from "../../cli/src/processes.ts";
 import { startLocalMarket } from "../../frontend/test/local-market.ts";
 import { startSimulatedNode } from "../../frontend/test/simulated-node.ts";
-import { until } from "../setup/project.ts";
-import { endOf, succeeded, type User } from "./user.ts";
+import type { Program } from "../kit/program.ts";
+import { smallTask } from "../kit/tasks.ts";
+import { until } from "../kit/until.ts";
+import type { BareUser } from "./user.ts";
 
 /** Starts `dekuper` with these arguments. */
-export type Dekuper = (...args: string[]) => ChildProcessWithoutNullStreams;
+export type Dekuper = (...args: string[]) => Program;
 
-const resources = { cpu: 1, memory: "64Mi", storage: "64Mi", duration: "10m" };
-const taskFile = (name: string, command: string, more = {}) =>
-  JSON.stringify({ name, template: "batch", command, resources, ...more });
-const outputOf =
-  (dekuper: Dekuper) =>
-  async (...args: string[]) =>
-    succeeded(await endOf(dekuper(...args))).stdout;
+const taskFile = (...task: Parameters<typeof smallTask>) => JSON.stringify(smallTask(...task));
 
 /** Starts a chain and a provider, as the user's local market. Returns the function that stops them. */
-export async function startMarketOf(user: User): Promise<() => Promise<void>> {
+export async function startMarketOf(user: BareUser): Promise<() => Promise<void>> {
   const market = await startLocalMarket();
   const provider = await startSimulatedNode(market, { name: "Test GPUs" });
   const burnerKey = await market.newAccount(100_000_000n);
@@ -40,8 +34,8 @@ export async function startMarketOf(user: User): Promise<() => Promise<void>> {
 }
 
 /** Deposits, plans, runs and fetches. The data is large enough for the threads that seal and download. */
-export async function planRunAndFetch(user: User, dekuper: Dekuper): Promise<void> {
-  const say = outputOf(dekuper);
+export async function planRunAndFetch(user: BareUser, dekuper: Dekuper): Promise<void> {
+  const say = (...args: string[]) => dekuper(...args).output();
   const data = randomBytes(10 * 2 ** 20);
   const task = taskFile("copy", "cp data /output/data && echo copied", { inputs: ["data"] });
   user.write({ "copy/data": data, "copy/task.yaml": task });
@@ -55,8 +49,8 @@ export async function planRunAndFetch(user: User, dekuper: Dekuper): Promise<voi
 }
 
 /** Leaves a run to the background process, looks at it in every way, and stops it. Needs a deposit. */
-export async function followInTheBackground(t: TestContext, user: User, dekuper: Dekuper): Promise<void> {
-  const say = outputOf(dekuper);
+export async function followInTheBackground(t: TestContext, user: BareUser, dekuper: Dekuper): Promise<void> {
+  const say = (...args: string[]) => dekuper(...args).output();
   user.write({ "long/task.yaml": taskFile("long", "echo begun | tee /output/words; sleep 600") });
   const result = join(user.home, "long", "result");
   const file = join(user.home, "long", "task.yaml");
@@ -80,13 +74,12 @@ async function readThroughForward(dekuper: Dekuper, page: string): Promise<strin
   await using server = createServer((_, answer) => answer.end(page)).listen(0, "127.0.0.1");
   await once(server, "listening");
   const forward = dekuper("forward", "long", `0:${(server.address() as AddressInfo).port}`);
-  const exited = once(forward, "exit");
   try {
-    for await (const url of createInterface(forward.stdout)) return await (await fetch(url)).text();
-    throw new Error(`forward has ended: ${await forward.stderr.toArray()}`);
+    const url = await forward.untilFound("an address", () => /^(.+)\n/.exec(forward.stdout())?.[1]);
+    return await (await fetch(url)).text();
   } finally {
     // Ctrl-C reaches the whole group. The shell of `npm run` would not pass it on.
-    if (forward.pid !== undefined) signalProcess(-forward.pid, "SIGINT");
-    await exited;
+    if (forward.child.pid !== undefined) signalProcess(-forward.child.pid, "SIGINT");
+    await forward.ended;
   }
 }

@@ -3,10 +3,10 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import { planRunAndFetch, startMarketOf } from "./consumer.ts";
-import { User } from "./user.ts";
+import { BareUser } from "./user.ts";
 
 it("a user without root and with empty caches installs the command globally, runs a task and updates it", async (t) => {
-  const user = await User.create();
+  const user = await BareUser.create();
   const prefix = join(user.home, "programs");
   const npm = (...args: string[]) => user.run("npm", [...args, "--global", "--prefix", prefix]);
   const url = `git+file://${user.publishWorkingTree()}`;

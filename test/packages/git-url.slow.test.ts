@@ -4,13 +4,13 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { type Dekuper, followInTheBackground, planRunAndFetch, startMarketOf } from "./consumer.ts";
-import { endOf, User } from "./user.ts";
+import { BareUser } from "./user.ts";
 
 /** Makes Node 24 pass for a Mac's. The Node that launches it stays what it is, and so installs a binary that runs here. */
 const AS_ON_A_MAC = `if(parseInt(process.versions.node)>20)Object.defineProperty(process,'platform',{value:'darwin'})`;
 
 describe("the command, installed from the git URL into a project", () => {
-  let user: User;
+  let user: BareUser;
   let app = "";
   let stopMarket: (() => Promise<void>) | undefined;
   const startWith =
@@ -20,7 +20,7 @@ describe("the command, installed from the git URL into a project", () => {
   const dekuper = startWith();
 
   before(async () => {
-    user = await User.create();
+    user = await BareUser.create();
     app = join(user.home, "app");
     user.write({ "app/package.json": "{}" });
     const install = ["install", "--prefer-offline", `git+file://${user.publishWorkingTree()}`];
@@ -52,9 +52,13 @@ describe("the command, installed from the git URL into a project", () => {
     ));
 
   it("says what to do for a local market and for a node", async () => {
-    const [up, node] = [await endOf(dekuper("up")), await endOf(dekuper("node", "start"))];
-    assert.deepEqual([up.code, node.code], [1, 1]);
-    assert.match(up.stderr, /Only Dekuper's repository can start a local market.+`npm start`/s);
-    assert.match(node.stderr, /install the package @dekuper\/node too.+`npm run pack`/s);
+    assert.match(
+      await dekuper("up").said(1),
+      /Only Dekuper's repository can start a local market.+`npm start`/s,
+    );
+    assert.match(
+      await dekuper("node", "start").said(1),
+      /install the package @dekuper\/node too.+`npm run pack`/s,
+    );
   });
 });

@@ -1,10 +1,9 @@
-import { type ChildProcessWithoutNullStreams, execFile, execFileSync, spawn } from "node:child_process";
-import { once } from "node:events";
+import { execFile, execFileSync } from "node:child_process";
 import { chmodSync, existsSync, mkdirSync, realpathSync, symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
+import { Program } from "../kit/program.ts";
 import { root } from "../lib/run-suite.ts";
 import { publishWorkingTree } from "./working-tree.ts";
 
@@ -16,12 +15,6 @@ const PROGRAMS = ["npm", "npx", "git", "sh", "ps", "basename", "sed", "uname"];
 /** Variables that lead npm to its registry. */
 const OF_THE_NETWORK = /^(https?_proxy|no_proxy|node_extra_ca_certs|ssl_cert_file)$/i;
 
-export interface Ended {
-  readonly code: number | null;
-  readonly stdout: string;
-  readonly stderr: string;
-}
-
 export interface StartOptions {
   readonly cwd?: string;
   readonly env?: Readonly<Record<string, string>>;
@@ -30,7 +23,7 @@ export interface StartOptions {
 }
 
 /** A user who is not root, with an empty home. The PATH has Node 20, npm and git, but no Go, anvil, dpkg or flock. */
-export class User {
+export class BareUser {
   readonly #folder = scratchFolder();
   readonly home = join(this.#folder, "home");
   readonly #bin = join(this.#folder, "bin");
@@ -38,8 +31,8 @@ export class User {
   readonly #ids = process.getuid?.() === 0 ? { uid: NOBODY, gid: NOBODY } : undefined;
   readonly #registry = npmSetting("registry");
 
-  static async create(): Promise<User> {
-    const user = new User();
+  static async create(): Promise<BareUser> {
+    const user = new BareUser();
     chmodSync(user.#folder, 0o755);
     for (const folder of [user.home, user.#bin]) mkdirSync(folder);
     symlinkSync(await installNode(OLD_NODE, join(user.#folder, "node")), join(user.#bin, "node"));
@@ -60,7 +53,7 @@ export class User {
   }
 
   /** Starts a program in a process group of its own, as a shell does. */
-  start(file: string, args: readonly string[], options: StartOptions = {}): ChildProcessWithoutNullStreams {
+  start(file: string, args: readonly string[], options: StartOptions = {}): Program {
     const env = {
       ...Object.fromEntries(Object.entries(process.env).filter(([name]) => OF_THE_NETWORK.test(name))),
       PATH: this.#bin,
@@ -72,33 +65,17 @@ export class User {
       ...(options.hasOurCache && { npm_config_cache: npmSetting("cache") }),
       ...options.env,
     };
-    return spawn(file, args, {
+    return new Program(file, args, {
       cwd: options.cwd ?? this.home,
-      env,
-      detached: true,
-      ...(!options.hasOurCache && this.#ids),
+      as: { env, ...(!options.hasOurCache && this.#ids) },
     });
   }
 
   /** Runs a program that has to succeed. */
-  async run(...how: Parameters<User["start"]>): Promise<Ended> {
-    return succeeded(await endOf(this.start(...how)));
+  async run(...how: Parameters<BareUser["start"]>): Promise<Record<"stdout" | "stderr", string>> {
+    const program = this.start(...how);
+    return { stdout: await program.output(), stderr: program.stderr() };
   }
-}
-
-export async function endOf(child: ChildProcessWithoutNullStreams): Promise<Ended> {
-  child.stdin.end();
-  const [stdout, stderr, [code]] = await Promise.all([
-    text(child.stdout),
-    text(child.stderr),
-    once(child, "close"),
-  ]);
-  return { code, stdout, stderr };
-}
-
-export function succeeded(ended: Ended): Ended {
-  if (ended.code !== 0) throw new Error(`exit code ${ended.code}\n${ended.stdout}\n${ended.stderr}`);
-  return ended;
 }
 
 /** Installs a version of Node into a folder, and returns the path of its binary. */
