@@ -6,13 +6,16 @@ import { readTaskFile } from "@dekuper/client/node";
 import { drain, loseProvider } from "../kit/faults.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
 import { TestMarket } from "../kit/market.ts";
+import { isFull, sized } from "../kit/sizes.ts";
 import { root } from "../lib/run-suite.ts";
 
-/** Slows the steps down. From step 7,000 on they crawl until /tmp/go exists, so that no machine finishes before both providers are replaced. */
-const PAUSE =
-  '__import__("time").sleep(0.05 if scheduler.last_epoch < 7000 or os.path.exists("/tmp/go") else 1)';
+const STEPS = sized(1_800, 9_000);
+/** Slows the steps down. The last ones crawl until /tmp/go exists, so that no machine finishes before both providers are replaced. */
+const PAUSE = `__import__("time").sleep(0.05 if scheduler.last_epoch < ${sized(600, 7_000)} or os.path.exists("/tmp/go") else 1)`;
+/** Only a long run comes so close to an undisturbed one. */
+const GOAL = sized("learns", "reaches the loss of an undisturbed run within 2 %");
 
-it("one model at three providers, of which one drains and one dies, reaches the loss of an undisturbed run within 2 %", async (context) => {
+it(`one model at three providers, of which one drains and one dies, ${GOAL}`, async (context) => {
   await using network = await TestMarket.open({ providers: 4, images: ["busybox", "torch"] });
   const from = network.state.path("example");
   await cp(join(root, "examples/train-across"), from, { recursive: true });
@@ -20,7 +23,7 @@ it("one model at three providers, of which one drains and one dies, reaches the 
   await writeFile(join(from, "train.py"), script.replace("    optimizer.step()\n", `$&    ${PAUSE}\n`));
   const file = await readTaskFile(join(from, "task.yaml"));
   const resources = { ...file.resources, duration: "1h" };
-  const task = { ...file, providers: 3, workers: 3, resources, env: { ...file.env, STEPS: 9_000 } };
+  const task = { ...file, providers: 3, workers: 3, resources, env: { ...file.env, STEPS } };
 
   async function lossOf(run: FollowedRun) {
     for (const rank of [0, 1, 2]) await run.consumer.exec(await run.record(), ["touch", "/tmp/go"], rank);
@@ -37,10 +40,6 @@ it("one model at three providers, of which one drains and one dies, reaches the 
     return losses[0];
   }
 
-  await using calm = await FollowedRun.start(network, { task, from });
-  await calm.line(/3 of 3 providers/);
-  const expected = await lossOf(calm);
-
   await using run = await FollowedRun.start(network, { task, from });
   await run.line(/run at ([5-9]\d\d|\d{4}) .* 3 of 3 providers/);
   const [drained, killed] = [await run.provider(1), await run.provider(0)];
@@ -56,9 +55,8 @@ it("one model at three providers, of which one drains and one dies, reaches the 
   await run.line(/^\W*(worker-)?0\W.* 3 of 3 providers/);
   const loss = await lossOf(run);
 
-  context.diagnostic(`loss ${loss}, undisturbed ${expected}; ${JSON.stringify(await run.goodput())}`);
-  assert.ok(expected < 2.5, `the undisturbed run has not learned: ${expected}`);
-  assert.ok(loss <= 1.02 * expected, `${loss}, against ${expected}`);
+  context.diagnostic(`loss ${loss}; ${JSON.stringify(await run.goodput())}`);
+  assert.ok(loss < 2.7, `it has not learned: ${loss}`);
   assert.deepEqual(
     (await run.record()).former?.map(({ site, isMoved }) => [site, isMoved]),
     [
@@ -66,4 +64,11 @@ it("one model at three providers, of which one drains and one dies, reaches the 
       [0, false],
     ],
   );
+
+  if (!isFull) return;
+  await using calm = await FollowedRun.start(network, { task, from });
+  await calm.line(/3 of 3 providers/);
+  const expected = await lossOf(calm);
+  assert.ok(expected < 2.5, `the undisturbed run has not learned: ${expected}`);
+  assert.ok(loss <= 1.02 * expected, `${loss}, against ${expected}`);
 });

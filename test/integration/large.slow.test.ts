@@ -2,13 +2,19 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 import { pythonPackages } from "../../scripts/python-programs.ts";
 import { downloadModel } from "../cases/mirrors.ts";
 import { loseProvider } from "../kit/faults.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
 import { TestMarket } from "../kit/market.ts";
+import type { Env } from "../kit/program.ts";
+import { sized } from "../kit/sizes.ts";
 import { root } from "../lib/run-suite.ts";
+
+// Each test loses one provider.
+const network = await TestMarket.open({ providers: 4, images: ["busybox", "torch"] });
+after(() => network[Symbol.asyncDispose]());
 
 const ENDED = /ended: rank (\d) of (\d+) bytes has (\w+) and (\[.*\]), loss (\S+) (\S+)/;
 const MEMORY_MIB = 1536;
@@ -21,7 +27,6 @@ async function trainThroughALoss(
   resources: object,
   inputs: readonly string[] = [],
 ): Promise<number> {
-  await using network = await TestMarket.open({ providers: 3, images: ["busybox", "torch"] });
   const task = {
     name: "large",
     template: "pytorch",
@@ -29,7 +34,7 @@ async function trainThroughALoss(
     workers: 4,
     command: `PYTHONPATH=$PWD/site:$PYTHONPATH exec torchrun ${script}`,
     inputs: [script, "trial.py", ...inputs],
-    env: { GLOO_SOCKET_IFNAME: "eth0" },
+    env: { GLOO_SOCKET_IFNAME: "eth0", ...sized<Env>({ LAYERS: "2", VOCABULARY: "2000" }, {}) },
     resources: { cpu: 1, duration: "1h", ...resources },
   };
   await using run = await FollowedRun.start(network, { task, from: join(import.meta.dirname, "large") });
@@ -60,9 +65,9 @@ async function trainThroughALoss(
 }
 
 describe("two providers end with equal weights after the loss of one", { timeout: 3_600_000 }, () => {
-  it("with a model that does not fit a worker's memory", async () => {
+  it(sized("with a sharded model", "with a model that does not fit a worker's memory"), async () => {
     const bytes = await trainThroughALoss("too_large.py", { memory: `${MEMORY_MIB}Mi`, storage: "512Mi" });
-    assert.ok(bytes > MEMORY_MIB * 2 ** 20, `${bytes} bytes`);
+    assert.ok(bytes > sized(32, MEMORY_MIB) * 2 ** 20, `${bytes} bytes`);
   });
 
   it("with distilgpt2 and Trainer", async () => {

@@ -6,8 +6,12 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { sized } from "../kit/sizes.ts";
 import { until } from "../kit/until.ts";
 import { type Daemon, makeResult, openNatMarket, peaksDuring, residentMiBOf } from "./nat/nat-market.ts";
+
+/** The result's size. A relay carries 64 MiB without being asked to. */
+const MIB = sized(160, 1024);
 
 const folder = scratchFolder();
 const stack = new AsyncDisposableStack();
@@ -23,7 +27,7 @@ describe("a node without an open port", { timeout: 2_400_000 }, () => {
   let box: Daemon;
   let sum: string;
 
-  /** Fetches the GiB. No process may grow by half as much. */
+  /** Fetches the result. No process may grow by half of its full size. */
   async function fetchLarge(t: { diagnostic(text: string): void }, to: string): Promise<void> {
     const before = [residentMiBOf(hub.command), residentMiBOf(box.command), 100];
     const fetch = market.consumer("fetch", "large", "--to", to);
@@ -70,26 +74,26 @@ describe("a node without an open port", { timeout: 2_400_000 }, () => {
   });
 
   it("keeps a large result while its relay offers no files, and says why", async () => {
-    const text = await makeResult(market, "large", 1024).said(1);
+    const text = await makeResult(market, "large", MIB).said(1);
     assert.match(text, /its relays carry no more files for you now.*Results wait at the provider/);
     [, sum = ""] = /([0-9a-f]{64}) \/output\/model/.exec(text) ?? assert.fail(text);
   });
 
-  it("hands over 1 GiB through a relay that offers it, within the owner's limit", async (t) => {
-    hub = await market.start("hub", { relay: { filesPerDay: "1300Mi" } });
+  it("hands that result over through a relay that offers it, within the owner's limit", async (t) => {
+    hub = await market.start("hub", { relay: { filesPerDay: sized("220Mi", "1300Mi") } });
     assert.match(
       await until("the box is back at its relay", () => plan().catch(() => "")),
-      /allows you 1\.3 ?Gi?B/,
+      sized(/allows you 2\d\d/, /allows you 1\.3 ?Gi?B/),
     );
     await fetchLarge(t, "relayed");
     assert.match(await market.consumer("fetch", "large", "--to", "again").said(1), /carry no more files/);
   });
 
-  it("hands over 1 GiB by WebRTC through two routers, and takes inputs that way", async (t) => {
+  it("hands that result over by WebRTC through two routers, and takes inputs that way", async (t) => {
     await market.home.setNat("cone");
     assert.match(await plan(), /Files will be slow: box has no open port, so they go by WebRTC\./);
     await fetchLarge(t, "punched");
-    execFileSync("sh", ["-c", "head -c 128M /dev/urandom > data/word"], { cwd: folder });
+    execFileSync("sh", ["-c", `head -c ${sized(72, 128)}M /dev/urandom > data/word`], { cwd: folder });
     const task = {
       name: "up",
       image: "busybox",

@@ -38,12 +38,11 @@ print(json.dumps([texts, hashlib.file_digest(archive.open("output/model.bin"), "
 
 export function describeResults({ url, visitor }: AppMarket): void {
   describe("what a run writes", () => {
-    it("is searched in 100,000 lines, and arrives with 1,000 files and 2 GB in one click", async () => {
+    it("is searched in 100,000 lines, and arrives with 1,000 files and a large one in one click", async () => {
       await using user = await visitor(20);
       const { page } = user;
       user.context.setDefaultTimeout(1_200_000);
-      const big =
-        "dd if=/dev/urandom bs=1000000 count=2000 2>/dev/null | tee /tmp/model.bin | md5sum > /output/md5\nmv /tmp/model.bin /output/";
+      const big = `dd if=/dev/urandom bs=1000000 count=${sized(50, 2_000)} 2>/dev/null | tee /tmp/model.bin | md5sum > /output/md5\nmv /tmp/model.bin /output/`;
       await orderRun(page, url, { script: MANY + big, resources: { memory: "1Gi", storage: "6Gi" } });
       await openTab(page, "Log");
       await page.getByRole("log").getByText("99999").waitFor();
@@ -55,8 +54,8 @@ export function describeResults({ url, visitor }: AppMarket): void {
       );
       assert.equal(await endOfRun(page), "Done");
       await openTab(page, "Files");
-      await page.getByText("1,002 files, 1.9 GiB").waitFor();
-      console.log("the run has ended, and its 2 GB are next");
+      await page.getByText(sized(/1,002 files, 4[78](\.\d)? MiB/, /1,002 files, 1\.9 GiB/)).waitFor();
+      console.log("the run has ended, and its download is next");
       const { stdout } = await promisify(execFile)("python3", [
         "-c",
         READ_ZIP,

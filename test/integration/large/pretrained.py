@@ -20,9 +20,10 @@ def held_out_loss():
         return model.eval()(input_ids=rows[:4], labels=rows[:4]).loss.item()
 
 
-model = AutoModelForCausalLM.from_pretrained("distilgpt2")
+model = AutoModelForCausalLM.from_pretrained("distilgpt2", n_layer=int(os.environ.get("LAYERS", "6")))
+model.resize_token_embeddings(int(os.environ.get("VOCABULARY", model.config.vocab_size)))
 tokens = AutoTokenizer.from_pretrained("distilgpt2")(Path(os.__file__).read_text(), return_tensors="pt").input_ids[0]
-rows = tokens.unfold(0, 32, 32)
+rows = tokens[tokens < model.config.vocab_size].unfold(0, 32, 32)
 rows = rows[torch.randperm(len(rows), generator=torch.Generator().manual_seed(0))]
 before = held_out_loss()
 args = TrainingArguments(

@@ -1,4 +1,6 @@
-"""Trains the top of a model whose weights alone are larger than a worker's memory."""
+"""Trains the top of a model. With all its layers, the weights alone are larger than a worker's memory."""
+
+import os
 
 import dekuper.torch
 import torch
@@ -8,7 +10,7 @@ from torch.distributed.device_mesh import init_device_mesh
 from torch.distributed.fsdp import fully_shard
 from trial import hold_for_the_kill, report
 
-WIDTH, LAYERS = 2048, 100
+WIDTH, LAYERS = 2048, int(os.environ.get("LAYERS", "100"))
 
 
 class Layer(nn.Linear):
