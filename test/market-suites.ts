@@ -1,5 +1,7 @@
 /** The suites that start markets or clusters, and what is prepared for them. */
+
 import { basename, dirname } from "node:path";
+import { unless } from "./lib/needs.ts";
 import type { Need, Prepared, Suite } from "./lib/suite.ts";
 import { filesOf, type NodeTests, nodeTests } from "./lib/test-files.ts";
 import { frontend, type Inputs, kubernetes, network, oracle } from "./suite-inputs.ts";
@@ -27,7 +29,7 @@ export const marketPreparations: readonly Suite[] = [
   preparation("the light cluster", [LIGHT], ["light"], []),
   preparation("the light cluster's torch", [LIGHT, "torch"], ["light-torch"], []),
   preparation("geth", ["devnet/market/src/geth.ts"], ["geth"], ["go"]),
-  preparation("the releases", ["test/releases/install.ts"], ["releases", "newest-release"], ["git-history"]),
+  preparation("the releases", ["test/releases/install.ts"], ["releases"], ["git-history"]),
   {
     ...preparation(
       "the newest Kubernetes",
@@ -39,7 +41,7 @@ export const marketPreparations: readonly Suite[] = [
   },
 ];
 
-/** Declares a suite for each file, such as `integration/split`. `overrides` replaces settings of single files, by the name before the dot. */
+/** Declares a suite for each file, such as `integration/moves`. `overrides` replaces settings of single files, by the name before the dot. */
 function eachFile(
   common: Omit<NodeTests, "name">,
   overrides: Readonly<Record<string, Partial<NodeTests>>> = {},
@@ -58,6 +60,11 @@ function eachFile(
 }
 
 const realPods: readonly Need[] = ["contracts", "kubernetes"];
+const lightPods: readonly Need[] = ["contracts", "light"];
+/** For tasks that use fixed paths in their files, or that span providers. */
+const isolatedLightPods: readonly Need[] = [...lightPods, "user-namespaces"];
+/** The kind that `npm start` picks on this machine. */
+const defaultPods: readonly Need[] = unless("kubernetes") ? ["contracts", "light-torch"] : realPods;
 const withApp: Inputs = [...network, ...frontend];
 
 /** The longest come first, so that short ones fill the end. */
@@ -69,20 +76,43 @@ export const marketSuites: readonly Suite[] = [
       needs: realPods,
       inputs: [...withApp, "test/integration", "docs/guides", "README.md"],
     },
-    { start: { name: "npm start", needs: [...realPods, "chromium"] } },
+    { start: { name: "npm start", needs: [...defaultPods, "program:script"] } },
   ),
   eachFile(
-    { group: "light", files: ["test/light/*.test.ts"], needs: ["contracts", "light"], inputs: network },
-    { "conformance-kubernetes": { tier: "ci", needs: realPods } },
+    { group: "light", files: ["test/light/*.test.ts"], needs: lightPods, inputs: network },
+    {
+      "conformance-kubernetes": { tier: "ci", needs: realPods },
+      "conformance-namespaces": { needs: isolatedLightPods },
+      guides: {
+        needs: [...isolatedLightPods, "light-torch"],
+        inputs: [...network, "README.md", "docs/guides", "test/end-to-end", "test/light"],
+      },
+      start: {
+        tier: "ci",
+        needs: [...lightPods, "light-torch", "chromium"],
+        inputs: [...withApp, "test/light"],
+      },
+      tools: { tier: "ci", needs: [] },
+    },
   ),
   eachFile(
     {
       group: "integration",
       files: ["test/integration/*.test.ts"],
       needs: realPods,
-      inputs: [...network, "test/gpu"],
+      inputs: [...network, "test/gpu", "test/managed"],
     },
-    { packages: { needs: ["root", "images"] }, "torch-versions": { needs: ["conda"] } },
+    {
+      "light-market": { needs: lightPods },
+      failures: { tier: "ci" },
+      torch: { tier: "ci" },
+      losses: { needs: lightPods },
+      moves: { needs: [...isolatedLightPods, "program:script"] },
+      "next-run": { needs: isolatedLightPods },
+      volumes: { needs: lightPods },
+      packages: { needs: ["root", "images"] },
+      "torch-versions": { needs: ["conda"] },
+    },
   ),
   eachFile({
     group: "cases",
@@ -90,12 +120,16 @@ export const marketSuites: readonly Suite[] = [
     needs: [...realPods, "python-venv", "program:docker-registry"],
     inputs: [...network, "frontend/features/draft", "README.md", "docs/guides"],
   }),
-  eachFile({
-    group: "releases",
-    files: ["test/releases/*.slow.test.ts"],
-    needs: [...realPods, "releases"],
-    inputs: network,
-  }),
+  eachFile(
+    {
+      group: "releases",
+      files: ["test/releases/*.slow.test.ts"],
+      needs: [...realPods, "releases"],
+      inputs: [...network, "test/integration"],
+    },
+    // It installs its one release itself.
+    { newest: { tier: "ci", needs: [...realPods, "git-history"] } },
+  ),
   eachFile(
     {
       group: "chain",
@@ -133,7 +167,12 @@ export const marketSuites: readonly Suite[] = [
     needs: [...realPods, "chromium"],
     inputs: withApp,
   }),
-  eachFile({ group: "managed", files: ["test/managed/*.test.ts"], needs: realPods, inputs: network }),
+  eachFile({
+    group: "managed",
+    files: ["test/managed/*.test.ts"],
+    needs: [...isolatedLightPods, "python"],
+    inputs: network,
+  }),
   eachFile(
     { group: "bench", files: ["bench/test/*.slow.test.ts"], needs: realPods, inputs: [...withApp, "bench"] },
     { benches: { needs: [...realPods, "chromium"] }, "runs-list": { needs: ["contracts", "chromium"] } },

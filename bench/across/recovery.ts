@@ -13,7 +13,7 @@ export async function measureRecovery(): Promise<Report> {
   const lost = network.providerOf(watch.run);
   const killedAt = performance.now();
   await loseProvider(network, lost);
-  await watch.line(/^dekuper: provider 0 joins/, 600);
+  await watch.line(/^dekuper: provider 0 joins/);
   const seconds = rounded((performance.now() - killedAt) / 1000);
   await stopRun({ ...network.session, run: watch.run });
   await watch.over;

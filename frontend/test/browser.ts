@@ -10,6 +10,7 @@ import {
   type Locator,
   type Page,
 } from "playwright-core";
+import { CHROMIUM } from "../../test/lib/needs.ts";
 
 export type { Locator, Page };
 
@@ -34,9 +35,6 @@ const DISABLED_FEATURES = [
 ];
 /** Longest wait for anything on a page, in milliseconds. */
 const WAIT_MS = 300_000;
-
-/** Debian's Chromium; `DEKUPER_CHROMIUM` names another. */
-export const CHROMIUM = process.env.DEKUPER_CHROMIUM ?? "/usr/bin/chromium";
 
 export function launchBrowser(executablePath = CHROMIUM, args: readonly string[] = []): Promise<Browser> {
   return chromium.launch({

@@ -1,19 +1,21 @@
-/** `npm start`, and a task's life in the market that it leaves running: a real chain, two real clusters, and the app. */
+/** `npm start`, and a task's life in the market that it leaves running: a real chain, two clusters of either kind, and the app. */
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { NetworkState } from "../../devnet/market/src/state.ts";
 import { launchBrowser, newProfile } from "../../frontend/test/browser.ts";
 import { endOfRun, field, openDraft, openTab, runDraft } from "../../frontend/test/task-path.ts";
-import { testMove } from "../integration/moves.ts";
+import { testMove } from "../integration/move.ts";
 import { testResumeByCommand } from "../integration/resume.ts";
 import { testRuns } from "../integration/runs.ts";
 import { runHere } from "../kit/in-process.ts";
 import { TestMarket } from "../kit/market.ts";
 import { Program } from "../kit/program.ts";
 import { leftOf } from "../lib/leftovers.ts";
+import { unless } from "../lib/needs.ts";
 
 it("npm start trains the sample, serves the app, and Ctrl-C stops everything", async () => {
   const state = await mkdtemp(join(tmpdir(), "dekuper-start-"));
@@ -25,9 +27,15 @@ it("npm start trains the sample, serves the app, and Ctrl-C stops everything", a
     for (const part of [/Timeline/, /createTask +consumer/, /Money/, /outcome +Success/, /^loss 0/m])
       assert.match(shown, part);
     const { stdout, stderr } = await runHere(["logs", "train-ddp", "--worker", "2"], { stateDir: state });
-    assert.match(stdout, /^rank 2 of 4 on worker-2$/m, stderr);
+    const { light } = new NetworkState(state).require().network;
+    assert.equal(light === undefined, !unless("kubernetes"), "Kubernetes is the default wherever it can run");
+    assert.equal(
+      /^rank 2 of 4 on (.*)$/m.exec(stdout)?.[1],
+      light === "processes" ? hostname() : "worker-2",
+      stdout + stderr,
+    );
 
-    await testMarket(state, /Open (http:\/\/localhost:\d+)/.exec(shown)?.[1] ?? "");
+    await testMarket(state, /Open (http:\S+)/.exec(shown)?.[1] ?? "");
 
     command.type("\u0003");
     await command.ended;
@@ -47,7 +55,9 @@ async function testMarket(state: string, url: string): Promise<void> {
   const [first, second] = network.record.providers;
   assert.ok(first && second);
   await describe("in its market", { concurrency: 5 }, () => {
-    it("a run goes from sign-in to its files in a real browser", () => runInBrowser(url));
+    it("a run goes from sign-in to its files in a real browser", { skip: unless("chromium") }, () =>
+      runInBrowser(url),
+    );
     testMove(network, first, second);
     testResumeByCommand(network, "H100");
     testRuns(network, second);
@@ -66,7 +76,7 @@ async function runInBrowser(url: string): Promise<void> {
   await page.getByRole("radio", { name: "task.yaml" }).click();
   await field(page, "task.yaml").getByText("1x L40S").waitFor();
   const script = `echo step 5 loss 0.2; echo '{"steps": 5}' > /output/metrics.json`;
-  await openDraft(page, url, { script, resources: { gpu: "L40S" } });
+  await openDraft(page, new URL(url).origin, { script, resources: { gpu: "L40S" } });
   await runDraft(page, "Local test account");
   assert.equal(await endOfRun(page), "Done");
   await page.getByText("1 × L40S").waitFor();

@@ -11,13 +11,18 @@ import { pythonPackages } from "../../scripts/python-programs.ts";
 import { killInPod, killWorker } from "../kit/faults.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
 import { TestMarket } from "../kit/market.ts";
+import { sized } from "../kit/sizes.ts";
 import { until } from "../kit/until.ts";
 import { root } from "../lib/run-suite.ts";
-import { assertNoStepLost, counter } from "./moves.ts";
 
-const network = await TestMarket.open({ providers: 2, images: ["busybox", "torch"] });
+const network = await TestMarket.open({ providers: 1, images: ["busybox", "torch"] });
 after(() => network[Symbol.asyncDispose]());
 
+/** Kills alternate between a process and a pod. */
+const KILLS = sized(2, 10);
+const WORKERS = sized(2, 4);
+/** torchrun gives its workers 30 seconds, and a client gives a silent provider 120. */
+const SAVE_SECONDS = sized(35, 130);
 const BEGAN = /(?:began after (\d+)|MIXED.*|PARTIAL.*)$/;
 const small = { cpu: 1, memory: "128Mi", storage: "256Mi", duration: "30m" };
 
@@ -32,14 +37,14 @@ async function fetched(run: FollowedRun, to: string) {
   return (await run.ask<{ path: string }>("fetch", ["--checkpoint", "--to", run.user.path(to)])).path;
 }
 
-/** Kills a worker's process or its pod at ten random moments. Each start must find a whole checkpoint that is newer than the last. */
-async function killTenTimes(run: FollowedRun, workers: number) {
+/** Kills a worker's process or its pod at random moments. Each start must find a whole checkpoint that is newer than the last. */
+async function killRepeatedly(run: FollowedRun, workers: number) {
   let [from, killedAt, last] = [0, performance.now(), -1];
   for (let kills = 0; ; kills++) {
     const { text } = await run.line(BEGAN, from);
     const step = Number(BEGAN.exec(text)?.[1]);
     assert.ok(step > last, `after ${kills} kills and a start at ${last}: ${text}\n${run.command.tail()}`);
-    if (kills === 10) return;
+    if (kills === KILLS) return;
     // A provider gives up on a command that fails soon, and has spent most of its time starting.
     const stepping = sleep(kills % 3 === 2 ? 1.2 * (performance.now() - killedAt) : 0);
     await run.line(/step \d+$/);
@@ -58,24 +63,24 @@ async function killTenTimes(run: FollowedRun, workers: number) {
   }
 }
 
-describe("a training that is killed at ten random moments always resumes from a whole checkpoint", {
+describe("a training that is killed at random moments always resumes from a whole checkpoint", {
   concurrency: 2,
 }, () => {
   const from = join(import.meta.dirname, "checkpoints");
   const torch = { template: "pytorch", env: { OMP_NUM_THREADS: "1" } };
   const resources = { cpu: 1, memory: "1Gi", storage: "1Gi", duration: "1h" };
 
-  it("with four workers and torch.distributed.checkpoint", async () => {
+  it(`with ${WORKERS} workers and torch.distributed.checkpoint`, async () => {
     const task = {
       ...torch,
       name: "sharded",
       command: "torchrun sharded.py",
       inputs: ["sharded.py"],
-      workers: 4,
+      workers: WORKERS,
       resources,
     };
     await using run = await FollowedRun.start(network, { task, from });
-    await killTenTimes(run, 4);
+    await killRepeatedly(run, WORKERS);
   });
 
   it("with Trainer", async () => {
@@ -83,11 +88,11 @@ describe("a training that is killed at ten random moments always resumes from a 
     const command = "PYTHONPATH=$PWD/site:$PYTHONPATH exec python3 trainer.py";
     const task = { ...torch, name: "trainer", command, inputs: ["trainer.py", site], resources };
     await using run = await FollowedRun.start(network, { task, from });
-    await killTenTimes(run, 1);
+    await killRepeatedly(run, 1);
   });
 });
 
-describe("a task that saves", { concurrency: 2 }, () => {
+describe("a task that saves", { concurrency: 3 }, () => {
   it("faster than a copy takes, and over its last save, still gets whole checkpoints", async () => {
     // Each byte of both files is the step's last digit.
     const command = `cd $CHECKPOINT_DIR; n=0
@@ -146,37 +151,12 @@ torch.save({"step": 2, "weights": torch.ones(2**20)}, Dying())`,
     await run.line(/^began after 1$/, 0);
   });
 
-  it("gets `onRestart` only with saved files, and with `shards: own` only its own shard, also after a move", async () => {
-    const files = {
-      "train.sh": `cd $CHECKPOINT_DIR; echo "start of $NODE_RANK: [$*] [$(echo $(ls))]"
-echo 1 > shard$NODE_RANK.pt; test $NODE_RANK = 1 || echo 1 > meta.json; exec sleep 900`,
-    };
-    const task = {
-      name: "own",
-      template: "batch",
-      command: "sh train.sh",
-      onRestart: "--resume last.pt",
-      shards: "own",
-    };
-    await using run = await FollowedRun.start(network, {
-      task: { ...task, workers: 2, inputs: ["train.sh"], resources: small },
-      files,
-    });
-    await run.line(/start of 0: \[\] \[\]$/, 0);
-    await until("a checkpoint", async () => (await run.status()).checkpoint);
-    await run.ask("move");
-    const logs = () => run.ask<{ logs: { log: string }[] }>("logs");
-    await until("both starts", async () => JSON.stringify(await logs()).match(/--resume/g)?.length === 2);
-    for (const [rank, { log }] of (await logs()).logs.entries())
-      assert.ok(log.includes(`start of ${rank}: [--resume last.pt] [meta.json shard${rank}.pt]`), log);
-  });
-
-  it("for longer than two minutes under torchrun is waited for by `stop`, if its `grace` allows that", async () => {
+  it("for a long time under torchrun is waited for by `stop`, if its `grace` allows that", async () => {
     const files = {
       "slow.py": `import os, signal, sys, time
 def save(*_):
     with open(os.environ["CHECKPOINT_DIR"] + "/model.pt", "wb") as file:
-        for _ in range(130):
+        for _ in range(${SAVE_SECONDS}):
             file.write(os.urandom(65536)); file.flush(); os.fsync(file.fileno()); time.sleep(1)
     sys.exit()
 signal.signal(signal.SIGTERM, save)
@@ -196,16 +176,9 @@ time.sleep(900)`,
     });
     await run.line(/^ready$/, 0);
     await run.ask("stop");
-    assert.equal((await readFile(join(await fetched(run, "fetched"), "model.pt"))).length, 130 * 65_536);
-  });
-
-  it("moves twice without a lost step", async () => {
-    await using run = await FollowedRun.start(network, { task: counter("twice", {}, { savesAlways: true }) });
-    for (const _ of ["there", "back"]) {
-      await run.line(/^step \d+$/);
-      await run.ask("move");
-    }
-    await run.line(/^step \d+$/);
-    await assertNoStepLost(run);
+    assert.equal(
+      (await readFile(join(await fetched(run, "fetched"), "model.pt"))).length,
+      SAVE_SECONDS * 65_536,
+    );
   });
 });

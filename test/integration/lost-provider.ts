@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { type Run, stopRun, watchRun } from "@dekuper/client";
-import { folderSink, loadTask } from "@dekuper/client/node";
+import { folderSink } from "@dekuper/client/node";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { loseProvider } from "../kit/faults.ts";
 import type { TestMarket } from "../kit/market.ts";
@@ -18,11 +18,13 @@ const LOST_AFTER = 15;
 /** `lost` must be the cheapest provider, so that it has worker 0. The market needs a third one. */
 export function testLostProvider(network: TestMarket, lost: LocalProvider, other: LocalProvider): void {
   describe("when its provider is lost", { concurrency: true }, () => {
-    const { market, links, key, token } = network.session;
+    const { market, links, key } = network.session;
     const project = countingProject("lost", { duration: "30m" });
     const path = join(project, "task.yaml");
     let alone: TrainingWatch;
     let across: TrainingWatch;
+    /** A replacement can begin while the lost cluster is still being removed. */
+    let linesAtLoss: Record<"alone" | "across", number>;
     let counting: Run;
     let output: Awaited<ReturnType<typeof folderSink>>;
 
@@ -43,6 +45,7 @@ export function testLostProvider(network: TestMarket, lost: LocalProvider, other
       ]);
       assert.equal(network.providerOf(across.run).name, lost.name);
       await alone.keptCheckpoint();
+      linesAtLoss = { alone: alone.lines.length, across: across.lines.length };
       await loseProvider(network, lost);
     });
     after(() => {
@@ -50,14 +53,14 @@ export function testLostProvider(network: TestMarket, lost: LocalProvider, other
     });
 
     it("a training goes on at another one from its last checkpoint, and has one loss curve", async () => {
-      await alone.line(/^resuming at step \d+$/);
+      await alone.line(/^resuming at step \d+$/, linesAtLoss.alone);
       assert.notEqual(network.providerOf(alone.run).name, lost.name);
       await alone.progress();
       await assertOneCurve(alone);
     });
 
     it("a training at two providers goes on at a third one, from the state of the other", async () => {
-      await across.line(/^rank 0 of 2 /);
+      await across.line(/^rank 0 of 2 /, linesAtLoss.across);
       const [step, from] = [across.step, across.lines.length];
       await across.progress();
       assert.notEqual(network.providerOf(across.run).name, lost.name);
@@ -67,7 +70,7 @@ export function testLostProvider(network: TestMarket, lost: LocalProvider, other
 
     it("a script that saves beside its code goes on at another one from this machine's copy", async () => {
       await market.stopLeases(counting.taskId);
-      const task = await loadTask({ path, network: market.network, token, key, salt: counting.spec.salt });
+      const task = await network.load(path, {}, { salt: counting.spec.salt });
       const run = await network.replace({ run: counting, task, output });
       assert.notEqual(network.providerOf(run).name, lost.name);
       await network.untilLogged(run, "1\n2 2 1 the run's\n"); // this client kept no checkpoint

@@ -1,65 +1,17 @@
-/** Tasks that name only their GPUs, on real pods with real torch. `packages/client/test/fit.test.ts` has the rules. */
+/** Real torch on real pods: the examples, and the check that it can use the GPUs. */
 
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { after, describe, it, type TestContext } from "node:test";
-import type { RunHandle } from "@dekuper/client";
-import { connect } from "@dekuper/client/node";
+import { after, describe, it } from "node:test";
 import { TestMarket } from "../kit/market.ts";
+import { anSdkUser, logOf } from "./sdk-user.ts";
+import { testTorchExamples } from "./training.ts";
 
-const network = await TestMarket.open({ providers: 2, images: ["busybox", "torch"] });
+const network = await TestMarket.open({ providers: 1, images: ["busybox", "torch"] });
 after(() => network[Symbol.asyncDispose]());
 
-async function aUser(t: TestContext) {
-  const {
-    user: { stateDir },
-    session,
-  } = await network.consumer();
-  const dekuper = await connect({ network: network.record.network, key: session.key, stateFolder: stateDir });
-  t.after(() => dekuper.close());
-  const path = join(stateDir, "task.yaml");
-  const start = (fields: object, options: { resume?: boolean } = {}) => {
-    writeFileSync(path, JSON.stringify({ name: "x", gpu: 1, duration: "20m", ...fields }));
-    return dekuper.run(path, { to: join(stateDir, crypto.randomUUID()), ...options });
-  };
-  return { start };
-}
-
-/** Returns the log up to a text, or to the run's end. */
-async function logOf(run: RunHandle, until?: string): Promise<string> {
-  let log = "";
-  for await (const event of run.events()) {
-    if (event.kind === "log") log += Buffer.from(event.bytes).toString();
-    if (until !== undefined && log.includes(until)) break;
-  }
-  return log;
-}
-
-describe("a task that names only its GPUs", { concurrency: 2, timeout: 1_200_000 }, () => {
-  it("gets its share of each provider, through a move, a second start and a resume", async (t) => {
-    const { start } = await aUser(t);
-    const command = 'echo "$PYTHON_CPU_COUNT vCPUs, saved: $(ls /output)"; touch /output/state; sleep 900';
-    const task = { template: "batch", command };
-    const run = await start(task);
-    await logOf(run, "saved:");
-    const first = (await run.overview()).record?.run;
-    assert.ok(first !== undefined && first.spec.resources.storageMiB > 2048);
-    assert.equal(first.leases[0]?.fit?.excess, undefined, "it costs the list price");
-    await run.move();
-    const [moved] = (await run.overview()).record?.run?.leases ?? [];
-    assert.notEqual(moved?.node, first.leases[0]?.node);
-    assert.ok(moved?.fit !== undefined && moved.fit.size.storageMiB <= first.spec.resources.storageMiB);
-    assert.equal((await start(task)).id, run.id, "it is the same work");
-    await run.stop();
-    await run.result();
-    const resumed = await start(task, { resume: true });
-    assert.match(await logOf(resumed, "state"), /saved: state/);
-    await resumed.stop();
-  });
-
-  it("ends with the cause if a torch for the CPU would train at their price, unless they are simulated", async (t) => {
-    const { start } = await aUser(t);
+describe("a task that names only its GPUs", { timeout: 1_200_000 }, () => {
+  it("ends with the cause if a torch for the CPU would train at their price, unless they are simulated", async () => {
+    const { start } = await anSdkUser(network);
     const ended = async (command: string) => {
       const run = await start({ template: "pytorch", keep: "10m", command });
       return { log: await logOf(run), ...(await run.result()) };
@@ -85,3 +37,5 @@ describe("a task that names only its GPUs", { concurrency: 2, timeout: 1_200_000
     }
   });
 });
+
+testTorchExamples(network, network.provider(0));

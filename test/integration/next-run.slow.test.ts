@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { after, describe } from "node:test";
 import { TestMarket } from "../kit/market.ts";
 import { testKeptMachine, testNextRun } from "./next-run.ts";
+import { testSplitOnKeptMachine } from "./split.ts";
 
-const network = await TestMarket.open({ providers: 2, images: ["busybox"] });
+const network = await TestMarket.open({ mode: "light" });
 after(() => network[Symbol.asyncDispose]());
 const [first, second] = network.record.providers;
 assert.ok(first && second);
@@ -12,3 +13,6 @@ describe("a project", { concurrency: true, timeout: 1_200_000 }, () => {
   testNextRun(network, first, second);
   testKeptMachine(network, second);
 });
+
+// Afterwards, because a test above counts the large chunks at the first provider.
+testSplitOnKeptMachine(network);

@@ -12,10 +12,10 @@ import type { TestMarket } from "../kit/market.ts";
 
 /** Counts its starts at three places, and waits for its end after the first. */
 const SCRIPT = `mkdir -p out
-for file in out/step /output/count $CHECKPOINT_DIR/step; do
+for file in out/step $DEKUPER_OUTPUT_DIR/count $CHECKPOINT_DIR/step; do
   count=$(($(cat $file 2>/dev/null || echo 0) + 1)); echo $count > $file; printf "$count "
 done
-cat rate; echo "the run's" > rate; cp out/step /output/copy; cp out/step copy
+cat rate; echo "the run's" > rate; cp out/step $DEKUPER_OUTPUT_DIR/copy; cp out/step copy
 [ $count -gt 1 ] || sleep 600
 `;
 

@@ -7,6 +7,7 @@ import { fetchCheckpoint, memorySink, placeOf, stopRun } from "@dekuper/client";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { killWorker } from "../kit/faults.ts";
 import type { TestMarket } from "../kit/market.ts";
+import { HOLD } from "../kit/tasks.ts";
 import { filesWith } from "../lib/leftovers.ts";
 import { untilCopied } from "./copies.ts";
 
@@ -55,8 +56,7 @@ export function testRuns(network: TestMarket, provider: LocalProvider): void {
     await using consumer = await network.consumer();
     const run = await consumer.start({
       at,
-      script:
-        "echo $ATTEMPT >> /output/attempts; echo $ATTEMPT >> epochs; until [ -e /tmp/go ]; do sleep 0.1; done",
+      script: `echo $ATTEMPT >> /output/attempts; echo $ATTEMPT >> epochs; ${HOLD}`,
     });
     await untilCopied(consumer, run, "output", "epochs", "1\n");
     const { node, ...worker } = placeOf(run, 0, 1);
@@ -70,7 +70,7 @@ export function testRuns(network: TestMarket, provider: LocalProvider): void {
       (event) =>
         event.kind === "status" && event.status.attempt === 2 && event.status.workers[0] === "running",
     );
-    await consumer.exec(run, ["touch", "/tmp/go"]);
+    await consumer.release(run);
     const { output } = await consumer.result(run);
     const show = consumer.user.start("show", run.taskId);
     await show.output();
@@ -82,12 +82,12 @@ export function testRuns(network: TestMarket, provider: LocalProvider): void {
     await using consumer = await network.consumer();
     const run = await consumer.start({
       at,
-      script: `echo whole | tee last.pt > /checkpoint/last.pt; until [ -e /tmp/go ]; do sleep 0.1; done
+      script: `echo whole | tee last.pt > /checkpoint/last.pt; ${HOLD}
         exec 3> last.pt 4> /checkpoint/last.pt; echo half >&3; echo half >&4; echo saving; sleep 600`,
     });
     for (const folder of ["output", "checkpoint"] as const)
       await untilCopied(consumer, run, folder, "last.pt", "whole\n");
-    await consumer.exec(run, ["touch", "/tmp/go"]);
+    await consumer.release(run);
     await consumer.untilLogged(run, "saving");
     const { market, links } = consumer.session;
     await stopRun({ market, links, run });

@@ -15,7 +15,7 @@ const IN_TWO_HALVES = `set -e
 STEPS=$((ATTEMPT == 1 ? 100 : 200)) torchrun train.py
 if [ $ATTEMPT = 1 ]; then [ $NODE_RANK != 0 ] || echo saved > $CHECKPOINT_DIR/half; sleep 1800; fi`;
 
-export function testTorch(consumer: Consumer, provider: LocalProvider): void {
+export function testTorchExamples(consumer: Consumer, provider: LocalProvider): void {
   const at = [provider];
 
   describe("with real torch", { concurrency: 1 }, () => {
@@ -24,12 +24,11 @@ export function testTorch(consumer: Consumer, provider: LocalProvider): void {
     before(async () => {
       const inputs = [
         join(import.meta.dirname, "examples.py"),
-        join(root, "packages/python/test"),
         ...["train-ddp", "tiny-lm"].map((name) => join(root, "examples", name)),
       ];
       const run = await consumer.start({
         at,
-        script: "python3 -u examples.py && cd test && { python3 -B -m unittest || true; }",
+        script: "python3 -u examples.py",
         resources: { memory: "2Gi", storage: "256Mi", duration: "30m" },
         more: { template: "pytorch", inputs, env: { OMP_NUM_THREADS: "1" } },
       });
@@ -47,10 +46,6 @@ export function testTorch(consumer: Consumer, provider: LocalProvider): void {
       assert.match(examples.log, /^resuming at step 51$/m);
       assert.equal(curve("tune-whole").length, 7);
       assertClose(curve("tune-resumed"), curve("tune-whole"));
-    });
-
-    it("dekuper.torch passes the tests of packages/python/test", () => {
-      assert.match(examples.log, /^Ran [1-9]\d* tests .*\n\nOK$/m, examples.log);
     });
 
     it("train-ddp on two workers goes on after a pod is lost, with the same loss as one process", async () => {

@@ -1,24 +1,20 @@
-/** Runs that meet in one volume, on real pods. `packages/client/test/volume-saves.test.ts` has the rules. */
+/** Runs that meet in one volume. `packages/client/test/volume-saves.test.ts` has the rules. */
 
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
-import { freeze, killWorker } from "../kit/faults.ts";
+import { killWorker } from "../kit/faults.ts";
 import { TestMarket } from "../kit/market.ts";
-import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
 import { foundIn, SHOW, textOf, VolumeUser } from "./volume-user.ts";
 
-const network = await TestMarket.open({ providers: 2, images: ["busybox"] });
+const network = await TestMarket.open({ mode: "light" });
 after(() => network[Symbol.asyncDispose]());
 const [first, second] = network.record.providers as [LocalProvider, LocalProvider];
 
 const aUser = async () => new VolumeUser(await network.consumer());
-const providerOf = async ({ consumer }: VolumeUser) =>
-  consumer.providerOf((await consumer.session.runs.all())[0] ?? assert.fail());
-const otherThan = ({ name }: LocalProvider) => (name === first.name ? second : first);
 const inOneLine = (text: string) => text.replace(/\s+/g, " ");
 
 describe("a volume", { concurrency: 3, timeout: 1_800_000 }, () => {
@@ -80,14 +76,6 @@ describe("a volume", { concurrency: 3, timeout: 1_800_000 }, () => {
     assert.equal(await user.look(second), "added=2 first=1 third=3");
   });
 
-  it("reaches the run that replaces its writer at another provider, with the last save", async () => {
-    const user = await aUser();
-    const old = await user.hold("train", first, "trap 'echo last > state; exit 0' TERM; echo early > state");
-    await user.untilSaved();
-    assert.equal(foundIn(await textOf(user.start("train", second, SHOW, "--replace"))), "state=last");
-    await old.ended;
-  });
-
   it("comes back with its last save in a new pod, after the tree that the run began with has gone", async () => {
     const user = await aUser();
     await user.look(first, "echo 0 > far");
@@ -97,42 +85,5 @@ describe("a volume", { concurrency: 3, timeout: 1_800_000 }, () => {
     await killWorker(network, runs.find(({ spec }) => spec.name === "train") ?? assert.fail(), 0);
     await run.until(/^holding$.*^holding$/ms);
     assert.equal(foundIn(await user.release("train", run)), "far=0 near=1");
-  });
-
-  it("moves with its run while it changes, and back", async () => {
-    const user = await aUser();
-    const script = `${SHOW}; trap 'echo $((n + 1)) > stops; rm -f busy; exit 0' TERM; n=$(cat stops || echo 0)`;
-    const run = user.start(
-      "train",
-      undefined,
-      `${script}; echo holding $n; while :; do date > busy; sleep 0.2; done`,
-    );
-    await run.until(/^holding 0$/m);
-    await user.untilSaved();
-    for (const stops of [1, 2]) {
-      await textOf(user.dekuper("move", "train"));
-      await run.until(new RegExp(`^holding ${stops}$`, "m"));
-      assert.equal(foundIn(run.stdout()), `stops=${stops}`);
-    }
-    await textOf(user.dekuper("stop", "train"));
-    await run.ended;
-    assert.equal(await user.look(first), "stops=3");
-  });
-});
-
-describe("a run with a volume", { timeout: 1_800_000 }, () => {
-  it("is replaced when its provider is lost, and the volume gets the files of both when that returns", async () => {
-    const user = await aUser();
-    const run = user.start("train", undefined, `${SHOW}; mktemp -p . >/dev/null; echo holding; ${HOLD}`);
-    await run.until(/^holding$/m);
-    await user.untilSaved();
-    const lost = await providerOf(user);
-    {
-      using _ = freeze(network, lost);
-      await run.until(/^holding$.*^holding$/ms);
-      assert.match(inOneLine(await user.release("train", run)), /data was last at .* So it begins empty/);
-    }
-    await until("the lost provider answers", async () => (await user.copies()).length === 2);
-    assert.match(await user.look(otherThan(lost)), /^tmp\S+ tmp\S+$/);
   });
 });

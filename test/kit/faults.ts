@@ -65,13 +65,17 @@ export function freeze(market: Market, owner: LocalProvider | "chain"): Disposab
 }
 
 /** Lets a provider give notice to its runs, and take no orders until the result is disposed. */
-export async function drain({ nodeDir }: LocalProvider, by = "20m"): Promise<AsyncDisposable> {
+export async function drain({ nodeDir, statusUrl }: LocalProvider, by = "20m"): Promise<AsyncDisposable> {
   const asOwner = async (...args: string[]): Promise<void> => {
     const line = ["node", ...args, "--config", join(nodeDir, "node.yaml"), "--json"];
     const { code, stdout, stderr } = await runHere(line, { stateDir: scratchFolder() });
     assert.equal(code, 0, stdout + stderr);
   };
   await asOwner("drain", "--by", by);
+  await until(
+    "the daemon's drain",
+    async () => ((await (await fetch(`${statusUrl}/status`)).json()) as { drain?: object }).drain,
+  );
   return { [Symbol.asyncDispose]: () => asOwner("resume") };
 }
 

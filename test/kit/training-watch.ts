@@ -66,10 +66,9 @@ export class TrainingWatch {
     return this.until(`step after ${before}`, () => this.step > before, most);
   }
 
-  /** Waits until a worker prints such a line, from now on. Fails after `most` seconds. */
-  line(pattern: RegExp, most?: number): Promise<void> {
-    const at = this.lines.length;
-    return this.until(`${pattern}`, () => this.lines.slice(at).some((line) => pattern.test(line)), most);
+  /** Waits until a worker prints such a line, from the one with this index on. */
+  line(pattern: RegExp, from: number = this.lines.length): Promise<void> {
+    return this.until(`${pattern}`, () => this.lines.slice(from).some((line) => pattern.test(line)));
   }
 
   /** Waits until each provider has copied another checkpoint than now. */

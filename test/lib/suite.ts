@@ -12,7 +12,6 @@ export type Prepared =
   | "light"
   | "light-torch"
   | "newest-kubernetes"
-  | "newest-release"
   | "releases";
 
 /** `git-history` stands for the commits of all releases. */

@@ -1,4 +1,4 @@
-/** Managed runs on real pods, through the command. The last two groups destroy a provider each. */
+/** Managed runs, through the command. `test/integration` has their moves and losses. */
 
 import assert from "node:assert/strict";
 import { globSync } from "node:fs";
@@ -7,23 +7,22 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import type { Run } from "@dekuper/client";
 import { LOCAL_MARKET } from "@dekuper/protocol";
-import type { Address } from "viem";
-import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { startWebhook } from "../../packages/client/test/webhook-server.ts";
-import { killWorker, loseProvider } from "../kit/faults.ts";
+import { killWorker } from "../kit/faults.ts";
 import { TestMarket } from "../kit/market.ts";
 import { until } from "../kit/until.ts";
-import { aTraining, COPIED, managedBy, type Shown, UNDISTURBED } from "./training.ts";
+import { aTraining, managedBy, type Shown, UNDISTURBED } from "./training.ts";
 
 const webhook = await startWebhook({ after });
 const notify = webhook.url.replace("127.0.0.1", LOCAL_MARKET.host);
 const network = await TestMarket.open({
+  mode: "light",
   providers: 3,
   images: ["busybox", "dekuper"],
   hosts: { privateHosts: [new URL(notify).host] },
 });
 after(() => network[Symbol.asyncDispose]());
-const [first, second, third] = network.record.providers as [LocalProvider, LocalProvider, LocalProvider];
+const third = network.provider(2);
 const MANAGED = managedBy(third);
 
 describe("a managed run", { concurrency: 4 }, () => {
@@ -116,21 +115,6 @@ describe("a managed run", { concurrency: 4 }, () => {
     assert.match(refused.stderr(), /an allowance that has been closed/);
   });
 
-  it("moves on the wish of another machine, which gets its result", async () => {
-    const { user, path } = await aTraining(network, "moved", { env: { HOLD: "1" } });
-    await user.json("run", path, ...MANAGED, "--detach");
-    const other = user.otherMachine();
-    await other.untilLogged("moved", /step 10/);
-    const { from, node } = await other.json<{ from: { node: Address }; node: Address }>("move", "moved");
-    assert.deepEqual(
-      new Set([from.node, node]),
-      new Set([first, second].map(({ operator }) => operator.address)),
-    );
-    await until("its result", async () => (await other.json<Shown>("show", "moved")).end);
-    await other.json("fetch", "moved", "--to", user.path("got"));
-    assert.equal(user.read("got/output/weights"), UNDISTURBED);
-  });
-
   it("obeys another machine, hires once after its controller's restart, and is resumed", async () => {
     const { user, consumer, path, market, when } = await aTraining(network, "wishes", {
       env: { HOLD: "1" },
@@ -163,83 +147,5 @@ describe("a managed run", { concurrency: 4 }, () => {
     await resumed.output();
     assert.match(resumed.stdout(), /begins at step 10/);
     assert.equal(user.read("got/output/weights"), UNDISTURBED);
-  });
-});
-
-describe("a managed run whose provider is lost", async () => {
-  const stranded = await aTraining(network, "stranded", { env: { HOLD: "1" } });
-  let [lost, spare] = [first, second];
-
-  it("ends with the weights of an undisturbed run, after the user's command was killed", async () => {
-    const { user, path, funds, untilControllerEnds } = await aTraining(network, "train", {
-      env: { HOLD: "1" },
-    });
-    const before = await funds();
-    const { controller: planned } = await user.json<{ controller: { total: string } }>(
-      "plan",
-      path,
-      ...MANAGED,
-    );
-    const command = user.start("run", path, ...MANAGED, "--yes");
-    await command.until(/step 10/);
-    const { controller, leases } = await user.json<Shown>("show", "train");
-    [lost, spare] = leases[0]?.node === first.operator.address ? [first, second] : [second, first];
-    await user.untilLogged(controller.taskId, COPIED);
-    await stranded.user.json("run", stranded.path, ...MANAGED, "--detach", "--only", lost.operator.address);
-    await stranded.user.untilLogged((await stranded.user.json<Shown>("show")).controller.taskId, COPIED);
-    command.child.kill("SIGKILL");
-    await command.ended;
-    await loseProvider(network, lost);
-    await untilControllerEnds();
-    const after = await funds();
-    const other = user.otherMachine();
-    const to = other.path("got");
-    await other.json("fetch", "train", "--to", to);
-    assert.equal(await readFile(join(to, "output", "weights"), "utf8"), UNDISTURBED);
-    assert.match(await readFile(join(to, "log"), "utf8"), /begins at step [1-9]/);
-    const [run, ...others] = await other.json<Shown[]>("list");
-    assert.deepEqual(
-      [run?.end?.kind, run?.leases[0]?.node, others],
-      ["succeeded", spare.operator.address, []],
-    );
-    const fallen = before - after;
-    assert.ok(fallen <= BigInt(planned.total), `${fallen} is more than the plan's ${planned.total}`);
-    assert.equal(fallen, BigInt(run?.cost ?? 0), "all that was not used is back");
-    const allowances = await other.json<{ isClosed: boolean; left: string }[]>("allowance", "list", "--all");
-    assert.partialDeepStrictEqual(allowances, [{ isClosed: true, left: "0" }]);
-  });
-
-  it("leaves its checkpoint with the controller if it finds no other, and --resume takes it from there", async () => {
-    const { user, path, when } = stranded;
-    await when("the search", ({ phase }) => phase === "replacing");
-    await user.json("stop", "stranded");
-    await stranded.untilControllerEnds();
-    const flags = ["--resume", "--yes", "--only", spare.operator.address, "--to", user.path("got")];
-    const resumed = user.start("run", path, ...flags);
-    await resumed.output();
-    assert.match(resumed.stdout(), /begins at step [1-9]/);
-    assert.equal(user.read("got/output/weights"), UNDISTURBED);
-  });
-});
-
-describe("a managed run whose controller is lost", () => {
-  it("goes on, and the user's next command takes it over and says so", async () => {
-    const { user, path, when, funds } = await aTraining(network, "orphan", { env: { HOLD: "1" } });
-    const before = await funds();
-    await user.json("run", path, ...MANAGED, "--detach", "--to", user.path("got"));
-    await user.untilLogged("orphan", /step 10/);
-    await loseProvider(network, third);
-    const list = user.start("list");
-    assert.equal(await list.ended, 0);
-    assert.match(
-      list.stderr().replace(/\s+/g, " "),
-      /The controller of orphan is gone\. This machine takes the run over/,
-    );
-    const { phase, controller, supervisor } = await user.json<Shown>("show", "orphan");
-    assert.deepEqual([phase, controller.isGone, typeof supervisor], ["running", true, "number"]);
-    await user.release("orphan");
-    const { cost } = await when("its end", (run) => run.phase === "ended" && run.supervisor === null);
-    assert.equal(user.read("got/output/weights"), UNDISTURBED);
-    assert.equal(before - (await funds()), BigInt(cost));
   });
 });

@@ -1,14 +1,16 @@
 /** The app on https, in Chromium behind NAT, with nodes that have no proxy. */
+
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { bytesToHex } from "viem";
-import { CHROMIUM, launchBrowser, newProfile } from "../../frontend/test/browser.ts";
+import { launchBrowser, newProfile } from "../../frontend/test/browser.ts";
 import { serveOverHttps } from "../../frontend/test/https-site.ts";
 import { endOfRun, openTab, orderRun } from "../../frontend/test/task-path.ts";
 import { injectWallet } from "../../frontend/test/test-wallet.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { CHROMIUM } from "../lib/needs.ts";
 import { openNatMarket } from "./nat/nat-market.ts";
 import { PUBLIC_HOST } from "./nat/routers.ts";
 

@@ -11,11 +11,13 @@ import { readJson } from "../../cli/src/node/own-node.ts";
 import { until } from "../kit/until.ts";
 import { whyMissing } from "./history.ts";
 import { MixedMarket, type Provider } from "./mixed-market.ts";
-import { firstRelease, type Release } from "./releases.ts";
+import { firstRelease, type Release, releases } from "./releases.ts";
 import { assertOffers } from "./snapshots.ts";
 import { SECRET, type TourUser } from "./tour-user.ts";
 import { accountTour, retireTour, runTour, type Shown, twoProvidersTour } from "./tours.ts";
+import { testUpgradedCommand } from "./upgraded-command.ts";
 import { checkout, type Version, versionOf } from "./version.ts";
+import { volumeTour } from "./volume-tour.ts";
 
 /** Counts in its log until the test lets it end. A second start would show in the log and in /output/starts. */
 const COUNTING = `set -e
@@ -95,6 +97,7 @@ export async function describeTogether(release: Release): Promise<void> {
       });
     }
 
+    let finishVolumeTour: () => Promise<void>;
     // A run that the released provider cannot resume, and that goes on after its upgrade.
     let waiting: TourUser;
     let file: string;
@@ -119,10 +122,24 @@ export async function describeTogether(release: Release): Promise<void> {
       it("the new SDK works with the released daemon, and hears both nodes", () =>
         runProgram(checkout, market.released));
 
-      if (release !== firstRelease)
+      if (release === releases.at(-1))
+        it("the new command gives the JSON keys of all releases with the new daemon", async () => {
+          const keys = await runTour(market, checkout, market.current);
+          for (const each of releases) assertOffers(each, "json-run", keys);
+        });
+
+      // Release 0.1.0 has no moves, volumes or ssh.
+      if (release !== firstRelease) {
+        testUpgradedCommand(release, () => ({ market, released }));
+
+        it("a volume loses nothing between both commands and both nodes, and in a merge", async () => {
+          finishVolumeTour = await volumeTour(market, released);
+        });
+
         it("each command copies files over ssh at the other's provider", async () => {
           await Promise.all([copyOverSsh(released, market.current), copyOverSsh(checkout, market.released)]);
         });
+      }
 
       it("each daemon hears the other's heartbeats", async () => {
         await Promise.all([market.released, market.current].map(untilHeard));
@@ -269,6 +286,8 @@ export async function describeTogether(release: Release): Promise<void> {
           await absent.json("fetch", "earlier", "--to", "again");
           assert.equal(absent.read("again/output/when"), "before\n");
         });
+
+        if (release !== firstRelease) it("keeps the volume for both commands", () => finishVolumeTour());
 
         itAtFirstRelease("lets the run go on that was refused", async () => {
           const resumed = waiting.start(...resume());

@@ -1,16 +1,11 @@
-/** A script that saves but never loads, on real pods: no kind of restart destroys what it had saved. */
+/** A script that saves but never loads: no kind of restart destroys what it had saved. */
 
 import assert from "node:assert/strict";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { after, describe, it } from "node:test";
-import { killDaemon, killWorker } from "../kit/faults.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
-import { TestMarket } from "../kit/market.ts";
+import type { TestMarket } from "../kit/market.ts";
 import { until } from "../kit/until.ts";
-
-const network = await TestMarket.open({ providers: 2, images: ["busybox"] });
-after(() => network[Symbol.asyncDispose]());
 
 /** Each start saves up to its last epoch and then rests. Only the first one comes far. */
 const command = `echo "found $(cat last.pt $CHECKPOINT_DIR/last.pt 2>&- | xargs)"; [ -e last.pt ] && last=2 || last=52
@@ -22,7 +17,7 @@ done; sleep 900`;
 const textAt = (...path: string[]) => readFile(join(...path), "utf8").catch(() => "");
 
 /** Returns a run whose follower has copied epoch 52. */
-async function atEpoch52(name: string): Promise<FollowedRun> {
+export async function atEpoch52(network: TestMarket, name: string): Promise<FollowedRun> {
   const resources = { cpu: 1, memory: "128Mi", storage: "128Mi", duration: "20m" };
   const run = await FollowedRun.start(network, { task: { name, template: "batch", command, resources } });
   await untilSaved(run, 52);
@@ -39,7 +34,7 @@ async function untilSaved(run: FollowedRun, epoch: number): Promise<void> {
 }
 
 /** Lets the script overwrite its save, ends the run, deletes this machine's copies, and fetches the save from before. */
-async function assertKept(run: FollowedRun, beforeFetch?: () => Promise<void>): Promise<void> {
+export async function assertKept(run: FollowedRun, beforeFetch?: () => Promise<void>): Promise<void> {
   await untilSaved(run, 2);
   assert.match(run.command.stderr(), /steps began again at \d, but the run had reached step 52\./);
   await run.ask("stop");
@@ -53,21 +48,3 @@ async function assertKept(run: FollowedRun, beforeFetch?: () => Promise<void>): 
   for (const folder of ["output", "checkpoint"])
     assert.equal(await textAt(to, folder, "last.pt"), "epoch 52\n");
 }
-
-describe("what a script that starts from zero had saved can be fetched", () => {
-  it("after a lost pod, and a run can go on from it", async () => {
-    await using run = await atEpoch52("lost-pod");
-    await killWorker(network, await run.record(), 0);
-    await assertKept(run);
-    const from = run.lines.length;
-    run.follow("--resume", "--earlier");
-    assert.equal((await run.line(/^found/, from)).text, "found epoch 52 epoch 52");
-  });
-
-  it("after a move, when the old node is gone", async () => {
-    await using run = await atEpoch52("moved");
-    const old = await run.provider();
-    await run.ask("move");
-    await assertKept(run, () => killDaemon(network, old));
-  });
-});

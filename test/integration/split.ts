@@ -1,18 +1,14 @@
-/** Inputs with `split`, through the command and on real pods. */
+/** Inputs with `split`, through the command. */
 
 import assert from "node:assert/strict";
 import { hash, randomBytes } from "node:crypto";
 import { rm, writeFile } from "node:fs/promises";
-import { after, describe, it } from "node:test";
+import { it } from "node:test";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
-import { TestMarket } from "../kit/market.ts";
+import type { TestMarket } from "../kit/market.ts";
 import { until } from "../kit/until.ts";
-import { counter } from "./moves.ts";
-
-const network = await TestMarket.open({ providers: 3, images: ["busybox"] });
-after(() => network[Symbol.asyncDispose]());
-const [first, second] = network.record.providers.map(({ operator }) => operator.address);
+import { counter } from "./counter.ts";
 
 const MiB = 2 ** 20;
 const inputs = [{ from: "data", split: true }, "data/sums"];
@@ -47,8 +43,8 @@ async function ended(run: FollowedRun, ...words: string[]) {
 
 const resources = { cpu: 1, memory: "128Mi", storage: "32Mi", duration: "20m" };
 
-describe("a split input", { timeout: 1_200_000 }, () => {
-  it("fits where the whole does not, and is shared out anew for the next run on a kept machine", async () => {
+export function testSplitOnKeptMachine(network: TestMarket): void {
+  it("a split input fits where the whole does not, and is shared out anew for the next run on a kept machine", async () => {
     const task = {
       name: "kept",
       template: "batch",
@@ -57,7 +53,7 @@ describe("a split input", { timeout: 1_200_000 }, () => {
       inputs,
       workers: 2,
       keep: "10m",
-      only: [first],
+      only: [network.provider(0).operator.address],
     };
     await using run = await FollowedRun.start(network, { task, from: dataOf(10 * MiB) });
     assert.deepEqual(await sharesOf(run, 2), ["0: a d 0 wrong", "1: b c 0 wrong"]);
@@ -86,8 +82,11 @@ describe("a split input", { timeout: 1_200_000 }, () => {
     );
     assert.match(await ended(run, "plan"), /of inputs, its storage holds/);
   });
+}
 
-  it("gives each provider its workers' shares, also after a move, and follows the workers of a resumed run", async () => {
+/** The market needs three providers. */
+export function testSplitAfterMove(network: TestMarket): void {
+  it("gives each provider its workers' shares of a split input, which also follow the workers of a resumed run", async () => {
     const task = counter("spread", { inputs, resources, workers: 2, providers: 2 }, { before: LIST });
     await using run = await FollowedRun.start(network, { task, from: dataOf(100_000) });
     assert.deepEqual(await sharesOf(run, 2), ["0: a d 0 wrong", "1: b c 0 wrong"]);
@@ -101,11 +100,11 @@ describe("a split input", { timeout: 1_200_000 }, () => {
     const again = JSON.parse(run.user.read("task.yaml"));
     await writeFile(
       run.user.path("task.yaml"),
-      JSON.stringify({ ...again, workers: 3, providers: 1, only: [second] }),
+      JSON.stringify({ ...again, workers: 3, providers: 1, only: [network.provider(1).operator.address] }),
     );
     const resumed = run.lines.length;
     run.follow("--resume");
     assert.deepEqual(await sharesOf(run, 3, resumed), ["0: a 0 wrong", "1: b 0 wrong", "2: c d 0 wrong"]);
     await run.line(/began after [1-9]/, resumed);
   });
-});
+}

@@ -6,33 +6,7 @@ import { it } from "node:test";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
 import type { TestMarket } from "../kit/market.ts";
-
-const SAVE = "echo $n > $CHECKPOINT_DIR/n.new; mv $CHECKPOINT_DIR/n.new $CHECKPOINT_DIR/n";
-
-/** Counts until /tmp/end exists. It saves on SIGTERM and then exits with 0; with `savesAlways`, after each step too. */
-export function counter(name: string, more: object = {}, { savesAlways = false, before = "" } = {}) {
-  const command = `${before}
-n=$(cat $CHECKPOINT_DIR/n 2>/dev/null || echo 0); echo "began after $n"
-trap 'told=1' TERM
-while [ ! -e /tmp/end ] && [ -z "$told" ]; do
-  n=$((n+1)); echo "step $n"; echo $n >> /output/made; ${savesAlways ? `(trap '' TERM; ${SAVE}) || true;` : ""} sleep 0.5 || true
-done
-${SAVE}`;
-  const resources = { cpu: 1, memory: "128Mi", storage: "256Mi", duration: "50m" };
-  return { name, template: "batch", command, resources, ...more };
-}
-
-/** Lets a counter end, and checks that it made each step exactly once. */
-export async function assertNoStepLost(run: FollowedRun) {
-  await run.consumer.exec(await run.record(), ["touch", "/tmp/end"]);
-  await run.command.output();
-  const made = run.user.read("got/output/made").trim().split("\n").map(Number);
-  assert.deepEqual(
-    made,
-    made.map((_, at) => at + 1),
-  );
-  return made;
-}
+import { assertNoStepLost, counter } from "./counter.ts";
 
 export function testMove(network: TestMarket, ...providers: LocalProvider[]): void {
   it("a run moves with its checkpoint, its files and the inputs of its start, loses no step, and ends the old lease last", async () => {

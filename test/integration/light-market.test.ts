@@ -1,0 +1,95 @@
+/** A volume, a lost provider and a managed run, on a market that needs neither root nor user namespaces. */
+
+import assert from "node:assert/strict";
+import { globSync } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { drain, loseProvider } from "../kit/faults.ts";
+import { TestMarket } from "../kit/market.ts";
+import { sharingFault } from "../kit/shared-fault.ts";
+import { aTraining, COPIED, managedBy, type Shown, UNDISTURBED } from "../managed/training.ts";
+import { foundIn, SHOW, textOf, VolumeUser } from "./volume-user.ts";
+
+const network = await TestMarket.open({ mode: "light", providers: 3, images: ["busybox", "dekuper"] });
+after(() => network[Symbol.asyncDispose]());
+const [spare, lost, trusted] = [network.provider(0), network.provider(1), network.provider(2)];
+
+it("a volume reaches the run that replaces its writer at another provider, with the last save", async () => {
+  const user = new VolumeUser(await network.consumer());
+  const old = await user.hold("train", spare, "trap 'echo last > state; exit 0' TERM; echo early > state");
+  await user.untilSaved();
+  assert.equal(foundIn(await textOf(user.start("train", trusted, SHOW, "--replace"))), "state=last");
+  await old.ended;
+});
+
+describe("when its provider is lost", { concurrency: true }, () => {
+  // The spare provider takes no orders until the loss, so both runs begin at the other one.
+  let closed: AsyncDisposable;
+  before(async () => {
+    closed = await drain(spare);
+  });
+  const itAfterLoss = sharingFault(async () => {
+    await closed[Symbol.asyncDispose]();
+    await loseProvider(network, lost);
+  });
+
+  itAfterLoss("a run resumes at another one from this machine's copy of its checkpoint", async (strike) => {
+    const only = [lost, spare].map(({ operator }) => operator.address);
+    const { user, path } = await aTraining(network, "followed", { only, env: { HOLD: "1" } });
+    const command = user.start("run", path, "--yes", "--wait", "--to", "got");
+    await command.untilFound(
+      "a copy of the checkpoint",
+      () => globSync("**/newest.json", { cwd: user.stateDir }).length,
+    );
+    await strike();
+    assert.match(await command.said(), /begins at step [1-9].* is lost\./);
+    assert.equal(user.read("got/output/weights"), UNDISTURBED);
+    const { leases } = await user.json<Shown>("show", "followed");
+    assert.equal(leases[0]?.node, spare.operator.address);
+  });
+
+  itAfterLoss(
+    "a managed run ends with the weights of an undisturbed run, after the user's command was killed",
+    async (strike) => {
+      const { user, path, funds, untilControllerEnds } = await aTraining(network, "train", {
+        env: { HOLD: "1" },
+      });
+      const before = await funds();
+      const { controller: planned } = await user.json<{ controller: { total: string } }>(
+        "plan",
+        path,
+        ...managedBy(trusted),
+      );
+      const command = user.start("run", path, ...managedBy(trusted), "--yes");
+      await command.until(/step 10/);
+      const { controller, leases } = await user.json<Shown>("show", "train");
+      assert.equal(leases[0]?.node, lost.operator.address);
+      await user.untilLogged(controller.taskId, COPIED);
+      command.child.kill("SIGKILL");
+      await command.ended;
+      await strike();
+      await untilControllerEnds();
+      const after = await funds();
+      const other = user.otherMachine();
+      const to = other.path("got");
+      await other.json("fetch", "train", "--to", to);
+      assert.equal(await readFile(join(to, "output", "weights"), "utf8"), UNDISTURBED);
+      assert.match(await readFile(join(to, "log"), "utf8"), /begins at step [1-9]/);
+      const [run, ...others] = await other.json<Shown[]>("list");
+      assert.deepEqual(
+        [run?.end?.kind, run?.leases[0]?.node, others],
+        ["succeeded", spare.operator.address, []],
+      );
+      const fallen = before - after;
+      assert.ok(fallen <= BigInt(planned.total), `${fallen} is more than the plan's ${planned.total}`);
+      assert.equal(fallen, BigInt(run?.cost ?? 0), "all that was not used is back");
+      const allowances = await other.json<{ isClosed: boolean; left: string }[]>(
+        "allowance",
+        "list",
+        "--all",
+      );
+      assert.partialDeepStrictEqual(allowances, [{ isClosed: true, left: "0" }]);
+    },
+  );
+});
