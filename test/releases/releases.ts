@@ -12,6 +12,5 @@ export const releases: readonly Release[] = [
   firstRelease,
   // Its package files and its `--version` say 0.1.0.
   { version: "0.2.0", commit: "1e19721ed29e2cb4f53a64b16f985f44e8d776c2" },
+  { version: "0.3.0", commit: "e24d7bd1145859c6ce08b6963ed3fd63e0e4acea" },
 ];
-
-/** The only release that `npm test` installs and runs. */

@@ -7,6 +7,9 @@ import { surfaces } from "./surface.ts";
 import { accountTour, retireTour, runTour, twoProvidersTour } from "./tours.ts";
 import { versionOf } from "./version.ts";
 
+/** A resumed run has these keys only until its provider copies a later save, so a tour cannot count on them. */
+const DEPENDS_ON_TIMING = /^(fetch|run --resume): \.earlierSave/;
+
 const release = releases.find(({ version }) => version === process.argv[2]);
 if (release === undefined) {
   console.error(
@@ -25,5 +28,10 @@ const tours = {
   ...(release !== firstRelease && { "json-move": moveTour(market, version, version) }),
 };
 await Promise.allSettled(Object.values(tours)); // the market must outlive all of them
-for (const [name, keys] of Object.entries(tours)) writeSnapshot(release, name, await keys);
+for (const [name, keys] of Object.entries(tours))
+  writeSnapshot(
+    release,
+    name,
+    [...(await keys)].filter((key) => !DEPENDS_ON_TIMING.test(key)),
+  );
 writeSnapshot(release, "json-retire", await retireTour(market, version, market.released));
