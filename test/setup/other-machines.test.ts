@@ -23,10 +23,10 @@ describe("set-up on a machine that is not Debian", { concurrency: true, timeout:
     assert.equal(project.asked("npm").length, 2);
   });
 
-  for (const [machine, wish, preload] of [
-    ["without dpkg and flock", likeMac, ""],
-    ["without flock", { hasFlock: false }, ""],
-    ["on a Mac that has dpkg and flock", {}, as("darwin", "arm64")],
+  for (const [machine, wish, preload, needs] of [
+    ["without git and flock", likeMac, "", "git and util-linux"],
+    ["on another processor", {}, as("linux", "riscv64"), "an amd64 or arm64 processor"],
+    ["on a Mac", {}, as("darwin", "arm64"), "Linux"],
   ] as const)
     it(`says in one sentence what the local market needs ${machine}, and installs nothing`, async (t) => {
       const project = new Project(t, wish);
@@ -34,7 +34,7 @@ describe("set-up on a machine that is not Debian", { concurrency: true, timeout:
       await endsWith(setUp, failed);
       assert.match(
         setUp.stderr(),
-        /^\nset-up: the local market needs Debian [^.\n]+`npm run dekuper -- --network FILE [^`]+`\.\n\(SETUP_FAILED\)\n$/,
+        new RegExp(`^\nset-up: the local market needs ${needs}\\.\nhint: .*dev container.*--network FILE`),
       );
       assert.deepEqual([...project.asked("apt-get"), ...project.asked("npm")], []);
     });

@@ -41,10 +41,10 @@ export interface SetUp {
 
 /** What each stand-in does after it has noted its arguments and waited at the gate. */
 const STAND_INS = {
-  go: "echo go version go1.26.0 linux/amd64",
   // dpkg knows what lies in installed/; apt-get puts there what it is asked for by name.
   "dpkg-query": '[ -e "$PROJECT/installed/$3" ] && printf installed',
   dpkg: "",
+  unshare: "",
   "apt-get": 'case "$*" in *install*) for name; do :; done; touch "$PROJECT/installed/$name" ;; esac',
   npm: `case "$1" in
     ci) mkdir -p node_modules && cp package-lock.json node_modules/content ;;
@@ -76,10 +76,12 @@ export class Project {
       await rm(this.dir, { recursive: true, force: true, maxRetries: 20, retryDelay: 100 });
     });
     chmodSync(this.dir, 0o777);
-    for (const folder of ["scripts", "devnet/kubernetes", "bin", "installed", "asked"])
+    for (const folder of ["scripts", "devnet/kubernetes/src/tools", "bin", "installed", "asked"])
       mkdirSync(this.path(folder), { recursive: true });
     copyFileSync(join(root, "scripts", "setup.mjs"), this.path("scripts", "setup.mjs"));
     cpSync(join(root, "cli", "bin"), this.path("cli", "bin"), { recursive: true });
+    cpSync(join(root, "devnet", "machine"), this.path("devnet", "machine"), { recursive: true });
+    this.writeGoInstaller(`console.log('{"GOROOT":"pinned"}')`);
     this.#path = [this.path("bin"), ...(wish.hasFlock === false ? [] : [process.env.PATH])].join(delimiter);
     if (wish.hasFlock === false)
       for (const name of ["cp", "mkdir", "rmdir", "sleep"])
@@ -91,7 +93,8 @@ export class Project {
     );
     this.writeLock("first");
     this.#write("node-24", `[ "$1" = --version ] && echo v24.21.0 || exec "${process.execPath}" "$@"`);
-    for (const name of wish.standIns ?? ["go", "npm", "dpkg", "dpkg-query", "apt-get"]) this.replace(name);
+    for (const name of wish.standIns ?? ["npm", "dpkg", "dpkg-query", "apt-get", "unshare"])
+      this.replace(name);
   }
 
   path(...parts: string[]): string {
@@ -106,9 +109,14 @@ export class Project {
     writeFileSync(this.path("command.mjs"), text);
   }
 
+  /** `test/light/tools.test.ts` runs the real one. */
+  writeGoInstaller(text: string): void {
+    writeFileSync(this.path("devnet/kubernetes/src/tools/go.ts"), text);
+  }
+
   /** Puts a stand-in on the PATH. It notes its arguments, and waits while the gate is shut. */
   replace(name: StandIn, work: string = STAND_INS[name]): void {
-    const isQuery = name === "go" || name === "dpkg-query";
+    const isQuery = name === "dpkg-query" || name === "unshare";
     const lines = [
       `PROJECT="${this.dir}"`,
       ...(isQuery
@@ -146,7 +154,10 @@ export class Project {
 
   /** Starts set-up, or another `file` of the project. `preload` is a line of JavaScript that runs before it. */
   start(args: readonly string[] = [], wish: { node?: string; preload?: string; file?: string } = {}): SetUp {
-    const preload = wish.preload === undefined ? [] : ["--import", `data:text/javascript,${wish.preload}`];
+    const preload =
+      wish.preload === undefined
+        ? []
+        : ["--import", `data:text/javascript,${encodeURIComponent(wish.preload)}`];
     const child = spawn(
       wish.node ?? process.execPath,
       [...preload, this.path(wish.file ?? "scripts/setup.mjs"), ...args],
@@ -225,6 +236,19 @@ export async function until(what: string, holds: () => boolean): Promise<void> {
     if (Date.now() > deadline) throw new Error(`gave up waiting until ${what}`);
     await sleep(20);
   }
+}
+
+/** Makes set-up see this user and system, with writable cgroups. */
+export function onMachine(uid: number, system: string): { preload: string } {
+  const files = { "/etc/os-release": `ID=${system}\n`, "/proc/self/uid_map": "0 0 4294967295\n" };
+  return {
+    preload: `import fs from "node:fs"; import module from "node:module";
+      const [files, read] = [${JSON.stringify(files)}, fs.readFileSync];
+      fs.readFileSync = (path, ...rest) => files[path] ?? read(path, ...rest);
+      fs.accessSync = () => {};
+      process.getuid = () => ${uid};
+      module.syncBuiltinESMExports();`,
+  };
 }
 
 export const done = { code: 0, signal: null };

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { delimiter } from "node:path";
 import { describe, it } from "node:test";
-import { done, endsWith, oldNode, Project, runTwoAtOnce } from "./project.ts";
+import { done, endsWith, oldNode, onMachine, Project, runTwoAtOnce } from "./project.ts";
 
 describe("the npm packages", { concurrency: true, timeout: 300_000 }, () => {
   it("are installed by npm ci, once for each version of the lock file", async (t) => {
@@ -18,7 +18,7 @@ describe("the npm packages", { concurrency: true, timeout: 300_000 }, () => {
   });
 
   it("are installed by the real npm ci without a network", async (t) => {
-    const project = new Project(t, { standIns: ["go"] });
+    const project = new Project(t, { standIns: [] });
     mkdirSync(project.path("part"));
     const part = { name: "part", version: "1.0.0" };
     writeFileSync(project.path("part", "package.json"), JSON.stringify(part));
@@ -115,28 +115,37 @@ for (const hasFlock of [true, false])
   });
 
 describe("Debian packages", { concurrency: true, timeout: 300_000 }, () => {
-  const asRoot = { preload: "process.getuid=()=>0" };
-  // Without root rights the process cannot change its user, and need not.
-  const asNobody = { preload: "if(process.getuid()===0)process.setuid(65534)" };
+  const asRoot = onMachine(0, "debian");
+  const asUser = onMachine(1000, "debian");
 
-  it("that are missing are named, with the command to run, if the user is not root", async (t) => {
-    const project = new Project(t, { packages: ["present", "absent # for a reason", "", "lacking"] });
-    writeFileSync(project.path("installed", "present"), "");
-    const setUp = project.start(["--with-cluster"], asNobody);
-    await endsWith(setUp, { code: 1, signal: null });
-    assert.match(setUp.stderr(), /these Debian packages are missing: absent lacking\./);
-    assert.match(setUp.stderr(), /Run as root: apt-get install --no-install-recommends absent lacking\n/);
-    assert.deepEqual([...project.asked("apt-get"), ...project.asked("npm")], []);
-  });
+  for (const [who, machine, unshare, needs] of [
+    ["an ordinary user", asUser, "", "root"],
+    ["root on Ubuntu", onMachine(0, "ubuntu"), "", "Debian"],
+    ["a user on Ubuntu", onMachine(1000, "ubuntu"), "", "root and Debian"],
+    ["root in a container", asRoot, "exit 1", "the right to create namespaces and cgroups"],
+  ] as const)
+    it(`are not needed by ${who}, whose --kubernetes is refused before anything is installed`, async (t) => {
+      const project = new Project(t, { packages: ["absent"] });
+      project.replace("unshare", unshare);
+      const forced = project.start(["--with-cluster", "--", "command.mjs", "--kubernetes"], machine);
+      await endsWith(forced, { code: 1, signal: null });
+      assert.match(forced.stderr(), new RegExp(`Kubernetes needs ${needs}\\.\nhint: Leave out --kubernetes`));
+      assert.deepEqual(project.asked("npm"), []);
+      await endsWith(project.start(["--with-cluster"], machine), done);
+      assert.deepEqual(project.asked("apt-get"), []);
+    });
 
-  it("that are all installed need no root rights", async (t) => {
-    const project = new Project(t, { packages: ["present"] });
-    writeFileSync(project.path("installed", "present"), "");
-    await endsWith(project.start(["--with-cluster"], asNobody), done);
+  it("are not installed for --light or --kubeconfig", async (t) => {
+    const project = new Project(t, { packages: ["absent"] });
+    project.writeCommand("");
+    for (const flag of ["--light", "--kubeconfig=file"])
+      await endsWith(project.start(["--with-cluster", "--", "command.mjs", flag], asRoot), done);
+    assert.deepEqual(project.asked("apt-get"), []);
   });
 
   it("are installed if the user is root, once, after an interrupted dpkg was repaired", async (t) => {
-    const project = new Project(t, { packages: ["absent"] });
+    const project = new Project(t, { packages: ["present", "", "absent # for a reason"] });
+    writeFileSync(project.path("installed", "present"), "");
     await endsWith(project.start(["--with-cluster"], asRoot), done);
     await endsWith(project.start(["--with-cluster"], asRoot), done);
     const [update, install, ...more] = project.asked("apt-get");
@@ -152,30 +161,34 @@ describe("Debian packages", { concurrency: true, timeout: 300_000 }, () => {
     assert.equal(project.asked("apt-get").length, 2);
   });
 
-  it("of the tests are needed only with --with-tests", async (t) => {
+  it("of the tests are installed only with --with-tests, and only by root", async (t) => {
     const project = new Project(t);
     mkdirSync(project.path("test"));
     writeFileSync(project.path("test", "debian-packages.txt"), "chromium");
-    await endsWith(project.start(["--with-cluster"], asNobody), done);
-    const setUp = project.start(["--with-tests"], asNobody);
-    await endsWith(setUp, { code: 1, signal: null });
-    assert.match(setUp.stderr(), /missing: chromium\./);
+    await endsWith(project.start(["--with-cluster"], asRoot), done);
+    await endsWith(project.start(["--with-tests"], asUser), done);
+    assert.deepEqual(project.asked("apt-get"), []);
+    await endsWith(project.start(["--with-tests"], asRoot), done);
+    assert.match(project.asked("apt-get").join(), /install .* chromium$/);
   });
 });
 
 describe("Go", { concurrency: true, timeout: 300_000 }, () => {
-  for (const [what, work, message] of [
-    ["too old", "echo go version go1.22.1 linux/amd64", "Go 1.22 is too old to build Dekuper's programs."],
-    ["missing", "exit 127", "cannot find Go on the PATH."],
-  ] as const) {
-    it(`that is ${what} is an error that names the version needed`, async (t) => {
-      const project = new Project(t);
-      project.replace("go", work);
-      const setUp = project.start(["--with-cluster"]);
-      await endsWith(setUp, { code: 1, signal: null });
-      assert.equal(setUp.stderr(), `\nset-up: ${message}\nhint: Install Go 1.26 or newer.\n(SETUP_FAILED)\n`);
-    });
-  }
+  it("is handed to a command that asks for it", async (t) => {
+    const project = new Project(t);
+    project.writeCommand("console.log(process.env.GOROOT)");
+    const setUp = project.start(["--with-go", "--", "command.mjs"]);
+    await endsWith(setUp, done);
+    assert.equal(setUp.stdout(), "pinned\n");
+  });
+
+  it("that cannot be installed is an error with the cause", async (t) => {
+    const project = new Project(t);
+    project.writeGoInstaller('console.error("no network"); process.exit(1)');
+    const setUp = project.start(["--with-go"]);
+    await endsWith(setUp, { code: 1, signal: null });
+    assert.match(setUp.stderr(), /no network\n\nset-up: cannot install Go\./);
+  });
 });
 
 describe("Node", { concurrency: true, timeout: 300_000 }, () => {
