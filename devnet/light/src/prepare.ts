@@ -12,7 +12,7 @@ import { hasUserNamespaces } from "../../machine/check.mjs";
 import { ensureLightImage } from "./images/images.ts";
 import BUBBLEWRAP from "./pods/bubblewrap.conda.json" with { type: "json" };
 import { removeTree } from "./pods/files.ts";
-import { SANDBOX } from "./pods/in-namespaces.ts";
+import { overlayArguments, SANDBOX } from "./pods/in-namespaces.ts";
 import { LeaseNetwork } from "./pods/network.ts";
 import { makePodsDir } from "./pods/scratch.ts";
 import type { Isolation, Toolchain } from "./settings.ts";
@@ -71,12 +71,18 @@ export async function prepareLightCluster(options: PrepareOptions): Promise<Tool
   return { isolation: "processes", programs, images };
 }
 
-/** A kernel may allow namespaces, and still lack bridges or refuse a mount. */
+/** A kernel may allow namespaces, and still lack bridges, or refuse an overlay as before Linux 5.11. */
 async function trySandbox(programs: string, bubblewrap: string): Promise<void> {
   await using cleanUp = new AsyncDisposableStack();
   const dir = cleanUp.adopt(await makePodsDir(), removeTree);
   const network = cleanUp.adopt(new LeaseNetwork({ programs }), (opened) => opened.close());
   const address = await network.claimAddress("worker", cleanUp);
   const [program = "", ...args] = await network.attach(address, dir, cleanUp);
-  await runCommand(program, [...args, bubblewrap, ...SANDBOX, "/bin/true"]);
+  await runCommand(program, [
+    ...args,
+    bubblewrap,
+    ...SANDBOX,
+    ...(await overlayArguments(programs, dir)),
+    "/bin/true",
+  ]);
 }

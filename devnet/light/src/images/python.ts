@@ -1,18 +1,10 @@
 /**
- * Gives a pod a Python installation of its own, made of links into the shared one. `pip install`, `pip uninstall` and
+ * Gives a pod without mounts a Python installation of its own, made of links into the shared one. `pip install`, `pip uninstall` and
  * `uv pip install --system` then change only that pod. A virtual environment would not do: uv ignores the packages of its base.
  */
-import { constants, mkdirSync, symlinkSync } from "node:fs";
-import { copyFile, readdir, readFile, readlink, stat, writeFile } from "node:fs/promises";
+import { copyFileSync, linkSync, mkdirSync, symlinkSync } from "node:fs";
+import { readdir, readFile, readlink, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-
-/** The shared prefix and the pod's, each as this process sees it and as the pod does. */
-export interface Prefixes {
-  readonly source: string;
-  readonly visibleSource: string;
-  readonly target: string;
-  readonly visibleTarget: string;
-}
 
 /** The folders into which installers write. They are real folders with a link for each file; any other is one link. */
 const WRITABLE =
@@ -21,20 +13,26 @@ const WRITABLE =
 const INTERPRETER = /^bin\/python[\d.]*$/;
 const MAX_SCRIPT_BYTES = 64 * 1024;
 
-export async function linkPython(prefixes: Prefixes, folder = ""): Promise<void> {
-  const { source, visibleSource, target, visibleTarget } = prefixes;
+export async function linkPython(source: string, target: string, folder = ""): Promise<void> {
   mkdirSync(join(target, folder));
   for (const entry of await readdir(join(source, folder), { withFileTypes: true })) {
     const path = join(folder, entry.name);
     const [from, to] = [join(source, path), join(target, path)];
-    if (entry.isSymbolicLink()) symlinkSync(await readlink(from), to);
-    else if (entry.isDirectory() && WRITABLE.test(path)) await linkPython(prefixes, path);
-    else if (INTERPRETER.test(path)) await copyFile(from, to, constants.COPYFILE_FICLONE);
-    else {
-      const script = folder === "bin" && entry.isFile() ? await readScript(from) : undefined;
-      if (script === undefined) symlinkSync(join(visibleSource, path), to);
-      else await writeFile(to, script.replaceAll(source, visibleTarget), { mode: 0o755 });
-    }
+    const script = folder === "bin" && entry.isFile() ? await readScript(from) : undefined;
+    if (script !== undefined) await writeFile(to, script.replaceAll(source, target), { mode: 0o755 });
+    else if (entry.isSymbolicLink()) symlinkSync(await readlink(from), to);
+    else if (entry.isFile()) linkFile(from, to, INTERPRETER.test(path) ? copyFileSync : symlinkSync);
+    else if (WRITABLE.test(path)) await linkPython(source, target, path);
+    else symlinkSync(from, to);
+  }
+}
+
+/** A hard link is the cheapest, but cannot cross file systems. */
+function linkFile(from: string, to: string, otherwise: (from: string, to: string) => void): void {
+  try {
+    linkSync(from, to);
+  } catch {
+    otherwise(from, to);
   }
 }
 

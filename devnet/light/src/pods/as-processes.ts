@@ -1,9 +1,10 @@
 /** Runs a worker's containers as plain processes. The agent's package `unconfined` reads the variables that this file sets. */
 import { join } from "node:path";
 import type { V1Container } from "@kubernetes/client-node";
+import { linkPython } from "../images/python.ts";
 import { newSecret } from "../secret.ts";
 import type { Launch } from "./container.ts";
-import { linkWithParents, type PodFiles, variablesOf, type Worker } from "./files.ts";
+import { imageVariables, linkWithParents, type PodFiles, variablesOf, type Worker } from "./files.ts";
 import { PORTS } from "./network.ts";
 
 /** The agent looks for the public certificate authorities below the pod's root. */
@@ -11,19 +12,21 @@ const TRUST_STORES = { "/etc/ssl": "/etc/ssl", "/etc/pki": "/etc/pki" };
 
 export async function processLaunches(
   { hostname, helper, main }: Worker,
-  { root, volumes, shared, env }: PodFiles,
+  { root, image, volumes, tools }: PodFiles,
   { address, masterPort }: { readonly address: string; readonly masterPort: number },
 ): Promise<Record<"helper" | "main", Launch>> {
   const mounts = (main.volumeMounts ?? []).filter(({ subPath }) => subPath === undefined);
   const links = {
     ...Object.fromEntries(mounts.map(({ name, mountPath }) => [mountPath, volumes.get(name) ?? ""])),
-    ...shared,
+    ...tools,
     ...TRUST_STORES,
   };
   for (const [path, target] of Object.entries(links))
     if (target !== join(root, path)) await linkWithParents(target, join(root, path));
+  const python = join(root, "dekuper/python");
+  if (image.folder && image.isPython) await linkPython(image.folder, python);
   const podEnv = {
-    ...env,
+    ...imageVariables(image, root, image.isPython ? python : image.folder),
     HOSTNAME: hostname,
     TMPDIR: join(root, "tmp"),
     // Gloo would listen at the address of the machine's hostname.

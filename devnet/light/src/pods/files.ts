@@ -5,13 +5,10 @@ import type { V1Container } from "@kubernetes/client-node";
 import { GPU_RESOURCE, simulatedDevice } from "../../../kubernetes/src/devices/gpus.ts";
 import { pythonFiles } from "../../../kubernetes/src/images/agent-layer.ts";
 import { runCommand } from "../../../kubernetes/src/machine/command.ts";
-import { linkPython } from "../images/python.ts";
-import type { ClusterSettings } from "../settings.ts";
+import type { ClusterSettings, LightImage } from "../settings.ts";
 
 /** Paths in a pod. */
 export const HOME = "/root";
-const IMAGE = "/dekuper/image";
-const PYTHON = "/dekuper/python";
 const TOOLS = "/dekuper/tools";
 export const SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
@@ -24,14 +21,13 @@ export interface Worker {
 
 export interface PodFiles {
   readonly root: string;
+  readonly image: LightImage;
   /** The folder of each Kubernetes volume, by name. */
   readonly volumes: ReadonlyMap<string, string>;
   /** Paths below the root that the task has beside its volumes. */
   readonly own: readonly string[];
-  /** What all pods share and none may change: the machine's path for each path in the pod. */
-  readonly shared: Readonly<Record<string, string>>;
-  /** What an image's configuration would set. Nothing comes from the user's own environment. */
-  readonly env: Readonly<Record<string, string>>;
+  /** Programs of the machine, by their paths in the pod. */
+  readonly tools: Readonly<Record<string, string>>;
 }
 
 export async function createPodFiles(
@@ -41,7 +37,6 @@ export async function createPodFiles(
 ): Promise<PodFiles> {
   const image = settings.images.find(({ reference }) => reference === main.image);
   if (image === undefined) throw new Error(`a light cluster cannot pull ${main.image}`);
-  const visible = (path: string): string => (settings.isolation === "processes" ? root + path : path);
 
   // Where both containers mount a volume, it lies at the helper's path.
   const mounts = [main, helper].flatMap(({ volumeMounts = [] }) => volumeMounts);
@@ -55,29 +50,32 @@ export async function createPodFiles(
   const devices = Array.from({ length: gpuCount }, (_, index) => `/dev/nvidia${index}`);
   for (const device of devices) await writeWithParents(root + device, simulatedDevice(settings.gpus));
 
-  const { folder, isPython } = image;
-  if (folder && isPython)
-    await linkPython({
-      source: folder,
-      visibleSource: visible(IMAGE),
-      target: root + PYTHON,
-      visibleTarget: visible(PYTHON),
-    });
   return {
     root,
+    image,
     volumes,
-    own: [HOME, ...devices, ...(isPython ? [PYTHON] : [])],
-    shared: {
+    own: [HOME, ...devices],
+    tools: {
       [`${TOOLS}/node`]: process.execPath,
       ...(gpuCount > 0 && { [`${TOOLS}/nvidia-smi`]: join(settings.programs, "nvidia-smi") }),
-      ...(folder && { [IMAGE]: folder }),
     },
-    env: {
-      PATH: [visible(`${isPython ? PYTHON : IMAGE}/bin`), visible(TOOLS), SYSTEM_PATH].join(":"),
-      HOME: visible(HOME),
-      LANG: "C.UTF-8",
-      ...(isPython && { SSL_CERT_FILE: visible(`${IMAGE}/ssl/cacert.pem`) }),
-    },
+  };
+}
+
+/**
+ * What an image's configuration would set. Nothing comes from the user's own environment.
+ * `root` and `prefix`: where the task sees the pod's folder and the image's.
+ */
+export function imageVariables(
+  { isPython }: LightImage,
+  root: string,
+  prefix: string | undefined,
+): Record<string, string> {
+  return {
+    PATH: [...(prefix ? [`${prefix}/bin`] : []), root + TOOLS, SYSTEM_PATH].join(":"),
+    HOME: root + HOME,
+    LANG: "C.UTF-8",
+    ...(isPython && { SSL_CERT_FILE: `${prefix}/ssl/cacert.pem` }),
   };
 }
 

@@ -1,8 +1,9 @@
 /** Runs a worker's containers under bubblewrap. They see the machine's programs, but none of the user's files or processes. */
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { V1Container } from "@kubernetes/client-node";
 import type { Launch } from "./container.ts";
-import { HOME, type PodFiles, variablesOf, type Worker, writeWithParents } from "./files.ts";
+import { HOME, imageVariables, type PodFiles, variablesOf, type Worker, writeWithParents } from "./files.ts";
 
 /** What a pod sees of the machine, read-only. */
 const SYSTEM = [
@@ -25,6 +26,13 @@ export const SANDBOX: readonly string[] = [
   ...SYSTEM.flatMap((path) => ["--ro-bind-try", path, path]),
 ];
 
+/** Mounts a folder of the cache at its own path, which its programs contain. What the pod changes in it goes below `dir`. */
+export async function overlayArguments(folder: string, dir: string): Promise<string[]> {
+  const layers = [join(dir, "upper"), join(dir, "work")];
+  for (const layer of layers) await mkdir(layer);
+  return ["--overlay-src", folder, "--overlay", ...layers, folder];
+}
+
 /** `bubblewrap` is the command that starts it in the pod's network. */
 export async function namespaceLaunches(
   { hostname, helper, main }: Worker,
@@ -32,9 +40,11 @@ export async function namespaceLaunches(
   bubblewrap: readonly string[],
 ): Promise<Record<"helper" | "main", Launch>> {
   for (const [path, content] of Object.entries(GENERATED)) await writeWithParents(files.root + path, content);
+  const { folder } = files.image;
+  const imageMount = folder ? await overlayArguments(folder, files.root) : [];
   const launch = (container: V1Container): Launch => ({
     isSandbox: true,
-    env: { ...files.env, HOSTNAME: hostname, ...variablesOf(container) },
+    env: { ...imageVariables(files.image, "", folder), HOSTNAME: hostname, ...variablesOf(container) },
     command: [
       ...bubblewrap,
       ...SANDBOX,
@@ -49,12 +59,13 @@ export async function namespaceLaunches(
         "/var/tmp",
       ],
       ...[...files.own, ...Object.keys(GENERATED)].flatMap((path) => ["--bind", files.root + path, path]),
-      ...Object.entries(files.shared).flatMap(([path, source]) => ["--ro-bind", source, path]),
+      ...Object.entries(files.tools).flatMap(([path, source]) => ["--ro-bind", source, path]),
       ...(container.volumeMounts ?? []).flatMap(({ name, subPath = "", mountPath, readOnly }) => [
         readOnly ? "--ro-bind" : "--bind",
         join(files.volumes.get(name) ?? files.root, subPath),
         mountPath,
       ]),
+      ...(container === main ? imageMount : []),
       ...(container.command ?? []),
     ],
   });
