@@ -24,11 +24,23 @@ const ALLOWED_METHODS = [
   /^(net_version|web3_clientVersion|evm_(mine|increaseTime|setAutomine|setIntervalMining))$/,
 ];
 
-/** Renames any other method, so that the chain itself answers "method not found", also within a batch. */
-function restricted(call: unknown): object {
+/** Returns the response to one JSON-RPC call, as JSON. */
+async function forward(call: unknown): Promise<string> {
   const { id, method, params } = Object(call);
-  const isAllowed = typeof method === "string" && ALLOWED_METHODS.some((pattern) => pattern.test(method));
-  return { jsonrpc: "2.0", id: id ?? 0, method: isAllowed ? method : "forbidden", params };
+  const envelope = { jsonrpc: "2.0", id: id ?? 0 };
+  if (typeof method !== "string" || !ALLOWED_METHODS.some((pattern) => pattern.test(method)))
+    return JSON.stringify({
+      ...envelope,
+      error: { code: -32_601, message: "Method not found on a light market" },
+    });
+  const chain = connect(IPC_SOCKET).setEncoding("utf8");
+  chain.write(JSON.stringify({ ...envelope, method, params }));
+  let line = "";
+  for await (const text of chain) {
+    line += text;
+    if (text.endsWith("\n")) return line.trimEnd();
+  }
+  throw new Error("the chain closed the connection");
 }
 
 function privateRpc(secretPath: string): RequestListener {
@@ -38,14 +50,14 @@ function privateRpc(secretPath: string): RequestListener {
     if (request.method === "OPTIONS") return response.writeHead(204, CORS).end();
     const call = await json(request).catch(() => undefined);
     if (typeof call !== "object" || call === null) return response.writeHead(400, CORS).end();
-    const chain = connect(IPC_SOCKET);
-    chain.write(JSON.stringify(Array.isArray(call) ? call.map(restricted) : restricted(call)));
-    response
-      .writeHead(200, { ...CORS, "content-type": "application/json" })
-      .on("close", () => chain.destroy());
-    // A response is one line.
-    chain.on("data", (bytes: Buffer) => (bytes.includes("\n") ? response.end(bytes) : response.write(bytes)));
-    chain.on("error", () => chain.destroy()).on("close", () => response.writableEnded || response.destroy());
+    try {
+      const answers: string[] = [];
+      for (const one of [call].flat()) answers.push(await forward(one));
+      response.writeHead(200, { ...CORS, "content-type": "application/json" });
+      response.end(Array.isArray(call) ? `[${answers.join()}]` : answers[0]);
+    } catch (error) {
+      response.writeHead(502, CORS).end(String(error));
+    }
   };
 }
 

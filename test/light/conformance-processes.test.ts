@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { TestMarket } from "../kit/market.ts";
+import { CONFORMANCE_MARKET, testConformance } from "./conformance.ts";
+import { testMarketGuards, testPodGuards } from "./guards.ts";
+
+it("a light cluster with plain processes", async (t) => {
+  process.env.USERS_SECRET = "1";
+  await using market = await TestMarket.open({
+    ...CONFORMANCE_MARKET,
+    mode: "light",
+    isolation: "processes",
+  });
+  await testMarketGuards(market);
+  await testConformance(market);
+
+  const plan = (fields: Record<string, unknown>) =>
+    market.user.start("plan", market.user.task("plan", "sh job.sh", { inputs: ["job.sh"], ...fields }));
+  market.user.write({ "job.sh": "echo 1 > /output/result" });
+  await t.test("says in the plan that a task is not isolated, and what in it will not work", async () => {
+    const said = await plan({ setup: "apt-get install -y ffmpeg" }).said();
+    for (const warning of [/The task is not isolated/, /A script names \/output/, /for apt to install/])
+      assert.match(said, warning);
+  });
+  await t.test("refuses a task that needs namespaces", async () => {
+    assert.match(await plan({ providers: 2, workers: 2 }).said(1), /because it has no user namespaces/);
+    assert.match(
+      await plan({ resources: { isolation: "user-namespace" } }).said(1),
+      /needs user-namespace isolation/,
+    );
+  });
+  await testPodGuards(market);
+});

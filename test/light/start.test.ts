@@ -1,0 +1,52 @@
+/** `dekuper start` with plain processes, as in a dev container. */
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { it } from "node:test";
+import { launchBrowser, newProfile } from "../../frontend/test/browser.ts";
+import { endOfRun, openDraft, runDraft } from "../../frontend/test/task-path.ts";
+import { User } from "../kit/user.ts";
+import { leftOf } from "../lib/leftovers.ts";
+
+it("dekuper start --light", async (t) => {
+  const user = new User({ env: { DEKUPER_LIGHT_ISOLATION: "none" } });
+  const start = user.start("start", "--light", "--providers", "1");
+  t.after(async () => {
+    start.child.kill();
+    await start.ended;
+    const [results] = /\S*dekuper-demo-\w+/.exec(start.stdout()) ?? [];
+    if (results) rmSync(results, { recursive: true });
+  });
+  await start.until(/Ctrl-C stops everything/);
+
+  await t.test("names its mode, and trains the sample", async () => {
+    assert.match(start.stderr(), /light market \(plain processes\): no isolation/);
+    assert.match(start.stdout(), /outcome +Success[\s\S]*^loss 0\.0/m);
+    assert.equal((await user.json("up")).mode, "light");
+  });
+
+  await t.test("serves an app that orders a run, but only after its link was opened", async () => {
+    const link = new URL(/Open (\S+)/.exec(start.stdout())?.[1] ?? "");
+    await using browser = await launchBrowser();
+    const page = await (await newProfile(browser)).newPage();
+    await page.goto(link.origin);
+    await page.getByText("opens only with its own link").waitFor();
+    await page.goto(link.href);
+    await page
+      .getByText(/ free at /)
+      .first()
+      .waitFor();
+    assert.doesNotMatch(page.url(), /token/);
+    await openDraft(page, link.origin, { script: "echo 1 > /output/result" });
+    await page.getByText("The task is not isolated").waitFor();
+    await runDraft(page, "Local test account");
+    assert.equal(await endOfRun(page), "Done");
+  });
+
+  await t.test("exits when `dekuper down` removes its market", async () => {
+    await user.run("down");
+    const said = await start.said();
+    assert.match(said, /stopped by `dekuper down`/);
+    assert.doesNotMatch(said, /has ended; see/);
+    assert.deepEqual(await leftOf(user.stateDir), []);
+  });
+});
