@@ -54,9 +54,19 @@ export async function givenKey({ file, env, out, signal }: KeySources): Promise<
 
 /**
  * The key that pays for runs: a given one, the consumer's of a local network, or this user's own, which is made at its first
- * use.
+ * use. Warns if anybody can compute it.
  */
 export async function openSpendingKey(sources: KeySources, found: FoundNetwork): Promise<SpendingKey> {
+  const key = await findSpendingKey(sources, found);
+  if ((await import("@dekuper/client")).isKeyOfEmptySignature(key))
+    sources.out.warn(
+      `Anybody can compute the key of ${key.account.address}: it was made from a contract wallet's empty signature. ` +
+        "Send no money to it. Replace it in the app, or with `dekuper account key --rotate`.",
+    );
+  return key;
+}
+
+async function findSpendingKey(sources: KeySources, found: FoundNetwork): Promise<SpendingKey> {
   const given = await givenKey(sources);
   if (given !== undefined) return given;
   const { newSpendingKey, readKeyFile, spendingKeyOf, writeKeyFile } = await import("@dekuper/client");

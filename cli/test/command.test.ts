@@ -8,6 +8,8 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stripVTControlCharacters } from "node:util";
+import { writeKeyFile } from "@dekuper/client";
+import { releasedKeyOf } from "../../packages/client/test/released-key.ts";
 import { askHere } from "../../test/kit/in-process.ts";
 import { MarketFixture } from "./market-fixture.ts";
 
@@ -47,6 +49,13 @@ describe("dekuper", () => {
       assert.equal(free, "50000000");
       const { coin } = await json<{ coin: string }>("account", "--key", key);
       assert.ok(BigInt(coin) > 0n);
+    });
+
+    it("opens the key of a contract wallet's empty signature with a warning", async () => {
+      const key = await market.write("public-key", writeKeyFile(releasedKeyOf("0x")));
+      const { code, stderr } = await market.run(["account", "--key", key]);
+      assert.equal(code, 0);
+      assert.match(stderr, /Anybody can compute the key/);
     });
 
     it("makes a spending key at its first use outside of a local network, and says where money must go", async () => {

@@ -29,6 +29,7 @@ const provider = `window.ethereum = {
 /**
  * Injects a wallet whose owner agrees to everything. Returns the windows that it has opened so far.
  * `batches`: it takes several calls in one window (EIP-5792). `isFickle`: it signs a message differently each time.
+ * `signAsContract` answers sign-in messages in place of its key.
  */
 export async function injectWallet(
   context: BrowserContext,
@@ -37,6 +38,7 @@ export async function injectWallet(
     readonly key: Hex;
     readonly batches: boolean;
     readonly isFickle?: boolean;
+    readonly signAsContract?: (message: string) => Promise<Hex>;
   },
 ): Promise<readonly WalletWindow[]> {
   const { network, batches } = from;
@@ -66,6 +68,7 @@ export async function injectWallet(
       const message = hexToString(raw as Hex);
       if (parseSiweMessage(message).domain !== new URL(context.pages().at(-1)?.url() ?? "").host)
         throw new Error("The message names another site.");
+      if (from.signAsContract) return from.signAsContract(message);
       return account.signMessage({ message: from.isFickle ? `${message}${windows.length}` : message });
     },
     eth_signTypedData_v4: ([, text]) => {

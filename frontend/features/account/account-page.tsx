@@ -6,6 +6,7 @@ import { Card, Empty, PageHeader } from "../../ui/page.tsx";
 import { shortHex } from "../../ui/short-hex.ts";
 import { useKey } from "../key/key-provider.tsx";
 import { SignInDialog } from "../key/sign-in-dialog.tsx";
+import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useFunds, useToken } from "../market/market-queries.ts";
 import { Wallets } from "../wallet/wallets.tsx";
 import styles from "./account.module.css";
@@ -50,6 +51,7 @@ function Account({ spendingKey }: { spendingKey: SpendingKey }) {
   const token = useToken();
   const { data: account, error, refetch } = useFunds();
   const { former } = useKey();
+  const step = useRotationStep();
   const { address } = spendingKey.account;
   const others = former.map((key) => key.account.address);
   return (
@@ -62,7 +64,7 @@ function Account({ spendingKey }: { spendingKey: SpendingKey }) {
         {token !== undefined && account !== undefined && (
           <Fragment key={address}>
             <Card className={styles.adding}>
-              <h2 className={styles.title}>Add money</h2>
+              <h2 className={styles.title}>{step ? "Replace your key" : "Add money"}</h2>
               <AddMoney spendingKey={spendingKey} token={token} />
             </Card>
             <Card>

@@ -8,6 +8,8 @@ import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { TextField } from "../../ui/field.tsx";
 import { KeyReminder } from "../key/key-file.tsx";
 import { useKey } from "../key/key-provider.tsx";
+import { useOriginCheck } from "../key/use-origin-check.ts";
+import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useFunds } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
 import { useNetwork } from "../network/network-provider.tsx";
@@ -17,6 +19,7 @@ import styles from "./account.module.css";
 import { amountOf, formatExactly, problemOf } from "./amount.ts";
 import { Arrival } from "./arrival.tsx";
 import { useCoinToAdd } from "./balance-figures.tsx";
+import { KeyRotation } from "./key-rotation.tsx";
 import { Transfer } from "./transfer.tsx";
 
 /** Suggested first deposit, in tokens. */
@@ -36,9 +39,13 @@ export interface Need {
 
 type Props = Need & { spendingKey: SpendingKey; token: Token };
 
-/** Brings money into the balance, from the connected wallet or by a transfer from anywhere. */
+/** Brings money into the balance, from the connected wallet or by a transfer from anywhere. The key must be secret and backed up first. */
 export function AddMoney(props: Props) {
-  return useKey().isSafe ? <Payment {...props} /> : <KeyReminder />;
+  const { isSafe } = useKey();
+  const step = useRotationStep();
+  useOriginCheck(useWallet().address);
+  if (step !== undefined) return <KeyRotation step={step} current={props.spendingKey} />;
+  return isSafe ? <Payment {...props} /> : <KeyReminder />;
 }
 
 function Payment({ spendingKey, token, missing = 0n, isExact, isGasOnly, onAdded }: Props) {

@@ -11,7 +11,9 @@ import { formatMoney } from "@dekuper/protocol";
 import { HexText } from "../../ui/address.tsx";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { saveKey, useRandomKey } from "../key/key-file.tsx";
 import { useKey } from "../key/key-provider.tsx";
+import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { useFunds, useNodes, useToken } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
@@ -20,7 +22,7 @@ import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import styles from "./account.module.css";
 
 /** Returns the function that gives a key the money and the allowances of one that it replaces. */
-function useMove(): (from: SpendingKey, to: SpendingKey) => Promise<MovedBalance> {
+export function useMove(): (from: SpendingKey, to: SpendingKey) => Promise<MovedBalance> {
   const { network, publicClient } = useMarket();
   const allowances = useSupervision()?.dekuper.allowances;
   return async (from, to) => {
@@ -31,24 +33,30 @@ function useMove(): (from: SpendingKey, to: SpendingKey) => Promise<MovedBalance
   };
 }
 
-/** Derives the next key from a wallet, and moves the balance there once that key can be restored. */
+/** Makes the next key, from a wallet or at random. The balance moves there once that key can be restored. */
 export function ReplaceKey({ current, onDone }: { current: SpendingKey; onDone: () => void }) {
   const market = useMarket();
   const move = useMove();
-  const { former, setKey } = useKey();
+  const { former, setKey, setSecrecy } = useKey();
+  const switchToRandomKey = useRandomKey();
+  const replacing = useAction(async () => switchToRandomKey(), onDone);
   const replace = async (wallet: MarketWallet): Promise<void> => {
     const { key, isRecoverable } = await rotateKey({ market, wallet, origin: location.origin }, current);
     setKey(key, isRecoverable, [...former, current]);
+    setSecrecy([key], "secret");
     if (isRecoverable) await move(current, key);
+    else saveKey(key);
     onDone();
   };
   return (
     <div className={styles.formHead}>
       <p>
-        If somebody may have your key, your wallet makes a new one, and your balance moves to it. The old key
-        keeps what running tasks need, and still stops and fetches its runs.
+        If somebody may have your key, make a new one, and move your balance to it. The old key keeps what
+        running tasks need, and still stops and fetches its runs.
       </p>
       <WalletConnection onWallet={replace} />
+      <Button onClick={() => replacing.mutate()}>Replace without a wallet</Button>
+      {replacing.error !== null && <ErrorNotice error={replacing.error} />}
     </div>
   );
 }
@@ -58,6 +66,8 @@ export function FormerKey({ former }: { former: SpendingKey }) {
   const move = useMove();
   const token = useToken();
   const { key, isSafe } = useKey();
+  // The rotation has its own button for that.
+  const offersMove = useRotationStep() === undefined;
   const { address } = former.account;
   const { free = 0n, tokens = 0n } = useFunds(address).data ?? {};
   const moving = useAction(async () => key && move(former, key));
@@ -68,7 +78,7 @@ export function FormerKey({ former }: { former: SpendingKey }) {
       <span>
         Former key <HexText value={address} label="former account address" />
       </span>
-      {free + tokens > 0n && token !== undefined && (
+      {offersMove && free + tokens > 0n && token !== undefined && (
         <Button size="small" busy={moving.isPending} disabled={!isSafe} onClick={() => moving.mutate()}>
           Move {formatMoney(free + tokens, token)} to your key
         </Button>

@@ -8,6 +8,7 @@ import { Card } from "../../ui/page.tsx";
 import { SaveKeyButton } from "../key/key-file.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { SignedOutKeys } from "../key/signed-out-keys.tsx";
+import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useCommitments } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
 import styles from "./account.module.css";
@@ -15,7 +16,8 @@ import { FormerKey, ReplaceKey } from "./former-keys.tsx";
 
 /** Explains the browser's spending key, what it can lose, and how to save or replace it. */
 export function KeyCard({ newest }: { newest: SpendingKey }) {
-  const { former, isSafe, setKey } = useKey();
+  const { former, isSafe, secrecy, setKey } = useKey();
+  const step = useRotationStep();
   const [isReplacing, setIsReplacing] = useState(false);
   const running = new Set(useCommitments().data?.leases.map(({ taskId }) => taskId)).size;
   const leaving = useAction(async () => setKey(undefined));
@@ -29,10 +31,13 @@ export function KeyCard({ newest }: { newest: SpendingKey }) {
             <HexText value={newest.account.address} label="account address" />. Whoever has it can spend that
             balance, and read your runs.
           </p>
+          {secrecy === "unknown" && (
+            <p>If it came from a contract wallet, such as Safe, replace it: others can compute such a key.</p>
+          )}
         </div>
         <div className={styles.buttons}>
           <SaveKeyButton spendingKey={newest} />
-          {isSafe && (
+          {isSafe && step === undefined && (
             <Button variant="ghost" onClick={() => setIsReplacing(!isReplacing)}>
               Replace key
             </Button>

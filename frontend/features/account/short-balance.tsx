@@ -4,10 +4,12 @@ import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { SignInDialog } from "../key/sign-in-dialog.tsx";
+import { useRotationStep } from "../key/use-rotation-step.ts";
 
 /** Says that the balance ends before a run does, and offers to add what is missing. */
 export function ShortBalance({ shortfall, token }: { shortfall: Shortfall; token: Token }) {
   const [open, setOpen] = useState(false);
+  const step = useRotationStep();
   const { lastsSeconds, missing, othersPerHour } = shortfall;
   return (
     <Notice tone="warning">
@@ -17,7 +19,7 @@ export function ShortBalance({ shortfall, token }: { shortfall: Shortfall; token
           {othersPerHour > 0n && ` Your other runs cost ${formatCost(othersPerHour, token)} an hour.`}
         </p>
         <Button size="small" onClick={() => setOpen(true)}>
-          Add {formatCost(missing, token)}
+          {step ? "Replace your key" : `Add ${formatCost(missing, token)}`}
         </Button>
       </div>
       <SignInDialog

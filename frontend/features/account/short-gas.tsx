@@ -4,6 +4,7 @@ import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { SignInDialog } from "../key/sign-in-dialog.tsx";
+import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { useFunds } from "../market/market-queries.ts";
 
@@ -23,7 +24,8 @@ export function useHasGas(): boolean | undefined {
 
 /** Says that the key has too little coin for an order, and offers to add it. */
 export function ShortGas() {
-  return useHasGas() === false && <AddGas />;
+  const step = useRotationStep();
+  return useHasGas() === false && step === undefined && <AddGas />;
 }
 
 function AddGas() {

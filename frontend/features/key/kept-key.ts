@@ -111,3 +111,11 @@ export function readReleasedAccount(deployment: Deployment, wallet: Address): Ad
   const account = readText(`${slotOf(deployment)}.${wallet}`) ?? "";
   return isAddress(account) ? account : undefined;
 }
+
+/** Returns the wallets that have signed in here with release 0.1.0. */
+export function readReleasedWallets(deployment: Deployment): Address[] {
+  const prefix = `${slotOf(deployment)}.`;
+  return slotsStartingWith(prefix)
+    .map((slot) => slot.slice(prefix.length))
+    .filter((name) => isAddress(name));
+}

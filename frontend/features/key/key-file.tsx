@@ -1,4 +1,4 @@
-import { readKeyFile, type SpendingKey, writeKeyFile } from "@dekuper/client";
+import { newSpendingKey, readKeyFile, type SpendingKey, writeKeyFile } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
 import { type ChangeEvent, useId } from "react";
 import { stringToBytes } from "viem";
@@ -10,6 +10,7 @@ import { shortHex } from "../../ui/short-hex.ts";
 import { useAction } from "../market/use-action.ts";
 import styles from "./key-file.module.css";
 import { useKey } from "./key-provider.tsx";
+import { parseSecrecy, readSecrecy, type Secrecy } from "./secrecy.ts";
 
 /** Only this much of a file is read, because the user may choose any. */
 const MOST_BYTES = 65_536;
@@ -18,7 +19,18 @@ const fileNameOf = (key: SpendingKey): string => `dekuper-key-${key.account.addr
 
 /** Starts the download of a key's file, which the command takes too. A page cannot know whether the browser has saved it. */
 export function saveKey(key: SpendingKey): void {
-  saveAs(fileNameOf(key), stringToBytes(writeKeyFile(key)));
+  saveAs(fileNameOf(key), stringToBytes(`${writeKeyFile(key)}secrecy: ${readSecrecy(key)}\n`));
+}
+
+/** Returns the function that signs in with a new random key, and downloads its file. A key that was signed in becomes a former one. */
+export function useRandomKey(): () => void {
+  const { key: current, former, setKey, setSecrecy } = useKey();
+  return () => {
+    const key = newSpendingKey();
+    setKey(key, false, current && [...former, current]);
+    setSecrecy([key], "secret");
+    saveKey(key);
+  };
 }
 
 /** Makes the error for a backup that holds `found` in the place of `wanted`. */
@@ -30,9 +42,18 @@ export function anotherKey(found: SpendingKey, wanted: SpendingKey): DekuperErro
 }
 
 /** Reads a saved key, also one of the command. It shows what `onKey` throws. */
-export function KeyFilePicker({ label, onKey }: { label: string; onKey: (key: SpendingKey) => void }) {
+export function KeyFilePicker({
+  label,
+  onKey,
+}: {
+  label: string;
+  onKey: (key: SpendingKey, secrecy: Secrecy) => void;
+}) {
   const id = useId();
-  const open = useAction(async (file: File) => onKey(readKeyFile(await file.slice(0, MOST_BYTES).text())));
+  const open = useAction(async (file: File) => {
+    const text = await file.slice(0, MOST_BYTES).text();
+    onKey(readKeyFile(text), parseSecrecy(/^secrecy:\s*(\w+)/m.exec(text)?.[1]));
+  });
   const choose = (event: ChangeEvent<HTMLInputElement>) => {
     const file = event.target.files?.[0];
     if (file !== undefined) open.mutate(file);

@@ -4,6 +4,7 @@ import { createContext, type ReactNode, use, useEffect, useMemo, useState } from
 import { bytesToHex } from "viem";
 import { useNetwork } from "../network/network-provider.tsx";
 import { eraseKey, isKeySlot, type KeptKey, keepKey, readKey, readSignedOutKeys } from "./kept-key.ts";
+import { forgetSecrecy, readSecrecy, type Secrecy, storeSecrecy } from "./secrecy.ts";
 
 interface KeyOfPage {
   /** Orders, reads logs and files, and stops runs without asking a wallet. Undefined before sign-in. */
@@ -12,10 +13,15 @@ interface KeyOfPage {
   readonly former: readonly SpendingKey[];
   /** True if the key can be restored: its wallet has given it twice, or its file was opened. */
   readonly isSafe: boolean;
+  /** Whether others can compute the key. */
+  readonly secrecy: Secrecy;
+  /** The former keys that others can compute, and whose money has not been moved yet. */
+  readonly exposedFormer: readonly SpendingKey[];
   /** The other keys that this browser keeps. */
   readonly signedOut: readonly SpendingKey[];
   /** Spends with another key from now on, in all tabs; undefined signs out. The browser keeps the key that was signed in. */
   setKey(key: SpendingKey | undefined, isSafe?: boolean, former?: readonly SpendingKey[]): void;
+  setSecrecy(keys: readonly SpendingKey[], secrecy: Secrecy): void;
   /** Deletes keys that are signed out. */
   erase(keys: readonly SpendingKey[]): void;
 }
@@ -50,22 +56,32 @@ export function KeyProvider({ children }: { children: ReactNode }) {
   }, [deployment]);
   const secret = current?.secret;
   const key = useMemo(() => (secret === undefined ? undefined : spendingKeyOf(secret)), [secret]);
+  const former = useMemo(() => (current?.former ?? []).map(spendingKeyOf), [current]);
   const value = useMemo(
     (): KeyOfPage => ({
       key,
-      former: (current?.former ?? []).map(spendingKeyOf),
+      former,
+      secrecy: key === undefined ? "unknown" : readSecrecy(key),
+      exposedFormer: former.filter((one) => readSecrecy(one) === "exposed"),
       isSafe: current?.isSafe === true,
       signedOut: others.map((other) => spendingKeyOf(other.secret)),
       setKey: (next, isSafe = false, former = []) => {
         const record = next && { secret: secretOf(next), isSafe, former: former.map(secretOf) };
         setKept(withOthers(deployment, keepKey(deployment, record)));
       },
+      setSecrecy: (keys, secrecy) => {
+        for (const one of keys) storeSecrecy(one, secrecy);
+        setKept((now) => withOthers(deployment, now.current));
+      },
       erase: (keys) => {
-        for (const one of keys) eraseKey(deployment, secretOf(one));
+        for (const one of keys) {
+          eraseKey(deployment, secretOf(one));
+          forgetSecrecy(one);
+        }
         setKept((now) => withOthers(deployment, now.current));
       },
     }),
-    [key, current, others, deployment],
+    [key, former, current, others, deployment],
   );
   return <KeyContext value={value}>{children}</KeyContext>;
 }

@@ -3,21 +3,25 @@ import { useState } from "react";
 import { useMarket } from "../market/market-provider.tsx";
 import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import { KeyFilePicker } from "./key-file.tsx";
+import type { Secrecy } from "./secrecy.ts";
 import { keyOfWallet } from "./wallet-key.ts";
 
 /** The two places outside this browser from which a key can come: a wallet, and a file. It shows what `onKey` throws. */
-export function OpenKey({ onKey }: { onKey: (opened: SignedIn) => void }) {
+export function OpenKey({ onKey }: { onKey: (opened: SignedIn, secrecy: Secrecy) => void }) {
   const market = useMarket();
   const [isReleased, setIsReleased] = useState(false);
   return (
     <>
       <WalletConnection
-        lead="A wallet gives you the same key in any browser. It signs messages for that, which moves no money."
-        onWallet={async (wallet) => onKey(await keyOfWallet(market, wallet, isReleased))}
+        lead="A wallet gives you the same key in any browser. It signs messages for that, which moves no money. A contract wallet, such as Safe, needs a key file instead."
+        onWallet={async (wallet) => {
+          const opened = await keyOfWallet(market, wallet, isReleased);
+          onKey(opened, opened.isExposed ? "exposed" : "secret");
+        }}
       />
       <KeyFilePicker
         label="Or open a key file, also one of the command"
-        onKey={(key) => onKey({ key, isRecoverable: true, former: [] })}
+        onKey={(key, secrecy) => onKey({ key, isRecoverable: true, former: [] }, secrecy)}
       />
       <details className="muted">
         <summary>Cannot find your account?</summary>

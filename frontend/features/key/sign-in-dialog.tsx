@@ -6,6 +6,7 @@ import { Empty, Skeleton } from "../../ui/page.tsx";
 import type { Need } from "../account/add-money.tsx";
 import { useCommitments } from "../market/market-queries.ts";
 import { useKey } from "./key-provider.tsx";
+import { useRotationStep } from "./use-rotation-step.ts";
 
 const SignInSteps = dynamic(async () => (await import("./sign-in-steps.tsx")).SignInSteps, {
   loading: () => <Skeleton height="10rem" />,
@@ -14,6 +15,7 @@ const SignInSteps = dynamic(async () => (await import("./sign-in-steps.tsx")).Si
 /** Signs in if necessary, and then adds money. A sign-in to a key that has money counts as `onAdded`. */
 export function SignInDialog({ open, onClose, ...steps }: Need & { open: boolean; onClose: () => void }) {
   const { key } = useKey();
+  const step = useRotationStep();
   const hasMoney = Boolean(useCommitments().data?.free);
   const [beganSignedOut, setBeganSignedOut] = useState(false);
   const isSignIn = open && (beganSignedOut || key === undefined);
@@ -23,7 +25,9 @@ export function SignInDialog({ open, onClose, ...steps }: Need & { open: boolean
   return (
     <Dialog
       open={open}
-      title={key === undefined ? "Sign in" : steps.isGasOnly ? "Add gas" : "Add money"}
+      title={
+        key === undefined ? "Sign in" : step ? "Replace your key" : steps.isGasOnly ? "Add gas" : "Add money"
+      }
       onClose={onClose}
     >
       <SignInSteps {...steps} />

@@ -2,6 +2,7 @@ import { isUsed, type SignedIn, type SpendingKey } from "@dekuper/client";
 import { formatMoney } from "@dekuper/protocol";
 import { useState } from "react";
 import { HexText } from "../../ui/address.tsx";
+import { Badge } from "../../ui/badge.tsx";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { Dialog } from "../../ui/dialog.tsx";
@@ -13,6 +14,7 @@ import { useAction } from "../market/use-action.ts";
 import { anotherKey, SaveKeyButton } from "./key-file.tsx";
 import { useKey } from "./key-provider.tsx";
 import { OpenKey } from "./open-key.tsx";
+import { isExposed, readSecrecy } from "./secrecy.ts";
 
 /** The keys that this browser keeps after a sign-out, each with its money. */
 export function SignedOutKeys({ canErase = false }: { canErase?: boolean }) {
@@ -39,7 +41,8 @@ function SignedOutKey({ spendingKey, canErase }: { spendingKey: SpendingKey; can
       <span>
         <HexText value={address} label="signed-out account address" />{" "}
         {funds && token && formatMoney(funds.free + funds.tokens, token)}
-        {running > 0 && `, and pays for ${counted(running, "run")}`}
+        {running > 0 && `, and pays for ${counted(running, "run")}`}{" "}
+        {isExposed(readSecrecy(spendingKey)) && <Badge tone="bad">Not secret</Badge>}
       </span>
       <span className="row">
         <Button size="small" onClick={() => switching.mutate()}>
@@ -63,8 +66,8 @@ function EraseKey({ spendingKey }: { spendingKey: SpendingKey }) {
     if (await isUsed({ market }, address).catch(() => true)) setAsking(true);
     else erase([spendingKey]);
   });
-  const eraseRestored = ({ key, former }: SignedIn): void => {
-    const restored = [...former, key];
+  const eraseRestored = ({ key, former, sharedKey }: SignedIn): void => {
+    const restored = sharedKey?.account.address === address ? [sharedKey] : [...former, key];
     const at = restored.findIndex(({ account }) => account.address === address);
     if (at < 0) throw anotherKey(key, spendingKey);
     erase(restored.slice(0, at + 1));

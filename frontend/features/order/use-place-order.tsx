@@ -1,10 +1,12 @@
 import type { Choice, Proposal } from "@dekuper/client";
+import { DekuperError } from "@dekuper/protocol";
 import Router from "next/router";
 import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { useQuestion } from "../../ui/use-question.ts";
 import type { Draft } from "../draft/draft.ts";
+import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useAction } from "../market/use-action.ts";
 import type { Supervision } from "../supervisor/supervision.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
@@ -20,10 +22,17 @@ export interface Clicked {
 /** Places an order and opens its page. `dialogs` ask about a run of the same name and about the price, and tell of an error. */
 export function usePlaceOrder() {
   const supervision = useSupervision();
+  const step = useRotationStep();
   const namesake = useQuestion<undefined, Choice>();
   const price = useQuestion<Proposal>();
   const { mutate, error, isPending, reset } = useAction(
     ({ draft, shownRate }: Clicked) => {
+      if (step === "replace")
+        throw new DekuperError(
+          "NOT_ALLOWED",
+          "Others may be able to compute your key, and could read this run.",
+          { hint: "Replace the key on the Balance page first." },
+        );
       const { dekuper, signal } = supervision as Supervision;
       const confirm = async (proposal: Proposal): Promise<void> => {
         const rate = (proposal.price?.ratePerHour ?? 0n) * BigInt(proposal.trials);

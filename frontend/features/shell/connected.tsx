@@ -5,6 +5,8 @@ import { createPortal } from "react-dom";
 import { ErrorBoundary } from "../../ui/error-boundary.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { KeyProvider, useKey } from "../key/key-provider.tsx";
+import { useOriginCheck } from "../key/use-origin-check.ts";
+import { useRotationStep } from "../key/use-rotation-step.ts";
 import { MarketProvider } from "../market/market-provider.tsx";
 import { NetworkCheck } from "../network/network-check.tsx";
 import { NetworkProvider } from "../network/network-provider.tsx";
@@ -16,6 +18,7 @@ import { HeaderTools } from "./header-tools.tsx";
 
 const Background = dynamic(async () => (await import("./background.tsx")).Background);
 const Arrival = dynamic(async () => (await import("../account/arrival.tsx")).ArrivalAbovePage);
+const RotationAlert = dynamic(async () => (await import("../account/rotation-alert.tsx")).RotationAlert);
 
 /** Gives pages the market. It stays while the user goes from page to page. */
 export function Connected({ children }: { children: ReactNode }) {
@@ -42,12 +45,14 @@ export function Connected({ children }: { children: ReactNode }) {
 function Content({ children }: { children: ReactNode }) {
   const tools = document.getElementById(TOOLS_ID);
   const { key } = useKey();
+  const step = useRotationStep();
+  useOriginCheck();
   return (
     <>
       {tools && createPortal(<HeaderTools />, tools)}
       <NetworkCheck />
       <StorageNotice />
-      {key && <Arrival />}
+      {key && (step ? <RotationAlert step={step} /> : <Arrival />)}
       <ErrorBoundary key={useRouter().pathname}>{children}</ErrorBoundary>
       {key && <Background />}
     </>

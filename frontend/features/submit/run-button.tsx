@@ -8,6 +8,7 @@ import { ShortGas, useHasGas } from "../account/short-gas.tsx";
 import type { Draft } from "../draft/draft.ts";
 import { useKey } from "../key/key-provider.tsx";
 import { SignInDialog } from "../key/sign-in-dialog.tsx";
+import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useCommitments, useToken } from "../market/market-queries.ts";
 import type { Clicked } from "../order/use-place-order.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
@@ -39,21 +40,24 @@ export function RunButton({ draft, plan, readFiles }: Props) {
   const isShort = commitments !== undefined && ahead !== undefined && commitments.free < ahead;
   const isFunded = key !== undefined && commitments !== undefined && !isShort;
   const hasGas = useHasGas();
+  // Others could read a run that an exposed key orders. So the click starts the rotation instead, whose dialog outlasts the price.
+  const mustRotate = useRotationStep() !== undefined;
   const isPaid = isFunded && hasGas === true;
-  const isVoid = clicked?.draft !== draft || ratePerHour === undefined;
+  const isVoid = clicked?.draft !== draft || ratePerHour === undefined || mustRotate;
   useEffect(() => {
     if (clicked === undefined || !(isVoid || (isPaid && supervision))) return;
     setClicked(undefined);
     if (!isVoid) place(clicked);
   }, [clicked, isVoid, isPaid, supervision, place]);
   const [isAsking, setAsking] = useState(false);
-  const mustAsk =
-    clicked !== undefined && !isPaid && (isAsking || key === undefined || isShort || hasGas === false);
+  const mustAsk = mustRotate
+    ? isAsking || clicked !== undefined
+    : clicked !== undefined && !isPaid && (isAsking || key === undefined || isShort || hasGas === false);
   if (mustAsk !== isAsking) setAsking(mustAsk);
   const verb = found?.hires === 0 ? "Wait, then run" : runs > 1 ? `Run all ${runs}` : "Run";
   return (
     <>
-      {token && isShort && (
+      {token && isShort && !mustRotate && (
         <Notice tone="warning">
           It needs {formatCost(ahead, token)} in your balance to start.
           {shortfall && ` Add ${formatCost(shortfall.missing, token)} to reach its time limit.`}
@@ -65,7 +69,7 @@ export function RunButton({ draft, plan, readFiles }: Props) {
         variant="primary"
         size="large"
         busy={isPlacing || clicked !== undefined}
-        disabled={demand === undefined || !isCurrent || (isFunded && hasGas === false)}
+        disabled={demand === undefined || !isCurrent || (isFunded && hasGas === false && !mustRotate)}
         onClick={() => setClicked({ draft, shownRate: demand?.ratePerHour })}
       >
         {demand && token ? `${verb} for ${formatCost(demand.ratePerHour, token)} an hour` : "Run"}
@@ -73,7 +77,7 @@ export function RunButton({ draft, plan, readFiles }: Props) {
       <SignInDialog
         open={isAsking}
         missing={shortfall?.missing}
-        onClose={() => isPaid || setClicked(undefined)}
+        onClose={() => (mustRotate ? setAsking(false) : isPaid || setClicked(undefined))}
       />
       {dialogs}
     </>

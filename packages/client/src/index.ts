@@ -11,12 +11,12 @@ export {
 } from "./account/balance.ts";
 export { readKeyFile, writeKeyFile } from "./account/key-file.ts";
 export {
-  deriveSpendingKey,
   newSpendingKey,
   runName,
   type SpendingKey,
   spendingKeyOf,
 } from "./account/keys.ts";
+export { deriveSpendingKey } from "./account/legacy-key.ts";
 export { type MovedBalance, moveBalance } from "./account/move-balance.ts";
 export { rotateKey, type SignedIn, type SignInPlace, signIn } from "./account/sign-in.ts";
 export type { AccountInfo, Funds, TokenInfo } from "./chain/account.ts";
@@ -137,6 +137,8 @@ export { afterStopping, neededBy, shortfallOfRunning } from "./account/balance.t
 export { taskKeyOf } from "./account/keys.ts";
 /** @internal */
 export { isUsed } from "./account/sign-in.ts";
+/** @internal */
+export { isKeyOfEmptySignature } from "./account/signature-key.ts";
 /** @internal */
 export { chainError } from "./chain/errors.ts";
 /** @internal */

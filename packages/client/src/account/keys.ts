@@ -1,9 +1,8 @@
-import { DekuperError, type Deployment, domainOf, type Order, showName, TaskKey } from "@dekuper/protocol";
+import { DekuperError, type Order, showName, TaskKey } from "@dekuper/protocol";
 import { hkdf } from "@noble/hashes/hkdf.js";
 import { sha256 } from "@noble/hashes/sha2.js";
-import { type Address, bytesToHex, type Hex, hexToBytes } from "viem";
+import { bytesToHex, type Hex, hexToBytes } from "viem";
 import { type PrivateKeyAccount, privateKeyToAccount } from "viem/accounts";
-import type { MarketWallet } from "../chain/network-client.ts";
 
 const KEY_BYTES = 32;
 const text = new TextEncoder();
@@ -30,38 +29,12 @@ export function spendingKeyOf(secret: Hex | Uint8Array): SpendingKey {
   }
 }
 
-/** Makes a random spending key: for a wallet whose signatures differ each time, and for the command. */
+/** Makes a random spending key: for the command, and for a wallet whose signatures cannot give one. */
 export function newSpendingKey(): SpendingKey {
   return spendingKeyOf(crypto.getRandomValues(new Uint8Array(KEY_BYTES)));
 }
 
-/** The message that a wallet signs to derive a spending key. */
-function spendingKeyTypedData(deployment: Deployment, owner: Address) {
-  return {
-    domain: domainOf(deployment),
-    types: {
-      SpendingKey: [
-        { name: "purpose", type: "string" },
-        { name: "owner", type: "address" },
-      ],
-    },
-    primaryType: "SpendingKey",
-    message: {
-      purpose:
-        "Sign in to Dekuper. Sign this only on pages that you trust: it opens the balance of your runs.",
-      owner,
-    },
-  } as const;
-}
-
-/**
- * Derives the spending key as release 0.1.0 does, to open its accounts. Any site can ask a wallet for this signature, so new
- * accounts use `signIn`.
- */
-export async function deriveSpendingKey(wallet: MarketWallet, deployment: Deployment): Promise<SpendingKey> {
-  return keyOfSignature(await wallet.signTypedData(spendingKeyTypedData(deployment, wallet.account.address)));
-}
-
+/** Any change to this would lose accounts. A wallet's signature may be public, so it must go through `checkedKeyOf`. */
 export function keyOfSignature(signed: Hex): SpendingKey {
   const signature = hexToBytes(signed);
   // Wallets write the recovery bit as 0/1 or as 27/28: only r and s are the same in all of them.

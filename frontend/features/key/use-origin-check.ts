@@ -1,0 +1,46 @@
+import { type Deployment, tryParseJson } from "@dekuper/protocol";
+import { useQuery } from "@tanstack/react-query";
+import { useEffect, useState } from "react";
+import { type Address, type Hex, isAddress } from "viem";
+import { useMarket } from "../market/market-provider.tsx";
+import { readText } from "../storage/kept-text.ts";
+import { readReleasedWallets } from "./kept-key.ts";
+import { useKey } from "./key-provider.tsx";
+
+/** The code of an EIP-7702 account starts with this. Such an account still signs with its own private key. */
+const DELEGATION_PREFIX = "0xef0100";
+
+const isContract = (code: Hex | undefined): boolean =>
+  code !== undefined && !code.startsWith(DELEGATION_PREFIX);
+
+interface WagmiStore {
+  readonly state?: {
+    readonly connections?: { readonly value?: [string, { readonly accounts: string[] }][] };
+  };
+}
+
+/** Reads wagmi's record directly, because most pages do not load wagmi. */
+function rememberedWallets(deployment: Deployment): Address[] {
+  const store = tryParseJson<WagmiStore>(readText(`dekuper.${deployment.chainId}.store`) ?? "");
+  const connected = store?.state?.connections?.value?.flatMap(([, { accounts }]) => accounts) ?? [];
+  return [...connected.filter((account) => isAddress(account)), ...readReleasedWallets(deployment)];
+}
+
+/** Marks a key of unknown origin as suspect if this browser has used a contract wallet, or if `connected` is one. */
+export function useOriginCheck(connected?: Address): void {
+  const { publicClient, network } = useMarket();
+  const { key, secrecy, setSecrecy } = useKey();
+  // wagmi forgets a wallet that it cannot reconnect.
+  const [remembered] = useState(() => rememberedWallets(network.deployment));
+  const wallets = [...new Set([...remembered, ...(connected ? [connected] : [])])];
+  const isUnknown = key !== undefined && secrecy === "unknown";
+  const { data: hasContract } = useQuery({
+    queryKey: ["contract wallets", wallets],
+    queryFn: async () =>
+      (await Promise.all(wallets.map((address) => publicClient.getCode({ address })))).some(isContract),
+    enabled: isUnknown && wallets.length > 0,
+  });
+  useEffect(() => {
+    if (isUnknown && hasContract) setSecrecy([key], "suspect");
+  }, [isUnknown, hasContract, key, setSecrecy]);
+}
