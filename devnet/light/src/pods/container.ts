@@ -31,7 +31,7 @@ export async function startContainer({
 }: Launch): Promise<Container> {
   const [program = "", ...args] = endingWithUs(command, killSignal);
   const child = spawn(program, args, {
-    env,
+    env: env as NodeJS.ProcessEnv,
     cwd: "/",
     detached: true,
     stdio: ["ignore", "inherit", "inherit", isSandbox ? "pipe" : "ignore"],
