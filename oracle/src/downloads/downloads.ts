@@ -42,6 +42,8 @@ export interface DownloadsOptions {
   readonly maxBytes: number;
   /** Returns the provider's own addresses, which tasks must not reach. */
   readonly ownAddresses: () => Promise<readonly string[]>;
+  /** Default: none. */
+  readonly openedHosts?: () => Promise<FetchOrder["opened"]>;
   /** Unix seconds. */
   readonly now: () => number;
   readonly log: Pick<OracleLog, "info" | "warn">;
@@ -198,11 +200,12 @@ export class Downloads {
     return job;
   }
 
-  private async fetch(job: Job, order: Omit<FetchOrder, "ownAddresses">): Promise<void> {
+  private async fetch(job: Job, order: Omit<FetchOrder, "ownAddresses" | "opened">): Promise<void> {
     await this.cache.opened;
     const ownAddresses = await this.options.ownAddresses();
+    const opened = await this.options.openedHosts?.();
     const { work } = this.startThread();
-    const fetched = await work.fetch({ ...order, ownAddresses }, job.ended.signal);
+    const fetched = await work.fetch({ ...order, ownAddresses, opened }, job.ended.signal);
     if ("unfit" in fetched) job.refused = unfit(fetched.unfit);
     else {
       const lost = await this.options.blobs.add(job.pin, fetched.parts);

@@ -1,7 +1,9 @@
 import { Agent, type IncomingMessage, request } from "node:http";
 import { request as requestSecurely } from "node:https";
 import { isIP } from "node:net";
+import { createSecureContext, getCACertificates } from "node:tls";
 import { guardedAgent, isPublicAddress, openLookup } from "@dekuper/protocol/node";
+import type { PrivateHost } from "../cluster/driver.ts";
 
 export const HUB = "https://huggingface.co";
 /** Maximum time without a byte, in milliseconds. */
@@ -49,15 +51,17 @@ export type Get = (wanted: Wanted) => Promise<IncomingMessage>;
 type Ask = (url: URL, headers: Record<string, string>, signal: AbortSignal) => Promise<IncomingMessage>;
 
 /**
- * Connects to public addresses only, whatever a name leads to, and never to `own`: the provider's own public addresses.
+ * Connects to open addresses only, whatever a name leads to.
  * agent/internal/store/outside.go has the same guards for buckets.
  */
-function publicRequest(own: ReadonlySet<string> = new Set()): Ask {
-  const isOpen = (address: string) => isPublicAddress(address) && !own.has(address);
+function guardedRequest(isOpen: (address: string) => boolean, privateCa?: string): Ask {
   const refuse = (host: string, address: string) =>
     new Unfit(`${host} leads to ${address}, which tasks may not reach`);
   const kept = { keepAlive: true, lookup: openLookup(isOpen, refuse), timeout: SILENCE_MS };
-  const [agent, secure] = [new Agent(kept), guardedAgent(kept.lookup, kept)];
+  const trust = privateCa && {
+    secureContext: createSecureContext({ ca: [...getCACertificates(), privateCa] }),
+  };
+  const [agent, secure] = [new Agent(kept), guardedAgent(kept.lookup, { ...kept, ...trust })];
 
   return async (url, headers, signal) => {
     const host = url.hostname.replace(/^\[|\]$/g, "");
@@ -76,9 +80,30 @@ function publicRequest(own: ReadonlySet<string> = new Set()): Ask {
   };
 }
 
-/** Makes a `Get` with the limits of `publicRequest`, which hold for redirects too. */
-export function publicGet(own?: ReadonlySet<string>): Get {
-  const ask = publicRequest(own);
+/** The hosts of its own network that the provider has opened to tasks, and the authorities of their certificates, in PEM. */
+export interface OpenedHosts {
+  readonly hosts: readonly PrivateHost[];
+  readonly ca?: string | undefined;
+}
+
+/**
+ * Makes a `Get` that reaches public addresses other than the provider's `own`, and each opened host at its one port. That holds
+ * for redirects too.
+ */
+export function publicGet(own: ReadonlySet<string> = new Set(), opened: OpenedHosts = { hosts: [] }): Get {
+  const isPublic = (address: string): boolean => isPublicAddress(address) && !own.has(address);
+  const askPublic = guardedRequest(isPublic);
+  const askOpened = new Map<PrivateHost, Ask>();
+  const ask: Ask = (url, ...rest) => {
+    const port = Number(url.port || (url.protocol === "https:" ? 443 : 80));
+    const host = opened.hosts.find((one) => one.host === url.hostname && one.port === port);
+    if (host === undefined) return askPublic(url, ...rest);
+    const request =
+      askOpened.get(host) ??
+      guardedRequest((address) => isPublic(address) || host.addresses.includes(address), opened.ca);
+    askOpened.set(host, request);
+    return request(url, ...rest);
+  };
   return async ({ url: address, offset = 0, last, etag, token, signal }) => {
     const headers = {
       "user-agent": "dekuper",

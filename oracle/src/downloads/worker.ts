@@ -14,7 +14,7 @@ import {
 import { type Hex, hexToBytes } from "viem";
 import { connectCalls } from "../store/calls.ts";
 import { untilDone } from "./content.ts";
-import { type Get, publicGet, Unfit } from "./get.ts";
+import { type Get, type OpenedHosts, publicGet, Unfit } from "./get.ts";
 import { type Pieces, type StoredFile, takeIn } from "./intake.ts";
 import { filesOf, linkedFiles, type RemoteFile } from "./listing.ts";
 
@@ -40,6 +40,7 @@ export interface FetchOrder {
   readonly mtime: number;
   /** The provider's own addresses, which tasks must not reach. */
   readonly ownAddresses: readonly string[];
+  readonly opened: OpenedHosts | undefined;
 }
 
 /** A downloaded input as a tree of sealed parts. */
@@ -90,7 +91,6 @@ const LOOKED_UP_AT_ONCE = 1_000;
 const { inbox } = workerData as WorkerOptions;
 /** Grows only: an address may have open connections. */
 const own = new Set<string>();
-const getPublic = publicGet(own);
 const daemon = connectCalls<DownloadRequests>(parentPort as NonNullable<typeof parentPort>, {
   fetch: async (order, signal) => {
     try {
@@ -104,6 +104,7 @@ const daemon = connectCalls<DownloadRequests>(parentPort as NonNullable<typeof p
 
 async function fetchInput(order: FetchOrder, signal: AbortSignal): Promise<FetchedTree> {
   const { id, from, to, token, scope, mtime } = order;
+  const getPublic = publicGet(own, order.opened);
   const get: Get = (wanted) => getPublic({ ...wanted, token });
   const key = new TaskKey(hexToBytes(order.seed), order.salt);
   for (const address of order.ownAddresses) own.add(address);

@@ -1,6 +1,7 @@
 import { formatBytes } from "@dekuper/protocol";
 import { systemClock } from "../chain/clock.ts";
 import { ownAddressesOf } from "../cluster/api/own-address.ts";
+import { isInNetwork } from "../cluster/private-hosts.ts";
 import type { OracleConfig } from "../config/schema.ts";
 import { judgePrivateHosts } from "../doctor/private-hosts.ts";
 import { Downloads } from "../downloads/downloads.ts";
@@ -61,6 +62,7 @@ export function openMarket(
     copies: disk.copies,
     now: clock.now,
   });
+  const privateHosts = async () => (await driver.privateHosts?.()) ?? [];
   const downloads = new Downloads({
     requireSpare: (size) => room.requireSpare(size),
     blobs,
@@ -68,6 +70,10 @@ export function openMarket(
     secret: state.secretFor("downloads"),
     maxBytes: disk.downloadBytes,
     ownAddresses,
+    openedHosts: async () => ({
+      hosts: (await privateHosts()).filter(({ host }) => isInNetwork(host, ["*"])),
+      ca: config.internet.privateCa,
+    }),
     now: () => Math.floor(clock.now() / 1000),
     log,
   });
@@ -87,7 +93,6 @@ export function openMarket(
     },
   });
   life.onStop(() => waiting.settled());
-  const privateHosts = async () => (await driver.privateHosts?.()) ?? [];
   const warnOfProblems = (hosts: Awaited<ReturnType<typeof privateHosts>>) => {
     const { ok, detail, hint } = judgePrivateHosts(hosts);
     if (!ok) log.warn({ detail, hint }, "private-host-closed");
