@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { it } from "node:test";
 import { launchBrowser, newProfile } from "../../frontend/test/browser.ts";
-import { endOfRun, openDraft, runDraft } from "../../frontend/test/task-path.ts";
+import { button, endOfRun, openDraft, RUN, runDraft } from "../../frontend/test/task-path.ts";
 import { User } from "../kit/user.ts";
 import { leftOf } from "../lib/leftovers.ts";
 
@@ -38,6 +38,10 @@ it("dekuper start --light", async (t) => {
     assert.doesNotMatch(page.url(), /token/);
     await openDraft(page, link.origin, { script: "echo 1 > /output/result" });
     await page.getByText("The task is not isolated").waitFor();
+    await button(page, RUN).click();
+    await page.getByText("takes orders only from its test account").waitFor();
+    assert.equal(await button(page, "Start without a wallet").count(), 0);
+    await page.keyboard.press("Escape");
     await runDraft(page, "Local test account");
     assert.equal(await endOfRun(page), "Done");
   });

@@ -17,6 +17,7 @@ import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { useFunds, useNodes, useToken } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
+import { useNetwork } from "../network/network-provider.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import styles from "./account.module.css";
@@ -38,6 +39,7 @@ export function ReplaceKey({ current, onDone }: { current: SpendingKey; onDone: 
   const market = useMarket();
   const move = useMove();
   const { former, setKey, setSecrecy } = useKey();
+  const { light } = useNetwork();
   const switchToRandomKey = useRandomKey();
   const replacing = useAction(async () => switchToRandomKey(), onDone);
   const replace = async (wallet: MarketWallet): Promise<void> => {
@@ -55,7 +57,7 @@ export function ReplaceKey({ current, onDone }: { current: SpendingKey; onDone: 
         running tasks need, and still stops and fetches its runs.
       </p>
       <WalletConnection onWallet={replace} />
-      <Button onClick={() => replacing.mutate()}>Replace without a wallet</Button>
+      {light === undefined && <Button onClick={() => replacing.mutate()}>Replace without a wallet</Button>}
       {replacing.error !== null && <ErrorNotice error={replacing.error} />}
     </div>
   );

@@ -5,6 +5,7 @@ import { Notice } from "../../ui/notice.tsx";
 import { Skeleton } from "../../ui/page.tsx";
 import { AddMoney, type Need } from "../account/add-money.tsx";
 import { useToken } from "../market/market-queries.ts";
+import { useNetwork } from "../network/network-provider.tsx";
 import { Wallets } from "../wallet/wallets.tsx";
 import { saveKey, useRandomKey } from "./key-file.tsx";
 import { useKey } from "./key-provider.tsx";
@@ -40,6 +41,7 @@ export function SignInSteps(need: Need) {
 
 function SignIn({ onUnrecoverable }: { onUnrecoverable: () => void }) {
   const { setKey, setSecrecy, signedOut } = useKey();
+  const { light } = useNetwork();
   const start = useRandomKey();
   const [choice, setChoice] = useState<{ opened: SignedIn; secrecy: Secrecy }>();
   const open = ({ key, isRecoverable, former }: SignedIn, secrecy: Secrecy): void => {
@@ -76,10 +78,17 @@ function SignIn({ onUnrecoverable }: { onUnrecoverable: () => void }) {
         that you add.
       </p>
       <SignedOutKeys />
-      <Button size="large" variant={signedOut.length === 0 ? "primary" : "secondary"} onClick={start}>
-        Start without a wallet
-      </Button>
-      <p className="muted">This makes a new key, and saves it as a file.</p>
+      {light ? (
+        <p>This local market runs code as you, so it takes orders only from its test account.</p>
+      ) : (
+        <>
+          {" "}
+          <Button size="large" variant={signedOut.length === 0 ? "primary" : "secondary"} onClick={start}>
+            Start without a wallet
+          </Button>
+          <p className="muted">This makes a new key, and saves it as a file.</p>
+        </>
+      )}
       <OpenKey
         onKey={(opened, secrecy) =>
           opened.sharedKey ? setChoice({ opened, secrecy }) : open(opened, secrecy)

@@ -30,7 +30,7 @@ function Provide() {
   const { query } = useRouter();
   const { address } = useWallet();
   const token = useToken();
-  const { chart } = useNetwork();
+  const { chart, light } = useNetwork();
   const peers = usePresence();
   const models = modelsOf(useNodes().data ?? [], peers.presence).filter(({ model }) => model !== "");
   const [typed, setTyped] = useState<string>();
@@ -70,25 +70,29 @@ function Provide() {
           )}
         </Card>
       </Cards>
-      <Card className="stack">
-        <h2>Start a node</h2>
-        <p>
-          Install the chart with this market's{" "}
-          <a href="/network.json" download>
-            network.json
-          </a>
-          . You need no open port.
-        </p>
-        {chart === undefined && (
+      {light ? (
+        <p className="muted">No other node can join a light local market.</p>
+      ) : (
+        <Card className="stack">
+          <h2>Start a node</h2>
           <p>
-            This market names no published chart. Ask its founder for the <code>CHART</code>, or build one
-            with <code>npm run images</code> in Dekuper's repository.
+            Install the chart with this market's{" "}
+            <a href="/network.json" download>
+              network.json
+            </a>
+            . You need no open port.
           </p>
-        )}
-        <Snippet text={install} />
-        <p>Send gas to the address that this shows. The node then tests your cluster, and sells.</p>
-        <Snippet text="kubectl exec -n dekuper-system deploy/dekuper -- dekuper node status" />
-      </Card>
+          {chart === undefined && (
+            <p>
+              This market names no published chart. Ask its founder for the <code>CHART</code>, or build one
+              with <code>npm run images</code> in Dekuper's repository.
+            </p>
+          )}
+          <Snippet text={install} />
+          <p>Send gas to the address that this shows. The node then tests your cluster, and sells.</p>
+          <Snippet text="kubectl exec -n dekuper-system deploy/dekuper -- dekuper node status" />
+        </Card>
+      )}
     </div>
   );
 }

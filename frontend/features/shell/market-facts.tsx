@@ -25,9 +25,13 @@ export function MarketFacts() {
             ["Balances are held by", <ContractLink key="escrow" address={paymentEscrow} />],
             [
               "For the command",
-              <a key="file" href="/network.json" download>
-                network.json
-              </a>,
+              network.light ? (
+                "It finds this market by itself"
+              ) : (
+                <a key="file" href="/network.json" download>
+                  network.json
+                </a>
+              ),
             ],
           ]}
         />

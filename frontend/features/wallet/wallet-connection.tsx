@@ -4,6 +4,7 @@ import { HexText } from "../../ui/address.tsx";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { useAction } from "../market/use-action.ts";
+import { useNetwork } from "../network/network-provider.tsx";
 import { BURNER_ID } from "./burner-connector.ts";
 import { useWallet } from "./use-wallet.ts";
 import styles from "./wallet.module.css";
@@ -18,6 +19,7 @@ export function WalletConnection(props: {
   onWallet?: (wallet: MarketWallet) => Promise<void>;
 }) {
   const { lead, onWallet } = props;
+  const { light } = useNetwork();
   const wallet = useWallet();
   const usable = useUsableConnectors();
   const choosing = useAction(async (connector: Connector) => {
@@ -53,6 +55,7 @@ export function WalletConnection(props: {
           </Button>
         </div>
       ) : (
+        !light &&
         !usable.some(({ type }) => type === "injected") && (
           <p className="muted">No wallet was found in this browser.</p>
         )
@@ -62,9 +65,10 @@ export function WalletConnection(props: {
   );
 }
 
-/** Returns the wallets that announce themselves (EIP-6963), else `window.ethereum`, and the local test account. */
+/** Returns the wallets that announce themselves (EIP-6963), else `window.ethereum`, and the local test account. A light market admits only the last. */
 function useUsableConnectors(): Connector[] {
   const connectors = useConnectors();
+  if (useNetwork().light) return connectors.filter(({ id }) => id === BURNER_ID);
   const isAnnounced = connectors.some(({ type, id }) => type === "injected" && id !== "injected");
   return connectors.filter(({ id }) => id !== "injected" || (!isAnnounced && "ethereum" in globalThis));
 }
