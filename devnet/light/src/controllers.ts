@@ -5,6 +5,9 @@ import { type Job, type Node, type ObjectStore, type Pod, RESOURCES } from "./ap
 
 const INDEX_LABEL = "batch.kubernetes.io/job-completion-index";
 const OWNER_LABEL = "batch.kubernetes.io/controller-uid";
+/** The daemon deletes a pod that cannot start, and relies on the Job to delay the next one. */
+const BACK_OFF_MS = 10_000;
+const RETRY_AT = "dekuper.io/retry-at";
 
 /** Makes one level-triggered pass over all objects. */
 export function reconcile(store: ObjectStore, now: number): void {
@@ -14,7 +17,7 @@ export function reconcile(store: ObjectStore, now: number): void {
   const active = jobs.filter(({ spec, status }) => !spec.suspend && status?.conditions === undefined);
   for (const pod of store.list<Pod>("pods"))
     if (!active.some((job) => owns(job, pod))) store.delete("pods", pod);
-  for (const job of active) createMissingPods(store, job);
+  for (const job of active) if (!isBackingOff(store, job, now)) createMissingPods(store, job);
   schedule(store);
 }
 
@@ -35,6 +38,21 @@ function enforceDeadline(store: ObjectStore, job: Job, now: number): void {
   if (job.status?.conditions || ageSeconds <= (job.spec.activeDeadlineSeconds ?? ageSeconds)) return;
   job.status = { conditions: [{ type: "Failed", status: "True", reason: "DeadlineExceeded" }] };
   store.save("jobs", job);
+}
+
+function isBackingOff(store: ObjectStore, job: Job, now: number): boolean {
+  if (now < Number(job.metadata.annotations?.[RETRY_AT])) return true;
+  const hasFailed = store
+    .list<Pod>("pods")
+    .some(
+      (pod) =>
+        owns(job, pod) && pod.status.containerStatuses?.[0]?.state?.terminated?.reason === "StartError",
+    );
+  if (hasFailed) {
+    job.metadata.annotations = { ...job.metadata.annotations, [RETRY_AT]: String(now + BACK_OFF_MS) };
+    store.save("jobs", job);
+  }
+  return hasFailed;
 }
 
 /** Replaces a pod as soon as its deletion begins. */
