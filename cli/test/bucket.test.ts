@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { startS3 } from "../../packages/client/test/s3-server.ts";
+import { unless } from "../../test/lib/needs.ts";
 import { MarketFixture } from "./market-fixture.ts";
 
 const market = new MarketFixture();
 
-describe("dekuper run with output.to", () => {
+describe("dekuper run with output.to", { skip: unless("python-venv") }, () => {
   market.attach();
 
   it("copies the result into the bucket, and pays nothing if the bucket does not exist", async (t) => {

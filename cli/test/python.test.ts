@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { unless } from "../../test/lib/needs.ts";
 import { root } from "../../test/lib/run-suite.ts";
 import { MarketFixture } from "./market-fixture.ts";
 
@@ -35,7 +36,7 @@ describe("programs", () => {
     assert.equal(events.findLast(({ event }) => event === "status").phase, "over");
   });
 
-  it("run the example of the Python package", async () => {
+  it("run the example of the Python package", { skip: unless("python") }, async () => {
     await market.write("train.sh", 'echo "$2 steps at $LR"');
     await market.write("train.task.yaml", task("sh train.sh").replace("{", '{"inputs":["train.sh"],'));
     const [, example = ""] =
@@ -46,7 +47,7 @@ describe("programs", () => {
     );
   });
 
-  it("sweep from Python, and stop a run when the program ends", async () => {
+  it("sweep from Python, and stop a run when the program ends", { skip: unless("python") }, async () => {
     await market.write("swept.yaml", task("echo $LR > /output/lr"));
     await market.write("bound.yaml", task("sleep 600"));
     const code = `import dekuper
@@ -57,7 +58,7 @@ dekuper.run("bound.yaml", stop_on_exit=True)`;
     assert.notEqual((await market.listed("bound")).state, "running");
   });
 
-  it("stop a run from Python, and get errors with their codes", async () => {
+  it("stop a run from Python, and get errors with their codes", { skip: unless("python") }, async () => {
     await market.write("long.yaml", task("echo begun; sleep 600"));
     const code = `import dekuper
 next(dekuper.run("long.yaml").follow())

@@ -1,8 +1,10 @@
 /** The program that tests GPUs, with stand-ins for torch and for the driver's library. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { it } from "node:test";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { unless } from "../../../test/lib/needs.ts";
 import { kernelCommand, kernelResultOf } from "../../src/doctor/gpu-kernel.ts";
 import { DONE, parseFacts } from "../../src/doctor/look-around.ts";
 import { buildDriver } from "./cuda-driver.ts";
@@ -22,7 +24,8 @@ cuda = Names(get_arch_list=lambda: ["sm_75", "sm_80", "sm_90a", "sm_100", "sm_12
 randint, equal = lambda most, shape: Number(3), int.__eq__
 `;
 const folder = scratchFolder({ "torch.py": TORCH });
-buildDriver(folder);
+const skip = unless("python", "gcc");
+if (!skip) buildDriver(folder);
 
 function resultWith(env: Record<string, string>) {
   const [file = "", ...args] = kernelCommand(2);
@@ -37,13 +40,13 @@ function resultWith(env: Record<string, string>) {
   return kernelResultOf(facts);
 }
 
-it("torch computes on each GPU that it is built for", () => {
+it("torch computes on each GPU that it is built for", { skip }, () => {
   for (const CAPABILITY of ["75", "89", "90", "130"])
     assert.deepEqual(resultWith({ CAPABILITY, PTX_FAULT: "1" }), {}, CAPABILITY);
   assert.deepEqual(resultWith({ TORCH_FAULT: "cuda:1" }), { error: "GPU 1 computes wrong numbers" });
 });
 
-it("the driver's own kernel runs where the GPUs or the driver do not fit the image", () => {
+it("the driver's own kernel runs where the GPUs or the driver do not fit the image", { skip }, () => {
   const old = { CAPABILITY: "70", TORCH_FAULT: "cuda:0" };
   assert.deepEqual(resultWith(old).unfit, {
     cuda: "13.4",
@@ -59,7 +62,7 @@ it("the driver's own kernel runs where the GPUs or the driver do not fit the ima
   assert.deepEqual(resultWith({ ...old, BUILT: "" }), {}, "a torch for the CPU");
 });
 
-it("a driver that does not start, or lacks a GPU, is named", () => {
+it("a driver that does not start, or lacks a GPU, is named", { skip }, () => {
   assert.deepEqual(resultWith({ INIT: "803" }), { error: "cuInit ends with CUDA error 803" });
   assert.deepEqual(resultWith({ COUNT: "1" }), { error: "CUDA sees 1 of 2 GPUs" });
 });

@@ -4,12 +4,13 @@ import { before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { unless } from "../../../test/lib/needs.ts";
 import type { Findings } from "./in-own-internet.ts";
 
 const SITE = "93.184.215.14";
 const program = fileURLToPath(new URL("./in-own-internet.ts", import.meta.url));
 
-describe("a node's downloads", () => {
+describe("a node's downloads", { skip: unless("user-namespaces", "program:ip") }, () => {
   let found: Findings;
   before(async () => {
     const dir = scratchFolder();

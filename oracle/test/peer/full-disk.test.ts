@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { unless } from "../../../test/lib/needs.ts";
 import type { BlobStore } from "../../src/store/blob-store.ts";
 import { createLogStore } from "../../src/store/log-store.ts";
 import { closeAfter, type Ends } from "../close-after.ts";
@@ -12,7 +13,7 @@ import { aStore } from "../stores.ts";
 import { aPart, type TestPart, taskIdOf } from "./network.ts";
 
 // A small disk is a mount: that takes root, as the embedded cluster does.
-describe("a full disk", { skip: process.getuid?.() !== 0 }, () => {
+describe("a full disk", { skip: unless("root") }, () => {
   /** Mounts an empty disk of 2 MiB until the test ends, and starts a store on it. */
   async function aDisk(t: Ends, minFreeBytes = 0) {
     const disk = scratchFolder();

@@ -5,6 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { unless } from "../../../test/lib/needs.ts";
 import { LeaseJournal, type LeaseRecord } from "../../src/journal/leases.ts";
 import { DiskRoom, type DiskRoomDeps } from "../../src/store/disk-room.ts";
 import { DOWNLOADS, savedAs, uploadsOf } from "../../src/store/pins.ts";
@@ -53,7 +54,7 @@ async function aNode(t: TestContext, overcommit = 1, more: Partial<DiskRoomDeps>
 }
 
 // A small disk is a mount: that takes root, as the embedded cluster does.
-describe("a node's disk", { skip: process.getuid?.() !== 0 }, () => {
+describe("a node's disk", { skip: unless("root") }, () => {
   it("can spare half of what is not reserved, for a task that leaves its storage open", async (t) => {
     const { room, envelopeOf, order, hire } = await aNode(t);
     const spare = (await room.spareStorageOf(envelopeOf(100))) ?? 0;

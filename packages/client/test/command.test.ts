@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { existsSync, symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { describe, it } from "node:test";
+import { unless } from "../../../test/lib/needs.ts";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { scriptStarter } from "../src/command/interpreter.ts";
 import { needsBash } from "../src/command/needs-bash.ts";
@@ -120,7 +121,7 @@ describe("a script", () => {
 
 for (const sh of ["dash", "bash", "busybox"])
   describe(`in an image whose sh is ${sh}`, {
-    skip: !(pathOf(sh) && pathOf("bash")) && "not installed",
+    skip: unless(`program:${sh}`, "program:bash"),
   }, () => {
     const withBash = () => anImage(sh, "bash");
 

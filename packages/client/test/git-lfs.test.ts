@@ -3,12 +3,12 @@ import { spawnSync } from "node:child_process";
 import { readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
+import { unless } from "../../../test/lib/needs.ts";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { newHome, Project, pathsOf, withEnv } from "./project-folder.ts";
 
 const POINTER = `version https://git-lfs.github.com/spec/v1\noid sha256:${"ab".repeat(32)}\nsize 300000\n`;
 const ATTRIBUTES = "*.bin filter=lfs diff=lfs merge=lfs -text\n";
-const hasLfs = spawnSync("git", ["lfs", "version"]).status === 0;
 
 function commit(project: Project): string {
   project.git("add", ".");
@@ -70,7 +70,7 @@ describe("a pointer of Git LFS", () => {
   });
 
   it("is replaced by its file if git-lfs is installed", {
-    skip: !hasLfs && "git-lfs is not installed",
+    skip: unless("program:git-lfs"),
   }, async () => {
     const home = newHome();
     const project = new Project({ ".gitattributes": ATTRIBUTES, "a.bin": "x".repeat(300_000) });

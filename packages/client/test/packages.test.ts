@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { describe, it } from "node:test";
+import { unless } from "../../../test/lib/needs.ts";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { indexHostsOf } from "../src/node/package-index.ts";
 import { projectFiles } from "../src/node/project-files.ts";
@@ -197,7 +198,7 @@ describe("the hosts of a setup", () => {
       assert.deepEqual(await networkOf(python), ["mirror.example.org"], python);
   });
 
-  it("come from this machine's pip, if it has one", async () => {
+  it("come from this machine's pip, if it has one", { skip: unless("pip") }, async () => {
     const hosts = (await indexHostsOf(process.env)) ?? [];
     const help = execFileSync("python3", ["-I", "-m", "pip", "--isolated", "install", "--help"], {
       env: { ...process.env, PIP_CONFIG_FILE: "/dev/null" },

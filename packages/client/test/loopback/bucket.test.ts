@@ -7,6 +7,7 @@ import {
   parseTaskFile,
   remoteInputsSchema,
 } from "@dekuper/protocol";
+import { unless } from "../../../../test/lib/needs.ts";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { encodeKey } from "../../src/node/bucket/address.ts";
 import { Bucket, placeOf } from "../../src/node/bucket/bucket.ts";
@@ -14,13 +15,17 @@ import { checkTarget, copyResult } from "../../src/node/results.ts";
 import { fetchedInputsOf } from "../../src/node/sources/fetched-inputs.ts";
 import { type S3Server, startS3 } from "../s3-server.ts";
 
-const s3 = await startS3();
-after(() => s3.close());
+const skip = unless("python-venv");
+let s3: S3Server;
+if (!skip) {
+  s3 = await startS3();
+  after(() => s3.close());
+}
 
 const read = (inputs: string, env: S3Server["env"]) =>
   fetchedInputsOf({ file: parseTaskFile(`name: a\nresources: { duration: 1h }\ninputs: ${inputs}\n`), env });
 
-describe("inputs from a bucket", () => {
+describe("inputs from a bucket", { skip }, () => {
   before(async () => {
     await s3.request("/my-data", { method: "PUT" });
     for (const path of [
@@ -113,7 +118,7 @@ it("a bucket of AWS is asked in its own region", async () => {
   assert.equal(await place("my.data"), "https://s3.eu-north-1.amazonaws.com/my.data");
 });
 
-it("a result is copied into a bucket, a large file in parts", async () => {
+it("a result is copied into a bucket, a large file in parts", { skip }, async () => {
   const large = Buffer.alloc(40 * 2 ** 20, "0123456789");
   const folder = scratchFolder({
     "output/sub/a b+ü.bin": large,
@@ -142,7 +147,7 @@ it("a result is copied into a bucket, a large file in parts", async () => {
   await checkTarget("s3://mine/new", s3.env);
 });
 
-it("a listing has all files, whatever their names are", async () => {
+it("a listing has all files, whatever their names are", { skip }, async () => {
   await s3.request("/songs", { method: "PUT" });
   const keys = Array.from({ length: 3 }, (_, at) => `R&B men's <+%>/${`${at}`.padStart(4, "0")}`);
   for (const key of keys) await s3.request(`/songs/${encodeKey(key)}`, { method: "PUT", body: "x" });
@@ -153,7 +158,7 @@ it("a listing has all files, whatever their names are", async () => {
   );
 });
 
-it("a bucket that everyone can read gets the logs only if the task file asks", async () => {
+it("a bucket that everyone can read gets the logs only if the task file asks", { skip }, async () => {
   const Statement = [
     { Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: "arn:aws:s3:::shown/*" },
   ];
