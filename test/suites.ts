@@ -127,7 +127,8 @@ const inGo: readonly Suite[] = [
     needs: ["go", "python-venv", "program:shellcheck"],
     inputs: everything,
   }),
-  { ...goTests("programs in pods"), needs: ["go"] },
+  // The linters and the race tests run vet, which on a new machine analyses the whole standard library.
+  { ...goTests("programs in pods", "-vet=off"), needs: ["go"] },
   {
     ...goTests("data races in pods", "-race"),
     tier: "slow",

@@ -1,8 +1,18 @@
-/** `node main.ts FIRST LAST [FAULT] [managed]` plays the histories of these seeds until one fails, and prints a `Report`. */
+/** `node main.ts REQUEST` plays histories until one fails, and prints a `Report`. Both are JSON. */
 import { MISSING_GUARDS } from "./managed/missing-guards.ts";
 import { OLD_FAULTS } from "./old-faults.ts";
 import { CHEAP_CRYPTOGRAPHY, MODELLED_LISTS, withPatches } from "./patches.ts";
 import type { Violation } from "./world.ts";
+
+export interface Request {
+  readonly first: number;
+  readonly last: number;
+  /** An old fault or a missing guard to put into the source. */
+  readonly fault?: string;
+  readonly isManaged?: boolean;
+  /** Stops before `last` once this seed is played and these goals are reached. */
+  readonly enough?: { readonly seed: number; readonly goals: readonly string[] };
+}
 
 export interface Report {
   /** The last history that was played. */
@@ -13,7 +23,7 @@ export interface Report {
   readonly reached: readonly string[];
 }
 
-const [first, last, fault = "", isManaged] = process.argv.slice(2);
+const { first, last, fault = "", isManaged, enough }: Request = JSON.parse(process.argv[2] ?? "");
 const patches = CHEAP_CRYPTOGRAPHY.concat(
   isManaged ? MODELLED_LISTS : [],
   OLD_FAULTS[fault] ?? MISSING_GUARDS[fault] ?? [],
@@ -23,10 +33,11 @@ const { playHistory } = await withPatches(patches, () =>
 );
 if (first !== last) Error.stackTraceLimit = 0; // stacks take time, and a replay has them
 const reached = new Set<string>();
-for (let seed = Number(first); ; seed++) {
+for (let seed = first; ; seed++) {
   const { lines, violation, reached: own } = await playHistory(seed);
   for (const one of own) reached.add(one);
-  if (violation === undefined && seed < Number(last)) continue;
+  const isEnough = enough && seed >= enough.seed && enough.goals.every((goal) => reached.has(goal));
+  if (violation === undefined && seed < last && !isEnough) continue;
   console.log(JSON.stringify({ seed, lines, violation, reached: [...reached] } satisfies Report));
   break;
 }

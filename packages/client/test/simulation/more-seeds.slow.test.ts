@@ -15,6 +15,6 @@ describe("managed runs in a simulation", () => {
 
   for (const fault of Object.keys(MISSING_GUARDS))
     it(`break one when ${fault}`, async () => {
-      assert.ok((await play(1, BATCH, fault, true)).violation);
+      assert.ok((await play({ first: 1, last: BATCH, fault, isManaged: true })).violation);
     });
 });

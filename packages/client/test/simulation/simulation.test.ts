@@ -1,12 +1,20 @@
 /** `SEEDS=97` prints one history, and `SEEDS=1-20000` plays these in the place of all tests. With `MANAGED=1`, they are those of managed runs. */
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
+import { describe, it, type TestContext } from "node:test";
+import { sized } from "../../../../test/kit/sizes.ts";
 import { GOALS, MANAGED_GOALS, missed } from "./goals.ts";
 import { OLD_FAULTS } from "./old-faults.ts";
 import { BATCH, play, playAll, requireKept } from "./play.ts";
 
-const HISTORIES = 500;
-const MANAGED_HISTORIES = 300;
+const HISTORIES = sized(100, 500);
+
+/** Plays that many histories, and more until all goals are reached. */
+async function playUntil(t: TestContext, goals: readonly string[], isManaged = false): Promise<void> {
+  const report = await play({ first: 1, last: BATCH, isManaged, enough: { seed: HISTORIES, goals } });
+  requireKept(report, isManaged);
+  assert.deepEqual(missed(goals, [report]), []);
+  t.diagnostic(`${report.seed} histories`);
+}
 
 describe("the supervisor in a simulation", () => {
   const { SEEDS, MANAGED } = process.env;
@@ -19,23 +27,23 @@ describe("the supervisor in a simulation", () => {
     return;
   }
 
-  it(`keeps its promises in ${HISTORIES} histories, which have every event and phase`, async () => {
+  it(`keeps its promises in at least ${HISTORIES} histories, which have every event and phase`, async (t) => {
     const goals = GOALS.filter((goal) => !goal.startsWith("crash"));
-    assert.deepEqual(missed(goals, await playAll(1, HISTORIES)), []);
+    await playUntil(t, goals);
   });
 
   it("has the same history for a seed, whether or not others were played before", async () => {
-    const { seed, lines } = await play(1, 30);
-    assert.deepEqual((await play(seed, seed)).lines, lines);
+    const { seed, lines } = await play({ first: 1, last: 30 });
+    assert.deepEqual((await play({ first: seed, last: seed })).lines, lines);
   });
 
-  it(`keeps them for managed runs in ${MANAGED_HISTORIES} histories, in which controllers crash, restart and are lost`, async () => {
-    assert.deepEqual(missed(MANAGED_GOALS, await playAll(1, MANAGED_HISTORIES, true)), []);
+  it(`keeps them for managed runs in at least ${HISTORIES} histories, in which controllers crash, restart and are lost`, async (t) => {
+    await playUntil(t, MANAGED_GOALS, true);
   });
 
   for (const [fault, { breaks }] of Object.entries(OLD_FAULTS))
     it(`breaks "${breaks}" when ${fault}`, async () => {
-      const report = await play(1, BATCH, fault);
+      const report = await play({ first: 1, last: BATCH, fault });
       assert.equal(report.violation?.invariant, breaks);
       assert.throws(() => requireKept(report), new RegExp(`SEEDS=${report.seed} `));
     });
