@@ -153,23 +153,31 @@ export async function describeTogether(release: Release): Promise<void> {
         assertOffers(release, "json-two-providers", await twoProvidersTour(market, checkout));
       });
 
-      it("the new command follows a run that the released one started, and hires nobody", async () => {
-        const user = await market.user(released);
-        user.write({ "data.txt": "unchanged\n" });
-        const file = user.task("begun", COUNTING, { env: ["TOKEN"], inputs: ["data.txt"] });
-        const first = user.start("run", file, "--yes", "--to", "begun");
-        await first.until(/^step 2$/m);
-        first.child.kill("SIGINT");
-        await first.ended;
-        user.command = checkout.command;
-        const second = user.start("run", file, "--yes");
-        await second.until(/^step 3$/m);
-        assert.match(second.stderr(), /Reattaching to run/);
-        assert.equal((await user.json<unknown[]>("list")).length, 1, second.stderr());
-        await endCounting(user, "begun");
-        await second.output();
-        assert.equal(user.read("begun/log"), countedTo(user.read("begun/output/steps")));
-      });
+      // Since 0.3.0, Ctrl-C leaves a supervisor in the background.
+      const interruptions: readonly [NodeJS.Signals, RegExp][] = ["0.1.0", "0.2.0"].includes(release.version)
+        ? [["SIGINT", /Reattaching to run/]]
+        : [
+            ["SIGKILL", /Reattaching to run/],
+            ["SIGINT", /Following run \w+ beside another process/],
+          ];
+      for (const [signal, message] of interruptions)
+        it(`the new command follows a run that the released one left at ${signal}, and hires nobody`, async () => {
+          const user = await market.user(released);
+          user.write({ "data.txt": "unchanged\n" });
+          const file = user.task("begun", COUNTING, { env: ["TOKEN"], inputs: ["data.txt"] });
+          const first = user.start("run", file, "--yes", "--to", "begun");
+          await first.until(/^step 2$/m);
+          first.child.kill(signal);
+          await first.ended;
+          user.command = checkout.command;
+          const second = user.start("run", file, "--yes");
+          await second.until(/^step 3$/m);
+          assert.match(second.stderr(), message);
+          assert.equal((await user.json<unknown[]>("list")).length, 1, second.stderr());
+          await endCounting(user, "begun");
+          await second.output();
+          assert.equal(user.read("begun/log"), countedTo(user.read("begun/output/steps")));
+        });
 
       itAtFirstRelease(
         "the new command asks for an upgrade before any order, if a run needs its saved files back",
