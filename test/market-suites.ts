@@ -108,8 +108,6 @@ export const marketSuites: readonly Suite[] = [
       torch: { tier: "ci" },
       losses: { needs: lightPods },
       moves: { needs: [...isolatedLightPods, "program:script"] },
-      "next-run": { needs: isolatedLightPods },
-      volumes: { needs: lightPods },
       packages: { needs: ["root", "images"] },
       "torch-versions": { needs: ["conda"] },
     },
@@ -170,7 +168,7 @@ export const marketSuites: readonly Suite[] = [
   eachFile({
     group: "managed",
     files: ["test/managed/*.test.ts"],
-    needs: [...isolatedLightPods, "python"],
+    needs: [...realPods, "python"],
     inputs: network,
   }),
   eachFile(

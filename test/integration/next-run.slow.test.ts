@@ -4,7 +4,7 @@ import { TestMarket } from "../kit/market.ts";
 import { testKeptMachine, testNextRun } from "./next-run.ts";
 import { testSplitOnKeptMachine } from "./split.ts";
 
-const network = await TestMarket.open({ mode: "light" });
+const network = await TestMarket.open();
 after(() => network[Symbol.asyncDispose]());
 const [first, second] = network.record.providers;
 assert.ok(first && second);

@@ -1,4 +1,4 @@
-/** Small shell tasks. They name folders by their variables, so they also run where pods are plain processes. */
+/** Small shell tasks. They also run where pods are plain processes. */
 
 export type TaskFields = Readonly<Record<string, unknown>> & { readonly resources?: object | undefined };
 
