@@ -2,14 +2,18 @@ package sealed
 
 import (
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 )
 
+// More than the parts that are read ahead, of which there is one for each core and one to spare.
+var modelBytes = (runtime.GOMAXPROCS(0) + 3) * MaxPart
+
 // saveTwice takes a checkpoint of a large model and its step, while `next` saves again.
 func saveTwice(t *testing.T, spare string, next func(b *box)) (*box, sent) {
 	b := newBox(t)
-	b.write("model.pt", strings.Repeat("1", 100<<20)) // More than the parts that are read ahead.
+	b.write("model.pt", strings.Repeat("1", modelBytes))
 	b.write("step.pt", "1")
 	folder := NewFolder(b.dir, true)
 	folder.Spare = spare
@@ -20,7 +24,7 @@ func saveTwice(t *testing.T, spare string, next func(b *box)) (*box, sent) {
 }
 
 func inPlace(b *box) {
-	b.rewrite("model.pt", strings.Repeat("2", 100<<20))
+	b.rewrite("model.pt", strings.Repeat("2", modelBytes))
 	b.rewrite("step.pt", "2")
 }
 
@@ -44,7 +48,7 @@ func TestASaveThatComesDuringACopyLeavesTheCopyWhole(t *testing.T) {
 			b.openWhole(got.root)
 			model, _ := os.ReadFile(b.to + "/model.pt")
 			step, _ := os.ReadFile(b.to + "/step.pt")
-			if ones := strings.Count(string(model), "1"); ones != 100<<20 || string(step) != "1" {
+			if ones := strings.Count(string(model), "1"); ones != modelBytes || string(step) != "1" {
 				t.Errorf("got %d bytes of the first model, and the step %q", ones, step)
 			}
 			if left, _ := os.ReadDir(spare); len(left) > 0 {
