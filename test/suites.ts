@@ -161,7 +161,7 @@ const units: readonly Suite[] = [
     inputs: [...network, ...frontend, "test/releases", "package.json"],
   }),
   inOneProcess({ name: "protocol", files: ["packages/protocol/test/*.test.ts"], inputs: protocol }),
-  isolated({
+  inOneProcess({
     name: "app without a browser",
     files: [`frontend/test/!(${BROWSER_TESTS}).test.ts`],
     needs: ["contracts"],
@@ -173,13 +173,13 @@ const units: readonly Suite[] = [
     needs: ["contracts"],
     inputs: network,
   }),
-  isolated({
+  inOneProcess({
     name: "benchmarks",
     files: ["bench/test/!(*.slow).test.ts"],
     needs: ["contracts"],
     inputs: [...network, "bench", "docs/benchmarks.md"],
   }),
-  isolated({ name: "kubernetes", files: ["devnet/kubernetes/test/*.test.ts"], inputs: kubernetes }),
+  inOneProcess({ name: "kubernetes", files: ["devnet/kubernetes/test/*.test.ts"], inputs: kubernetes }),
 ].flat();
 
 const ofContracts: readonly Suite[] = [
@@ -231,7 +231,7 @@ const checks: readonly Suite[] = [
     group: "lint",
     name: "the repository's own rules",
     files: ["test/docs/*.test.ts"],
-    concurrency: 2,
+    flags: ["--test-isolation=none"],
     inputs: everything,
   }),
   check("generated", "generated files are fresh", ["node", "scripts/generate.ts", "--check"], everything, [
