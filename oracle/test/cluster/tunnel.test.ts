@@ -5,9 +5,12 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { it } from "node:test";
 import { TLSSocket } from "node:tls";
+import { unless } from "../../../test/lib/needs.ts";
 import { openTunnel } from "../../src/cluster/agents/tunnel.ts";
 
-it("the tunnel's token goes only to the certificate that the agent has named", async (t) => {
+it("the tunnel's token goes only to the certificate that the agent has named", {
+  skip: unless("program:openssl"),
+}, async (t) => {
   const request = "req -x509 -newkey ed25519 -nodes -subj /CN=agent -keyout - -out -".split(" ");
   const pem = execFileSync("openssl", request, { encoding: "utf8", stdio: "pipe" });
   const heard: Promise<string>[] = [];

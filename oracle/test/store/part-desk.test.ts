@@ -10,6 +10,7 @@ import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { openPartLine } from "@dekuper/client/node";
 import { type AnswerOf, DekuperError, MAX_SEALED_BYTES } from "@dekuper/protocol";
 import { type Address, getAddress } from "viem";
+import { unless } from "../../../test/lib/needs.ts";
 import { openPartDesk } from "../../src/peer/part-desk.ts";
 import type { ReadPolicy } from "../../src/peer/peer.ts";
 import { readableBy } from "../../src/store/pins.ts";
@@ -132,7 +133,9 @@ describe("the part server", () => {
     await assert.rejects(server.access(poor), { code: "INSUFFICIENT_FUNDS" });
   });
 
-  it("is not replaced by another server, whatever certificate that has", async (t) => {
+  it("is not replaced by another server, whatever certificate that has", {
+    skip: unless("program:openssl"),
+  }, async (t) => {
     const options = [
       "-newkey",
       "ec",

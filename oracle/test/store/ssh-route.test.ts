@@ -10,6 +10,7 @@ import { createSecureContext, TLSSocket } from "node:tls";
 import { connectSsh, type SshStreams } from "@dekuper/client/node";
 import type { AnswerOf } from "@dekuper/protocol";
 import { BEHIND, setProxy, startProxy } from "../../../packages/client/test/connect-proxy.ts";
+import { unless } from "../../../test/lib/needs.ts";
 import { openPartDesk } from "../../src/peer/part-desk.ts";
 import type { ReadPolicy } from "../../src/peer/peer.ts";
 import { address } from "../journal/builders.ts";
@@ -17,8 +18,9 @@ import { aStore } from "../stores.ts";
 import { until } from "../until.ts";
 
 const request = "req -x509 -newkey ed25519 -nodes -subj /CN=agent -keyout - -out -".split(" ");
-const pem = execFileSync("openssl", request, { encoding: "utf8", stdio: "pipe" });
-const keys = { certificate: new X509Certificate(pem).raw.toString("base64"), token: "secret" };
+const skip = unless("program:openssl");
+const pem = skip ? "" : execFileSync("openssl", request, { encoding: "utf8", stdio: "pipe" });
+const keys = { certificate: pem && new X509Certificate(pem).raw.toString("base64"), token: "secret" };
 const GREETING = "SSH-2.0-echo\r\n";
 
 /** An agent whose sshd echoes. `tokens` has an entry for each connection. */
@@ -51,7 +53,7 @@ async function aPod(t: TestContext) {
   return { at: `127.0.0.1:${(server.address() as AddressInfo).port}`, tokens, end };
 }
 
-describe("ssh through the part server", () => {
+describe("ssh through the part server", { skip }, () => {
   let counted: number;
   let desk: Awaited<ReturnType<typeof openPartDesk>>;
   beforeEach(async (t) => {
