@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { describe, it } from "node:test";
+import { unless } from "../../test/lib/needs.ts";
 import { configFolder, stateFolder } from "../src/folders.ts";
 import { identify, isAlive } from "../src/processes.ts";
 
@@ -33,7 +34,7 @@ describe("a process", () => {
     assert.equal(isAlive(identity), false);
   });
 
-  it("is found by ps where there is no /proc", () => {
+  it("is found by ps where there is no /proc", { skip: unless("program:ps") }, () => {
     const found = identify(process.pid, "darwin");
     assert.match(found?.startedAt ?? "", /^\w{3} \w{3} +\d+ \d\d:\d\d:\d\d \d{4}$/);
     assert.deepEqual(identify(process.pid, "darwin"), found);

@@ -38,7 +38,8 @@ export function goOutcomes(output: string): TestOutcome[] {
     const [, indent, word, name = "", time] =
       /^( *)--- (PASS|FAIL|SKIP): (\S+) \(([\d.]+)s\)$/.exec(line) ?? [];
     const [seconds, reason] = [Number(time), lastMessages.get(name)];
-    if (word === "SKIP") tests.push({ name, state: "skipped", seconds, ...(reason && { reason }) });
+    if (word === "SKIP")
+      tests.push({ name, state: "skipped", seconds, ...(reason && { name: `${name} (${reason})`, reason }) });
     else if (indent === "") tests.push({ name, state: word === "PASS" ? "passed" : "failed", seconds });
   }
   return tests;

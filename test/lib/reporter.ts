@@ -3,6 +3,9 @@ import { relative } from "node:path";
 import type { TestEvent } from "node:test/reporters";
 import type { TestOutcome } from "./outcomes.ts";
 
+/** Tests in the same process may change the working folder. */
+const START_FOLDER = process.cwd();
+
 export default async function* report(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
   for await (const event of events) {
     if (event.type !== "test:pass" && event.type !== "test:fail") continue;
@@ -14,7 +17,7 @@ export default async function* report(events: AsyncIterable<TestEvent>): AsyncGe
     // Node reports nothing of the tests in a skipped `describe`, so that counts as one test.
     if (details.type === "suite" && !isSkipped) continue;
     const outcome: TestOutcome = {
-      name: `${relative("", file)}: ${name}`,
+      name: `${relative(START_FOLDER, file)}: ${name}${typeof skip === "string" ? ` (${skip})` : ""}`,
       state: isSkipped ? "skipped" : event.type === "test:pass" ? "passed" : "failed",
       seconds: details.duration_ms / 1000,
       ...(typeof skip === "string" && { reason: skip }),

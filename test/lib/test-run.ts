@@ -81,7 +81,7 @@ function failUnmetNeeds(result: SuiteResult): SuiteResult {
     failed: result.failed + unmet.length,
     skipped: result.skipped - unmet.length,
     tests: result.tests.map((test) => (unmet.includes(test) ? { ...test, state: "failed" } : test)),
-    report: [result.report, ...unmet.map(({ name, reason }) => `${name}: ${reason}`)].join("\n").trim(),
+    report: [result.report, ...unmet.map(({ name }) => `Could not run: ${name}`)].join("\n").trim(),
   };
 }
 

@@ -121,7 +121,7 @@ describe("the end of a test run", () => {
     assert.equal(summary.split("\n").at(-1), "2 passed, 2 failed, 3 skipped");
     assert.match(
       summary,
-      /1 no reason given\n.*left\sout\n +2 no disk\n.*are\s+left\s+out\n +- TestLeftOut\n/s,
+      /1 no reason given\n.*left\s+out\n +2 no disk\n.*are\s+left\s+out.*- TestLeftOut \(no disk\)\n/s,
     );
     assert.match(summary, /Failed\n.*breaks\n +- TestBreaks\n/s);
     const reports = results.map(({ report }) => report).join("\n");

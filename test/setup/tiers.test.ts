@@ -121,7 +121,7 @@ describe("a need", () => {
     const tests = nodeSuite('it("a", { skip: "needs gcc" }); it("b", { skip: "root reads everything" });');
     const results = await newRunner()([blocked, tests], { isStrict: true });
     assert.equal(totalOf(results), "0 passed, 2 failed, 1 skipped");
-    assert.match(results[1]?.report ?? "", /: a: needs gcc$/);
+    assert.match(results[1]?.report ?? "", /^Could not run: .*: a \(needs gcc\)$/);
   });
 
   it("is prepared first, and not at all for a suite that has passed", async () => {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { unless } from "../../../test/lib/needs.ts";
 import { KubernetesError } from "../src/errors.ts";
 import { endingWithUs, runCommand } from "../src/machine/command.ts";
 import { eventually, processesNaming, runElsewhere } from "./processes.ts";
@@ -17,7 +18,7 @@ describe("a command that ends with us", () => {
     );
   });
 
-  it("ends with all that it has started, if that is wanted", async (t) => {
+  it("ends with all that it has started, if that is wanted", { skip: unless("root") }, async (t) => {
     const name = `sleep 98765${process.pid}`;
     const parent = runElsewhere(`import { runCommand } from "./machine/command.ts";
       await runCommand("sh", ["-c", "${name} & wait"], { endsWholeWithUs: true });`);
