@@ -16,6 +16,7 @@ export interface Part {
 }
 
 const MEASURES: Readonly<Record<string, Part["measure"]>> = {
+  start: async () => (await import("./start.ts")).measureStart(),
   latency: async ({ runs }) => (await import("./latency.ts")).measureLatency(runs),
   loop: async ({ runs }) => (await import("./loop.ts")).measureLoop(runs),
   app: async () => (await import("./app.ts")).measureApp(),
