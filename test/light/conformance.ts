@@ -1,6 +1,7 @@
 /** What the daemon and a task can rely on in every kind of local cluster. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { processesWithArguments } from "@dekuper/kubernetes/processes";
 import { LOCAL_MARKET } from "@dekuper/protocol";
 import { loadKubeconfig } from "../../oracle/src/cluster/api/kubeconfig.ts";
 import { KubernetesApi, type WireJob, type WirePod } from "../../oracle/src/cluster/api/kubernetes-api.ts";
@@ -24,7 +25,7 @@ const ASK_CHAIN = `const body = '{"jsonrpc":"2.0","id":1,"method":"eth_chainId"}
 for (const url of process.argv.slice(2))
   console.log(await fetch(url, { method: "POST", headers: { "content-type": "application/json" }, body }).then((it) => it.text(), () => "refused"));`;
 
-export function testConformance(market: TestMarket) {
+export async function testConformance(market: TestMarket) {
   const api = new KubernetesApi(loadKubeconfig(market.provider(0).kubeconfig), 120_000);
   const { signal } = new AbortController();
   const podsIn = (namespace: string) => api.list<WirePod>(`/api/v1/namespaces/${namespace}/pods`, {}, signal);
@@ -34,7 +35,7 @@ export function testConformance(market: TestMarket) {
       ({ status }) => status === 404,
     );
 
-  return describe("a local cluster", { concurrency: 3 }, () => {
+  await describe("a local cluster", { concurrency: 3 }, () => {
     it("creates, selects, patches and deletes objects, and refuses stale writes", async () => {
       const namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name: "conformance" } };
       const leases = "/apis/coordination.k8s.io/v1/namespaces/conformance/leases";
@@ -103,26 +104,6 @@ export function testConformance(market: TestMarket) {
       assert.deepEqual(Object.fromEntries(output), { pod: "same\n", "worker-1/pod": "new\n" }, log);
     });
 
-    it("lets a deleted pod use its grace period, and holds its replacement until the GPUs are free", async () => {
-      const script = `[ "$ATTEMPT" = 1 ] || exit 0; trap '' TERM; echo waits; ${HOLD}`;
-      const run = await market.start({ script, resources: { gpu: 5 }, more: { grace: "2m" } });
-      await market.untilLogged(run, "waits");
-      const namespace = namespaceOf({ ...run, index: 0 });
-      const [first] = await podsIn(namespace);
-      const path = `/api/v1/namespaces/${namespace}/pods/${first?.metadata?.name}`;
-      await api.delete(path, undefined, signal, 600);
-      const { message } = await until("a pod that waits", async () =>
-        (await podsIn(namespace))
-          .flatMap(({ status }) => status?.conditions ?? [])
-          .find(({ reason }) => reason === "Unschedulable"),
-      );
-      assert.match(message ?? "", /Insufficient nvidia\.com\/gpu/);
-      const { metadata, status } = await api.get<WirePod>(path, signal);
-      assert.deepEqual([metadata?.deletionGracePeriodSeconds, status?.phase], [600, "Running"]);
-      await api.delete(path, undefined, signal, 1);
-      assert.equal((await market.result(run)).statement.exitCode, 0);
-    });
-
     it("ends the pods of a Job at its deadline", async () => {
       const run = await market.start({ script: `echo waits; ${HOLD}` });
       await market.untilLogged(run, "waits");
@@ -145,5 +126,32 @@ export function testConformance(market: TestMarket) {
       assert.match(log, /"result":"0x7a69"/);
       assert.match(log, /unlisted\.invalid is not in the task's network/);
     });
+  });
+
+  // Alone, because a daemon takes no order while a pod waits for room.
+  await it("lets a deleted pod use its grace period, and holds its replacement until the GPUs are free", async () => {
+    const seconds = 900 + Math.random();
+    const script = `[ "$ATTEMPT" = 1 ] || exit 0; trap '' TERM; echo waits; /bin/sleep ${seconds}`;
+    const run = await market.start({ script, resources: { gpu: 5 }, more: { grace: "2m" } });
+    await market.untilLogged(run, "waits");
+    const namespace = namespaceOf({ ...run, index: 0 });
+    const [first] = await podsIn(namespace);
+    const path = `/api/v1/namespaces/${namespace}/pods/${first?.metadata?.name}`;
+    await api.delete(path, undefined, signal, 600);
+    const { message } = await until("a pod that waits", async () =>
+      (await podsIn(namespace))
+        .flatMap(({ status }) => status?.conditions ?? [])
+        .find(({ reason }) => reason === "Unschedulable"),
+    );
+    assert.match(message ?? "", /Insufficient nvidia\.com\/gpu/);
+    const { metadata, status } = await api.get<WirePod>(path, signal);
+    assert.deepEqual([metadata?.deletionGracePeriodSeconds, status?.phase], [600, "Running"]);
+    // A terminating pod opens no shell, so the test ends the task's process from outside.
+    const [sleeper = assert.fail("SIGTERM ended the task")] = processesWithArguments([
+      "/bin/sleep",
+      `${seconds}`,
+    ]);
+    process.kill(sleeper, "SIGKILL");
+    assert.equal((await market.result(run)).statement.exitCode, 0);
   });
 }

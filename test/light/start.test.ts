@@ -4,11 +4,12 @@ import { rmSync } from "node:fs";
 import { it } from "node:test";
 import { launchBrowser, newProfile } from "../../frontend/test/browser.ts";
 import { button, endOfRun, openDraft, RUN, runDraft } from "../../frontend/test/task-path.ts";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { User } from "../kit/user.ts";
 import { leftOf } from "../lib/leftovers.ts";
 
 it("dekuper start --light", async (t) => {
-  const user = new User({ env: { DEKUPER_LIGHT_ISOLATION: "none" } });
+  const user = new User({ env: { DEKUPER_LIGHT_ISOLATION: "none", XDG_CONFIG_HOME: scratchFolder() } });
   const start = user.start("start", "--light", "--providers", "1");
   t.after(async () => {
     start.child.kill();
