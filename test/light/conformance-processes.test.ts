@@ -18,11 +18,15 @@ it("a light cluster with plain processes", async (t) => {
     market.user.start("plan", market.user.task("plan", "sh job.sh", { inputs: ["job.sh"], ...fields }));
   market.user.write({ "job.sh": "echo 1 > /output/result" });
   await t.test("says in the plan that a task is not isolated, and what in it will not work", async () => {
-    const said = await plan({ setup: "apt-get install -y ffmpeg" }).said();
+    const said = await plan({ setup: "command -v ffmpeg || apt-get install -y ffmpeg" }).said();
     for (const warning of [/The task is not isolated/, /A script names \/output/, /for apt to install/])
       assert.match(said, warning);
   });
-  await t.test("refuses a task that needs namespaces", async () => {
+  await t.test("refuses a task that needs apt or namespaces", async () => {
+    assert.match(
+      await plan({ setup: "apt-get update && apt-get install -y ffmpeg" }).said(1),
+      /setup: .* for apt/,
+    );
     assert.match(await plan({ providers: 2, workers: 2 }).said(1), /because it has no user namespaces/);
     assert.match(
       await plan({ resources: { isolation: "user-namespace" } }).said(1),

@@ -7,6 +7,7 @@ import { DekuperError, parseProviders } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { CommandContext } from "../../../cli/src/context.ts";
 import { stateFolder } from "../../../cli/src/folders.ts";
+import { quoted } from "../../../cli/src/invocation.ts";
 import { LOCAL, usedMarket } from "../../../cli/src/market/known-markets.ts";
 import { readFigures } from "../../../cli/src/output/figures.ts";
 import { printFields, printTable } from "../../../cli/src/output/table.ts";
@@ -16,6 +17,7 @@ import type { Answer, Handler } from "../../../cli/src/run.ts";
 import { besideDappBuild, startDapp } from "./dapp.ts";
 import { printDemo } from "./demo/page.ts";
 import { runDemo, type Sample, samples } from "./demo/run.ts";
+import { repositoryRoot } from "./deploy.ts";
 import { stopNetwork } from "./down.ts";
 import { describeMode, type ModeFlags, modeOf, requireMode } from "./mode.ts";
 import { privateHostsOf, requirePrivateHosts } from "./private-hosts.ts";
@@ -41,6 +43,7 @@ export const up: Handler<PartOptions & { dapp?: boolean }> = async (context, _, 
   if (isRunning) {
     requirePrivateHosts(state.load()?.providers ?? [], plan.hosts ?? {});
     requireMode(options, state.require().network.light);
+    progress.detail("this market runs already; to change it, run `dekuper down` first");
   } else {
     await startNetwork(plan);
     if (context.signal.aborted) await stopNetwork(state, progress);
@@ -126,6 +129,9 @@ export const startUntilInterrupted: Handler<PartOptions> = async (context, _, op
       runDemo(state, { sample: "train", progress, signal }),
     ]);
     printDemo(out, result, await readFigures(result.outputPath));
+    out.line(
+      `\nFor the command, type this in another terminal:\nalias dekuper=${quoted(quoted(join(repositoryRoot, "cli/bin/dekuper.mjs")))}`,
+    );
     out.line(`\nOpen ${url}\nCtrl-C stops everything.`);
   } catch (error) {
     ended.abort();
@@ -183,10 +189,15 @@ function describe(state: NetworkState): Answer {
         ["app", dappUrl],
       ]);
       warnOfOtherMarket(out, state);
-      if (isRunning) out.next("dekuper run examples/hello/task.yaml", "dekuper down");
+      if (isRunning) out.next(`dekuper run ${quoted(helloTask())}`, "dekuper down");
       else out.next("dekuper down");
     },
   };
+}
+
+function helloTask(): string {
+  const path = "examples/hello/task.yaml";
+  return existsSync(path) ? path : join(repositoryRoot, path);
 }
 
 /** Tasks that the user means for the local market must not cost money elsewhere. */

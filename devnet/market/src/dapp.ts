@@ -58,9 +58,16 @@ export async function besideDappBuild(
 ): Promise<void> {
   const failed = new AbortController();
   const until = AbortSignal.any([failed.signal, ...(signal ? [signal] : [])]);
-  const built = buildDapp(progress, until).catch(() => undefined);
+  let isBuilt = false;
+  const built = buildDapp(progress, until).then(
+    () => {
+      isBuilt = true;
+    },
+    () => undefined,
+  );
   try {
     await start();
+    if (!isBuilt) progress.step("waiting for the app's build");
   } catch (error) {
     failed.abort();
     throw error;

@@ -79,7 +79,7 @@ export async function startProvider(options: {
     one.name.localeCompare(other.name, "en", { numeric: true });
   state.update((record) => ({ ...record, providers: [...record.providers, provider].sort(byName) }));
   await startDaemon(state, provider, { signal, command: cluster.command });
-  progress.done(`${name}: node ${operator.address} takes orders`);
+  progress.done(`${name}: ${operator.address} takes orders`);
 }
 
 interface DaemonOptions {

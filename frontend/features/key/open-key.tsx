@@ -13,7 +13,11 @@ export function OpenKey({ onKey }: { onKey: (opened: SignedIn, secrecy: Secrecy)
   return (
     <>
       <WalletConnection
-        lead="A wallet gives you the same key in any browser. It signs messages for that, which moves no money. A contract wallet, such as Safe, needs a key file instead."
+        lead={
+          market.network.light
+            ? "This local market runs code as you, so it takes orders only from its test account."
+            : "A wallet gives you the same key in any browser. It signs messages for that, which moves no money. A contract wallet, such as Safe, needs a key file instead."
+        }
         onWallet={async (wallet) => {
           const opened = await keyOfWallet(market, wallet, isReleased);
           onKey(opened, opened.isExposed ? "exposed" : "secret");

@@ -78,9 +78,7 @@ function SignIn({ onUnrecoverable }: { onUnrecoverable: () => void }) {
         that you add.
       </p>
       <SignedOutKeys />
-      {light ? (
-        <p>This local market runs code as you, so it takes orders only from its test account.</p>
-      ) : (
+      {!light && (
         <>
           {" "}
           <Button size="large" variant={signedOut.length === 0 ? "primary" : "secondary"} onClick={start}>

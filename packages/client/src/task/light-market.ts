@@ -3,6 +3,8 @@ import { DekuperError, type Network, type TaskSpec } from "@dekuper/protocol";
 import type { TaskWarning } from "./warning.ts";
 
 const WITH_KUBERNETES = "start the market with --kubernetes, which needs Debian and root";
+/** A line that is not indented, as in a branch, and has no fallback. */
+const ALWAYS_CALLS_APT = /^(sudo )?apt(-get)? [^|\n]*\binstall\b[^|\n]*$/m;
 
 /** Throws `IMAGE_INVALID` if a light market would have to pull this image. */
 export function requireAvailableImage(image: string, { light, images }: Network): void {
@@ -30,11 +32,12 @@ export function reviewForLightMarket(
   requireAvailableImage(spec.image, network);
   const warnings: TaskWarning[] = [];
   const shellText = [spec.setup ?? "", spec.command.join(" ")].join("\n");
+  const noApt = "a light market has no system of its own for apt to install into.";
+  const hint = `Tasks see the programs in your /usr. For others, ${WITH_KUBERNETES}.`;
+  if (ALWAYS_CALLS_APT.test(spec.setup ?? ""))
+    throw new DekuperError("TASK_FILE_INVALID", `setup: ${noApt}`, { details: { field: "setup" }, hint });
   if (/\bapt(-get)? .*\binstall\b/.test(shellText))
-    warnings.push({
-      kind: "no-apt",
-      message: `A light market has no system of its own for apt to install into. Use pip or conda, or ${WITH_KUBERNETES}.`,
-    });
+    warnings.push({ kind: "no-apt", message: `The task may call apt, but ${noApt} ${hint}` });
   if (network.light === "namespaces") return warnings;
 
   if (spec.providers !== undefined)
