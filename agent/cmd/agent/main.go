@@ -25,6 +25,8 @@ import (
 const usage = "usage: agent init | run | serve | connect | rsh HOST COMMAND..."
 
 func main() {
+	executable, _ := os.Executable()
+	unconfined.IgnoreInContainer(os.Getpid(), executable)
 	root := flag.String("root", cmp.Or(os.Getenv(unconfined.RootVariable), "/"), "folder under which all paths lie")
 	peers := flag.String("peers", ":"+remote.Port, "address where `serve` waits for the agents of the same run")
 	flag.Parse()

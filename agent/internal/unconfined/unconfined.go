@@ -16,6 +16,15 @@ import (
 // RootVariable names the folder of such a pod. It contains no character that a shell would interpret.
 const RootVariable = "DEKUPER_ROOT"
 
+// IgnoreInContainer removes these settings unless the agent really runs from such a folder. A consumer's image can set any
+// variable, and must not lift the limit on processes or move the daemon's socket.
+func IgnoreInContainer(pid int, executable string) {
+	if pid == 1 || executable != os.Getenv(RootVariable)+paths.Root("/").Agent() {
+		_ = os.Unsetenv(RootVariable)
+		_ = os.Unsetenv(proxy.URLVariable)
+	}
+}
+
 // Pod says where the things are that a container has at fixed places.
 type Pod struct {
 	Root       string

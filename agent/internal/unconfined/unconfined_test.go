@@ -2,6 +2,7 @@ package unconfined
 
 import (
 	"maps"
+	"os"
 	"strings"
 	"testing"
 )
@@ -36,5 +37,23 @@ func TestVariablesGetThePodsAddressesAndKeepTheUsersText(t *testing.T) {
 	}
 	if !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestAnImageCannotMakeItsContainerUnconfined(t *testing.T) {
+	for _, c := range []struct {
+		pid                    int
+		executable, root, want string
+	}{
+		{7, "/pod/dekuper/bin/agent", "/pod", "/pod"},
+		{1, "/pod/dekuper/bin/agent", "/pod", ""},
+		{7, "/dekuper/bin/agent", "/output", ""},
+		{7, "/dekuper/bin/agent", "/", ""},
+	} {
+		t.Setenv(RootVariable, c.root)
+		IgnoreInContainer(c.pid, c.executable)
+		if got := os.Getenv(RootVariable); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
 	}
 }
