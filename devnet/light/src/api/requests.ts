@@ -108,7 +108,7 @@ function create(
   if (store.get(resource, namespace, object.metadata.name))
     throw new StatusError(409, "AlreadyExists", `${resource} "${object.metadata.name}" already exists`);
   // As Kubernetes does without user namespaces. The daemon then offers none.
-  if (resource === "pods" && isolation === "processes") delete (object as Pod).spec.hostUsers;
+  if (resource === "pods" && isolation === "processes") delete (object as Partial<Pod>).spec?.hostUsers;
   if (query.has("dryRun")) return object;
   // A daemon sells to a real market only after its self-test, which needs such pods.
   if (resource === "pods")
