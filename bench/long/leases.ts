@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { publicClientOf, type Run } from "@dekuper/client";
 import { isDekuperError, PREPAID_SECONDS, taskRegistryAbi } from "@dekuper/protocol";
-import { passTime } from "../../test/kit/faults.ts";
 import type { Consumer } from "../../test/kit/consumer.ts";
+import { passTime } from "../../test/kit/faults.ts";
 import type { TestMarket } from "../../test/kit/market.ts";
 import { until } from "../../test/kit/until.ts";
 import { DaemonMeter } from "../daemon-meter.ts";

@@ -16,6 +16,7 @@ test("without a name, all benches run", () => {
   assert.deepEqual(
     namesOf(),
     namesOf(
+      "start",
       "latency",
       "loop",
       "app",
