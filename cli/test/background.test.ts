@@ -9,6 +9,16 @@ import { startPublicRpc } from "../../packages/client/test/public-rpc.ts";
 import { startWebhook } from "../../packages/client/test/webhook-server.ts";
 import { MarketFixture } from "./market-fixture.ts";
 
+/** The supervisor deletes its note of an order while a test lists its files. */
+function readUnlessDeleted(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch (error) {
+    assert.equal((error as NodeJS.ErrnoException).code, "ENOENT");
+    return "";
+  }
+}
+
 const market = new MarketFixture();
 const place = (path: string) => join(market.stateDir, path);
 const untilFile = (name: string) => `until [ -e ${place(name)} ]; do sleep 0.1; done`;
@@ -78,7 +88,7 @@ describe("a run's record", () => {
     const stored = () =>
       globSync("runs/**", { cwd: market.stateDir, withFileTypes: true })
         .filter((entry) => entry.isFile() && /\.(json|log)$/.test(entry.name))
-        .map((entry) => readFileSync(join(entry.parentPath, entry.name), "utf8"));
+        .map((entry) => readUnlessDeleted(join(entry.parentPath, entry.name)));
     const sealed = () => stored().filter((text) => /"secrets": ?"0x/.test(text));
     assert.equal(sealed().length, 1);
     for (const secret of [token, url]) assert.ok(!stored().join().includes(secret), secret);
