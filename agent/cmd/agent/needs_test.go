@@ -13,6 +13,7 @@ var probeContainer = sync.OnceValue(func() error {
 
 func requireContainers(t *testing.T) {
 	t.Helper()
+	requireCommand(t, "mount", "command -v mount")
 	if err := probeContainer(); err != nil {
 		t.Skip("needs user namespaces")
 	}
