@@ -8,6 +8,7 @@ import { EXAMPLES } from "../../frontend/features/draft/examples.ts";
 import { writeFiles } from "../../packages/protocol/test/scratch.ts";
 import { followGuide, readmeExamples, runLines } from "../end-to-end/guides.ts";
 import { killWorker } from "../kit/faults.ts";
+import { sized } from "../kit/sizes.ts";
 import { until } from "../kit/until.ts";
 import { consumerAt, type testByCommand } from "./by-command.ts";
 import { INDEX } from "./mirrors.ts";
@@ -27,7 +28,8 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
 
   it("tunes a real model as the README says, then again from the cache and over the loss of its pod", async () => {
     const { env, cwd, dekuper } = await aConsumer("tuning");
-    await runLines(readmeExamples().firstScreen, cwd, env);
+    const DEKUPER_TASK_FLAGS = JSON.stringify({ env: [...VARIABLES, ...sized(["STEPS=10"], [])] });
+    await runLines(readmeExamples().firstScreen, cwd, { ...env, DEKUPER_TASK_FLAGS });
     const [first = ""] = globSync("fine-tune-*", { cwd });
     const logIn = (folder: string) => readFileSync(join(cwd, folder, "log"), "utf8");
     assert.match(logIn(first), /Downloading transformers/);

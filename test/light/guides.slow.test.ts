@@ -1,22 +1,26 @@
-/** The README's first command and the three numbered guides, on both kinds of light market, with the real package index and model. */
+/** The README's first command and the three numbered guides, on a light market, with the real package index and model. */
 import assert from "node:assert/strict";
 import { globSync } from "node:fs";
 import { it } from "node:test";
 import { indexHostsOf } from "../../packages/client/src/node/package-index.ts";
 import { followGuide, readmeExamples, runLines, tutorial } from "../end-to-end/guides.ts";
+import { sized } from "../kit/sizes.ts";
 import { User } from "../kit/user.ts";
 
 /** Behind a package cache, these have private addresses. */
 const HOSTS = ["huggingface.co", ...((await indexHostsOf(process.env)) ?? [])];
+/** Plain processes differ most from real pods, on which other suites follow the same pages. */
+const KINDS = { "plain processes": "none", ...sized({}, { namespaces: "" }) };
+const FEWER_STEPS = sized({ DEKUPER_TASK_FLAGS: JSON.stringify({ env: ["STEPS=10"] }) }, {});
 
-for (const [kind, DEKUPER_LIGHT_ISOLATION] of Object.entries({ namespaces: "", "plain processes": "none" }))
+for (const [kind, DEKUPER_LIGHT_ISOLATION] of Object.entries(KINDS))
   it(`a new user of a light market with ${kind}`, async (t) => {
     const user = new User({ env: { DEKUPER_LIGHT_ISOLATION } });
     t.after(() => user.run("down"));
     assert.match(await user.run("up", "--light", "--private-host", ...HOSTS), new RegExp(`\\(${kind}\\)`));
 
     await t.test("tunes a model with the README's first command", async () => {
-      await runLines(readmeExamples().firstScreen, user.project, user.env);
+      await runLines(readmeExamples().firstScreen, user.project, { ...user.env, ...FEWER_STEPS });
       assert.equal(globSync(user.path("fine-tune-*/output/adapter/adapter_model.safetensors")).length, 1);
     });
 
