@@ -110,6 +110,7 @@ export const marketSuites: readonly Suite[] = [
       moves: { needs: [...isolatedLightPods, "program:script"] },
       packages: { needs: ["root", "images"] },
       "torch-versions": { needs: ["conda"] },
+      volumes: { needs: isolatedLightPods },
     },
   ),
   eachFile({

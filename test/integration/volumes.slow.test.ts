@@ -10,7 +10,7 @@ import { TestMarket } from "../kit/market.ts";
 import { until } from "../kit/until.ts";
 import { foundIn, SHOW, textOf, VolumeUser } from "./volume-user.ts";
 
-const network = await TestMarket.open();
+const network = await TestMarket.open({ mode: "light" });
 after(() => network[Symbol.asyncDispose]());
 const [first, second] = network.record.providers as [LocalProvider, LocalProvider];
 
