@@ -85,11 +85,20 @@ export async function passTime({ state }: Market, seconds: number): Promise<void
 }
 
 /** Deletes a worker's pod without notifying it, like a failing machine. */
-export async function killWorker(market: Consumer, run: Run, rank: number): Promise<void> {
+export const killWorker = (market: Consumer, run: Run, rank: number): Promise<void> =>
+  evictWorker(market, run, rank, 0);
+
+/** Deletes a worker's pod with notice, like a preemption or `kubectl drain`. */
+export async function evictWorker(
+  market: Consumer,
+  run: Run,
+  rank: number,
+  gracePeriodSeconds = 3_600,
+): Promise<void> {
   const place = placeOf(run, rank, workersOf(run));
   const { kubeconfig } = market.providerOf(run, Math.floor(rank / (workersOf(run) / run.leases.length)));
   const { namespace, podName: name } = await podOf(kubeconfig, place.taskId, place.rank);
-  await coreOf(kubeconfig).deleteNamespacedPod({ namespace, name, gracePeriodSeconds: 0 });
+  await coreOf(kubeconfig).deleteNamespacedPod({ namespace, name, gracePeriodSeconds });
 }
 
 /** Lists the processes in real pods. Both arguments are glob patterns: of a cluster's cgroup, and of a pod's UID. */

@@ -6,7 +6,7 @@ import { LOCAL_MARKET } from "@dekuper/protocol";
 import { loadKubeconfig } from "../../oracle/src/cluster/api/kubeconfig.ts";
 import { KubernetesApi, type WireJob, type WirePod } from "../../oracle/src/cluster/api/kubernetes-api.ts";
 import { namespaceOf } from "../../oracle/src/cluster/objects/names.ts";
-import { killWorker } from "../kit/faults.ts";
+import { evictWorker, killWorker } from "../kit/faults.ts";
 import type { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
 import { until } from "../kit/until.ts";
@@ -128,6 +128,21 @@ export async function testConformance(market: TestMarket) {
     });
   });
 
+  await it("restarts all workers from what they saved on SIGTERM, after one pod's eviction", async () => {
+    const script = `files="/checkpoint/rank-$NODE_RANK /output/state work /data/state"
+      [ "$ATTEMPT" = 1 ] || { cat /checkpoint/rank-* /output/state work /data/state > /output/found; exit 0; }
+      trap 'sleep 1; echo last | tee $files; exit 0' TERM
+      echo first | tee $files; echo rank $NODE_RANK waits; sleep 600 & wait`;
+    const { user, session } = await market.consumer();
+    const file = user.task("evicted", script, { workers: 2, volumes: { data: "/data" } });
+    const command = user.start("run", file, "--yes", "--wait", "--to", "got");
+    for (const rank of [0, 1]) await command.until(new RegExp(`rank ${rank} waits`));
+    const [run = assert.fail()] = await session.runs.all();
+    await evictWorker(market, run, 0);
+    await command.output();
+    assert.equal(user.read("got/output/found"), "last\n".repeat(5));
+  });
+
   // Alone, because a daemon takes no order while a pod waits for room.
   await it("lets a deleted pod use its grace period, and holds its replacement until the GPUs are free", async () => {
     const seconds = 900 + Math.random();
@@ -146,7 +161,7 @@ export async function testConformance(market: TestMarket) {
     assert.match(message ?? "", /Insufficient nvidia\.com\/gpu/);
     const { metadata, status } = await api.get<WirePod>(path, signal);
     assert.deepEqual([metadata?.deletionGracePeriodSeconds, status?.phase], [600, "Running"]);
-    // A terminating pod opens no shell, so the test ends the task's process from outside.
+    // A terminating container starts no shell, so the test ends the task's process from outside.
     const [sleeper = assert.fail("SIGTERM ended the task")] = processesWithArguments([
       "/bin/sleep",
       `${seconds}`,

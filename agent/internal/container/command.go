@@ -17,6 +17,9 @@ const (
 
 	// A process that hangs in a driver ignores even SIGKILL. The agent stops waiting for it after this time.
 	killPatience = 5 * time.Second
+
+	// The kubelet signals both containers. The helper gets this long to note the task's open files, and to end the command itself.
+	helperFirst = 2 * time.Second
 )
 
 // Exit codes after a signal, as in a shell.
@@ -53,6 +56,12 @@ func (f *first) run(order Order, standard [3]*os.File, told <-chan struct{}) (ex
 		return exitCodeOf(status)
 	case <-told:
 	case <-f.ends:
+		if order.IsTask {
+			select {
+			case <-told:
+			case <-time.After(helperFirst):
+			}
+		}
 	}
 	end(process, time.Duration(order.GraceSeconds)*time.Second)
 	syscall.Kill(-process, syscall.SIGKILL)

@@ -133,7 +133,7 @@ func (f *first) follow(socket string, commands chan<- command) error {
 	}
 }
 
-// serve runs one command, and reports how it ended, unless the kubelet ends the container.
+// serve runs one command, and reports how it ended, unless the kubelet has ended it without the helper's knowledge.
 func (f *first) serve(c command) {
 	defer closeAll(c.orders, c.streams)
 	told := make(chan struct{})
@@ -152,10 +152,17 @@ func (f *first) serve(c command) {
 	} else {
 		exitCode = f.runBeside(c.Order, c.streams, answer, told)
 	}
-	select {
-	case <-f.ends:
-	default:
+	if !isClosed(f.ends) || isClosed(told) {
 		answer.End(exitCode)
+	}
+}
+
+func isClosed(signal <-chan struct{}) bool {
+	select {
+	case <-signal:
+		return true
+	default:
+		return false
 	}
 }
 

@@ -22,6 +22,10 @@ const (
 
 // events writes the state as lines of JSON: at once, after each change, and at every heartbeat.
 func (s *server) events(w http.ResponseWriter, r *http.Request) error {
+	if r.URL.Query().Get("hold") == "true" {
+		s.holders.Add(1)
+		defer s.holders.Add(-1)
+	}
 	stream, lines := http.NewResponseController(w), json.NewEncoder(w)
 	tick := time.NewTicker(heartbeat)
 	defer tick.Stop()

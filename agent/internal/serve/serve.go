@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/signal"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -27,6 +28,8 @@ import (
 // Time for open streams to end.
 const lastWords = 3 * time.Second
 
+const holderCheck = 50 * time.Millisecond
+
 // server answers requests about the task's command and its folders.
 type server struct {
 	*task.Attempts
@@ -38,6 +41,7 @@ type server struct {
 	inputs  sealed.Inputs
 	callers sessions.Set
 	tunnel  tunnel
+	holders atomic.Int32 // Open requests for `GET /events?hold=true`.
 
 	lock      sync.Mutex  // Guards the fields below.
 	key       *sealed.Key // nil before the first `POST /open`.
@@ -139,10 +143,15 @@ func Serve(root paths.Root, peers string) error {
 		return err
 	case <-terminate:
 	}
+	s.Evict()
 	select {
 	case <-main.Ready:
-		<-main.Gone // The same signal ends the task, which may still write output.
+		<-main.Gone // The task may still write output.
 	default:
+	}
+	// The daemon disconnects once it has the command's files. The kubelet's grace period bounds this wait.
+	for state, _ := s.Now(); state.Attempt > 0 && s.holders.Load() > 0; {
+		time.Sleep(holderCheck)
 	}
 	endRequests()
 	patience, cancel := context.WithTimeout(context.Background(), lastWords)

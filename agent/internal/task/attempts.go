@@ -173,6 +173,9 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		a.lock.Unlock()
 		torchFault := a.container.TorchFault(exitCode)
 		cut := writing.cut(ending{exitCode, told, kills > 0, time.Now()})
+		if told == evicted {
+			exitCode = cmp.Or(exitCode, exitTerm) // A daemon that does not know this reason would take 0 for a success.
+		}
 		if told == DiskFull {
 			a.container.ClearCaches() // The machine gets its space back before the files are copied.
 		}
@@ -248,6 +251,9 @@ func (a *Attempts) Stop(reason string) {
 	defer a.Turn.Unlock()
 	a.end(reason)
 }
+
+// Evict ends the running command, because the kubelet ends the pod.
+func (a *Attempts) Evict() { a.end(evicted) }
 
 // end ends the command if it runs. The first reason counts.
 func (a *Attempts) end(reason string) { a.endSaying(reason, "") }

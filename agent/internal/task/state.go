@@ -45,6 +45,7 @@ var features = []string{"restore", "mask-secrets", "extend", "volumes", "saves",
 const (
 	exitSignals = 128
 	exitKilled  = exitSignals + 9
+	exitTerm    = exitSignals + 15
 )
 
 // Phases.
@@ -61,6 +62,7 @@ const (
 	TimeLimit   = "time-limit"
 	Peer        = "peer" // Another worker's command failed, or the next attempt begins.
 	DiskFull    = "disk-full"
+	evicted     = "evicted" // The kubelet ends the pod.
 	outOfMemory = "out-of-memory"
 	killed      = "killed" // The whole container died under the command.
 )

@@ -11,14 +11,12 @@ import {
 import type { Address } from "viem";
 import { requireIsolation, schedulesGangs, takesUserNamespaces } from "./abilities.ts";
 import type { AgentLink } from "./agents/agent-link.ts";
-import { AgentRefusal } from "./agents/agent-request.ts";
 import { Agents } from "./agents/agents.ts";
 import { type ReadyWorker, startAttempt } from "./agents/attempt.ts";
 import { connectAgents } from "./agents/mesh.ts";
 import { openSession, replacement } from "./agents/session.ts";
 import { freeze, takeSnapshot } from "./agents/snapshot.ts";
 import { openTrees, PODS_AT_A_TIME, sendParts } from "./agents/trees.ts";
-import { asDekuperError } from "./api/api-errors.ts";
 import { followKubeconfig } from "./api/kubeconfig.ts";
 import { KubernetesApi, type WireNode, type WirePod } from "./api/kubernetes-api.ts";
 import { acquireLeaderLock } from "./api/leader-lock.ts";
@@ -47,6 +45,7 @@ import type {
 } from "./driver.ts";
 import type { KubernetesDriverOptions } from "./driver-options.ts";
 import { readGpuLoads } from "./gpu-loads.ts";
+import { guard } from "./guard.ts";
 import { LeaseInformer } from "./lease-informer.ts";
 import { LeaseStore } from "./lease-objects.ts";
 import { addressesOf, leadTo, wayOf } from "./objects/gateway.ts";
@@ -59,9 +58,6 @@ import { hasAgent, isStarting, podsByRank, rankOf } from "./workers/pods.ts";
 import { TrafficMeter, trafficOf } from "./workers/traffic.ts";
 
 export type { KubernetesDriverOptions };
-
-/** HTTP status of the agent's refusal if a part's bytes do not match its name. */
-const WRONG_PART = 422;
 
 /** Creates the oracle's driver for a Kubernetes cluster. It does nothing before `start`. */
 export function createKubernetesDriver(options: KubernetesDriverOptions): ClusterDriver {
@@ -90,7 +86,7 @@ class KubernetesDriver implements ClusterDriver {
     this.takesUserNamespaces = options.userNamespaces ?? true;
     this.hosts = PrivateHosts.of(api, options);
     this.leases = new LeaseStore(api, options.node, this.hosts);
-    this.informer = new LeaseInformer(api, options);
+    this.informer = new LeaseInformer(api, options, (podUid) => this.agents.holdsWork(podUid));
     this.agents = new Agents(
       api,
       (namespace) => {
@@ -104,10 +100,10 @@ class KubernetesDriver implements ClusterDriver {
 
   async start(signal: AbortSignal): Promise<void> {
     const { api, options } = this;
-    await this.guard("answer", () => api.get("/version", signal));
-    this.gangs = await this.guard("report its resources", () => schedulesGangs(api, signal));
+    await guard("answer", () => api.get("/version", signal));
+    this.gangs = await guard("report its resources", () => schedulesGangs(api, signal));
     if (this.takesUserNamespaces)
-      this.takesUserNamespaces = await this.guard("try a user namespace", () =>
+      this.takesUserNamespaces = await guard("try a user namespace", () =>
         takesUserNamespaces(api, options.agentImage, signal),
       );
     this.informer.start();
@@ -124,7 +120,7 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   observe(signal: AbortSignal, isCached = false): Promise<readonly LeaseObservation[]> {
-    return this.guard("list leases", async () => {
+    return guard("list leases", async () => {
       const leases = await this.informer.list(signal, isCached);
       this.agents.followAll(leases);
       await this.agents.heard();
@@ -152,7 +148,7 @@ class KubernetesDriver implements ClusterDriver {
     parts: Parts,
     signal: AbortSignal,
   ): Promise<void> {
-    return this.guard("take the inputs", async () => {
+    return guard("take the inputs", async () => {
       const pods = (await this.running(key, signal, true)).filter(
         (pod) => rankOf(pod) === (rank ?? rankOf(pod)),
       );
@@ -169,7 +165,7 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   connect(key: LeaseRef, mesh: Mesh, signal: AbortSignal): Promise<ReadonlyMap<number, string>> {
-    return this.guard("connect the workers", async () => {
+    return guard("connect the workers", async () => {
       const pods = podsByRank(await this.running(key, signal), mesh.ranks.length);
       const reached = pods.flatMap((pod, place) => {
         const address = pod?.status?.podIP;
@@ -180,7 +176,7 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   run(key: LeaseRef, order: RunOrder, parts: Parts, signal: AbortSignal): Promise<void> {
-    return this.guard("start the commands", async () => {
+    return guard("start the commands", async () => {
       const { resources } = order.spec;
       const workers = workersOfSite(order.spec);
       const pods = podsByRank(await this.running(key, signal), workers);
@@ -202,11 +198,11 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   stopMain(key: LeaseRef, signal: AbortSignal): Promise<void> {
-    return this.guard("stop the commands", () => this.tellAll(key, "/stop", { reason: "stopped" }, signal));
+    return guard("stop the commands", () => this.tellAll(key, "/stop", { reason: "stopped" }, signal));
   }
 
   extend(key: LeaseRef, { duration, ...limit }: ExtendOrder, signal: AbortSignal): Promise<void> {
-    return this.guard("extend the commands", async () => {
+    return guard("extend the commands", async () => {
       await this.leases.extend(key, duration + limit.extendedSeconds, signal);
       if (limit.extendedSeconds > 0) await this.tellAll(key, "/extend", limit, signal);
     });
@@ -223,9 +219,7 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   freeze(key: LeaseRef, rank: number, signal: AbortSignal): Promise<Moment | undefined> {
-    return this.guard("hold the checkpoint", async () =>
-      freeze(await this.worker(key, rank, signal), signal),
-    );
+    return guard("hold the checkpoint", async () => freeze(await this.worker(key, rank, signal), signal));
   }
 
   async thaw(key: LeaseRef, rank: number, isTorn: boolean, signal: AbortSignal): Promise<void> {
@@ -236,7 +230,7 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   readLog(key: LeaseRef, { rank, offset, follow }: LogWish, signal: AbortSignal): Promise<LogBytes> {
-    return this.guard("read the log", async () => {
+    return guard("read the log", async () => {
       const link = await this.worker(key, rank, signal);
       const path = `/log?offset=${offset}&follow=${follow}`;
       const { headers, bytes } = await link.request({ method: "GET", path }, signal);
@@ -245,7 +239,7 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   join(key: LeaseRef, rank: number, target: SessionTarget, signal: AbortSignal): Promise<Duplex> {
-    return this.guard("open the session", async () => {
+    return guard("open the session", async () => {
       try {
         const link = await this.worker(key, rank, signal);
         return await openSession(this.agents.sessionsOf(link) ?? link, target, signal);
@@ -258,37 +252,45 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   async admitSsh(key: LeaseRef, rank: number, signal: AbortSignal): Promise<SshWay | undefined> {
-    const link = await this.guard("open the session", () => this.worker(key, rank, signal));
+    const link = await guard("open the session", () => this.worker(key, rank, signal));
     return link.direct?.admitSsh(link, signal);
   }
 
   stats(key: LeaseRef, rank: number, signal: AbortSignal, disk = true): Promise<WorkerStats> {
-    return this.guard("report the worker's resource usage", async () => {
+    return guard("report the worker's resource usage", async () => {
       const link = await this.worker(key, rank, signal);
       return workerStatsSchema.parse(await link.ask({ method: "GET", path: `/stats?disk=${disk}` }, signal));
     });
   }
 
+  dismissEvicted(key: LeaseRef, signal: AbortSignal): Promise<void> {
+    return this.write(key, "delete the evicted pods", () =>
+      this.keeper.dismissEvicted(namespaceOf(key), signal),
+    );
+  }
+
   release(key: LeaseRef, signal: AbortSignal): Promise<void> {
+    this.agents.disconnect(namespaceOf(key));
     return this.write(key, "release the pods", () => this.leases.release(key, signal));
   }
 
   tearDown(key: LeaseRef, signal: AbortSignal): Promise<void> {
+    this.agents.disconnect(namespaceOf(key));
     return this.write(key, "delete the lease's namespace", () => this.leases.remove(key, signal));
   }
 
   capacity(signal: AbortSignal, without?: readonly LeaseRef[]): Promise<ClusterCapacity> {
-    return this.guard("list machines", () =>
+    return guard("list machines", () =>
       readCapacity(this.api, this.isolation, signal, without, this.options, this.informer.knownPods()),
     );
   }
 
   gpuLoads(signal: AbortSignal): Promise<readonly GpuLoad[]> {
-    return this.guard("report the load of the GPUs", () => readGpuLoads(this.api, signal));
+    return guard("report the load of the GPUs", () => readGpuLoads(this.api, signal));
   }
 
   addresses(signal: AbortSignal): Promise<readonly string[]> {
-    return this.guard("list machines", async () =>
+    return guard("list machines", async () =>
       addressesOf(await this.api.list<WireNode>("/api/v1/nodes", {}, signal)),
     );
   }
@@ -298,13 +300,11 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   images(signal: AbortSignal): Promise<ClusterImages> {
-    return this.guard("list images", async () =>
-      imagesOf(await nodesForSale(this.api, this.options, signal)),
-    );
+    return guard("list images", async () => imagesOf(await nodesForSale(this.api, this.options, signal)));
   }
 
   acquireLeaderLock(lock: { node: Address; instanceId: string }, signal: AbortSignal): Promise<LeaderLock> {
-    return this.guard("take the leader lock", () => acquireLeaderLock(this.api, lock, signal));
+    return guard("take the leader lock", () => acquireLeaderLock(this.api, lock, signal));
   }
 
   private get userNamespaces(): boolean {
@@ -331,7 +331,7 @@ class KubernetesDriver implements ClusterDriver {
   private async worker(key: LeaseRef, rank: number, signal: AbortSignal): Promise<AgentLink> {
     const connected = this.agents.connected(namespaceOf(key), rank);
     if (connected !== undefined) return connected;
-    const pods = await this.guard("find the worker's pod", () => this.running(key, signal));
+    const pods = await guard("find the worker's pod", () => this.running(key, signal));
     return this.linkTo(podsByRank(pods, rank + 1)[rank], rank);
   }
 
@@ -380,20 +380,6 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   private write(key: LeaseRef, doing: string, work: () => Promise<void>): Promise<void> {
-    return this.informer.writing(key, this.guard(doing, work));
-  }
-
-  private async guard<T>(doing: string, work: () => Promise<T>): Promise<T> {
-    try {
-      return await work();
-    } catch (error) {
-      if (error instanceof AgentRefusal && error.status < 500)
-        throw new DekuperError(
-          error.status === WRONG_PART ? "BLOB_CORRUPT" : "CLUSTER_REFUSED",
-          `The agent in the pod refused to ${doing}: ${error.message}`,
-          { cause: error },
-        );
-      throw asDekuperError(error, doing);
-    }
+    return this.informer.writing(key, guard(doing, work));
   }
 }

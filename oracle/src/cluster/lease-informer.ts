@@ -5,6 +5,7 @@ import type { KnownPods } from "./capacity.ts";
 import type { KubernetesDriverOptions } from "./driver-options.ts";
 import { names, namespaceOf, othersSelector, ownSelector } from "./objects/names.ts";
 import { PodCache } from "./pod-cache.ts";
+import { retainEvicted } from "./workers/eviction.ts";
 import type { LeaseObjects } from "./workers/observe.ts";
 import { isLive } from "./workers/pods.ts";
 import { reasonGone } from "./workers/reasons.ts";
@@ -23,6 +24,7 @@ export class LeaseInformer {
   private readonly labelSelector: string;
   private readonly others: string;
   private readonly watchSeconds: number | undefined;
+  private readonly holdsWork: (podUid: string) => boolean;
   private readonly cache = new PodCache();
   /** By namespace. Undefined before the first list, and after a failed one. */
   private owners: Map<string, Owners> | undefined;
@@ -31,7 +33,12 @@ export class LeaseInformer {
   private readonly ended = new AbortController();
   private watching: Promise<void> | undefined;
 
-  constructor(api: KubernetesApi, options: Pick<KubernetesDriverOptions, "node" | "watchSeconds">) {
+  constructor(
+    api: KubernetesApi,
+    options: Pick<KubernetesDriverOptions, "node" | "watchSeconds">,
+    holdsWork: (podUid: string) => boolean = () => false,
+  ) {
+    this.holdsWork = holdsWork;
     this.api = api;
     this.labelSelector = ownSelector(options.node);
     this.others = othersSelector(options.node);
@@ -75,7 +82,7 @@ export class LeaseInformer {
       const owners = new Map([...(known ?? [])].filter(([name]) => !stale.includes(name)).concat(fresh));
       this.owners = owners;
       this.cache.prune((name) => owners.has(name));
-      return [...owners].map(([name, lease]) => ({ ...lease, pods: this.cache.of(name) }));
+      return [...owners].map(([name, lease]) => ({ ...lease, pods: this.podsOf(name) }));
     } catch (error) {
       this.owners = undefined;
       throw error;
@@ -85,12 +92,18 @@ export class LeaseInformer {
   /** Asks the API server for the pods of one lease. */
   async pods(key: LeaseRef, signal: AbortSignal): Promise<WirePod[]> {
     await this.readPods(signal, namespaceOf(key));
-    return this.cache.of(namespaceOf(key));
+    return this.podsOf(namespaceOf(key));
   }
 
   /** Returns the cached pods of all leases, unless the last list has failed. */
   knownPods(): KnownPods | undefined {
     return this.owners && { pods: this.cache.all(), others: this.others };
+  }
+
+  private podsOf(name: string): WirePod[] {
+    const { namespace, job } = this.owners?.get(name) ?? {};
+    const isActive = namespace?.metadata?.deletionTimestamp === undefined && reasonGone(job) === undefined;
+    return isActive ? retainEvicted(this.cache.of(name), this.holdsWork) : this.cache.of(name);
   }
 
   private hear(event: PodEvent): void {

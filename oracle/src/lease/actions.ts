@@ -68,6 +68,8 @@ export class LeaseActions {
         await this.deps.volumes.save(record, placesOf(context.seen)[0], limit).catch(() => undefined); // the copy before stays
         await snapshots.save(record, placesOf(context.seen), signal, () => limit.touch());
         return journal.recordSaved(record, record.attempt);
+      case "dismiss":
+        return driver.dismissEvicted?.(record, signal);
       case "restart":
         return journal.recordRestart(record, this.now(), restartCauseOf(context.seen));
       case "seal":

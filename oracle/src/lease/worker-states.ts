@@ -10,9 +10,13 @@ export function workerStatesOf(
   workers: number,
 ): readonly WorkerState[] {
   const states: WorkerState[] = Array.from({ length: workers }, () => "pending");
-  for (const { rank, state, exitCode = 0 } of seen?.workers ?? []) {
+  for (const { rank, state, exitCode = 0, isEvicted } of seen?.workers ?? []) {
     const hasDecided = seen?.end?.rank === rank || !ENDED_BY_OTHERS.includes(exitCode);
-    if (rank < workers) states[rank] = state === "ended" && exitCode !== 0 && hasDecided ? "failed" : state;
+    if (rank >= workers) continue;
+    if (isEvicted && (state === "running" || seen?.end?.isEvicted)) states[rank] = "lost";
+    else
+      states[rank] =
+        !seen?.end?.isEvicted && state === "ended" && exitCode !== 0 && hasDecided ? "failed" : state;
   }
   return states;
 }

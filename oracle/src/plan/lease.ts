@@ -17,10 +17,18 @@ export const REORG_SECONDS = 60;
  */
 export function planLease(facts: LeaseFacts, now: Seconds): Plan {
   const { chain, record } = facts;
+  if (hasIdleEvictedPod(facts)) return act("dismiss");
   if (record.keepsUntil !== undefined) return isKept(facts, now) ? wait("kept") : act("unkeep");
   if (record.result !== undefined || record.left !== undefined) return planEnd(facts);
   if (isGone(chain, record)) return leave(chain.kind === "over" ? "lease-over" : "order-vanished");
   return record.steps.has("started") ? planRun(facts, now) : planStart(facts, now);
+}
+
+/** An evicted pod must not hold its machine between two attempts, or while its saved run waits for a move or for the next run. */
+function hasIdleEvictedPod({ record, cluster }: LeaseFacts): boolean {
+  if (!cluster.isReachable || !cluster.lease?.workers.some(({ isEvicted }) => isEvicted)) return false;
+  const isPaused = record.pause?.sentAt !== undefined && record.savedAttempt === record.attempt;
+  return isPaused || record.keepsUntil !== undefined || !record.steps.has("started");
 }
 
 /** Tells whether the lease is over, or a reorg has removed its order for good. */

@@ -9,6 +9,7 @@ import type { StopCause } from "../journal/leases.ts";
  * - `stop`: end the commands
  * - `pause`, `hold`: end the commands for a move; copy all that they left, or fail
  * - `save`: take a last checkpoint of commands that did not succeed
+ * - `dismiss`: let evicted pods go, once their files are copied
  * - `restart`: count another attempt, which goes on from the last checkpoint
  * - `seal`: store outputs and logs, and sign the result
  * - `leave`: note why there is no result
@@ -25,6 +26,7 @@ export type LeaseAction =
         | "pause"
         | "hold"
         | "save"
+        | "dismiss"
         | "restart"
         | "seal"
         | "unkeep"

@@ -134,6 +134,10 @@ function planEnded(
   const isUnread = cluster.isReachable && Math.min(cluster.endedFor, copiedAgo) >= UNREADABLE_SECONDS;
   if (isUnread) return leave("output-unreadable");
   if (node.diskFull) return wait("disk-full");
+  if (end?.isEvicted && (record.stopCause ?? record.run) === undefined) {
+    if (cause !== undefined) return stop(cause);
+    return act(record.savedAttempt === record.attempt ? "dismiss" : "save"); // from then on, the worker is lost
+  }
   if ((end?.exitCode === 0 && record.stopCause === undefined) || record.run !== undefined) return act("seal");
   if (record.savedAttempt !== record.attempt) return act("save");
   const hasFailed =

@@ -198,7 +198,7 @@ export class AgentLink {
     broken.catch(() => undefined);
     session.once("connect", () => session.setLocalWindowSize(SESSION_WINDOW));
     try {
-      const events = session.request({ ":path": "/events" });
+      const events = session.request({ ":path": "/events?hold=true" });
       events.on("error", () => undefined);
       const lines = createInterface({ input: events })[Symbol.asyncIterator]();
       for (;;) {

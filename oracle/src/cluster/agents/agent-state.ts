@@ -23,7 +23,7 @@ export const agentStateSchema = z.object({
   /** 128 + the signal's number after a signal. */
   exitCode: z.number().int().min(0).max(255).optional(),
   /**
-   * `exited`, `stopped`, `time-limit`, `out-of-memory` or `disk-full`. `peer`: another worker's command ended first.
+   * `exited`, `stopped`, `time-limit`, `evicted`, `out-of-memory` or `disk-full`. `peer`: another worker's command ended first.
    * `killed`: the whole container died under the command. `no-gpu`, also with a cause behind it: torch saw none. After any other reason, the exit code decides.
    */
   reason: z.string().optional(),

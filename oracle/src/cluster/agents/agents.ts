@@ -82,6 +82,17 @@ export class Agents {
     }
   }
 
+  /** Call it before a lease's pods are deleted: an agent outlives SIGTERM for as long as the daemon is connected. */
+  disconnect(namespace: string): void {
+    this.follow([], namespace);
+  }
+
+  /** Tells whether a command has run in a pod, and its agent is connected. */
+  holdsWork(podUid: string): boolean {
+    const link = this.linkTo(podUid);
+    return link?.isConnected === true && (link.state?.attempt ?? 0) > 0;
+  }
+
   /** Waits until each agent has reported its state or failed to answer, at most two seconds. */
   async heard(): Promise<void> {
     const tries = [...this.followed.values()].map(({ link }) => link.firstTry);

@@ -1,6 +1,7 @@
 import type { WirePod } from "../api/kubernetes-api.ts";
 import { names } from "../objects/names.ts";
 import { crewOf, newestAttempt, type Worker } from "./crew.ts";
+import { isEvicted } from "./eviction.ts";
 import { isLost, type LeaseObjects, type StateOf, workersOf } from "./observe.ts";
 import { containerOf, hasAgent, hasFailedToStart, isLive } from "./pods.ts";
 import { reasonDiskFull, reasonGone } from "./reasons.ts";
@@ -13,8 +14,10 @@ const COUNTED = "batch.kubernetes.io/job-tracking";
 
 /** Actions that a lease's workers need now. */
 export interface Care {
-  /** Workers whose commands must stop, because another worker has failed or is lost. */
+  /** Workers whose commands must stop, because another worker has failed, is lost or is evicted. */
   readonly toStop: readonly Worker[];
+  /** Set at an eviction, where all can still save together. The default, `peer`, casts doubt on a save in progress. */
+  readonly stopReason?: "stopped";
   /** Unusable pods that must be replaced. */
   readonly toReplace: readonly WirePod[];
   /** Pods that could not start. The Job counts them as failures, so that it backs off. */
@@ -31,9 +34,11 @@ export function careFor(lease: LeaseObjects, stateOf: StateOf): Care {
   if (namespace.metadata?.deletionTimestamp !== undefined || reasonGone(job) !== undefined) return nothing;
   const workers = workersOf(lease, stateOf);
   const live = workers.flatMap((worker) => (worker.pod !== undefined && isLive(worker.pod) ? [worker] : []));
+  const hasEviction = crewOf(workers).some(isEvicted);
   return {
+    ...(hasEviction && { stopReason: "stopped" }),
     toStop:
-      isBroken(workers) || reasonDiskFull(pods)
+      hasEviction || isBroken(workers) || reasonDiskFull(pods)
         ? workers.filter(({ state }) => state?.phase === "running")
         : [],
     toReplace: live.flatMap((worker) => (isLost(worker) && worker.pod ? [worker.pod] : [])),

@@ -3,6 +3,7 @@ import { isConflict, isNotFound } from "../api/api-errors.ts";
 import type { KubernetesApi, WirePod } from "../api/kubernetes-api.ts";
 import { leadTo, wayOf } from "../objects/gateway.ts";
 import { careFor } from "./care.ts";
+import { DISMISSAL_SECONDS, isEvicted } from "./eviction.ts";
 import { type LeaseObjects, workersOf } from "./observe.ts";
 import { hasAgent } from "./pods.ts";
 import { Pulse } from "./pulse.ts";
@@ -58,14 +59,14 @@ export class Keeper {
   tend(namespace: string): void {
     const lease = this.leases.get(namespace);
     if (lease === undefined) return;
-    const { toStop, toReplace, toRetry, toTrust } = careFor(lease, this.agents.stateOf);
-    const stop = { method: "POST", path: "/stop", body: { reason: "peer" } } as const;
+    const { toStop, stopReason = "peer", toReplace, toRetry, toTrust } = careFor(lease, this.agents.stateOf);
+    const stop = { method: "POST", path: "/stop", body: { reason: stopReason } } as const;
     for (const { pod, state } of toStop)
       if (pod !== undefined)
         this.once(pod, `stop ${state?.attempt}`, async () =>
           this.agents.linkTo(uidOf(pod))?.ask(stop, AbortSignal.timeout(CALL_MS)),
         );
-    for (const pod of toReplace) this.replace(pod, 1);
+    for (const pod of toReplace) this.replace(pod, DISMISSAL_SECONDS);
     for (const pod of toRetry)
       this.once(pod, "replace", () =>
         this.api.delete(pathOf(pod), uidOf(pod), AbortSignal.timeout(CALL_MS), 1),
@@ -76,6 +77,14 @@ export class Keeper {
         this.agents.linkTo(uidOf(pod))?.ask(leadTo(way), AbortSignal.timeout(CALL_MS)),
       );
     for (const pod of toTrust) this.once(pod, "trust", () => this.trust(pod));
+  }
+
+  async dismissEvicted(namespace: string, signal: AbortSignal): Promise<void> {
+    const lease = this.leases.get(namespace);
+    const evicted = lease ? workersOf(lease, this.agents.stateOf).filter(isEvicted) : [];
+    await Promise.all(
+      evicted.map(({ pod }) => pod && this.api.delete(pathOf(pod), uidOf(pod), signal, DISMISSAL_SECONDS)),
+    );
   }
 
   /** Deletes a pod. The Job replaces it at once. */

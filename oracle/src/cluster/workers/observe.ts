@@ -6,6 +6,7 @@ import type { LeaseEnd, LeaseObservation, LeaseStage, WorkerObservation } from "
 import { gatewayOf, wayOf } from "../objects/gateway.ts";
 import { annotations, leaseOf, names } from "../objects/names.ts";
 import { crewOf, newestAttempt, type Worker } from "./crew.ts";
+import { isEvicted } from "./eviction.ts";
 import { containerOf, hasAgent, hasFailedToStart, isLive, isStarting, podsByRank } from "./pods.ts";
 import { type Reason, reasonDiskFull, reasonGone, reasonPending } from "./reasons.ts";
 import { trafficOf } from "./traffic.ts";
@@ -72,6 +73,7 @@ function seenOf(worker: Worker, place: number): WorkerObservation {
     rank,
     place: place < 0 ? undefined : place,
     state: phaseOf(worker),
+    isEvicted: isEvicted(worker) || undefined,
     podName: pod?.metadata?.name,
     podUid: pod?.metadata?.uid,
     exitCode: state?.exitCode,
@@ -129,7 +131,9 @@ function endOf(workers: readonly Worker[]): LeaseEnd {
     endedAt(first) < endedAt(late);
   // Its partners may notice its end before the daemon does.
   const noGpu = ends.map(({ state }) => state.reason ?? "").find((reason) => NO_GPU.test(reason));
+  const hasSucceeded = first === undefined && ends.every(({ state }) => state.reason === "exited");
   return {
+    ...(ends.some(isEvicted) && !hasSucceeded && late === undefined && { isEvicted: true }),
     exitCode: first === undefined ? 0 : (first.state.exitCode ?? 137),
     finishedAt: Math.floor(Math.max(...ends.map(endedAt)) / 1000),
     // In most clusters the kernel then kills the whole container, and only the kubelet knows the reason.
