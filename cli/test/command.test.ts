@@ -11,6 +11,7 @@ import { stripVTControlCharacters } from "node:util";
 import { writeKeyFile } from "@dekuper/client";
 import { releasedKeyOf } from "../../packages/client/test/released-key.ts";
 import { askHere } from "../../test/kit/in-process.ts";
+import { until } from "../../test/kit/until.ts";
 import { MarketFixture } from "./market-fixture.ts";
 
 const market = new MarketFixture();
@@ -238,6 +239,21 @@ describe("dekuper", () => {
       // That the run has no follower says nothing of the log.
       await until("the log has the outcome", async () => /^outcome .*\n/m.test(await readFile(log, "utf8")));
       assert.match(await readFile(log, "utf8"), /^outcome +The command succeeded\.$/m);
+    });
+
+    it("keeps most of a long output out of the background supervisor's log", async () => {
+      const file = await market.task("talkative", "seq 900000");
+      const to = join(market.stateDir, "talkative");
+      const { log } = await json<{ log: string }>("run", file, "--to", to, "--detach");
+      await until("the outcome", async () =>
+        /^outcome +The command succeeded/m.test(await readFile(log, "utf8")),
+      );
+      const text = await readFile(log, "utf8");
+      assert.ok(
+        /^2\n3$.*^This file omits the rest/ms.test(text) && text.length < 3 * 2 ** 20,
+        `${text.length}`,
+      );
+      assert.ok((await readFile(join(to, "log"), "utf8")).endsWith("\n900000\n"));
     });
 
     it("ends with the exit code of the command", async () => {

@@ -3,6 +3,7 @@ import type { Hex } from "viem";
 import { BACKGROUND_LOG } from "../interrupt.ts";
 import type { Handler } from "../run.ts";
 import { inForeground } from "../running/background.ts";
+import { withBoundedLog } from "../running/background-log.ts";
 import { findRuns, handleOf } from "../running/find-run.ts";
 import { hiringQuestions } from "../running/questions.ts";
 import { Reporter } from "../running/reporter.ts";
@@ -16,10 +17,12 @@ export const attach: Handler<{ detach?: boolean; metric?: string }> = async (con
   const reporter = new Reporter(context);
   let isOne = true;
   const options = { ...hiringQuestions(context), signal: context.signal, by: "command" };
-  const onEvent: Reporter["show"] = async (event) => (isOne ? reporter.show(event) : undefined);
+  const logFile = context.env[BACKGROUND_LOG];
+  const show = logFile === undefined ? reporter.show : withBoundedLog(reporter.show, logFile);
+  const onEvent: Reporter["show"] = async (event) => (isOne ? show(event) : undefined);
   // The background gets the ids of records, so that it can begin while the chain does not answer.
   const runs: RunHandle[] =
-    context.env[BACKGROUND_LOG] === undefined
+    logFile === undefined
       ? await Promise.all(
           (await findRuns(await context.session(), texts, true)).map((run) =>
             dekuper.attach(run, { ...options, onEvent }),
