@@ -4,11 +4,13 @@ import { idOf } from "./find-run.ts";
 
 /** Number of changed inputs that the plan names. --json has all. */
 const LISTED = 20;
+/** The same for replaced files. Only a whole data set has more. */
+const LISTED_REPLACED = 200;
 
 /** The plan's lines about a resumed task. */
 export function resumeFields(facts: ResumeFacts | undefined): (readonly [string, string])[] {
   if (facts === undefined) return [];
-  const { from, savedAt, checkpointFiles, files, bytes, changedInputs, notes } = facts;
+  const { from, savedAt, checkpointFiles, files, bytes, changedInputs, replacedFiles = [], notes } = facts;
   const what = [
     checkpointFiles > 0 && "the checkpoint",
     (files > 0 || !checkpointFiles) && plural(files, "saved file"),
@@ -23,10 +25,11 @@ export function resumeFields(facts: ResumeFacts | undefined): (readonly [string,
     from === null
       ? "from the beginning"
       : `from ${what} of run ${from.slice(0, 10)} (${formatBytes(bytes)})${age}`;
-  const changed = `${listedPaths(changedInputs, LISTED)} (a changed input wins over a saved file)`;
+  const replaced = `the saved ${listedPaths(replacedFiles, LISTED_REPLACED)}`;
   return [
     ["resume", [start, ...notes].join("\n")],
-    ...(changedInputs.length > 0 ? [["changed", changed] as const] : []),
+    ...(changedInputs.length > 0 ? [["changed", listedPaths(changedInputs, LISTED)] as const] : []),
+    ...(replacedFiles.length > 0 ? [["replaces", replaced] as const] : []),
   ];
 }
 

@@ -33,6 +33,9 @@ export function PlanPanel(props: Props) {
             {resumed?.changedInputs.length
               ? `Your changes win: ${resumed.changedInputs.slice(0, 5).join(", ")}. `
               : ""}
+            {resumed?.replacedFiles?.length
+              ? `They replace the saved ${resumed.replacedFiles.join(", ")}. `
+              : ""}
             {resumed?.notes.join(" ")}
           </p>
           <Button size="small" onClick={() => onChange({ ...draft, resume: undefined })}>

@@ -150,7 +150,7 @@ describe("resumeTask", () => {
     deepEqual([resumed.facts.from, resumed.facts.files, resumed.facts.changedInputs], [run.taskId, 3, []]);
   });
 
-  it("lets changed and new inputs win over saved files, whatever their dates, and lists them", async () => {
+  it("lets changed and new inputs win over saved files, and lists both", async () => {
     const large = "x".repeat(2 ** 20);
     const before = { "train.sh": "echo", state: "0", "z.json": "old", big: large, same: large };
     const now = { ...before, "train.sh": "echo 2", "z.json": "new", big: `y${large.slice(1)}`, "data/a": "" };
@@ -160,6 +160,24 @@ describe("resumeTask", () => {
     const { workers, facts } = await resume(task, { run, links: await nodeWith(saved) });
     deepEqual(workers, [{ "work/state": "7", "train.sh": "a copy" }]);
     deepEqual(facts.changedInputs, ["big", "data/a", "train.sh", "z.json"]);
+    deepEqual(facts.replacedFiles, ["data", "z.json"]);
+  });
+
+  it("never lets an input that is older than the run replace what the run has saved", async () => {
+    const saved = { "work/last.ckpt": "20", "work/best": "20", "work/logs/0": "20" };
+    const trial = { "last.ckpt": "1", "best/model": "1", logs: "1", unrelated: "1" };
+    const [run, links] = [await runOf(await prepare(script)), await nodeWith(saved)];
+    const dated = (seconds: number) => prepare([...script, ...filesOf(trial, { mtime: 1_000 * seconds })]);
+    const { workers, facts } = await resume(await dated(ORDERED_AT - 1), { run, links });
+    deepEqual([workers, facts.changedInputs, facts.replacedFiles], [[saved], ["unrelated"], []]);
+    match(facts.notes.join(), /older than the run: best\/model, last\.ckpt, logs\./);
+
+    const rerun = { taskId: run.taskId, at: ORDERED_AT + 10, extendedSeconds: 0 };
+    const onKeptMachine = await resume(await dated(ORDERED_AT + 5), { run: { ...run, rerun }, links });
+    deepEqual(onKeptMachine.workers, [saved]);
+
+    const undated = await resume(await dated(0), { run, links });
+    deepEqual(undated.facts.replacedFiles, ["best", "last.ckpt", "logs/0"]);
   });
 
   it("goes by dates for a run of release 0.1.0, and finds its working folder if the task never names /output", async () => {

@@ -2,7 +2,6 @@ import { DekuperError, formatBytes, formatMiB, type TaskSpec } from "@dekuper/pr
 import type { Hex } from "viem";
 import type { SpendingKey } from "../account/keys.ts";
 import type { Market } from "../chain/market.ts";
-import { parentsOf } from "../data/layout.ts";
 import {
   checkpointBytesOf,
   type Restoring,
@@ -10,7 +9,7 @@ import {
   savedBytesOf,
   withRestore,
 } from "../data/restore.ts";
-import { changeTree, type SavedTrees, type TreeEntry } from "../data/saved-tree.ts";
+import type { SavedTrees } from "../data/saved-tree.ts";
 import { findOffers } from "../order/find.ts";
 import type { Links } from "../peer/links.ts";
 import { withChoice } from "../task/provider-choice.ts";
@@ -20,6 +19,7 @@ import { withTorchOf } from "../task/torch-needs.ts";
 import { changedInputs } from "./changed-inputs.ts";
 import type { SavedWork } from "./find-saved.ts";
 import { guessPlaces } from "./guess-places.ts";
+import { resolveConflicts } from "./input-conflicts.ts";
 
 /** What a task gets from an earlier run. */
 export interface ResumeFacts {
@@ -35,6 +35,8 @@ export interface ResumeFacts {
   readonly bytes: number;
   /** Inputs that are new or have changed since. They win over saved files of the same path. */
   readonly changedInputs: readonly string[];
+  /** The saved files that those inputs replace. An input that is older than the run replaces none. */
+  readonly replacedFiles?: readonly string[] | undefined;
   /** What does not come back as it was, for people. */
   readonly notes: readonly string[];
 }
@@ -70,10 +72,16 @@ export async function resumeTask(
     throw new DekuperError("USAGE", "The task was not prepared with the salt of the saved data.", {
       hint: "Give `salt: saved.salt` to `loadTask` or `prepareTask`.",
     });
-  const changed = await changedInputs(task, saved.run, await orderedAt(options), signal);
+  const launchedAt = await orderedAt(options);
+  const paths = await changedInputs(task, saved.run, launchedAt, signal);
   const placed = await guessPlaces(saved, task);
   const { workers } = task.spec;
-  const outputs = await withoutInputs(saved, placed.outputs.slice(0, workers), changed);
+  const changes = { paths, files: task.inputs?.files ?? [], launchedAt };
+  const { outputs, olderInputs, ...winners } = await resolveConflicts(
+    saved.key,
+    placed.outputs.slice(0, workers),
+    changes,
+  );
   const checkpoints = saved.checkpoints.flat();
   const taskWith = async (outputs: SavedTrees) => ({
     ...withRoomFor(task, savedBytesOf({ ...saved, outputs })),
@@ -91,7 +99,11 @@ export async function resumeTask(
   });
   const [whole, partial] = [await taskWith(outputs), await taskWith([])];
   const isPartial =
-    outputs.some(Boolean) && checkpoints.some(Boolean) && (await isOnlyChoice(options, whole, partial));
+    // Without the saved files, older inputs would take their places.
+    olderInputs.length === 0 &&
+    outputs.some(Boolean) &&
+    checkpoints.some(Boolean) &&
+    (await isOnlyChoice(options, whole, partial));
   const sent = isPartial ? [] : outputs;
   if (!isStorageOpen(task)) requireRoom(task.spec, savedBytesOf({ ...saved, outputs: sent }));
   const unfinished = checkpoints.flatMap((tree) => tree?.index.skipped ?? []).filter(isUnfinished);
@@ -107,6 +119,8 @@ export async function resumeTask(
       "The earlier provider did not record which files were in the working folder. All come back in /output.",
     placed.outputs.slice(workers).some(Boolean) &&
       `The task has fewer workers now. The files of worker-${workers} and later ones do not come back.`,
+    olderInputs.length > 0 &&
+      `The run's saved files win over these inputs, which are older than the run: ${listedPaths(olderInputs)}. To use an input instead, \`touch\` it.`,
     saved.edited.length > 0 &&
       `Left out, because they were changed on this machine: ${listedPaths(saved.edited)}.`,
     unfinished.length > 0 &&
@@ -121,23 +135,10 @@ export async function resumeTask(
     checkpointFiles: new Set(kept.map(({ path }) => path)).size,
     files: files.length,
     bytes: [...kept, ...files].reduce((sum, { size }) => sum + size, 0),
-    changedInputs: changed,
+    ...winners,
     notes,
   };
   return { task: isPartial ? partial : whole, facts };
-}
-
-/** Leaves out the entries of the working folder that would replace one of these inputs, or be in its way. */
-function withoutInputs({ key }: SavedWork, trees: SavedTrees, paths: readonly string[]): Promise<SavedTrees> {
-  const [inputs, folders] = [new Set(paths), new Set(paths.flatMap(parentsOf))];
-  const conflicts = (entry: TreeEntry) =>
-    [entry.path, ...parentsOf(entry.path)].some((path) => inputs.has(path)) ||
-    (folders.has(entry.path) && ("size" in entry || "target" in entry));
-  return Promise.all(
-    trees.map(
-      (tree) => tree && changeTree(key, tree, (one) => (one.work && conflicts(one) ? undefined : one)),
-    ),
-  );
 }
 
 /** Tells whether no provider will take the task with its files, but one takes it without them. */
@@ -152,11 +153,11 @@ async function isOnlyChoice(
   return others.offers.length > 0 || others.declined.some(({ isForNow }) => isForNow);
 }
 
-/** Returns when the earlier run was ordered, in Unix milliseconds of this machine's clock. */
+/** Returns when the earlier run was ordered or took over a kept machine, in Unix milliseconds of this machine's clock. */
 async function orderedAt({ market, saved }: ResumeOptions): Promise<number> {
   const [task, head] = await Promise.all([market.task(saved.run.taskId), market.head()]);
   const ahead = Math.max(0, Number(head.timestamp) * 1_000 - Date.now());
-  return (task?.startedAt ?? 0) * 1_000 - ahead;
+  return (saved.run.rerun?.at ?? task?.startedAt ?? 0) * 1_000 - ahead;
 }
 
 function requireRoom({ resources }: TaskSpec, needs: number): void {
