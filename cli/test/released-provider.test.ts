@@ -27,4 +27,11 @@ describe("a provider of release 0.1.0", () => {
     assert.match(stdout, /^The release at Old GPUs does not mask secrets: .*HF_TOKEN/m);
     assert.doesNotMatch(stdout, /hf_abcdefgh/);
   });
+
+  it("is named by `show` if it no longer answers for an ended run", async () => {
+    const gone = await market.addNode("Gone GPUs", 5_000n, { isReleased: true });
+    await market.run(["run", await market.task("ended", "true")]);
+    await gone.stop();
+    assert.match((await market.run(["show", "ended"])).stdout, /^missing .*: no answer from Gone GPUs$/m);
+  });
 });

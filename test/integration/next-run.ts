@@ -138,6 +138,19 @@ export function testKeptMachine(network: TestMarket, provider: LocalProvider): v
     assert.match((await dekuper(["cp", "loop:job.sh", "copy"], 1)).notes, /has ended/);
   });
 
+  it("offers --resume after a time limit on a kept machine, and continues from the checkpoint", async () => {
+    const { write, dekuper, run } = await aProject(network);
+    const task = { inputs: ["job.sh"], command: "sh job.sh" };
+    write("job.sh", "true\n");
+    const flags = ["--keep", "30m", ...only(provider)];
+    await run(task, flags);
+    write("job.sh", "cat $CHECKPOINT_DIR/step || { echo 7 > $CHECKPOINT_DIR/step; sleep 600; }\n");
+    const offer = /^next:[^$]*?dekuper run task\.yaml --resume/m;
+    assert.match((await dekuper(["run", "task.yaml", "--duration", "8s", ...flags], 143)).text, offer);
+    assert.match((await dekuper(["show", "loop"])).text, offer);
+    assert.equal((await run(task, ["--resume", ...only(provider)])).log, "7\n");
+  });
+
   it("resumes a stopped run with what earlier runs on its machine wrote", async () => {
     const { write, dekuper, json, run } = await aProject(network);
     const task = { inputs: ["job.sh"], command: "sh job.sh" };

@@ -8,6 +8,7 @@ import type { LocalProvider } from "../../devnet/market/src/state.ts";
 import { killWorker } from "../kit/faults.ts";
 import type { TestMarket } from "../kit/market.ts";
 import { HOLD } from "../kit/tasks.ts";
+import { until } from "../kit/until.ts";
 import { filesWith } from "../lib/leftovers.ts";
 import { untilCopied } from "./copies.ts";
 
@@ -72,9 +73,11 @@ export function testRuns(network: TestMarket, provider: LocalProvider): void {
     );
     await consumer.release(run);
     const { output } = await consumer.result(run);
-    const show = consumer.user.start("show", run.taskId);
-    await show.output();
-    assert.match(show.stdout(), /^restarts +1$/m);
+    const shown = await until("`show` has the provider's answer", async () => {
+      const text = await consumer.user.run("show", run.taskId);
+      return /no answer from/.test(text) ? undefined : text;
+    });
+    assert.match(shown, /^restarts +1$/m);
     assert.deepEqual(Object.fromEntries(output), { attempts: "1\n2\n", epochs: "1\n2\n" });
   });
 

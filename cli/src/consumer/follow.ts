@@ -115,11 +115,19 @@ export async function followToEnd(
       printFields(out, [
         ["paid", isWarm ? undefined : `${formatCost(cost, token)}${payees}`],
         ["cause", advice?.cause],
-        ["resume", resume && "--resume continues from what it has saved"],
+        [
+          "resume",
+          resume && `--resume continues from what it has saved${isWarm ? ", on a new machine" : ""}`,
+        ],
         ["reuse", delivery.files.length > 0 && !isWarm ? reuse : undefined],
         ["kept", isWarm ? warmWords(run, warmUntil, token) : undefined],
       ]);
-      if (isWarm) return printNext(out, advice, again, `dekuper shell ${name}`, `dekuper stop ${name}`);
+      if (isWarm) {
+        // After an error, the usual next step is a fix and another try on the same machine.
+        const runs = end.kind === "failed" ? [again, resume] : [resume, again];
+        const [likely, ...other] = runs.filter((command) => command !== undefined);
+        return printNext(out, advice, likely, ...other, `dekuper shell ${name}`, `dekuper stop ${name}`);
+      }
       printNext(out, advice, resume ?? (exitCode !== 0 && own ? again : undefined), `dekuper show ${name}`);
     },
   };

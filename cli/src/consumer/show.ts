@@ -18,6 +18,7 @@ import {
 } from "@dekuper/client";
 import {
   type EndReason,
+  isDekuperError,
   type RunStatus,
   ranksOfSite,
   resultTypedData,
@@ -58,13 +59,15 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   const { market, token } = session;
   const { record, supervisor, timeLimitAt, extendedSeconds } = run;
   context.progress.step("asking chain and provider");
-  const [statuses, names, { lines: payments, isComplete }] = await Promise.all([
+  const [answers, names, { lines: payments, isComplete }] = await Promise.all([
     Promise.all(
       run.leases.map((lease) => (run.isSuperseded ? undefined : askStatus(session, lease, context.signal))),
     ),
     Promise.all(run.leases.map(async ({ node }) => (await market.node(node)).offer?.name ?? null)),
     paymentsOf(context, run, options.payments === true),
   ]);
+  const statuses = answers.map((answer) => (answer === "silent" ? undefined : answer));
+  const silent = names.filter((_, site) => answers[site] === "silent").map((name) => name ?? "a provider");
   const controllerAt = run.controller && (await market.node(run.controller.node));
   const status = wholeStatus(statuses);
   const funded = run.leases.flatMap((lease) => lease.fundedUntil ?? []);
@@ -159,6 +162,10 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
         ["time limit", timeLimitAt === undefined || warmUntil ? undefined : formatTime(timeLimitAt)],
         ["extended", extendedSeconds > 0 ? `by ${formatSeconds(extendedSeconds)}` : undefined],
         ["restarts", restarts > 0 ? `${restarts}` : undefined],
+        [
+          "missing",
+          silent.length > 0 ? `restarts and workers: no answer from ${silent.join(", ")}` : undefined,
+        ],
         ["old save", needed && earlierWords(out, needed, idOf(run))],
         [
           run.isActive ? "cost" : "paid",
@@ -273,14 +280,16 @@ function workerIn(out: Terminal, state: WorkerState): string {
   return state === "failed" || state === "lost" ? out.paint("red", state) : state;
 }
 
-/** Asks the node for the run's status. Returns undefined if it does not answer or has deleted the run. */
+/** Asks the node for the run's status. Returns undefined if it has deleted the run. */
 async function askStatus(
   { links }: Session,
   { node, taskId, index }: LeaseAt,
   signal: AbortSignal,
-): Promise<RunStatus | undefined> {
+): Promise<RunStatus | "silent" | undefined> {
   const deadline = AbortSignal.any([signal, AbortSignal.timeout(ASK_MS)]);
-  return links.ask(node, "status", { taskId, index }, deadline).catch(() => undefined);
+  return links
+    .ask(node, "status", { taskId, index }, deadline)
+    .catch((error) => (isDekuperError(error, "NOT_FOUND") ? undefined : "silent"));
 }
 
 function timelineOf(
@@ -337,7 +346,8 @@ async function resumeCommandOf(
   status: RunStatus | undefined,
 ): Promise<string | undefined> {
   const { record } = run;
-  if (record?.run === undefined || run.isActive || kind === "succeeded") return undefined;
+  const isRunning = run.isActive && run.phase !== "warm";
+  if (record?.run === undefined || isRunning || kind === "succeeded") return undefined;
   if (run.allowance !== undefined) return undefined; // only its key can go on
   const handle = session.dekuper.handle(record.id);
   const atProvider = status?.checkpoint ?? (record.isDelivered ? undefined : status?.output);

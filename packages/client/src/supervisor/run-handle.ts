@@ -154,7 +154,7 @@ export class RunHandle {
     const isOwed = end?.outcome !== undefined && !this.admission.isDone;
     const delivery = this.#supervisor.delivery ?? (isOwed ? await this.fetch(this.admission.to) : undefined);
     const run = await this.overview();
-    const canResume = end?.kind !== "succeeded" && run.phase !== "warm" && (await this.hasSavedWork());
+    const canResume = end?.kind !== "succeeded" && (await this.hasSavedWork());
     return { run, end: run.end as RunResult["end"], delivery, canResume };
   }
 
