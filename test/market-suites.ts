@@ -166,6 +166,7 @@ export const marketSuites: readonly Suite[] = [
     needs: [...realPods, "chromium"],
     inputs: withApp,
   }),
+  eachFile({ group: "saves", files: ["test/saves/*.slow.test.ts"], needs: lightPods, inputs: network }),
   eachFile({
     group: "managed",
     files: ["test/managed/*.test.ts"],

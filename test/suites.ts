@@ -179,6 +179,7 @@ const units: readonly Suite[] = [
     needs: ["contracts"],
     inputs: [...network, "bench", "docs/benchmarks.md"],
   }),
+  inOneProcess({ name: "the judge's savers", files: ["test/saves/saver.test.ts"], inputs: ["test/saves"] }),
   inOneProcess({ name: "kubernetes", files: ["devnet/kubernetes/test/*.test.ts"], inputs: kubernetes }),
 ].flat();
 
