@@ -105,6 +105,7 @@ export const marketSuites: readonly Suite[] = [
     {
       "light-market": { needs: lightPods },
       failures: { tier: "ci" },
+      "gpu-report": { needs: [...realPods, "program:docker-registry"] },
       torch: { tier: "ci" },
       losses: { needs: lightPods },
       moves: { needs: [...isolatedLightPods, "program:script"] },
@@ -170,7 +171,7 @@ export const marketSuites: readonly Suite[] = [
   eachFile({
     group: "managed",
     files: ["test/managed/*.test.ts"],
-    needs: [...realPods, "python"],
+    needs: [...isolatedLightPods, "python"],
     inputs: network,
   }),
   eachFile(

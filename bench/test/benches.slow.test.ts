@@ -3,6 +3,7 @@ import { execFile } from "node:child_process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { unlessFull } from "../../test/kit/sizes.ts";
 
 type Figures = Record<string, Record<string, number>>;
 
@@ -35,21 +36,25 @@ test("checkpoints counts what a few saves leave on the disks of both releases", 
   assertMeasured(figures.disk?.released as never, ["last", "most"]);
 });
 
-test("train-across runs as a paid run over the long line, and tells the model's size", async () => {
+test("train-across runs as a paid run over the long line, and tells the model's size", {
+  skip: unlessFull,
+}, async () => {
   const { wan, diloco } = await bench("across/training", "--rounds", "2");
   assertMeasured(wan, ["ratio"]);
   assertMeasured(diloco, ["computeShare", "lossRatio", "syncMB"]);
   assert.equal(diloco?.parameters, 664_832);
 });
 
-test("long/sync trains a model of 5 million parameters both ways, and gives no loss ratio for too short a run", async () => {
+test("long/sync trains a model of 5 million parameters both ways, and gives no loss ratio for too short a run", {
+  skip: unlessFull,
+}, async () => {
   const { sync } = await bench("long/sync", "--rounds", "2");
   assertMeasured(sync, ["bytesPerParameter", "computeShare", "syncs"]);
   assert.ok((sync?.parameters ?? 0) >= 5e6);
   assert.equal(sync?.lossRatio, null);
 });
 
-test("a training on shared cores is counted beside a bare Job", async () => {
+test("a training on shared cores is counted beside a bare Job", { skip: unlessFull }, async () => {
   const { ddpShared } = await bench("training/shared", "--rounds", "2");
   assertMeasured(ddpShared, ["ratio", "daemonPercent"]);
 });

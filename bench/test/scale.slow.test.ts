@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { sized } from "../../test/kit/sizes.ts";
 import { holdLeases } from "../long/leases.ts";
 import { listenTo } from "../long/nodes.ts";
 import { costsOf } from "../long/workers.ts";
 
 test("a larger run on several machines costs no more API calls for each worker", async () => {
-  const { few, many } = await costsOf({ few: 6, many: 24 });
+  const { few, many } = await costsOf(sized({ few: 3, many: 12 }, { few: 6, many: 24 }));
   assert.ok(many.perWorker.apiCalls <= few.perWorker.apiCalls, JSON.stringify({ few, many }));
 });
 
@@ -16,6 +17,7 @@ test("a daemon and a new client count all nodes as online, from fewer heartbeats
 });
 
 test("a daemon claims once for each of its leases when all fall due together, and they run on", async () => {
-  const { running, claims } = await holdLeases({ count: 12, accounts: 4, machines: 2, calmMs: 1_000 });
-  assert.deepEqual({ running, claims }, { running: 12, claims: 12 });
+  const count = sized(6, 12);
+  const { running, claims } = await holdLeases({ count, accounts: 4, machines: 2, calmMs: 1_000 });
+  assert.deepEqual({ running, claims }, { running: count, claims: count });
 });

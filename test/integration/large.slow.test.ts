@@ -9,11 +9,11 @@ import { loseProvider } from "../kit/faults.ts";
 import { FollowedRun } from "../kit/followed-run.ts";
 import { TestMarket } from "../kit/market.ts";
 import type { Env } from "../kit/program.ts";
-import { sized } from "../kit/sizes.ts";
+import { sized, unlessFull } from "../kit/sizes.ts";
 import { root } from "../lib/run-suite.ts";
 
 // Each test loses one provider.
-const network = await TestMarket.open({ providers: 4, images: ["busybox", "torch"] });
+const network = await TestMarket.open({ providers: sized(3, 4), images: ["busybox", "torch"] });
 after(() => network[Symbol.asyncDispose]());
 
 const ENDED = /ended: rank (\d) of (\d+) bytes has (\w+) and (\[.*\]), loss (\S+) (\S+)/;
@@ -70,7 +70,7 @@ describe("two providers end with equal weights after the loss of one", { timeout
     assert.ok(bytes > sized(32, MEMORY_MIB) * 2 ** 20, `${bytes} bytes`);
   });
 
-  it("with distilgpt2 and Trainer", async () => {
+  it("with distilgpt2 and Trainer", { skip: unlessFull }, async () => {
     const tests = join(root, "packages/python/test");
     const site = pythonPackages("trainers", join(tests, "requirements.txt"));
     const inputs = [site, await downloadModel(), join(tests, "accelerate_on_cpus.py")];

@@ -5,6 +5,7 @@ import { before, describe, it } from "node:test";
 import { inferTask } from "@dekuper/client";
 import { projectFiles } from "@dekuper/client/node";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { sized } from "../kit/sizes.ts";
 import { runInImage, unpackImage } from "./packages/image-root.ts";
 
 interface Case {
@@ -180,8 +181,8 @@ describe("a generated setup", { concurrency: 2 }, () => {
     image = await unpackImage();
   });
 
-  for (const [name, { files, before: atHome, command, log }] of Object.entries(CASES))
-    for (const id of [0, 1000])
+  for (const [at, [name, { files, before: atHome, command, log }]] of Object.entries(CASES).entries())
+    for (const id of sized([at % 2 === 0 ? 1000 : 0], [0, 1000]))
       it(`installs ${name}, as user ${id}, and leaves nothing in the project`, async () => {
         const folder = scratchFolder(files);
         if (atHome !== undefined) await runInImage(image, folder, id, `${atHome} && rm -rf src/*.egg-info`);

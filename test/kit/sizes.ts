@@ -5,3 +5,6 @@ export const isFull: boolean = process.env.DEKUPER_TEST_FULL === "1";
 export function sized<Size>(small: Size, full: Size): Size {
   return isFull ? full : small;
 }
+
+/** The `skip` option of a test that has no small size. */
+export const unlessFull: string | false = sized<string | false>("runs with --full", false);
