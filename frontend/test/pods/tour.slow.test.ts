@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
 import type { Locator } from "playwright-core";
+import { isFull } from "../../../test/kit/sizes.ts";
 import { looksRight } from "../browser.ts";
 import { startSimulatedNode } from "../simulated-node.ts";
 import {
@@ -58,7 +59,8 @@ for (const [name, gpuModel, gpus, gpuMemoryMiB, gpuHour] of [
 const { page, context } = stack.use(await visitor(240));
 await injectWallet(context, { network, key: providers[0]?.owner.privateKey ?? "0x", batches: true });
 
-const look = (name: string, inView?: Locator) => looksRight(page, name, { isThorough: true, inView });
+const isThorough = isFull || process.env.DEKUPER_SCREENSHOTS !== undefined;
+const look = (name: string, inView?: Locator) => looksRight(page, name, { isThorough, inView });
 
 /** Reaches a control with Tab, and presses Enter. */
 async function byKeyboard(control: Locator): Promise<void> {
