@@ -85,7 +85,8 @@ describe("the packages of each workspace", () => {
 
 it("Go packages import each other as docs/architecture.md says", () => {
   const allowed: Readonly<Record<string, RegExp>> = {
-    sealed: /^sealed/,
+    activity: /^activity/,
+    sealed: /^(sealed|activity)/,
     sessions: /^sessions/,
     userland: /^userland/,
     net: /^net/,

@@ -7,9 +7,11 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 
+	"dekuper.io/agent/internal/commit"
 	"dekuper.io/agent/internal/container"
 	"dekuper.io/agent/internal/paths"
 	"dekuper.io/agent/internal/remote"
@@ -29,6 +31,9 @@ func main() {
 	unconfined.IgnoreInContainer(os.Getpid(), executable)
 	root := flag.String("root", cmp.Or(os.Getenv(unconfined.RootVariable), "/"), "folder under which all paths lie")
 	peers := flag.String("peers", ":"+remote.Port, "address where `serve` waits for the agents of the same run")
+	if filepath.Base(os.Args[0]) == commit.Command {
+		os.Args = slices.Insert(os.Args, 1, "commit")
+	}
 	flag.Parse()
 	code, err := run(paths.Root(*root), *peers, flag.Args())
 	if err != nil {
@@ -59,9 +64,16 @@ func run(root paths.Root, peers string, words []string) (exitCode int, err error
 			fmt.Fprintln(os.Stderr, "dekuper:", err)
 		}
 		torchcheck.Offer(root.Agent())
+		commit.Offer(root)
 		return userland.Start(words[0], words[1:])
 	case command == "setup" && len(words) >= 1: // The daemon puts it before the command of a task with a setup.
-		return userland.Setup(root.SetupDone(), root.Agent(), func() error { return sealed.Unstage(root.Input()) }, words)
+		return userland.Setup(root.SetupDone(), root.Agent(), func() error {
+			return errors.Join(sealed.Unstage(root.Input()), commit.Send(root.CommitSocket(), commit.Begin))
+		}, words)
+	case command == "commit" && len(words) == 0:
+		return 0, commit.Send(cmp.Or(os.Getenv(commit.SocketVariable), root.CommitSocket()), commit.Hold)
+	case command == "commit":
+		return 2, errors.New(commit.Command + " takes no arguments. It returns once all workers' files are held for a snapshot")
 	case command == "environment": // `setup` calls it when the script ends.
 		_, err := os.Stdout.WriteString(userland.Environment())
 		return 0, err

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"dekuper.io/agent/internal/commit"
 	"dekuper.io/agent/internal/paths"
 	"dekuper.io/agent/internal/userland"
 	"dekuper.io/agent/internal/userland/torchcheck"
@@ -45,6 +46,9 @@ func prepare(root paths.Root) error {
 		return err
 	}
 	if err := torchcheck.Install(root.Agent()); err != nil {
+		return err
+	}
+	if err := commit.Install(root); err != nil {
 		return err
 	}
 	program, err := os.ReadFile("/proc/self/exe")

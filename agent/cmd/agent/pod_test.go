@@ -51,6 +51,7 @@ type pod struct {
 	address     string // Its IP address; each pod has one of the loopback network.
 	helper, run *exec.Cmd
 	client      *http.Client
+	inputs      map[string][]byte // Parts.
 }
 
 var pods atomic.Int32

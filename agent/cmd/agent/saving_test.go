@@ -17,9 +17,10 @@ import (
 
 // node keeps the snapshots of one folder, as the daemon does.
 type node struct {
-	folder string
-	root   string
-	parts  map[string][]byte
+	folder   string
+	isFrozen bool
+	root     string
+	parts    map[string][]byte
 }
 
 func newNode(folder string) *node { return &node{folder: folder, parts: map[string][]byte{}} }
@@ -27,7 +28,7 @@ func newNode(folder string) *node { return &node{folder: folder, parts: map[stri
 // take takes a snapshot, and keeps the last one if there is none.
 func (n *node) take(p *pod) {
 	p.t.Helper()
-	answer := p.request("POST", "/snapshot", fields{"folder": n.folder, "maxBytes": 1 << 30, "have": slices.Collect(maps.Keys(n.parts))})
+	answer := p.request("POST", "/snapshot", fields{"folder": n.folder, "isFrozen": n.isFrozen, "maxBytes": 1 << 30, "have": slices.Collect(maps.Keys(n.parts))})
 	parts := map[string][]byte{}
 	for {
 		var head [36]byte
@@ -138,108 +139,6 @@ func TestSetupRunsBeforeFilesReturnToTheWorkingFolder(t *testing.T) {
 	equal(t, "log", next.log(), "fresh\ntrained\n")
 }
 
-var firstSave = strings.Repeat("1\n", 500)
-
-// save writes as torch.save does, into each folder that comes back. It runs its second argument in the middle.
-const saving = steps + `put() { for fd in 3 4 5; do yes $1 | head -n $2 >&$fd; done; }
-open() { eval "$1" 3>checkpoint/last.pt 4>output/best.pt 5>input/work.pt; }
-save() { open "put $1 100; $2; put $1 400"; }
-save 1 :; step saved
-`
-
-func TestAHalfWrittenFileNeverReplacesAWholeCopy(t *testing.T) {
-	for name, test := range map[string]struct {
-		script  string
-		isTold  bool
-		grace   int
-		whole   string
-		killAll bool
-	}{
-		"stopped":                 {script: "save 2 'step half'", isTold: true, grace: 120, whole: firstSave},
-		"exits with 0 on TERM":    {script: "trap 'exit 0' TERM; save 2 'step half'", isTold: true, grace: 120, whole: firstSave},
-		"flushes on TERM":         {script: "trap 'put 2 1; exit 0' TERM; save 2 'step half'", isTold: true, grace: 120, whole: firstSave},
-		"killed after its grace":  {script: "trap '' TERM; save 2 'step half'", isTold: true, whole: firstSave},
-		"kills itself":            {script: "save 2 'step half; kill -9 $$'", whole: firstSave},
-		"dies with its container": {script: "save 2 'step half'", killAll: true, whole: firstSave},
-		"finishes on TERM":        {script: "trap ': >go-half' TERM; save 2 'step half'", isTold: true, grace: 120, whole: strings.Repeat("2\n", 500)},
-		"finishes a shorter one":  {script: "open 'put 2 1; step half'", whole: "2\n"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			p := startPod(t)
-			p.openKey()
-			checkpoint, output := newNode("checkpoint"), newNode("output")
-			files := map[string]*node{"last.pt": checkpoint, "best.pt": output, "work.pt": output}
-			expect := func(when, want string) {
-				checkpoint.take(p)
-				output.take(p)
-				for file, saved := range files {
-					equal(t, file+" "+when, saved.read(t, file), want)
-				}
-			}
-			p.start(1, saving+test.script, fields{"graceSeconds": test.grace})
-			p.reach("saved")
-			expect("before the save", firstSave)
-			p.proceed("saved")
-			p.reach("half")
-			expect("during the save", firstSave)
-			switch {
-			case test.isTold:
-				p.stop()
-			case test.killAll:
-				p.run.Process.Kill()
-			default:
-				p.proceed("half")
-			}
-			p.end()
-			expect("after the end", test.whole)
-			for file := range files {
-				equal(t, "the log names "+file, strings.Contains(p.log(), file+" was half-written"), test.whole == firstSave)
-			}
-		})
-	}
-}
-
-func TestAShorterSaveOnTermIsKept(t *testing.T) {
-	p := startPod(t)
-	p.openKey()
-	saved := newNode("checkpoint")
-	p.start(1, "trap 'echo last >checkpoint/last.pt; exit 143' TERM\n"+saving, nil)
-	p.reach("saved")
-	saved.take(p)
-	p.stop()
-	p.end()
-	saved.take(p)
-	equal(t, "checkpoint", saved.read(t, "last.pt"), "last\n")
-}
-
-func TestARestoredFileIsAWholeCopyAndTheNextAttemptInThePodGetsIt(t *testing.T) {
-	lost, next := startPod(t), startWorker(t)
-	lost.openKey()
-	lost.start(1, "echo whole >input/last.pt", nil)
-	lost.end()
-	saved := newNode("output")
-	saved.take(lost)
-
-	saved.restore(next, nil, 2)
-	next.start(2, steps+"echo more >input/other; { echo half; step half; } >input/last.pt", nil)
-	next.reach("half")
-	next.stop()
-	next.end()
-	saved.take(next)
-	equal(t, "copy", saved.read(t, "last.pt"), "whole\n")
-	saved.restore(next, nil, 3)
-	next.start(3, "cat input/last.pt input/other", nil)
-	equal(t, "the next attempt's files", strings.HasSuffix(next.log(), "\nwhole\nmore\n"), true)
-}
-
-func TestAHalfWrittenFileDoesNotReplaceAnInput(t *testing.T) {
-	p := startPod(t)
-	p.fill(map[string]string{"last.pt": "whole", "history": "1\n"})
-	p.start(1, steps+"exec 3>>input/history; echo 2 >&3; { echo half; step half; } >input/last.pt", nil)
-	p.reach("half")
-	equal(t, "files", p.delivered(), "history")
-}
-
 func TestFilesThatStayOpenComeBack(t *testing.T) {
 	p := startPod(t)
 	p.openKey()
@@ -286,35 +185,4 @@ func TestACommandThatGoesOnFillingItsDiskIsKilledAndKeepsItsFiles(t *testing.T) 
 	equal(t, "exit code", *end.ExitCode, 137)
 	equal(t, "the log says why", strings.Contains(p.log(), "has written more than 1 MiB since SIGTERM, so it is killed"), true)
 	equal(t, "files", p.delivered(), "first")
-}
-
-func TestALauncherThatOutlivesItsDeadWorkerLosesNoSave(t *testing.T) {
-	for _, end := range []string{"fails", "peer"} {
-		t.Run(end, func(t *testing.T) {
-			p := startPod(t)
-			p.openKey()
-			checkpoint, output := newNode("checkpoint"), newNode("output")
-			// The dates say that the worker has died 10 seconds before the launcher ends.
-			p.start(1, saving+`sh -c 'exec 3>checkpoint/last.pt 4>output/best.pt; printf "PK\3\4 and half" >&4; kill -9 $$'
-				touch -d @$(($(date +%s) - 10)) checkpoint/last.pt output/best.pt; step dead; exit 1`, nil)
-			p.reach("saved")
-			checkpoint.take(p)
-			output.take(p)
-			p.proceed("saved")
-			p.reach("dead")
-			if end == "peer" {
-				p.call("POST", "/stop", fields{"reason": "peer"})
-			} else {
-				p.proceed("dead")
-			}
-			p.end()
-			checkpoint.take(p)
-			output.take(p)
-			equal(t, "checkpoint", checkpoint.read(t, "last.pt"), firstSave)
-			equal(t, "output", output.read(t, "best.pt"), firstSave)
-			output.restore(p, nil, 2)
-			p.start(2, "wc -c <output/best.pt", nil)
-			equal(t, "the next attempt's file", strings.HasSuffix(p.log(), "\n1000\n"), true)
-		})
-	}
 }

@@ -19,6 +19,7 @@ func (p *pod) fill(files map[string]string) (order fields) {
 		must(p.t, os.WriteFile(path, []byte(text), 0o644))
 	}
 	root, parts := source.snapshot()
+	p.inputs = parts
 	order = fields{"seed": seed, "salt": salt, "inputs": root, "attempt": 1}
 	p.openFrom(parts, order)
 	if _, text := p.call("POST", "/open", order); strings.TrimSpace(text) != `{"missing":[]}` {

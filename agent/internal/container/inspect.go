@@ -11,7 +11,6 @@ import (
 
 // Questions that only a process of the task's container can answer.
 const (
-	askWriters = "writers"
 	askDisk    = "disk"
 	askTorch   = "torch"
 	askToClear = "clear"
@@ -20,15 +19,9 @@ const (
 
 // Maximum time for an answer. Counting a disk with millions of files takes longer than the others.
 const (
-	writersWithin = 10 * time.Second
-	diskWithin    = 5 * time.Minute
+	answerWithin = 10 * time.Second
+	diskWithin   = 5 * time.Minute
 )
-
-// Writers returns the files in the task's folders that processes of the container have open for writing.
-func (c *Container) Writers() (files []stats.OpenFile, err error) {
-	err = c.ask(askWriters, writersWithin, &files)
-	return files, err
-}
 
 // Disk measures what the container has written.
 func (c *Container) Disk() (use stats.DiskUse, err error) {
@@ -62,8 +55,6 @@ func (f *first) answer(c command) {
 	defer closeAll(c.orders, c.streams)
 	var answer any = struct{}{}
 	switch c.Question {
-	case askWriters:
-		answer = stats.OpenFiles(f.root.Saved()...)
 	case askDisk:
 		answer = f.disk.Measure()
 	case askTorch:

@@ -12,7 +12,7 @@ import (
 // exitNoGPU is the exit code of a command whose torch sees no GPU: EX_UNAVAILABLE.
 const exitNoGPU = 69
 
-const torchReportCheck = 200 * time.Millisecond
+const torchReportCheck = time.Second
 
 // checkingTorch runs the task's command, and ends all its processes if one reports that torch sees no GPU. It does not
 // depend on that process's exit code, which a script or a pipe may hide.
@@ -45,7 +45,7 @@ func (f *first) checkingTorch(order Order, run func(Order) int) (exitCode int) {
 // TorchFault returns why the torch of a command with this exit code saw no GPU, or "" if that is not why it ended.
 func (c *Container) TorchFault(exitCode int) (reason string) {
 	if exitCode == exitNoGPU {
-		_ = c.ask(askTorch, writersWithin, &reason)
+		_ = c.ask(askTorch, answerWithin, &reason)
 	}
 	return reason
 }

@@ -18,6 +18,12 @@ func (r Root) MainSocket() string { return r.join("dekuper/link/main.sock") }
 // MeshSocket is where `run` asks `serve` where connections of the task go.
 func (r Root) MeshSocket() string { return r.join("dekuper/link/mesh.sock") }
 
+// CommitSocket is where `serve` waits for the task's programs.
+func (r Root) CommitSocket() string { return r.join("dekuper/link/commit.sock") }
+
+// Commands is a folder on the task's PATH.
+func (r Root) Commands() string { return r.join("dekuper/bin/commands") }
+
 // Hosts is the task's /etc/hosts. It is mounted as one file, so it must be written in place and never replaced.
 func (r Root) Hosts() string { return r.join("dekuper/link/hosts") }
 
@@ -55,7 +61,7 @@ func (r Root) Caches() string { return r.Volume("cache") }
 func (r Root) Mounts() (folders []string) {
 	for _, folder := range filepath.SplitList(os.Getenv("DEKUPER_VOLUMES")) {
 		folder = r.join(folder)
-		if target, err := filepath.EvalSymlinks(folder); err == nil { // The kernel reports open files by their real paths.
+		if target, err := filepath.EvalSymlinks(folder); err == nil {
 			folder = target
 		}
 		folders = append(folders, folder)

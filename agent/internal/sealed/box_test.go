@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -145,5 +146,29 @@ func sameFolders(t testing.TB, a, b string) {
 			}
 		}
 		t.Errorf("%d and %d entries", len(left), len(right))
+	}
+}
+
+// rewrite changes a file in place, and gives it the present date.
+func (b *box) rewrite(name, content string) {
+	must(b.t, os.WriteFile(b.path(name), []byte(content), 0o644))
+}
+
+func (b *box) snapshotWith(folder *Folder, wish Wish) (sent, Report) {
+	b.t.Helper()
+	var out bytes.Buffer
+	wish.MaxBytes = 1 << 30
+	report, err := folder.Snapshot(b.t.Context(), b.key, &out, wish)
+	must(b.t, err)
+	return b.receive(&out, wish.Have...), report
+}
+
+func (b *box) writeAll(names string) {
+	for name := range strings.FieldsSeq(names) {
+		if strings.HasSuffix(name, "/") {
+			b.folder(name)
+		} else {
+			b.write(name, name)
+		}
 	}
 }

@@ -82,6 +82,10 @@ func sampleOf(root *os.Root, name string, size int64) (sample uint32) {
 		return sample
 	}
 	defer file.Close()
+	return sampleIn(file, size)
+}
+
+func sampleIn(file io.ReaderAt, size int64) (sample uint32) {
 	var ends [2 * sampleBytes]byte
 	length := min(size, sampleBytes)
 	for at, offset := range []int64{0, size - length} {
@@ -124,7 +128,6 @@ func (f *Folder) rememberRestored(dir string, files []*treeFile, sizes map[strin
 		}
 		at := location{file.Path, f.isInWork(file.location())}
 		if file.Unfinished {
-			f.unfinished[at] = &savedCopy{mtime: file.MTime, size: file.Size}
 			continue
 		}
 		file.root = root
@@ -138,18 +141,18 @@ func (f *Folder) rememberRestored(dir string, files []*treeFile, sizes map[strin
 // remember records the whole files of a snapshot that was sent.
 func (f *Folder) remember(files []*treeFile, s *snapshot) {
 	copies := map[location]*savedCopy{}
-	f.unfinished = map[location]*savedCopy{}
+	markBulk(files)
 	for _, file := range files {
 		last := f.copies[file.location()]
 		switch {
 		case file.earlier != nil:
 			copies[file.location()] = file.earlier
-		case file.isBulk:
-		case file.Unfinished:
-			f.unfinished[file.location()] = &savedCopy{mtime: file.MTime, size: file.Size}
+		case file.isBulk || file.Unfinished:
 		default:
 			saved := copyOf(file, s.names, s.sizes)
-			saved.sample = file.sample
+			if saved.sample = file.sample; file.held == nil && last != nil && last.matches(file) {
+				saved.sample = last.sample
+			}
 			if held := last.held(s.has); held != nil && !slices.Equal(held.pieces, saved.pieces) {
 				saved.before, held.before = held, nil
 			}

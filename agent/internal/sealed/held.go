@@ -1,7 +1,10 @@
 package sealed
 
 import (
+	"bytes"
+	"errors"
 	"io"
+	"io/fs"
 	"maps"
 	"os"
 	"os/signal"
@@ -9,17 +12,35 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 // mostHeld bounds the open files of one snapshot. The others are read by their paths.
 const mostHeld = 16_384
 
+// mostBuffered bounds the bytes of one snapshot's files that lie in memory.
+const mostBuffered = 8 << 20
+
+// stamp tells the versions of a file apart.
+type stamp struct {
+	inode          uint64
+	size, modified int64 // Bytes, and Unix nanoseconds.
+}
+
+func stampOf(info fs.FileInfo) stamp {
+	return stamp{info.Sys().(*syscall.Stat_t).Ino, info.Size(), info.ModTime().UnixNano()}
+}
+
 // heldFile keeps a file's content as it was listed. The open file outlives a rename or a removal. A lease (fcntl(2)) makes a program
-// that opens it for writing wait, until the part that has not been read lies in a copy.
+// that opens it for writing wait, until the part that has not been read lies in a copy. A file that is open for writing
+// already gets no lease: a small one is read at once, and a large one is only right if its writer appends.
 type heldFile struct {
-	listed stamp
-	spare  string       // The folder for the copy.
-	unread atomic.Int64 // Where the bytes begin that are still needed.
+	listed  stamp
+	sample  uint32
+	isOpen  bool
+	content []byte       // If it was read at once.
+	spare   string       // The folder for the copy.
+	unread  atomic.Int64 // Where the bytes begin that are still needed.
 
 	lock      sync.RWMutex // Guards the fields below.
 	file      *os.File     // nil after the release.
@@ -70,24 +91,36 @@ func control(file *os.File, command, argument int) (result int, err error) {
 	return result, nil
 }
 
-// hold returns nil if the file is no longer as it was listed. Where the file system has no leases, a rewrite in place spoils it.
-func hold(file *treeFile, spare string) *heldFile {
+// hold returns nil if the file cannot be opened. Where the file system has no leases, a rewrite in place spoils a large file.
+func hold(file *treeFile, spare string, mayBuffer bool) *heldFile {
 	open, err := piece{file: file}.open()
 	if err != nil {
 		return nil
 	}
-	held := &heldFile{listed: file.listed, spare: spare, file: open}
-	if spare != "" && !file.sparse { // A copy would fill the holes.
-		followLeases()
-		leased.Lock()
-		if _, err := control(open, syscall.F_SETLEASE, syscall.F_RDLCK); err == nil {
-			leased.files[held] = true
-		}
-		leased.Unlock()
+	held := &heldFile{listed: file.listed, spare: spare, file: open, sample: sampleIn(open, file.Size)}
+	followLeases()
+	leased.Lock()
+	_, err = control(open, syscall.F_SETLEASE, syscall.F_RDLCK)
+	held.isOpen = errors.Is(err, syscall.EAGAIN)
+	if err == nil && spare != "" && !file.sparse { // A copy would fill the holes.
+		leased.files[held] = true
+	} else if err == nil {
+		_, _ = control(open, syscall.F_SETLEASE, syscall.F_UNLCK)
 	}
-	if held.differs() {
-		held.release()
-		return nil
+	leased.Unlock()
+	file.isOpen, file.sample = held.isOpen, held.sample
+	// The next write may leave the date as it is: through mmap, or within one tick of the clock.
+	if held.isOpen || time.Since(time.Unix(0, file.listed.modified)).Abs() < clockTick {
+		file.variant = 1
+	}
+	if err != nil && mayBuffer && file.Size < ownParts {
+		content := make([]byte, file.Size)
+		if _, err := open.ReadAt(content, 0); err == nil {
+			held.release()
+			if held.content = content; held.isOpen {
+				file.variant = sumOf(content) | 1
+			}
+		}
 	}
 	return held
 }
@@ -132,11 +165,17 @@ func (h *heldFile) copyAside() {
 
 func (h *heldFile) differs() bool {
 	info, err := h.file.Stat()
-	return err != nil || stampOf(info) != h.listed
+	if err != nil || info.Size() < h.listed.size {
+		return true
+	}
+	return stampOf(info) != h.listed && !h.isOpen && (info.Size() == h.listed.size || sampleIn(h.file, h.listed.size) != h.sample)
 }
 
 // ReadAt reads the content as it was listed.
 func (h *heldFile) ReadAt(into []byte, offset int64) (int, error) {
+	if h.content != nil {
+		return bytes.NewReader(h.content).ReadAt(into, offset)
+	}
 	h.lock.RLock()
 	defer h.lock.RUnlock()
 	return h.file.ReadAt(into, offset)
@@ -155,21 +194,53 @@ func (h *heldFile) release() (isIntact bool) {
 	return !h.isSpoiled
 }
 
-// holdFiles holds the whole files that the next snapshot has to read, the largest first.
-func (f *Folder) holdFiles(l *listing) {
-	var changed []*treeFile
-	for _, file := range l.Files {
-		last := f.copies[file.location()]
-		if file.Size > 0 && file.earlier == nil && !file.isOmitted && !file.Unfinished && !file.isBulk && !l.logs[file.location()] &&
-			(last == nil || !last.matches(file)) {
-			changed = append(changed, file)
+// hasChanged tells whether what was read of a file may differ from what was listed.
+func (f *treeFile) hasChanged() bool {
+	if f.held != nil {
+		return !f.held.release()
+	}
+	now, err := f.root.Lstat(f.Path)
+	return err != nil || stampOf(now) != f.listed
+}
+
+// listAndHold holds the files that the next snapshot has to read, the largest first.
+func (f *Folder) listAndHold(wish Wish) (*listing, error) {
+	l, err := f.list(wish)
+	if err != nil {
+		return nil, err
+	}
+	var unread []*treeFile
+	for _, pieces := range divide(l.Files) {
+		if _, isKnown := f.parts[identityOf(pieces)]; !isKnown {
+			for _, one := range pieces {
+				unread = append(unread, one.file)
+			}
 		}
 	}
-	slices.SortFunc(changed, func(a, b *treeFile) int { return int(b.Size - a.Size) })
-	for _, file := range changed[:min(len(changed), mostHeld)] {
-		file.sample = sampleOf(file.root, file.Path, file.Size)
-		if file.held = hold(file, f.Spare); file.held != nil {
-			l.held = append(l.held, file.held)
+	// Of the small files, the newest are the likeliest to change again.
+	slices.Reverse(unread)
+	unread = slices.Compact(unread)
+	slices.SortStableFunc(unread, func(a, b *treeFile) int { return int(b.Size/ownParts - a.Size/ownParts) })
+	l.hold(unread[:min(len(unread), mostHeld)], f.Spare)
+	return l, nil
+}
+
+func (l *listing) hold(files []*treeFile, spare string) {
+	buffered := 0
+	for _, file := range files {
+		if file.Size == 0 {
+			continue
+		}
+		if file.held = hold(file, spare, buffered < mostBuffered); file.held != nil {
+			l.held, buffered = append(l.held, file.held), buffered+len(file.held.content)
+		}
+	}
+}
+
+func (l *listing) release() {
+	if l != nil {
+		for _, file := range l.held {
+			file.release()
 		}
 	}
 }

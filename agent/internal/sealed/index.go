@@ -37,8 +37,6 @@ func (l *listing) fit(maxBytes int64) (leftOut int64) {
 	})
 	l.Files = slices.DeleteFunc(l.Files, func(file *treeFile) bool {
 		switch {
-		case file.isOmitted:
-			l.halfWritten = append(l.halfWritten, file.Path)
 		case file.unreadable && file.earlier == nil:
 			l.skip(file.Path, unreadable)
 		case roomOf(file) <= maxBytes:

@@ -3,8 +3,10 @@ package sealed
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
+	"strings"
 )
 
 // Inputs is a folder that holds one tree after the other.
@@ -12,6 +14,9 @@ type Inputs struct {
 	Dir    string
 	Rank   int    // The worker's, in the run. The folder has only its share of split inputs.
 	places places // Of the last tree.
+	// Others has the places of trees with keys of their own.
+	Others  []string
+	removed map[string]bool // By Folder.RollBack.
 }
 
 // Open makes the folder hold a tree, as the function Open does. From the second tree on, it writes only what differs, and
@@ -28,6 +33,41 @@ func (i *Inputs) Open(ctx context.Context, key *Key, store *Store, root string, 
 		i.places = want.places
 	}
 	return missing, err
+}
+
+// Reopen writes the inputs again that Folder.RollBack has removed, and returns missing parts as Open does.
+func (i *Inputs) Reopen(ctx context.Context, key *Key, store *Store, root string) (missing []string, err error) {
+	if len(i.removed) == 0 {
+		return nil, nil
+	}
+	index, missing, err := store.readTree(key, root)
+	if err != nil || len(missing) > 0 {
+		return missing, err
+	}
+	index.keepShare(i.Rank)
+	want := unionOf([]*tree{index.only(func(entry location) bool { return i.removed[entry.path] })}, i.Dir)
+	want.former = places{}
+	if missing, err = unpack(ctx, fmt.Sprint("again ", i.Dir, root), key, store, want); err == nil && len(missing) == 0 {
+		i.removed = nil
+	}
+	return missing, err
+}
+
+// isKept tells whether an entry must stay, because Reopen could not bring it back.
+func (i *Inputs) isKept(name string, info fs.FileInfo) bool {
+	isFile, isInput := i.places[name]
+	return isInput && !isFile && info.IsDir() ||
+		slices.ContainsFunc(i.Others, func(other string) bool { return strings.HasPrefix(name+"/", other+"/") })
+}
+
+func (i *Inputs) noteRemoved(name string) {
+	if !i.places[name] {
+		return
+	}
+	if i.removed == nil {
+		i.removed = map[string]bool{}
+	}
+	i.removed[name] = true
 }
 
 // read returns what the folder must hold, or the names of the parts that are missing to tell that.

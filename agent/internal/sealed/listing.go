@@ -34,30 +34,45 @@ var madeByTools = []string{".cache", ".git", ".ipynb_checkpoints", ".venv", "__p
 // listing has the entries of a folder and of its working folder. Its files have no parts yet.
 type listing struct {
 	tree
-	roots       []*os.Root
-	opens       bool // Makes unreadable files readable, such as those with mode 000.
-	seen        map[location]bool
-	filled      map[location]bool // Folders that hold something.
-	halfWritten []string          // Files that were left out for that reason.
-	isOutdated  func(name string, info os.FileInfo) bool
-	leftovers   *leftovers
-	isLeftover  map[location]bool
-	held        []*heldFile
-	logs        map[location]bool
-	cut         Cut
-	heldBack    []HeldBack
-	pathBytes   int // Of all entries, with the targets of links.
+	sources      []source
+	opens        bool // Makes unreadable files readable, such as those with mode 000.
+	seen         map[location]bool
+	filled       map[location]bool // Folders that hold something.
+	dropBorrowed func(*listing)
+	isOutdated   func(name string, info os.FileInfo) bool
+	leftovers    *leftovers
+	isLeftover   map[location]bool
+	held         []*heldFile
+	pathBytes    int // Of all entries, with the targets of links.
+}
+
+// source is a folder of a listing: see add.
+type source struct {
+	root   *os.Root
+	isWork bool
+	since  time.Time
+}
+
+func (s source) skips(folder string) bool {
+	return folder == staging || !s.since.IsZero() && slices.Contains(madeByTools, path.Base(folder))
+}
+
+func (l *listing) open(dir string, isWork bool, since time.Time) (source, error) {
+	root, err := os.OpenRoot(dir)
+	if err == nil {
+		l.sources = append(l.sources, source{root, isWork, since})
+	}
+	return source{root, isWork, since}, err
 }
 
 // add lists the entries of dir that are not listed yet. With a time, it lists only entries that have changed
 // since, except those created by tools.
 func (l *listing) add(dir string, isWork bool, since time.Time) error {
-	root, err := os.OpenRoot(dir)
+	from, err := l.open(dir, isWork, since)
 	if err != nil {
 		return err
 	}
-	l.roots = append(l.roots, root)
-	err = fs.WalkDir(root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
+	return fs.WalkDir(from.root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
 		if name == "." {
 			return err
 		}
@@ -65,58 +80,63 @@ func (l *listing) add(dir string, isWork bool, since time.Time) error {
 			l.skip(name, unreadable)
 			return nil
 		}
-		at := location{name, isWork}
-		l.filled[location{path.Dir(name), isWork}] = true
-		if entry.IsDir() && (name == staging || !since.IsZero() && slices.Contains(madeByTools, entry.Name())) {
-			return fs.SkipDir
-		}
-		info, err := entry.Info()
-		if err != nil {
-			return nil
-		}
-		isNew := changedAt(info).After(since)
-		mode := uint32(info.Mode().Perm())
-		if l.opens && (isNew || entry.IsDir()) {
-			mode = unlock(root, name, info)
-		}
-		kind, target := info.Mode().Type(), ""
-		if kind == fs.ModeSymlink {
-			target, _ = root.Readlink(name)
-			target = relativeTarget(dir, name, target)
-		}
-		if !isNew && !l.seen[at] && l.leftovers.has(name, info, target) {
-			isNew, l.isLeftover[at] = true, true
-		}
-		reason := ""
-		switch {
-		case !allowedPath(name):
-			reason = badName
-		case !isNew || l.seen[at] || !isWork && l.isOutdated(name, info):
-		case !l.takeRoom(len(name) + len(target)):
-			reason = tooLarge
-		case kind == fs.ModeDir:
-			l.Folders = append(l.Folders, treeFolder{Path: name, Mode: mode, Work: isWork})
-		case kind != 0 && kind != fs.ModeSymlink:
-			reason = special
-		case kind == fs.ModeSymlink && !staysInside(name, target):
-			reason = linkOutside
-		case kind == fs.ModeSymlink:
-			l.Links = append(l.Links, treeLink{Path: name, Target: target, Work: isWork})
-		default:
-			file := fileOf(root, at, info)
-			file.Mode = mode
-			l.Files = append(l.Files, file)
-		}
-		if isWork && since.IsZero() { // Staged entries will replace those of the working folder.
-			l.seen[at] = true
-		}
-		if reason != "" {
-			l.skip(name, reason)
-			return skipFolder(entry)
-		}
-		return nil
+		return l.visit(from, name, entry)
 	})
-	return err
+}
+
+// visit lists one entry. It returns fs.SkipDir for a folder whose entries do not count.
+func (l *listing) visit(from source, name string, entry fs.DirEntry) error {
+	root, isWork, since := from.root, from.isWork, from.since
+	at := location{name, isWork}
+	l.filled[location{path.Dir(name), isWork}] = true
+	if entry.IsDir() && from.skips(name) {
+		return fs.SkipDir
+	}
+	info, err := entry.Info()
+	if err != nil {
+		return nil
+	}
+	isNew := changedAt(info).After(since)
+	mode := uint32(info.Mode().Perm())
+	if l.opens && (isNew || entry.IsDir()) {
+		mode = unlock(root, name, info)
+	}
+	kind, target := info.Mode().Type(), ""
+	if kind == fs.ModeSymlink {
+		target, _ = root.Readlink(name)
+		target = relativeTarget(root.Name(), name, target)
+	}
+	if !isNew && !l.seen[at] && l.leftovers.has(name, info, target) {
+		isNew, l.isLeftover[at] = true, true
+	}
+	reason := ""
+	switch {
+	case !allowedPath(name):
+		reason = badName
+	case !isNew || l.seen[at] || !isWork && l.isOutdated(name, info):
+	case !l.takeRoom(len(name) + len(target)):
+		reason = tooLarge
+	case kind == fs.ModeDir:
+		l.Folders = append(l.Folders, treeFolder{Path: name, Mode: mode, Work: isWork})
+	case kind != 0 && kind != fs.ModeSymlink:
+		reason = special
+	case kind == fs.ModeSymlink && !staysInside(name, target):
+		reason = linkOutside
+	case kind == fs.ModeSymlink:
+		l.Links = append(l.Links, treeLink{Path: name, Target: target, Work: isWork})
+	default:
+		file := fileOf(root, at, info)
+		file.Mode = mode
+		l.Files = append(l.Files, file)
+	}
+	if isWork && since.IsZero() { // Staged entries will replace those of the working folder.
+		l.seen[at] = true
+	}
+	if reason != "" {
+		l.skip(name, reason)
+		return skipFolder(entry)
+	}
+	return nil
 }
 
 // takeRoom tells whether the tree can have one more entry, and counts its path.
@@ -138,39 +158,15 @@ func fileOf(root *os.Root, at location, info fs.FileInfo) *treeFile {
 	return file
 }
 
-// state encodes what was listed, to compare it with a later listing. It leaves out the logs.
-func (l *listing) state(logs map[location]bool) []byte {
-	var files []*treeFile
-	for _, file := range l.Files {
-		if !logs[file.location()] {
-			files = append(files, &treeFile{Path: file.Path, Mode: file.Mode, MTime: file.MTime, Size: file.Size})
-		}
-	}
-	return encode(tree{Files: files, Links: l.Links, Folders: l.Folders, Skipped: l.Skipped})
-}
-
 func (l *listing) isEmpty() bool {
 	hasEmptyFolder := slices.ContainsFunc(l.Folders, func(folder treeFolder) bool { return !l.filled[location{folder.Path, folder.Work}] })
 	return len(l.Files)+len(l.Links)+len(l.Skipped) == 0 && !hasEmptyFolder
 }
 
-// leaveOut removes folders with all that they hold, and lists them as skipped.
-func (l *listing) leaveOut(folders []HeldBack) {
-	for _, folder := range folders {
-		if slices.ContainsFunc(l.Folders, func(one treeFolder) bool { return one.Path == folder.Path }) {
-			l.skip(folder.Path, unfinished)
-		}
-	}
-	rest := l.only(func(at location) bool { return !isHeldBack(folders, at) })
-	l.Files, l.Links, l.Folders = rest.Files, rest.Links, rest.Folders
-}
-
 func (l *listing) close() {
-	for _, file := range l.held {
-		file.release()
-	}
-	for _, root := range l.roots {
-		root.Close()
+	l.release()
+	for _, from := range l.sources {
+		from.root.Close()
 	}
 }
 

@@ -18,7 +18,6 @@ const staging = ".dekuper-restore"
 
 // Restored tells what a folder lacks of its snapshots.
 type Restored struct {
-	HeldBack []HeldBack
 	// NoRoomFor is the size of the other workers' files, if their shards are left out for it.
 	NoRoomFor int64
 }
@@ -39,15 +38,7 @@ func (f *Folder) RestoreShare(ctx context.Context, key *Key, store *Store, roots
 		return missing, report, err
 	}
 	sizes := partSizes(trees)
-	together := &tree{}
-	for _, index := range pick(trees, func(location) bool { return true }) {
-		together.Files, together.Folders = append(together.Files, index.Files...), append(together.Folders, index.Folders...)
-	}
-	report.HeldBack = f.unfinishedIn(together, nil)
-	trees = pick(trees, func(at location) bool { return !isHeldBack(report.HeldBack, at) })
-	for _, index := range trees {
-		index.Files = slices.DeleteFunc(index.Files, isHalfOfASave)
-	}
+	trees = withoutReleasedHalves(trees)
 	name := fmt.Sprint(f.dir, roots, share)
 	if f.isFilling && f.filling == name { // The parts that have come since take room too.
 		share.OwnShards = share.OwnShards || f.noRoomFor > 0
@@ -76,7 +67,9 @@ func (f *Folder) RestoreShare(ctx context.Context, key *Key, store *Store, roots
 	if missing, err = unpack(ctx, name, key, store, unions...); err != nil || len(missing) > 0 {
 		return missing, report, err
 	}
-	f.copies, f.unfinished, f.openSince, f.doubtSince = map[location]*savedCopy{}, map[location]*savedCopy{}, nil, nil
+	if f.copies = map[location]*savedCopy{}; f.work != "" {
+		f.restoredPlaces = map[bool]places{false: unions[0].places, true: work.places}
+	}
 	borrowed := map[string]borrowedFile{}
 	for at, want := range unions {
 		for _, file := range files[at] {
@@ -84,7 +77,9 @@ func (f *Folder) RestoreShare(ctx context.Context, key *Key, store *Store, roots
 				borrowed[file.Path] = borrowedFile{file.Size, file.MTime}
 			}
 		}
-		f.rememberRestored(want.dir, files[at], sizes)
+		if f.work == "" {
+			f.rememberRestored(want.dir, files[at], sizes)
+		}
 	}
 	f.borrowed.Store(&borrowed)
 	f.isFilling = false
@@ -94,58 +89,6 @@ func (f *Folder) RestoreShare(ctx context.Context, key *Key, store *Store, roots
 		time.Sleep(clockTick)
 	}
 	return nil, report, nil
-}
-
-// Repair replaces the files that a command has left half-written by their copies in earlier snapshots. It returns missing parts
-// as Open does.
-func (f *Folder) Repair(ctx context.Context, key *Key, store *Store, roots []string, cut Cut) (missing []string, err error) {
-	f.lock.Lock()
-	defer f.lock.Unlock()
-	broken := f.brokenBy(cut)
-	if len(broken) == 0 {
-		return nil, nil
-	}
-	trees, missing, err := store.readTrees(key, roots)
-	if err != nil || len(missing) > 0 {
-		return missing, err
-	}
-	var unions []*union
-	for isWork, dir := range map[bool]string{false: f.dir, true: f.work} {
-		want := unionOf(pick(trees, func(at location) bool { return at.isWork == isWork && broken[at] }), filepath.Join(dir, staging))
-		if waiting, _ := os.ReadDir(want.dir); len(want.files) == 0 || len(waiting) > 0 { // Restored files may still wait for the setup.
-			continue
-		}
-		if err := os.MkdirAll(want.dir, plainFolder); err != nil {
-			return nil, err
-		}
-		unions = append(unions, want)
-	}
-	if missing, err = unpack(ctx, "", key, store, unions...); err != nil || len(missing) > 0 {
-		return missing, err
-	}
-	for _, want := range unions {
-		err = errors.Join(err, Unstage(filepath.Dir(want.dir)))
-	}
-	return nil, err
-}
-
-// RemoveUnfinished deletes the numbered folders that a command has not finished, before the next one starts in the same pod.
-func (f *Folder) RemoveUnfinished(wish Wish) ([]HeldBack, error) {
-	f.lock.Lock()
-	defer f.lock.Unlock()
-	found, _, err := f.survey(wish, nil)
-	if err != nil {
-		return nil, err
-	}
-	found.close()
-	for _, folder := range found.heldBack {
-		root, failed := os.OpenRoot(map[bool]string{false: f.dir, true: f.work}[folder.work])
-		if failed == nil {
-			failed = errors.Join(root.RemoveAll(folder.Path), root.Close())
-		}
-		err = errors.Join(err, failed)
-	}
-	return found.heldBack, err
 }
 
 // Unstage lays the files that Restore has staged in dir over those that are there. A task's setup runs before that, so that

@@ -4,6 +4,8 @@ import (
 	"os"
 	"slices"
 	"syscall"
+
+	"dekuper.io/agent/internal/activity"
 )
 
 // Other workers' files of this size always fit: see STORAGE_HEADROOM_MIB in oracle/src/cluster/objects/resources.ts.
@@ -36,7 +38,7 @@ func (s Share) divide(trees []*tree, dir string) (noRoomFor int64) {
 	for at, index := range trees {
 		series := map[string]bool{}
 		for _, file := range index.Files {
-			series[seriesOf(file.Path)], file.isBorrowed = true, !s.IsOwn[at]
+			series[activity.SeriesOf(file.Path)], file.isBorrowed = true, !s.IsOwn[at]
 			if info, err := os.Lstat(dir + "/" + file.Path); file.isBorrowed && (err != nil || info.Size() != file.Size) {
 				lacking += file.Size
 			}
@@ -49,7 +51,7 @@ func (s Share) divide(trees []*tree, dir string) (noRoomFor int64) {
 		return 0
 	}
 	for _, index := range trees {
-		index.Files = slices.DeleteFunc(index.Files, func(file *treeFile) bool { return file.isBorrowed && holders[seriesOf(file.Path)] > 1 })
+		index.Files = slices.DeleteFunc(index.Files, func(file *treeFile) bool { return file.isBorrowed && holders[activity.SeriesOf(file.Path)] > 1 })
 	}
 	if s.OwnShards {
 		return 0

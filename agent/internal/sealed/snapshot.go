@@ -37,7 +37,8 @@ type identity [sha256.Size]byte
 func identityOf(pieces []piece) identity {
 	hash := sha256.New()
 	for _, piece := range pieces {
-		fmt.Fprintf(hash, "%q %t %d %d %o %d\n", piece.file.Path, piece.file.Work, piece.file.listed.modified, piece.file.Size, piece.file.Mode, piece.offset)
+		fmt.Fprintf(hash, "%q %t %d %d %o %d %d\n",
+			piece.file.Path, piece.file.Work, piece.file.listed.modified, piece.file.Size, piece.file.Mode, piece.offset, piece.file.variant)
 	}
 	return identity(hash.Sum(nil))
 }
@@ -125,8 +126,7 @@ func (s *snapshot) sendContents(ctx context.Context, files []*treeFile) error {
 		}
 	}
 	for _, file := range files {
-		file.wasRead = file.wasRead || file.Size == 0 // A save may just have emptied it.
-		file.Size = 0                                 // It may have become shorter.
+		file.Size = 0 // It may have become shorter.
 		for _, piece := range file.Parts {
 			file.Size += piece[2]
 		}
@@ -134,7 +134,7 @@ func (s *snapshot) sendContents(ctx context.Context, files []*treeFile) error {
 	return nil
 }
 
-// sendEarlier makes a file's entry that of its last whole copy, and names the parts of that.
+// sendEarlier makes a file's entry that of its last saved version, and names the parts of that.
 func (s *snapshot) sendEarlier(file *treeFile) error {
 	file.Mode, file.MTime, file.Size, file.Parts = file.earlier.mode, file.earlier.mtime, file.earlier.size, [][3]int64{}
 	for _, piece := range file.earlier.pieces {
@@ -255,7 +255,7 @@ func (p piece) isHole() bool {
 	if held := p.file.held; held != nil {
 		held.lock.RLock()
 		defer held.lock.RUnlock()
-		return p.isHoleIn(held.file)
+		return held.file != nil && p.isHoleIn(held.file)
 	}
 	file, err := p.open()
 	if err != nil {

@@ -30,7 +30,7 @@ type shape struct {
 // eachEntry visits files, links and folders. `by` points to the entry's stamp, and `file` is nil for what is no file.
 func (t *tree) eachEntry(visit func(name string, now stamped, by *string, file *treeFile)) {
 	for _, file := range t.Files {
-		form := shape{kind: 'f', isHalf: isHalfOfASave(file), mode: uint32(file.rights()), size: file.Size}
+		form := shape{kind: 'f', isHalf: isReleasedHalf(file), mode: uint32(file.rights()), size: file.Size}
 		visit(file.Path, stamped{form, file.MTime, file.By, file.Sum}, &file.By, file)
 	}
 	for at, link := range t.Links {

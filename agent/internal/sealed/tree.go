@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"slices"
 )
@@ -47,6 +48,22 @@ func (t *tree) only(passes func(location) bool) *tree {
 	return some
 }
 
+// locations yields the tree's folders, and then its links and files.
+func (t *tree) locations() iter.Seq[location] {
+	return func(yield func(location) bool) {
+		goesOn := true
+		for _, folder := range t.Folders {
+			goesOn = goesOn && yield(location{folder.Path, folder.Work})
+		}
+		for _, link := range t.Links {
+			goesOn = goesOn && yield(location{link.Path, link.Work})
+		}
+		for _, file := range t.Files {
+			goesOn = goesOn && yield(file.location())
+		}
+	}
+}
+
 // location is a path in the working folder, or else in the folder that the tree is made of.
 type location struct {
 	path   string
@@ -81,8 +98,9 @@ type treeFile struct {
 	wasRead    bool       // False if all its parts are those of the last snapshot.
 	sample     uint32     // See savedCopy.
 	isBulk     bool       // See markBulk.
-	isOmitted  bool       // It is half-written, and its whole copy is one of the inputs.
-	earlier    *savedCopy // Its last whole copy, if that takes its place.
+	isOpen     bool       // For writing.
+	variant    uint64     // Tells versions apart whose size and date may be the same. Usually 0.
+	earlier    *savedCopy // See keepLastVersions.
 	held       *heldFile  // nil: it is read by its path.
 	// While it is written:
 	isBorrowed bool     // See Share.

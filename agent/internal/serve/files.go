@@ -28,10 +28,12 @@ type openOrder struct {
 	Owners    []int
 	OwnShards bool
 	// Output has the root of what earlier attempts wrote at this Place, the command's NODE_RANK. nil: /output and the working folder stay as they are.
-	Output  []string
-	Place   int
-	Rank    int // In the run: see sealed.Inputs.
-	Volumes []volumeOrder
+	Output []string
+	// RollsBack makes a pod that keeps its Place return to Output too.
+	RollsBack bool
+	Place     int
+	Rank      int // In the run: see sealed.Inputs.
+	Volumes   []volumeOrder
 	// Round counts the runs in this pod. The next one gets its inputs, and empty folders for output and checkpoint.
 	Round int
 	// Attempt is the attempt that needs the files. If it has started already, the files are not changed.
@@ -164,7 +166,6 @@ func (s *server) openCheckpoint(ctx context.Context, key *sealed.Key, order open
 	if err != nil || len(missing) > 0 {
 		return missing, err
 	}
-	s.tellHeldBack(order.Attempt-1, restored.HeldBack)
 	if restored.NoRoomFor > 0 {
 		s.warnOnce(fmt.Sprint(order.Attempt, "shards"), "This machine has no room for the other workers' %d GiB of the checkpoint, so this worker "+
 			"gets only its own shards. If it needs all, raise `resources.storage` to the size of the whole checkpoint.", restored.NoRoomFor>>30)
@@ -174,17 +175,26 @@ func (s *server) openCheckpoint(ctx context.Context, key *sealed.Key, order open
 
 func (s *server) openOutput(ctx context.Context, key *sealed.Key, order openOrder) (missing []string, err error) {
 	folder := s.folders["output"]
-	var restored sealed.Restored
 	if order.Output != nil && (s.opened.Output == nil || order.Place != s.opened.Place) {
 		s.opened.Output = nil // Until it is complete, the folder belongs to no place.
-		missing, restored, err = folder.RestoreShare(ctx, key, s.store, order.Output, sealed.Share{})
-	} else if missing, err = folder.Repair(ctx, key, s.store, order.Output, s.Cut()); err == nil && len(missing) == 0 {
-		// A pod that keeps its place has newer files than any snapshot, except for those that are unfinished.
-		wish, _ := s.wish()
-		restored.HeldBack, err = folder.RemoveUnfinished(wish)
+		return folder.Restore(ctx, key, s.store, order.Output)
 	}
-	s.tellHeldBack(order.Attempt-1, restored.HeldBack)
-	return missing, err
+	if !order.RollsBack {
+		return nil, nil
+	}
+	if name := fmt.Sprint(order.Attempt, order.Output); name != s.rolledBack {
+		_ = s.KillLeftovers()
+		s.inputs.Others = placesOf(order.Trees)
+		if missing, err = folder.RollBack(ctx, key, s.store, order.Output, &s.inputs); err != nil || len(missing) > 0 {
+			return missing, err
+		}
+		s.rolledBack = name
+	}
+	inputsKey, err := sealed.NewKey(order.inputs.Seed, order.inputs.Salt)
+	if err != nil {
+		return nil, refusal{http.StatusBadRequest, err}
+	}
+	return s.inputs.Reopen(ctx, inputsKey, s.store, order.Inputs)
 }
 
 func placesOf(trees []keyedTree) (places []string) {

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"dekuper.io/agent/internal/commit"
 	"dekuper.io/agent/internal/container"
 	"dekuper.io/agent/internal/net/mesh"
 	"dekuper.io/agent/internal/net/proxy"
@@ -41,6 +42,7 @@ type server struct {
 	inputs  sealed.Inputs
 	callers sessions.Set
 	tunnel  tunnel
+	saves   saves
 	holders atomic.Int32 // Open requests for `GET /events?hold=true`.
 
 	lock      sync.Mutex  // Guards the fields below.
@@ -50,9 +52,10 @@ type server struct {
 	volumes   map[string]volume // By folder.
 	warned    map[string]bool   // What the log has been told about snapshots.
 
-	opened           openOrder // The last completed order. `Turn` guards it and the next field.
+	opened           openOrder // The last completed order. `Turn` guards it and the next fields.
 	openedTrees      []string  // Roots.
 	openedCheckpoint string    // Of the order that is being opened.
+	rolledBack       string    // The same for its output.
 }
 
 // Serve returns when the kubelet ends the pod. peers is the TCP address for the agents of the same run.
@@ -90,7 +93,7 @@ func Serve(root paths.Root, peers string) error {
 	for _, folder := range s.folders {
 		folder.Spare = root.Parts()
 	}
-	s.Borrowed, s.OnStart = s.folders["checkpoint"].BorrowedBytes, s.folders["checkpoint"].Follow
+	s.Borrowed, s.OnStart, s.OnTerm = s.folders["checkpoint"].BorrowedBytes, s.beginAttempt, s.beforeTerm
 	s.tunnel.socket = root.DaemonSocket()
 	routes := http.NewServeMux()
 	for pattern, answer := range map[string]handler{
@@ -134,6 +137,11 @@ func Serve(root paths.Root, peers string) error {
 		return err
 	}
 	go s.mesh.Answer(questions)
+	programs, err := net.Listen("unix", root.CommitSocket())
+	if err != nil {
+		return err
+	}
+	go commit.Serve(programs, s.answerProgram)
 	failed := make(chan error, 2)
 	go func() { failed <- listener.Serve(forDaemon) }()
 	go func() { failed <- listener.Serve(forPeers) }()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"dekuper.io/agent/internal/container"
@@ -44,7 +45,11 @@ type Order struct {
 	CacheBytes int64
 	// Round counts the runs in this pod. Each has a log of its own.
 	Round int
-	Hosts string `json:"-"` // More lines for /etc/hosts.
+	// TakesCommits: the daemon answers `isCommitting`.
+	TakesCommits bool
+	// Notice is a line for the log, before the command's own.
+	Notice string
+	Hosts  string `json:"-"` // More lines for /etc/hosts.
 }
 
 // Attempts starts and ends the task's command, one attempt after the other.
@@ -55,9 +60,13 @@ type Attempts struct {
 	mask      *Mask // Between the commands' output and the log.
 	News      News
 	Traffic   proxy.Traffic
-	// Borrowed returns the bytes of files that take none of the task's storage. OnStart is called just before each attempt.
+	// Borrowed returns the bytes of files that take none of the task's storage. OnStart is called just before each attempt,
+	// and OnTerm just before its SIGTERM.
 	Borrowed func() int64
-	OnStart  func()
+	OnStart  func(Order)
+	OnTerm   func()
+
+	hasSaved, isCommitting atomic.Bool
 
 	// Turn is held while files are opened or a command starts, because only one of these may happen at a time.
 	Turn sync.Mutex
@@ -68,9 +77,7 @@ type Attempts struct {
 	command *container.Command
 	told    string        // Why the command was told to end, "" if it was not.
 	over    chan struct{} // Closes when the newest attempt has ended.
-	writers *writers      // Of the newest attempt.
 	limit   *time.Timer   // Ends the newest attempt at its time limit.
-	cut     sealed.Cut    // What its end has done to its files.
 }
 
 // NewAttempts begins with no attempt. The container writes to mask, and mask to log.
@@ -100,8 +107,24 @@ func (a *Attempts) Now() (State, Order) {
 	state := a.state
 	state.LogBytes, state.Features = a.log.size(), features
 	state.Sent, state.Received = a.Traffic.Sent.Load(), a.Traffic.Received.Load()
+	state.HasSaved, state.IsCommitting = a.hasSaved.Load(), a.isCommitting.Load()
 	return state, a.order
 }
+
+// SetSaved changes State.HasSaved.
+func (a *Attempts) SetSaved(value bool) { a.set(&a.hasSaved, value) }
+
+// SetCommitting changes State.IsCommitting.
+func (a *Attempts) SetCommitting(value bool) { a.set(&a.isCommitting, value) }
+
+func (a *Attempts) set(flag *atomic.Bool, value bool) {
+	if flag.Swap(value) != value {
+		a.News.tell()
+	}
+}
+
+// KillLeftovers ends the programs that a command has left in the background.
+func (a *Attempts) KillLeftovers() error { return a.container.Kill() }
 
 func (a *Attempts) change(edit func(*State)) {
 	a.lock.Lock()
@@ -145,20 +168,19 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 	}
 	kills := a.container.MemoryKills()
 	order.IsTask = true
-	a.OnStart()
+	a.OnStart(order)
 	command, err := a.container.Start(order.Order)
 	if err != nil {
 		return err
 	}
-	over, writing := make(chan struct{}), &writers{look: a.container.Writers, memoryKills: a.container.MemoryKills, kills: kills}
+	over := make(chan struct{})
 	var limit *time.Timer
 	a.change(func(state *State) {
 		limit = time.AfterFunc(time.Duration(order.RunSeconds)*time.Second, func() { a.end(TimeLimit) })
 		a.limit = limit
-		a.order, a.command, a.told, a.over, a.writers = order, command, "", over, writing
+		a.order, a.command, a.told, a.over = order, command, "", over
 		*state = State{Phase: Running, Ready: state.Ready, Attempt: order.Attempt, Workers: present(order.Workers), StartedAt: time.Now().UnixMilli()}
 	})
-	go writing.follow(over)
 	if order.StorageBytes > 0 {
 		go a.watchStorage(order, over)
 	}
@@ -172,7 +194,6 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		told := a.told
 		a.lock.Unlock()
 		torchFault := a.container.TorchFault(exitCode)
-		cut := writing.cut(ending{exitCode, told, kills > 0, time.Now()})
 		if told == evicted {
 			exitCode = cmp.Or(exitCode, exitTerm) // A daemon that does not know this reason would take 0 for a success.
 		}
@@ -180,7 +201,6 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 			a.container.ClearCaches() // The machine gets its space back before the files are copied.
 		}
 		a.change(func(state *State) {
-			a.cut = cut
 			state.Phase, state.EndedAt, state.ExitCode = Ended, time.Now().UnixMilli(), &exitCode
 			state.Reason = endReason(exitCode, err != nil, cmp.Or(told, torchFault), kills)
 		})
@@ -261,16 +281,16 @@ func (a *Attempts) end(reason string) { a.endSaying(reason, "") }
 // endSaying is end with a line for the log, which is there before the command has ended.
 func (a *Attempts) endSaying(reason, line string) {
 	a.lock.Lock()
-	command, writing, isFirst := a.command, a.writers, a.state.Phase == Running && a.told == ""
+	command, isFirst := a.command, a.state.Phase == Running && a.told == ""
 	if isFirst {
 		a.told = reason
 	}
 	a.lock.Unlock()
 	if isFirst {
+		a.OnTerm()
 		if line != "" {
 			a.log.Write([]byte(line))
 		}
-		writing.beforeTerm()
 		command.End()
 	}
 }

@@ -1,22 +1,28 @@
 package task
 
-import "sync"
+import (
+	"sync"
+	"time"
+)
 
 // Bytes that the log keeps from its beginning, and as many from its end.
 const logKeeps = 8 << 20
 
 // Log is what the commands of all attempts wrote. Offsets count from the first byte that was ever written.
 type Log struct {
-	News    News
-	lock    sync.Mutex
-	head    []byte // The first bytes.
-	tail    []byte // The last bytes, up to twice as many as it keeps, so that they seldom move.
-	written int64
+	News      News
+	lock      sync.Mutex
+	head      []byte // The first bytes.
+	tail      []byte // The last bytes, up to twice as many as it keeps, so that they seldom move.
+	written   int64
+	writtenAt time.Time
 }
 
 func (l *Log) Write(text []byte) (int, error) {
 	l.lock.Lock()
-	l.written += int64(len(text))
+	if l.written += int64(len(text)); len(text) > 0 {
+		l.writtenAt = time.Now()
+	}
 	room := min(logKeeps-len(l.head), len(text))
 	l.head = append(l.head, text[:room]...)
 	if l.tail = append(l.tail, text[room:]...); len(l.tail) > 2*logKeeps {
@@ -25,6 +31,13 @@ func (l *Log) Write(text []byte) (int, error) {
 	l.lock.Unlock()
 	l.News.tell()
 	return len(text), nil
+}
+
+// WrittenAt returns the time of the last output.
+func (l *Log) WrittenAt() time.Time {
+	l.lock.Lock()
+	defer l.lock.Unlock()
+	return l.writtenAt
 }
 
 // clear begins a new log.

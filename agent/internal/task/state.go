@@ -23,6 +23,9 @@ type State struct {
 	Sent     int64    `json:"sent,omitempty"`
 	Received int64    `json:"received,omitempty"`
 	Features []string `json:"features"`
+	// HasSaved: the command may have begun a save since the last snapshot. IsCommitting: a program waits for a snapshot.
+	HasSaved     bool `json:"hasSaved,omitempty"`
+	IsCommitting bool `json:"isCommitting,omitempty"`
 	// GPUProblem says why the container is not ready although it runs.
 	GPUProblem string `json:"gpuProblem,omitempty"`
 }
@@ -36,6 +39,11 @@ func (s State) IsQuickTry(now time.Time) bool {
 // HasSucceeded tells whether the command has ended by itself, with the code 0.
 func (s State) HasSucceeded() bool {
 	return s.Phase == Ended && s.Reason == exited && s.ExitCode != nil && *s.ExitCode == 0
+}
+
+// IsKilled tells whether a signal has ended the command, other than the agent's SIGTERM.
+func (s State) IsKilled() bool {
+	return s.Reason == killed || s.ExitCode != nil && (*s.ExitCode == exitKilled || s.Reason == exited && *s.ExitCode > exitSignals)
 }
 
 // features are what this agent can do beyond release 0.1.0, by the names in packages/protocol/src/wire/features.ts.

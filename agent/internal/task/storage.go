@@ -10,13 +10,15 @@ import (
 )
 
 const (
-	storageCheck = 100 * time.Millisecond
+	// The pause between two looks at the disk is the time in which a fast writer could fill the room, within these bounds.
+	storageCheck, storageLongCheck = 100 * time.Millisecond, 2 * time.Second
+	fastBytesPerMs                 = 1 << 20
 	// The first count waits this long, so that short commands need none.
 	storageFirstRest = 500 * time.Millisecond
 	// Counts take a fifth of the time at most, unless the machine's disk has filled by this much more than there was room.
 	storageUrgent = 4 << 30
-	// The files are counted at least this often, even if the machine's disk has not filled.
-	storageCount = time.Minute
+	// The files are counted at least this often, even if the machine's disk has not filled, but for at most one part in so many of the time.
+	storageCount, storageShare = time.Minute, 1000
 	// A pod has 32 MiB for the agent beside the task's storage, and the agent needs about half of them.
 	storageSpare = 16 << 20
 )
@@ -54,18 +56,20 @@ func (a *Attempts) watchStorage(order Order, ended <-chan struct{}) {
 // Counting is costly, so it waits until the machine's disk has filled by as much as there was room.
 func (a *Attempts) awaitFull(ended <-chan struct{}, roomOf func(stats.DiskUse) int64) (stats.DiskUse, bool) {
 	var left int64
-	var countedAt time.Time
+	var countedAt, recountAt time.Time
+	pause := storageCheck
 	usedThen, restsUntil := usedBytes(a.root.Output()), time.Now().Add(storageFirstRest)
 	for wasFull := false; ; {
 		select {
 		case <-ended:
 			return stats.DiskUse{}, false
-		case <-time.After(storageCheck):
+		case <-time.After(pause):
 		}
 		used, began := usedBytes(a.root.Output()), time.Now()
 		usedThen = min(usedThen, used) // Other pods free space too.
 		excess := used - usedThen - left
-		isDue := began.After(restsUntil) && (excess >= 0 || began.Sub(countedAt) >= storageCount)
+		pause = min(max(storageCheck, time.Duration(-excess/fastBytesPerMs)*time.Millisecond), storageLongCheck)
+		isDue := began.After(restsUntil) && (excess >= 0 || began.After(recountAt))
 		if !wasFull && !isDue && excess < storageUrgent {
 			continue
 		}
@@ -77,6 +81,7 @@ func (a *Attempts) awaitFull(ended <-chan struct{}, roomOf func(stats.DiskUse) i
 		use.Total, use.Largest = use.Total-borrowed, use.Largest-borrowed
 		left, usedThen, countedAt = roomOf(use), used, time.Now()
 		restsUntil = countedAt.Add(4 * countedAt.Sub(began))
+		recountAt = countedAt.Add(max(storageCount, storageShare*countedAt.Sub(began)))
 		if left < 0 && wasFull { // One count may meet a file twice while it is moved.
 			return use, true
 		}

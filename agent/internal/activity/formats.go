@@ -1,4 +1,4 @@
-package sealed
+package activity
 
 import (
 	"bytes"
@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"io"
 	"os"
-	"path"
 	"syscall"
 )
 
@@ -27,19 +26,22 @@ const (
 	longestHeader = 16 << 20
 )
 
-// endOf knows ZIP archives, which torch.save, NumPy and Keras write, and safetensors.
-func endOf(listed *treeFile) fileEnd {
-	name, size := listed.Path, listed.Size
-	file, err := listed.root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+// IsTruncated reports whether a file lacks the end that its first bytes promise.
+func IsTruncated(path string) bool { return endOf(path) == truncated }
+
+// endOf recognizes ZIP archives, which torch.save, NumPy and Keras write, and safetensors.
+func endOf(path string) fileEnd {
+	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0)
 	if err != nil {
 		return unknown
 	}
 	defer file.Close()
-	var begin [9]byte
+	size, _ := file.Seek(0, io.SeekEnd)
+	var begin [10]byte
 	if _, err := file.ReadAt(begin[:], 0); err != nil {
 		return unknown
 	}
-	if header := binary.LittleEndian.Uint64(begin[:]); path.Ext(name) == ".safetensors" && begin[8] == '{' && header <= longestHeader {
+	if header := binary.LittleEndian.Uint64(begin[:]); string(begin[8:]) == `{"` && header <= longestHeader {
 		return endOfSafetensors(file, int64(header), size)
 	}
 	if !bytes.HasPrefix(begin[:], []byte(zipBegin)) {
@@ -51,8 +53,6 @@ func endOf(listed *treeFile) fileEnd {
 		return unknown
 	case !bytes.Contains(last, []byte(zipEnd)):
 		return truncated
-	case path.Ext(name) == ".distcp": // It has an archive for each tensor, and more may be missing.
-		return unknown
 	}
 	return complete
 }

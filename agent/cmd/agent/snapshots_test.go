@@ -1,0 +1,128 @@
+package main
+
+import (
+	"encoding/json"
+	"maps"
+	"os"
+	"strings"
+	"testing"
+
+	"dekuper.io/agent/internal/activity"
+	"dekuper.io/agent/internal/task"
+)
+
+func (p *pod) freeze(action string) activity.Phase {
+	p.t.Helper()
+	var moment struct{ Activity activity.Estimate }
+	must(p.t, json.NewDecoder(p.request("POST", "/freeze", fields{"action": action}).Body).Decode(&moment))
+	return moment.Activity.Phase
+}
+
+// save writes as torch.save does, into each folder that comes back. It runs its second argument in the middle.
+const saving = steps + `put() { for fd in 3 4 5; do yes $1 | head -n $2 >&$fd; done; }
+open() { eval "$1" 3>checkpoint/last.pt 4>output/best.pt 5>input/work.pt; }
+save() { open "put $1 100; $2; put $1 400"; }
+save 1 :; step saved
+`
+
+func TestAnEndInASaveIsReportedAndChangesNoFile(t *testing.T) {
+	for name, test := range map[string]struct {
+		script, end string
+		grace       int
+		phase       activity.Phase
+		lines       int
+	}{
+		"stopped":                 {"save 2 'step half'", "stop", 120, activity.Saving, 100},
+		"exits with 0 on TERM":    {"trap 'exit 0' TERM; save 2 'step half'", "stop", 120, activity.Saving, 100},
+		"flushes on TERM":         {"trap 'put 2 1; exit 0' TERM; save 2 'step half'", "stop", 120, activity.Saving, 101},
+		"killed after its grace":  {"trap '' TERM; save 2 'step half'", "stop", 0, activity.Saving, 100},
+		"kills itself":            {"save 2 'step half; kill -9 $$'", "proceed", 0, activity.Saving, 100},
+		"dies with its container": {"save 2 'step half'", "kill", 0, activity.Saving, 100},
+		"finishes on TERM":        {"trap ': >go-half' TERM; save 2 'step half'", "stop", 120, activity.Finished, 500},
+		"finishes a shorter one":  {"open 'put 2 1; step half'", "proceed", 0, activity.Finished, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := startPod(t)
+			p.openKey()
+			p.start(1, saving+test.script, fields{"graceSeconds": test.grace})
+			p.reach("saved")
+			p.freeze("look")
+			p.proceed("saved")
+			p.reach("half")
+			equal(t, "during the save", p.freeze("look"), activity.Saving)
+			map[string]func(){"stop": p.stop, "kill": func() { p.run.Process.Kill() }, "proceed": func() { p.proceed("half") }}[test.end]()
+			p.end()
+			equal(t, "after the end", p.freeze("look"), test.phase)
+			for file, saved := range map[string]*node{"last.pt": newNode("checkpoint"), "best.pt": newNode("output"), "work.pt": newNode("output")} {
+				saved.take(p)
+				equal(t, file, saved.read(t, file), strings.Repeat("2\n", test.lines))
+			}
+		})
+	}
+}
+
+func TestAShorterSaveOnTermCountsBesideAnOpenLog(t *testing.T) {
+	p := startPod(t)
+	p.start(1, "exec 6>output/any; echo begun >&6; trap 'echo last >checkpoint/last.pt; exit 143' TERM\n"+saving, nil)
+	p.reach("saved")
+	p.stop()
+	p.end()
+	equal(t, "phase", p.freeze("look"), activity.Finished)
+}
+
+func TestARestartInTheSamePodFindsTheSnapshotAndWhatTheSetupMade(t *testing.T) {
+	p := startPod(t)
+	order := p.fill(map[string]string{"notes": "input\n"})
+	order["output"] = []string{}
+	p.call("POST", "/open", order)
+	must(t, os.Mkdir(p.root.Temporary(), 0o755))
+	saved := newNode("output")
+	p.start(1, "", fields{
+		"command": []string{p.root.Agent(), "-root", string(p.root), "setup", "/bin/sh", "-c", `echo half | tee input/model >input/notes
+			rm output/row-1; mkdir -p output/new/deep input/.venv; echo 2 | tee output/new/deep/row-2 >input/.venv/tool`},
+		"env": fields{"DEKUPER_SETUP": steps + "echo whole >input/model; echo 1 >output/row-1; step setup; echo code >input/cloned", agentVariable: "1"},
+	})
+	p.reach("setup")
+	equal(t, "phase", p.freeze("look"), "starting")
+	saved.take(p)
+	p.proceed("setup")
+	p.end()
+	maps.Copy(saved.parts, p.inputs)
+	order["rollsBack"] = true
+	saved.restore(p, order, 2)
+	p.start(2, "cat input/model input/notes input/cloned input/.venv/tool; echo output/*", nil)
+	equal(t, "files", p.log(), "whole\ninput\ncode\n2\noutput/row-1\n")
+}
+
+func TestACommitReturnsOnceItsFilesAreHeld(t *testing.T) {
+	p := startPod(t)
+	p.openKey()
+	p.start(1, steps+"echo 1 >checkpoint/model; dekuper-commit && echo 2 >checkpoint/model; step next", fields{"takesCommits": true})
+	p.waitFor(func(state task.State) bool { return state.IsCommitting })
+	p.freeze("hold")
+	p.freeze("confirm")
+	p.reach("next")
+	equal(t, "waiting", p.waitFor(func(task.State) bool { return true }).IsCommitting, false)
+	saved := newNode("checkpoint")
+	for _, wanted := range []string{"1\n", "2\n"} {
+		saved.isFrozen = wanted == "1\n"
+		saved.take(p)
+		equal(t, "model", saved.read(t, "model"), wanted)
+	}
+}
+
+func TestACommitOnTermWaitsForNobody(t *testing.T) {
+	p := startPod(t)
+	p.start(1, steps+"trap 'echo 1 >checkpoint/model; dekuper-commit; exit $?' TERM; step ready", fields{"takesCommits": true})
+	p.reach("ready")
+	p.stop()
+	equal(t, "exit code", *p.end().ExitCode, 0)
+	equal(t, "phase", p.freeze("look"), activity.Finished)
+}
+
+func TestACommitFailsUnderADaemonThatTakesNone(t *testing.T) {
+	p := startPod(t)
+	p.start(1, "dekuper-commit", nil)
+	equal(t, "exit code", *p.end().ExitCode, 1)
+	equal(t, "log", p.log(), "dekuper: the provider must upgrade its daemon to take commits\n")
+}

@@ -1,0 +1,176 @@
+package activity
+
+import (
+	"encoding/binary"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+const whole, half = "PK\x03\x04 tensors PK\x05\x06", "PK\x03\x04 tensors"
+
+// script writes real files, and tells a history of them by a clock of its own, which lies in the past.
+type script struct {
+	*history
+	t              *testing.T
+	dir            string
+	now, printedAt time.Time
+}
+
+func newScript(t *testing.T) *script {
+	s := &script{t: t, dir: t.TempDir(), now: time.Now().Add(-24 * time.Hour)}
+	s.history = newHistory(Options{OnSave: func() {}, PrintedAt: func() time.Time { return s.printedAt }})
+	return s
+}
+
+func (s *script) wait(seconds float64) {
+	s.now = s.now.Add(time.Duration(seconds * float64(time.Second)))
+}
+
+func (s *script) create(name, content string) *os.File {
+	file, err := os.Create(filepath.Join(s.dir, name))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() { file.Close() })
+	s.append(file, content)
+	return file
+}
+
+func (s *script) append(file *os.File, content string) {
+	file.WriteString(content)
+	s.modified(file.Name(), s.now)
+}
+
+func (s *script) save(name, content string, thenSeconds float64) {
+	file := s.create(name, content)
+	file.Close()
+	s.closed(file.Name(), s.now)
+	s.wait(thenSeconds)
+}
+
+func (s *script) expect(when string, wanted Phase, end *End) {
+	s.t.Helper()
+	if end != nil {
+		end.Began, end.At = s.now, s.now
+	}
+	if got := s.estimate(end, s.now).Phase; got != wanted {
+		s.t.Errorf("%s: got %s, wanted %s", when, got, wanted)
+	}
+}
+
+func TestEarlierSavesTellWhereOneEnds(t *testing.T) {
+	s := newScript(t)
+	s.expect("before any write", Calm, nil)
+	s.save("a-1", whole, 1)
+	s.expect("just after a first file", Saving, nil)
+	s.expect("a failure there", Unsure, &End{})
+	s.expect("a kill there", Saving, &End{IsKilled: true})
+	s.wait(29)
+	s.expect("in a first pause", Unsure, nil)
+	s.save("b-1", whole, 3600)
+	s.save("a-2", whole, 29)
+	s.expect("in the same pause of the second save", Saving, nil)
+	s.expect("a failure there", Saving, &End{})
+	s.expect("a success there", Finished, &End{HasSucceeded: true})
+	s.save("b-2", whole, 0)
+	s.expect("a failure after its last file", Calm, &End{})
+	s.wait(0.5)
+	s.expect("soon after its last file", Calm, nil)
+}
+
+func TestEvenPausesBetweenShardsEndNoSave(t *testing.T) {
+	for prints, phase := range map[bool]Phase{false: Unsure, true: Calm} {
+		s := newScript(t)
+		for number := range 5 {
+			if s.save(fmt.Sprint("model-", number), strings.Repeat("w", largeBytes), 3); prints {
+				s.printedAt = s.now
+			}
+		}
+		s.expect(fmt.Sprint("with output between them: ", prints), phase, nil)
+	}
+}
+
+func TestAStalledWriteIsNotQuiet(t *testing.T) {
+	for _, content := range []string{"100\n", half, strings.Repeat("w", largeBytes)} {
+		s := newScript(t)
+		s.create("train.log", content)
+		s.wait(300)
+		s.expect(fmt.Sprint(len(content), " bytes"), Saving, nil)
+	}
+}
+
+func TestFilesThatFollowTheStepsHoldNothingUp(t *testing.T) {
+	s := newScript(t)
+	log := s.create("model.pt", "")
+	for step := range 20 {
+		s.append(log, "a step\n")
+		s.save(fmt.Sprint("row-", step), "1", 0)
+		s.save("status", "1", 0.5)
+	}
+	s.expect("a log, rows and a status file", Calm, nil)
+	s.save("row-20", "1", 0)
+	s.expect("between a row and its status", Saving, nil)
+}
+
+func TestAFileThatStaysOpenAcrossASaveIsNoPartOfIt(t *testing.T) {
+	s := newScript(t)
+	s.create("any", "begun\n")
+	s.wait(6)
+	s.save("model", whole, 3)
+	s.expect("after the save", Unsure, nil)
+}
+
+func TestWhatADeadWorkerHasLeftIsNoSaveWhileItsLauncherLives(t *testing.T) {
+	header := `{"w":{"data_offsets":[0,4]}}`
+	tensors := string(binary.LittleEndian.AppendUint64(nil, uint64(len(header)))) + header + "wwww"
+	large := strings.Repeat("w", largeBytes)
+	for about, test := range map[string]struct {
+		first, second string
+		phase         Phase
+	}{
+		"emptied": {"1", "", Saving}, "shorter": {large, "w", Saving}, "half of an archive": {whole, half, Saving},
+		"half of safetensors": {tensors, tensors[:len(tensors)-1], Saving}, "whole safetensors": {tensors, tensors, Calm},
+	} {
+		s := newScript(t)
+		s.save("state", test.first, 600)
+		s.save("state", test.second, 30)
+		s.expect(about, test.phase, nil)
+		s.expect(about+", at the end", test.phase, &End{})
+	}
+}
+
+func TestTheScriptsWordEndsASave(t *testing.T) {
+	s := newScript(t)
+	s.save("model", whole, 0.01)
+	s.settledAt = s.now
+	s.expect("while it runs", Calm, nil)
+	s.expect("after a kill", Finished, &End{IsKilled: true})
+}
+
+func TestAnOverflowAsksForARescanAndLosesNoFolder(t *testing.T) {
+	dir := t.TempDir()
+	w := Watch(Options{Roots: []string{dir}, Skips: func(string) bool { return false }, OnSave: func() {}, PrintedAt: time.Now}, nil)
+	defer w.Stop()
+	w.Changes()
+	var queued int
+	limit, _ := os.ReadFile("/proc/sys/fs/inotify/max_queued_events")
+	fmt.Sscan(string(limit), &queued)
+	w.do(func() {
+		for range queued/2 + 1 {
+			os.Symlink("x", dir+"/link")
+			os.Remove(dir + "/link")
+		}
+		os.Mkdir(dir+"/late", 0o755)
+	})
+	if _, isComplete := w.Changes(); isComplete {
+		t.Error("the overflow went unnoticed")
+	}
+	os.WriteFile(dir+"/late/file", nil, 0o644)
+	if paths, isComplete := w.Changes(); !isComplete || !paths[dir+"/late/file"] {
+		t.Errorf("got %v", paths)
+	}
+}

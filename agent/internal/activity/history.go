@@ -1,0 +1,266 @@
+package activity
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+const (
+	largeBytes = 1 << 20
+	// A beat is a moment with writes. Closer ones count as one.
+	beatGap = 200 * time.Millisecond
+	// Small files are routine, like a status file or rows of results, after so many beats over so long a time, without a longer gap.
+	routineBeats, routineSpan, routineGap = 4, 3 * time.Second, 1500 * time.Millisecond
+
+	maxWrites = 1024
+	maxSeries = 64
+)
+
+var digits = regexp.MustCompile(`\d+`)
+
+// SeriesOf gives the same name to the files of all steps and all ranks.
+func SeriesOf(path string) string { return digits.ReplaceAllString(path, "N") }
+
+// version is a file's state. The zero value stands for a missing file.
+type version struct {
+	size      int64
+	changedAt time.Time
+	isLink    bool
+	wasFound  bool // In a new folder. Its events may still come.
+}
+
+func versionOf(path string) version {
+	info, err := os.Lstat(path)
+	if err != nil {
+		return version{}
+	}
+	return version{size: info.Size(), changedAt: time.Unix(info.Sys().(*syscall.Stat_t).Ctim.Unix()), isLink: !info.Mode().IsRegular()}
+}
+
+// write is the time in which a file was open for writing, or the moment in which an entry got its name.
+type write struct {
+	path, series string
+	began, ended time.Time
+	printedAt    time.Time // Of the last output before it.
+	size         int64
+	replaced     int64 // The size of the version before.
+}
+
+// rhythm counts beats.
+type rhythm struct {
+	first, last time.Time
+	beats       int
+}
+
+func (r *rhythm) beat(now time.Time) {
+	if r.beats == 0 {
+		r.first = now
+	}
+	if now.Sub(r.last) >= beatGap {
+		r.last, r.beats = now, r.beats+1
+	}
+}
+
+func (r *rhythm) isRegular() bool {
+	return r.beats >= routineBeats && r.last.Sub(r.first) >= routineSpan
+}
+
+type openFile struct {
+	rhythm
+	replaced int64
+	kept     int64 // Bytes that it had already, if the writer appends.
+}
+
+type series struct {
+	rhythm
+	count      int
+	newestPath string
+	newestSize int64
+}
+
+// history is what a command has written in one attempt.
+type history struct {
+	Options
+	earlier  []pause // Of earlier attempts.
+	versions map[string]version
+	open     map[string]*openFile
+	series   map[string]*series
+	// saves and routine have the newest writes, ordered by their ends.
+	saves, routine []write
+	changedAt      time.Time // By the last of `saves`, or by a removal.
+	clearedAt      time.Time // When a large file was removed outside a save.
+	largeAt        time.Time // When the last large file was written.
+	settledAt      time.Time
+	committedAt    time.Time
+	term           *termination
+}
+
+func newHistory(options Options) *history {
+	h := &history{Options: options, versions: map[string]version{}}
+	h.reset()
+	return h
+}
+
+func (h *history) reset() {
+	h.open, h.series, h.saves, h.routine = map[string]*openFile{}, map[string]*series{}, nil, nil
+	h.changedAt, h.clearedAt = time.Time{}, time.Time{}
+}
+
+func (h *history) modified(path string, now time.Time) {
+	file := h.open[path]
+	if file == nil {
+		before, current := h.versions[path], versionOf(path)
+		if before.wasFound && before.changedAt.Equal(current.changedAt) && before.size == current.size || len(h.open) >= maxPaths {
+			return
+		}
+		if current.isLink {
+			h.add(write{path: path, began: now, ended: now})
+			return
+		}
+		file = &openFile{replaced: before.size}
+		if current.size >= before.size {
+			file.kept = before.size
+		}
+		h.open[path] = file
+	}
+	file.beat(now)
+}
+
+func (h *history) closed(path string, now time.Time) {
+	file := h.open[path]
+	if file == nil {
+		return
+	}
+	current := versionOf(path)
+	if len(h.versions) >= maxPaths {
+		clear(h.versions)
+	}
+	h.versions[path] = current
+	delete(h.open, path)
+	if h.isStream(path, file, now) {
+		return
+	}
+	if current.changedAt.IsZero() { // A temporary file. The event of its rename follows.
+		return
+	}
+	// Events come late, and the file's own time does not.
+	ended := earliest(now, current.changedAt)
+	h.add(write{path: path, began: earliest(file.first, ended), ended: ended, size: current.size, replaced: file.replaced})
+}
+
+// appeared notes a file that has got its name by a rename.
+func (h *history) appeared(path string, now time.Time) {
+	if before := h.versions[path]; !before.wasFound {
+		delete(h.versions, path) // Its writer has finished it, whatever its size.
+	}
+	if h.modified(path, now); leaseError(path) != syscall.EAGAIN {
+		h.closed(path, now)
+	}
+}
+
+// found notes a file of a new folder.
+func (h *history) found(path string, now time.Time) {
+	h.appeared(path, now)
+	if current, isClosed := h.versions[path]; isClosed {
+		current.wasFound = true
+		h.versions[path] = current
+	}
+}
+
+func (h *history) madeFolder(path string, isRenamed bool, now time.Time) {
+	if !isRenamed { // It comes before its files, whose times are exact.
+		now = latest(now.Add(-readPause), h.changedAt)
+	}
+	h.add(write{path: path, began: now, ended: now})
+}
+
+func (h *history) removed(path string, now time.Time) {
+	if h.versions[path].size >= largeBytes {
+		if now.Sub(h.changedAt) > usualRest {
+			h.clearedAt = now
+		}
+		h.changedAt = now
+	}
+	delete(h.versions, path)
+	delete(h.open, path)
+}
+
+func (h *history) add(done write) {
+	done.series, done.printedAt = SeriesOf(done.path), h.PrintedAt()
+	own := h.series[done.series]
+	if own == nil {
+		if own = new(series); len(h.series) < maxPaths {
+			h.series[done.series] = own
+		}
+	}
+	own.count, own.newestPath, own.newestSize = own.count+1, done.path, done.size
+	wasRoutine := own.isRegular()
+	if done.size >= largeBytes || !wasRoutine && done.ended.Sub(own.last) > routineGap {
+		own.rhythm = rhythm{}
+	}
+	if done.size >= largeBytes {
+		h.largeAt = done.ended
+	} else if !wasRoutine && own.beats > 0 && !h.largeAt.Before(own.last) { // It may come once with each large save.
+		own.last = done.ended
+	}
+	if own.beat(done.ended); own.isRegular() {
+		h.routine = insert(h.routine, done)
+		if !wasRoutine {
+			h.saves = slices.DeleteFunc(h.saves, func(one write) bool { return one.series == done.series })
+		}
+		return
+	}
+	h.saves, h.changedAt = insert(h.saves, done), latest(h.changedAt, done.ended)
+	h.OnSave()
+}
+
+func insert(writes []write, done write) []write {
+	at := len(writes)
+	for at > 0 && writes[at-1].ended.After(done.ended) {
+		at--
+	}
+	writes = slices.Insert(writes, at, done)
+	return writes[max(0, len(writes)-maxWrites):]
+}
+
+func (h *history) countsBelow(folder string) map[string]int {
+	counts := map[string]int{}
+	for _, one := range h.series {
+		if name, isBelow := strings.CutPrefix(one.newestPath, folder+"/"); isBelow && one.newestSize > 0 && h.versions[one.newestPath].size > 0 {
+			if counts[SeriesOf(name)] = one.count; len(counts) == maxSeries {
+				break
+			}
+		}
+	}
+	return counts
+}
+
+// leaseError asks the kernel for a lease on a file. EAGAIN means that a process has it open for writing, and 0 that none has.
+// Some sandboxes have no leases.
+func leaseError(path string) syscall.Errno {
+	descriptor, err := syscall.Open(path, syscall.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW|syscall.O_CLOEXEC, 0)
+	if err != nil {
+		return syscall.ENOENT
+	}
+	defer syscall.Close(descriptor)
+	_, _, failure := syscall.Syscall(syscall.SYS_FCNTL, uintptr(descriptor), syscall.F_SETLEASE, syscall.F_RDLCK)
+	return failure
+}
+
+func earliest(one, other time.Time) time.Time {
+	if other.Before(one) {
+		return other
+	}
+	return one
+}
+
+func latest(one, other time.Time) time.Time {
+	if other.After(one) {
+		return other
+	}
+	return one
+}

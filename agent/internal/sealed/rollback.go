@@ -1,0 +1,91 @@
+package sealed
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+// CommandBegins notes that the task's setup has ended in this pod. RollBack never removes what that has written.
+func (f *Folder) CommandBegins() {
+	if now := time.Now(); f.commandBegan.CompareAndSwap(nil, &now) {
+		time.Sleep(clockTick)
+	}
+}
+
+// RollBack undoes what commands in this pod have written since a snapshot of the output, and returns missing parts as Open does.
+// Entries that no snapshot can hold stay. The inputs that it has removed come back with Inputs.Reopen.
+func (f *Folder) RollBack(ctx context.Context, key *Key, store *Store, roots []string, inputs *Inputs) (missing []string, err error) {
+	f.lock.Lock()
+	defer f.lock.Unlock()
+	f.thaw()
+	began := f.commandBegan.Load()
+	if _, err := os.Lstat(filepath.Join(f.work, staging)); began == nil || err == nil {
+		return nil, nil
+	}
+	trees, missing, err := store.readTrees(key, roots)
+	if err != nil || len(missing) > 0 {
+		return missing, err
+	}
+	unions := map[bool]*union{}
+	for isWork, dir := range map[bool]string{false: f.dir, true: f.work} {
+		want := unionOf(pick(withoutReleasedHalves(trees), func(entry location) bool { return entry.isWork == isWork }), dir)
+		want.former, want.own = places{}, map[string]bool{}
+		for name := range want.files {
+			want.own[name] = true
+		}
+		unions[isWork] = want
+	}
+	name := fmt.Sprint("back ", f.dir, roots)
+	if !f.isFilling || f.filling != name {
+		if err := f.removeNewer(trees, unions, *began, inputs); err != nil {
+			return nil, err
+		}
+	}
+	f.isFilling, f.filling = true, name
+	if missing, err = unpack(ctx, name, key, store, slices.Collect(maps.Values(unions))...); err == nil && len(missing) == 0 {
+		f.isFilling = false
+	}
+	return missing, err
+}
+
+// removeNewer removes what commands have written, or an earlier restore, unless the trees have it or had to leave it out.
+func (f *Folder) removeNewer(trees []*tree, unions map[bool]*union, since time.Time, inputs *Inputs) error {
+	skipped := map[string]bool{}
+	for _, index := range trees {
+		if index.Unnamed > 0 { // Any entry may be among those.
+			return nil
+		}
+		for _, entry := range index.Skipped {
+			skipped[entry.Path] = true
+		}
+	}
+	found, err := f.list(Wish{Ended: true})
+	if err != nil {
+		return err
+	}
+	defer found.close()
+	for _, entry := range slices.Backward(slices.Collect(found.locations())) { // Folders follow their entries.
+		root := found.sources[0].root
+		if entry.isWork {
+			root = found.sources[len(found.sources)-1].root
+		}
+		info, err := root.Lstat(entry.path)
+		_, isWanted := unions[entry.isWork].places[entry.path]
+		_, wasRestored := f.restoredPlaces[entry.isWork][entry.path]
+		if err != nil || isWanted || skipped[entry.path] || !wasRestored && !changedAt(info).After(since) || entry.isWork && inputs.isKept(entry.path, info) {
+			continue
+		}
+		if err := root.Remove(entry.path); err != nil && !info.IsDir() {
+			return err
+		}
+		if entry.isWork {
+			inputs.noteRemoved(entry.path)
+		}
+	}
+	return nil
+}
