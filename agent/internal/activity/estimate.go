@@ -46,6 +46,8 @@ type End struct {
 	HasSucceeded bool
 	// IsKilled is true after a signal other than the agent's SIGTERM.
 	IsKilled bool
+	// IsOrderly is true after the exit code 0, also one that follows SIGTERM.
+	IsOrderly bool
 }
 
 // Estimate describes a worker's files at one instant.
@@ -64,15 +66,21 @@ type Estimate struct {
 // termination is the state just before SIGTERM.
 type termination struct {
 	at, printedAt time.Time
+	// isBetweenFiles: a save of a model had more files to write.
+	isBetweenFiles bool
 	// unfinished has the usual size of each file that was being written.
 	unfinished map[string]int64
-	opened     map[string]openFile
+	opened     map[string]*openFile
 }
 
 func (h *history) terminate(now time.Time) {
-	h.term = &termination{at: now, printedAt: h.PrintedAt(), unfinished: map[string]int64{}, opened: map[string]openFile{}}
+	h.term = &termination{at: now, printedAt: h.PrintedAt(), unfinished: map[string]int64{}, opened: map[string]*openFile{}}
+	if _, hasModel := h.weighSince(h.changedAt.Add(-usualRest)); hasModel && !h.settledAt.After(h.changedAt) {
+		rest, position := restAfter(h.saves[len(h.saves)-1], h.pauses())
+		h.term.isBetweenFiles = position == inMiddle && now.Sub(h.changedAt) < rest
+	}
 	for _, path := range h.beingWritten(now) {
-		h.term.unfinished[path], h.term.opened[path] = h.open[path].replaced, *h.open[path]
+		h.term.unfinished[path], h.term.opened[path] = h.open[path].replaced, h.open[path]
 		if own := h.series[SeriesOf(path)]; own != nil {
 			h.term.unfinished[path] = own.newestSize
 		}
@@ -84,7 +92,7 @@ func (h *history) estimate(end *End, now time.Time) Estimate {
 	if end != nil {
 		now = latest(end.At, h.changedAt)
 	}
-	isLarge, hasModel := h.weighLastSave()
+	isLarge, hasModel := h.weighSince(h.changedAt.Add(-usualRest))
 	estimate := Estimate{QuietMs: min(now.Sub(h.changedAt), time.Hour).Milliseconds(), IsLarge: isLarge}
 	if end != nil && end.HasSucceeded {
 		estimate.Phase = Finished
@@ -130,15 +138,20 @@ func (h *history) phaseAt(now time.Time) Phase {
 // phaseAtEnd judges a command that has not succeeded, and has left no half-written file.
 func (h *history) phaseAtEnd(end End, now time.Time, hasModel bool) Phase {
 	lastAt := latest(h.changedAt, endOfLast(h.routine))
-	if h.settledAt.After(lastAt) {
+	if h.settledAt.After(h.modifiedAt) || h.term != nil && h.settledAt.After(latest(lastAt, h.term.at)) {
 		return Finished
+	}
+	if h.term != nil && h.term.isBetweenFiles && !end.IsOrderly {
+		if _, hasGoneOn := h.weighSince(h.term.at); !hasGoneOn { // Another process may write a summary on SIGTERM.
+			return Saving
+		}
 	}
 	printedAt := h.PrintedAt()
 	if h.term != nil && !lastAt.After(h.term.at) {
 		now, printedAt = h.term.at, h.term.printedAt
 	}
 	hasSavedOnTerm := h.term != nil && !end.IsKilled && lastAt.After(h.term.at)
-	if hasSavedOnTerm && h.changedAt.Sub(h.term.at) > diesWithin {
+	if hasSavedOnTerm && (lastAt.Sub(h.term.at) > diesWithin || end.IsOrderly && len(h.term.unfinished) == 0) {
 		return Finished
 	}
 	rest, position := time.Duration(0), atEnd
@@ -152,7 +165,7 @@ func (h *history) phaseAtEnd(end End, now time.Time, hasModel bool) Phase {
 	switch {
 	case isRecent && position == inMiddle || h.isInRoutineSave(now) || h.isCleared(now):
 		return Saving
-	case hasSavedOnTerm:
+	case hasSavedOnTerm && h.committedAt.IsZero():
 		return Finished
 	case !isRecent || position == atEnd || !hasModel:
 		return Calm
@@ -188,7 +201,11 @@ func (h *history) isStream(path string, file *openFile, now time.Time) bool {
 		return true
 	}
 	hasOutlivedSave := len(h.saves) > 0 && h.saves[len(h.saves)-1].began.Sub(file.first) > routineGap
-	hasLasted := file.isRegular() || hasOutlivedSave || h.PrintedAt().Sub(file.first) > streamAge
+	printedAt := h.PrintedAt()
+	if h.term != nil {
+		printedAt = h.term.printedAt
+	}
+	hasLasted := file.isRegular() || hasOutlivedSave || printedAt.Sub(file.first) > streamAge
 	isRefilled := file.replaced >= largeBytes && isShorter(size, file.replaced) && now.Sub(file.first) < longestDoubt
 	return isSlow && hasLasted && !isRefilled && endOf(path) == unknown
 }
@@ -224,13 +241,13 @@ func (h *history) cutByTerm(now time.Time) []string {
 		switch {
 		case current.changedAt.IsZero():
 			return true
-		case usual > 0 && file.kept == 0 && !h.isStream(path, &file, now):
-			return !isShorter(current.size, usual) && current.changedAt.After(h.term.at)
+		case usual > 0 && file.kept == 0 && !h.isStream(path, file, now):
+			return !isShorter(current.size, usual) && h.modifiedAt.After(h.term.at)
 		}
 		// A new small file is more often a log than a save.
 		isAlone := !slices.ContainsFunc(h.saves, func(other write) bool { return other.path != path && file.first.Sub(other.ended).Abs() < usualRest })
 		isLog := current.size-file.kept < streamBytes && (isAlone || file.kept > 0 || h.changedAt.After(h.term.at))
-		return isLog || h.isStream(path, &file, now) || current.changedAt.Sub(h.term.at) > diesWithin
+		return isLog || h.isStream(path, file, now) || current.changedAt.Sub(h.term.at) > diesWithin
 	})
 }
 
@@ -248,10 +265,10 @@ func (h *history) isCleared(now time.Time) bool {
 	return now.Sub(h.clearedAt) < longestDoubt/2 && h.clearedAt.After(latest(endOfLast(h.saves), h.settledAt))
 }
 
-// weighLastSave reports whether the newest writes include a large file, and whether they include that or a file of tensors.
-func (h *history) weighLastSave() (isLarge, hasModel bool) {
+// weighSince reports whether the newest writes include a large file, and whether they include that or a file of tensors.
+func (h *history) weighSince(since time.Time) (isLarge, hasModel bool) {
 	for _, done := range h.saves[max(0, len(h.saves)-maxChecked):] {
-		if h.changedAt.Sub(done.ended) < usualRest {
+		if done.ended.After(since) {
 			isLarge = isLarge || done.size >= largeBytes
 			hasModel = hasModel || isLarge || endOf(done.path) != unknown
 		}

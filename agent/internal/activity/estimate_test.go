@@ -82,6 +82,19 @@ func TestEarlierSavesTellWhereOneEnds(t *testing.T) {
 	s.expect("soon after its last file", Calm, nil)
 }
 
+func TestASummaryOnTermCompletesNoSave(t *testing.T) {
+	s := newScript(t)
+	s.save("model", whole, 5)
+	s.save("optimizer", whole, 3600)
+	s.save("model", whole, 1)
+	s.terminate(s.now)
+	s.wait(1)
+	s.save("summary", "{}", 1)
+	s.expect("after the summary", Saving, &End{})
+	s.save("optimizer", whole, 0)
+	s.expect("after the missing file", Finished, &End{})
+}
+
 func TestEvenPausesBetweenShardsEndNoSave(t *testing.T) {
 	for prints, phase := range map[bool]Phase{false: Unsure, true: Calm} {
 		s := newScript(t)

@@ -71,8 +71,9 @@ func (r *rhythm) isRegular() bool {
 
 type openFile struct {
 	rhythm
-	replaced int64
-	kept     int64 // Bytes that it had already, if the writer appends.
+	modifiedAt time.Time
+	replaced   int64
+	kept       int64 // Bytes that it had already, if the writer appends.
 }
 
 type series struct {
@@ -93,6 +94,7 @@ type history struct {
 	saves, routine []write
 	changedAt      time.Time // By the last of `saves`, or by a removal.
 	clearedAt      time.Time // When a large file was removed outside a save.
+	modifiedAt     time.Time // Of any file.
 	largeAt        time.Time // When the last large file was written.
 	settledAt      time.Time
 	committedAt    time.Time
@@ -128,6 +130,7 @@ func (h *history) modified(path string, now time.Time) {
 		h.open[path] = file
 	}
 	file.beat(now)
+	file.modifiedAt, h.modifiedAt = now, now
 }
 
 func (h *history) closed(path string, now time.Time) {
@@ -149,6 +152,9 @@ func (h *history) closed(path string, now time.Time) {
 	}
 	// Events come late, and the file's own time does not.
 	ended := earliest(now, current.changedAt)
+	if h.term != nil && file.modifiedAt.After(h.term.at) { // But it comes from a coarser clock.
+		ended = latest(ended, h.term.at.Add(time.Nanosecond))
+	}
 	h.add(write{path: path, began: earliest(file.first, ended), ended: ended, size: current.size, replaced: file.replaced})
 }
 

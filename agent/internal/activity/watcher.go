@@ -51,6 +51,7 @@ type Watcher struct {
 	hasMissed bool // `changed` is incomplete.
 	isBlind   bool // A folder has no watch.
 	count     int64
+	final     *Estimate // The first one after the end. Later output must not change it.
 }
 
 // Watch starts watching. It stops the Watcher of the previous attempt, which may be nil, and keeps what that has learned.
@@ -110,10 +111,7 @@ func (w *Watcher) Settle(isCommit bool) {
 }
 
 // Terminate must be called just before SIGTERM, because death closes all files.
-func (w *Watcher) Terminate() {
-	w.do(func() { w.history.terminate(time.Now()) })
-	time.Sleep(ClockTick)
-}
+func (w *Watcher) Terminate() { w.do(func() { w.history.terminate(time.Now()) }) }
 
 // Estimate judges the present instant. end is nil while the command runs.
 func (w *Watcher) Estimate(end *End) (estimate Estimate) {
@@ -121,7 +119,11 @@ func (w *Watcher) Estimate(end *End) (estimate Estimate) {
 		return Estimate{Phase: Calm}
 	}
 	w.do(func() {
-		estimate = w.history.estimate(end, time.Now())
+		if w.final != nil && end != nil {
+			estimate = *w.final
+		} else if estimate = w.history.estimate(end, time.Now()); end != nil {
+			w.final = new(estimate)
+		}
 		estimate.Events = w.count
 	})
 	return estimate

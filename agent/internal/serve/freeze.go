@@ -47,6 +47,7 @@ func (s *server) estimate(name string) (sealed.Wish, task.State, activity.Estima
 	if state.Phase == task.Ended {
 		end = &activity.End{
 			Began: time.UnixMilli(state.StartedAt), At: time.UnixMilli(state.EndedAt), HasSucceeded: state.HasSucceeded(), IsKilled: state.IsKilled(),
+			IsOrderly: state.ExitCode != nil && *state.ExitCode == 0,
 		}
 	}
 	estimate := s.watcher(name).Estimate(end)
