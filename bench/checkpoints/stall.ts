@@ -10,9 +10,9 @@ import { type Digest, digestOf } from "@dekuper/protocol";
 import type { ClusterDriver } from "../../oracle/src/cluster/driver.ts";
 import { Database } from "../../oracle/src/journal/database.ts";
 import { LeaseJournal, type LeaseRecord } from "../../oracle/src/journal/leases.ts";
-import { Bundles } from "../../oracle/src/lease/bundles.ts";
 import { CopyProgress } from "../../oracle/src/lease/copy-progress.ts";
 import { SilenceLimit } from "../../oracle/src/lease/silence.ts";
+import { Snapshots } from "../../oracle/src/lease/snapshots.ts";
 import { aLease, bytes32 } from "../../oracle/test/journal/builders.ts";
 import { openStore } from "../../oracle/test/stores.ts";
 import { versionOf } from "../../test/releases/version.ts";
@@ -70,19 +70,28 @@ async function ourStall(dir: string, chunks: number): Promise<number> {
   journal.recordKey(lease, { seed: bytes32(1), salt: bytes32(2), spec: bytes32(3) });
   journal.recordStart(lease, 1);
   const snapshot: ClusterDriver["snapshot"] = async (_, __, wish, { plane }, signal) => {
+    if (wish.folder === "output") return undefined;
     const tree = await plane?.receive(pod, wish, signal);
     return tree && { ...tree, parts: [] };
   };
   const silent = (): undefined => undefined;
-  const bundles = new Bundles({
-    ...{ driver: { snapshot }, blobs, journal, clock: Date, stepOf: silent },
+  const snapshots = new Snapshots({
+    ...{
+      driver: { snapshot },
+      blobs,
+      journal,
+      clock: Date,
+      stepsOf: silent,
+      intervalMs: 0,
+      health: { note: silent },
+    },
     ...{ progress: new CopyProgress(Date), log: { info: silent, warn: silent } },
   });
   const limit = stack.adopt(new SilenceLimit(new AbortController().signal, 600_000), (one) => one.end());
   const stallMs = await longestStallOf(async () => {
     for (const save of [1, 2, 3, 4]) {
       const began = performance.now();
-      await bundles.take(journal.find(lease) as LeaseRecord, "checkpoint", [0], limit);
+      await snapshots.takeAll(journal.find(lease) as LeaseRecord, [0], limit);
       if (save === 3) thread.postMessage("same");
       say(`snapshot ${save}: ${Math.round(performance.now() - began)} ms`);
     }

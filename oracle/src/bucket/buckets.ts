@@ -8,9 +8,12 @@ import {
   type RequestOf,
   type RunStatus,
 } from "@dekuper/protocol";
+import { isFallbackBetter } from "@dekuper/protocol/internal";
 import { Backoff } from "../chain/backoff.ts";
 import type { Clock } from "../chain/clock.ts";
-import { holdersOf, type LeaseJournal, type LeaseRecord, type StoredBundle } from "../journal/leases.ts";
+import { holdersOf, type LeaseJournal, type LeaseRecord, type StoredSnapshot } from "../journal/leases.ts";
+import { currentOf, snapshotInfoOf } from "../journal/snapshots.ts";
+import { FOLDERS } from "../lease/bundles.ts";
 import { keyOf } from "../lease/material.ts";
 import { type OracleLog, printable } from "../service/log.ts";
 import type { Metrics } from "../service/metrics.ts";
@@ -49,7 +52,7 @@ const nameOf = ({ taskId, index }: LeaseRef): string => `${taskId}-${index}`;
 /** The pin of what is being uploaded. */
 const pinOf = (lease: Owned): string => `${savedBy(lease)}upload`;
 
-/** Moves checkpoints between this node and consumers' buckets. */
+/** Moves snapshots between this node and consumers' buckets. */
 export class Buckets {
   private readonly deps: BucketsDeps;
   private readonly entries = new Map<string, Entry>();
@@ -108,7 +111,7 @@ export class Buckets {
     };
   }
 
-  /** Uploads each lease's newest checkpoint, also after the lease is over, until the daemon stops. */
+  /** Uploads each lease's newest snapshot, also after the lease is over, until the daemon stops. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       for (const entry of this.entries.values()) if (entry.busy === undefined) this.consider(entry, signal);
@@ -120,43 +123,39 @@ export class Buckets {
   private consider(entry: Entry, signal: AbortSignal): void {
     const { journal, clock } = this.deps;
     const { lease, uploader, failures } = entry;
-    const { checkpoint, isClosed = true, pause, stopCause } = journal.find(lease) ?? {};
-    const isNew =
-      checkpoint !== undefined &&
-      uploader.grantedAt !== undefined &&
-      checkpoint.digest !== uploader.newest?.digest;
+    const record = journal.find(lease);
+    const { isClosed = true, pause, stopCause } = record ?? {};
+    const snapshot = record && worthUploading(record);
+    const isNew = snapshot !== undefined && uploader.grantedAt !== undefined && !uploader.has(snapshot);
     const isMoving = pause?.sentAt !== undefined && stopCause === undefined && !isClosed; // the next provider needs the line
     if (isClosed && (!isNew || failures >= TRIES)) this.forget(nameOf(lease));
     else if (isNew && !isMoving && this.retries.waitingUntil(nameOf(lease), clock.now()) === undefined)
-      entry.busy = this.upload(entry, checkpoint, signal).finally(() => {
+      entry.busy = this.upload(entry, snapshot, signal).finally(() => {
         entry.busy = undefined;
       });
   }
 
-  private async upload(
-    entry: Entry,
-    { trees, ...checkpoint }: StoredBundle,
-    signal: AbortSignal,
-  ): Promise<void> {
+  private async upload(entry: Entry, snapshot: StoredSnapshot, signal: AbortSignal): Promise<void> {
     const { journal, blobs, line, clock, log } = this.deps;
     const { lease, uploader } = entry;
-    // Newer checkpoints may supersede this one meanwhile.
+    const { checkpoint, output } = snapshot;
+    // Newer snapshots may supersede this one meanwhile.
     const pin = pinOf(lease);
     try {
-      const holders = [...holdersOf({ ...checkpoint, trees })].map(
-        (holder) => savedAs(lease, "checkpoint") + holder,
+      const holders = FOLDERS.flatMap((folder) =>
+        [...holdersOf(snapshot[folder])].map((holder) => savedAs(lease, folder) + holder),
       );
       await blobs.drop([pin]);
       await blobs.add(pin, [], holders);
       const sizes = await blobs.partsOf([pin]);
-      if (![...holdersOf({ ...checkpoint, trees })].every((holder) => sizes.has(holder)))
-        throw new Error("the node has lost a part of the checkpoint");
-      await uploader.upload(checkpoint, sizes, await line(), signal);
-      journal.recordKept(lease, checkpoint.digest);
+      if (![...holdersOf(checkpoint, output)].every((holder) => sizes.has(holder)))
+        throw new Error("the node has lost a part of the snapshot");
+      await uploader.upload(snapshotInfoOf(snapshot), sizes, await line(), signal);
+      if (checkpoint !== undefined) journal.recordKept(lease, checkpoint.digest);
       entry.failures = 0;
       this.retries.succeeded(nameOf(lease));
       log.info(
-        { taskId: lease.taskId, index: lease.index, digest: checkpoint.digest },
+        { taskId: lease.taskId, index: lease.index, digest: (checkpoint ?? output)?.digest },
         "checkpoint-uploaded",
       );
     } catch (error) {
@@ -186,6 +185,14 @@ export class Buckets {
     this.retries.succeeded(name);
     rmSync(join(this.deps.dir, name), { force: true });
   }
+}
+
+/** The bucket has what a lease was started from already, and takes no fallback along with a forced snapshot. */
+function worthUploading(record: LeaseRecord): StoredSnapshot | undefined {
+  const { fallback, run } = record;
+  const snapshot =
+    fallback && !run && isFallbackBetter(record.snapshot, fallback) ? fallback : currentOf(record);
+  return snapshot.kind !== "start" && (snapshot.checkpoint ?? snapshot.output) ? snapshot : undefined;
 }
 
 /** The provider has agreed to the order's host, and to no other. */

@@ -15,8 +15,10 @@ import {
   parseLongJson,
   type SealedPart,
   sealAll,
+  sealBundle,
   type TaskKey,
 } from "@dekuper/protocol";
+import type { SnapshotInfo } from "@dekuper/protocol/internal";
 import { open, sealSlowly } from "../journal/sealed.ts";
 import type { BucketLine } from "./bucket-line.ts";
 import { planPacks } from "./packs.ts";
@@ -35,7 +37,7 @@ interface State {
   readonly pending?: Manifest | undefined;
 }
 
-/** Writes the checkpoints of one lease into its slots. At each moment, the bucket has the last whole one. */
+/** Writes the snapshots of one lease into its slots. At each moment, the bucket has the last whole one. */
 export class Uploader {
   private readonly file: string;
   private readonly key: TaskKey;
@@ -64,6 +66,13 @@ export class Uploader {
     return this.state?.held[0]?.checkpoint;
   }
 
+  /** Tells whether the newest manifest names these bundles. */
+  has({ checkpoint, output }: Pick<SnapshotInfo, "checkpoint" | "output">): boolean {
+    const [newest] = this.state?.held ?? [];
+    const held = newest?.snapshot ?? { checkpoint: newest?.checkpoint, output: undefined };
+    return held.checkpoint?.digest === checkpoint?.digest && held.output?.digest === output?.digest;
+  }
+
   grant(links: BucketGrant, grantedAt: number): Promise<void> {
     return this.save({ links, grantedAt });
   }
@@ -73,19 +82,20 @@ export class Uploader {
     this.isClosed = true;
   }
 
-  /** `sizes`: all parts of the checkpoint, in the order of its files. Call it once at a time. */
+  /** `sizes`: all parts of the snapshot, in the order of its files. Call it once at a time. */
   async upload(
-    checkpoint: BundleInfo,
-    sizes: ReadonlyMap<Digest, number>,
+    snapshot: SnapshotInfo,
+    sizes: Map<Digest, number>,
     line: BucketLine,
     signal: AbortSignal,
   ): Promise<void> {
     await this.commit(line, signal);
-    if (this.state === undefined || this.newest?.digest === checkpoint.digest) return;
+    if (this.state === undefined || this.has(snapshot)) return;
+    const checkpoint = snapshot.checkpoint ?? (await this.addEmptyBundle(sizes, snapshot.takenAt));
     const { held, links } = this.state;
     const { kept, fresh } = await planPacks(sizes, held, links.signatures.length);
     const sequence = (held[0]?.sequence ?? -1) + 1;
-    const pending: Manifest = { version: 1, sequence, checkpoint, packs: [...kept, ...fresh] };
+    const pending: Manifest = { version: 1, sequence, checkpoint, snapshot, packs: [...kept, ...fresh] };
     if ((await jsonOf(pending)).length > MAX_MANIFEST_PARTS * MAX_PART_BYTES)
       throw new RangeError(`the checkpoint has ${sizes.size} chunks, which is more than a manifest can name`);
     await inParallel(fresh, PACKS_AT_A_TIME, ({ slot, parts }) =>
@@ -97,6 +107,14 @@ export class Uploader {
     );
     await this.save({ pending });
     await this.commit(line, signal);
+  }
+
+  /** Clients of release 0.3.0 read a checkpoint from each manifest. */
+  private async addEmptyBundle(sizes: Map<Digest, number>, takenAt: number): Promise<BundleInfo> {
+    const empty = await sealBundle(this.key, [{}]);
+    await this.store(empty);
+    sizes.set(empty.name, empty.bytes.length);
+    return { digest: empty.name, size: empty.bytes.length, takenAt };
   }
 
   private async commit(line: BucketLine, signal: AbortSignal): Promise<void> {

@@ -11,7 +11,7 @@ import type {
   WorkerStats,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import type { Moment } from "./agents/moment.ts";
+import type { FreezeAction, Moment } from "./agents/moment.ts";
 import type { LeaseObservation } from "./observation.ts";
 import type { ClusterMachine } from "./pools.ts";
 
@@ -131,6 +131,10 @@ export interface RunOrder {
   readonly savedBy?: readonly number[] | undefined;
   /** Roots of what earlier attempts wrote to /output and the working folder, by `NODE_RANK`. A pod that takes over a rank gets its files. */
   readonly outputs?: readonly (Digest | undefined)[] | undefined;
+  /** Makes the pods that keep their ranks return to `outputs` too. */
+  readonly rollsBack?: boolean;
+  /** A line for the first worker's log. */
+  readonly notice?: string | undefined;
   /** Names of the variables whose values the agents mask in the log. */
   readonly masked?: readonly string[] | undefined;
   readonly volumes?: readonly VolumeOrder[] | undefined;
@@ -165,8 +169,11 @@ export interface SnapshotWish {
   readonly have?: readonly Digest[];
   /** Marks the entries of a volume that have changed. */
   readonly stamp?: string | undefined;
-  /** Takes the files that `freeze` holds, without the numbered folders of `heldBack`. */
+  /** Takes the files that `freeze` holds. */
   readonly isFrozen?: boolean;
+  /** Marks the files that look half-written. */
+  readonly isCut?: boolean;
+  /** Only an agent of release 0.3.0 leaves these folders out. */
   readonly heldBack?: readonly string[];
 }
 
@@ -258,9 +265,14 @@ export interface ClusterDriver {
     parts: Parts,
     signal: AbortSignal,
   ): Promise<Snapshot | undefined>;
-  /** @internal Has a worker hold its checkpoint folder for the next snapshot. Returns undefined if its agent is too old. */
-  freeze?(key: LeaseRef, rank: number, signal: AbortSignal): Promise<Moment | undefined>;
-  /** @internal Ends that. With `isTorn`, the worker's log says that the last save does not count. */
+  /** @internal Describes a worker's files. Without an action, it holds CHECKPOINT_DIR between two saves. Returns undefined if its agent is too old. */
+  freeze?(
+    key: LeaseRef,
+    rank: number,
+    signal: AbortSignal,
+    action?: FreezeAction,
+  ): Promise<Moment | undefined>;
+  /** @internal Ends that. With `isTorn`, the worker's log says that the last save was cut short. */
   thaw?(key: LeaseRef, rank: number, isTorn: boolean, signal: AbortSignal): Promise<void>;
   /**
    * Reads what a worker's command wrote to stdout and stderr, from `offset` bytes on. The answer's `offset` is higher if the

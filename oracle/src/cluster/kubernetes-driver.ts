@@ -14,6 +14,7 @@ import type { AgentLink } from "./agents/agent-link.ts";
 import { Agents } from "./agents/agents.ts";
 import { type ReadyWorker, startAttempt } from "./agents/attempt.ts";
 import { connectAgents } from "./agents/mesh.ts";
+import type { FreezeAction } from "./agents/moment.ts";
 import { openSession, replacement } from "./agents/session.ts";
 import { freeze, takeSnapshot } from "./agents/snapshot.ts";
 import { openTrees, PODS_AT_A_TIME, sendParts } from "./agents/trees.ts";
@@ -218,8 +219,13 @@ class KubernetesDriver implements ClusterDriver {
     return takeSnapshot(await this.worker(key, rank, signal), wish, parts, signal);
   }
 
-  freeze(key: LeaseRef, rank: number, signal: AbortSignal): Promise<Moment | undefined> {
-    return guard("hold the checkpoint", async () => freeze(await this.worker(key, rank, signal), signal));
+  freeze(
+    key: LeaseRef,
+    rank: number,
+    signal: AbortSignal,
+    action?: FreezeAction,
+  ): Promise<Moment | undefined> {
+    return guard("hold the files", async () => freeze(await this.worker(key, rank, signal), signal, action));
   }
 
   async thaw(key: LeaseRef, rank: number, isTorn: boolean, signal: AbortSignal): Promise<void> {

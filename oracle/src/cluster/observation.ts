@@ -75,6 +75,8 @@ export interface LeaseObservation extends LeaseRef {
   readonly message?: string;
   /** A worker exceeded its storage. Its agent has ended the command, or the kubelet has deleted the pod with its files. */
   readonly diskFull?: boolean;
+  /** @internal Why the next snapshot should come early. */
+  readonly news?: "save" | "commit";
   /** Seconds by which the time limit of all running commands was moved. */
   readonly extendedSeconds?: number;
   /** What the daemon can do with these pods, whose agents may be older. Missing until an agent has reported. */

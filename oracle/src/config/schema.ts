@@ -315,7 +315,7 @@ export const oracleConfigSchema = z.strictObject({
     .describe("Milliseconds between two reads of the chain while no consumer is waiting."),
   snapshotInterval: seconds
     .default(20)
-    .describe("Minimum seconds between two copies of a running task's output and checkpoints."),
+    .describe("Seconds between two snapshots of a running task's files. A save may add one in between."),
   gas: z
     .strictObject({
       maxFeePerGas: wei.default("200000000000").describe("Maximum fee, in wei per gas."),

@@ -11,7 +11,7 @@ import type {
   VolumeKey,
   WorkerState,
 } from "@dekuper/protocol";
-import type { Usage } from "@dekuper/protocol/internal";
+import type { SnapshotKind, Usage } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 
 /**
@@ -49,6 +49,8 @@ export interface LeaseSecrets {
   readonly output?: Digest | undefined;
   /** How far the run had come with these two. */
   readonly reached?: Reached | undefined;
+  /** What to take instead if the commands fail with these two. */
+  readonly fallback?: Pick<LeaseSecrets, "checkpoint" | "output"> | undefined;
   /** Names of the variables whose values are masked in the log. */
   readonly masked?: readonly string[] | undefined;
   readonly volumes?: readonly VolumeKey[] | undefined;
@@ -83,6 +85,21 @@ export interface StoredBundle {
   readonly takenAt: number;
   /** Trees by rank. Null: this worker has written nothing. */
   readonly trees: readonly (StoredTree | null)[];
+}
+
+export type { SnapshotKind };
+
+/** All workers' files at one instant. */
+export interface StoredSnapshot {
+  readonly kind: SnapshotKind;
+  /** True if it stands for `LeaseSecrets.fallback`, and so names no bundles. */
+  readonly isGiven?: boolean;
+  /** Unix time. */
+  readonly takenAt: number;
+  /** The last step in the log by then. */
+  readonly step?: number | undefined;
+  readonly checkpoint?: StoredBundle | undefined;
+  readonly output?: StoredBundle | undefined;
 }
 
 /** The last copies of an attempt. Attempt 0 is what the lease was started from: its bundles name no trees, and their pins have all parts. */
@@ -198,14 +215,23 @@ export interface LeaseRecord {
   /** When the command was last told to end, Unix seconds. */
   readonly stopSentAt?: number;
   readonly run?: EndedRun;
-  /** The last copy of all workers' CHECKPOINT_DIR. */
-  readonly checkpoint?: StoredBundle;
+  /** The snapshot that a restart takes, whose bundles are `checkpoint` and `output`. */
+  readonly snapshot?: Omit<StoredSnapshot, "checkpoint" | "output">;
+  /** The last good snapshot before a forced one. */
+  readonly fallback?: StoredSnapshot | undefined;
+  /** Files that no restart takes, and the attempt that left them. */
+  readonly newer?: (StoredSnapshot & { readonly attempt: number }) | undefined;
+  /** The last attempt that began with a forced snapshot, and the last that began with a fallback. */
+  readonly trialAttempt?: number | undefined;
+  readonly fallbackAttempt?: number | undefined;
+  /** All workers' CHECKPOINT_DIR. */
+  readonly checkpoint?: StoredBundle | undefined;
   /** The copy before `checkpoint`. */
   readonly previousCheckpoint?: StoredBundle | undefined;
   /** What was saved before a restart. It stays until a later attempt has come further. */
   readonly earlier?: EarlierSave | undefined;
-  /** The last copy of all workers' /output. */
-  readonly output?: StoredBundle;
+  /** All workers' working folder and /output. */
+  readonly output?: StoredBundle | undefined;
   /** The newest checkpoint of which a client has a copy. */
   readonly kept?: Digest;
   /** The root that each volume of the pods had at its last copy, by id. Null: it was empty. */

@@ -16,10 +16,12 @@ import type {
   Step,
   StopCause,
   StoredBundle,
+  StoredSnapshot,
 } from "./lease-record.ts";
 import { RecordReader } from "./record-reader.ts";
 import { type RestartCause, restarted } from "./restart.ts";
 import { sealText } from "./sealed.ts";
+import { fallenBack, withSnapshot } from "./snapshots.ts";
 
 export type * from "./lease-record.ts";
 
@@ -87,6 +89,8 @@ export class LeaseJournal {
 
   /** Stores the task's key, encrypted. Later keys are ignored. */
   recordKey(lease: LeaseRef, key: LeaseSecrets): void {
+    if (key.fallback !== undefined)
+      this.change(lease, () => ({ trialAttempt: 1, fallback: { kind: "start", takenAt: 0, isGiven: true } }));
     this.db.run(
       "UPDATE leases SET sealed_key = ? WHERE task_id = ? AND lease_index = ? AND sealed_key IS NULL",
       sealText(this.secret, toJson(key)),
@@ -134,6 +138,15 @@ export class LeaseJournal {
     this.did("restarted");
   }
 
+  /** `recordRestart` from the snapshot before a forced one. */
+  recordFallback(lease: LeaseRef, at: number): void {
+    this.change(lease, (facts) => {
+      const back = fallenBack(facts);
+      return { ...back, ...restarted({ ...facts, ...back }, at, "command-failed"), earlier: facts.earlier };
+    });
+    this.did("restarted");
+  }
+
   recordAttempts(lease: LeaseRef, attempts: readonly AttemptTime[]): void {
     this.change(lease, () => ({ attempts }));
   }
@@ -154,10 +167,6 @@ export class LeaseJournal {
   recordSaved(lease: LeaseRef, attempt: number): void {
     this.change(lease, () => ({ savedAttempt: attempt }));
     this.did("saved");
-  }
-
-  recordTorn(lease: LeaseRef, attempt: number): void {
-    this.change(lease, () => ({ tornAttempt: attempt }));
   }
 
   /** Records that the command must end and never start again. Later causes and reasons are ignored. */
@@ -182,12 +191,9 @@ export class LeaseJournal {
     this.did("ended");
   }
 
-  /** Records the newest output or checkpoint, whose parts have their pins. */
-  recordBundle(lease: LeaseRef, kind: "output" | "checkpoint", bundle: StoredBundle): void {
-    this.change(lease, ({ checkpoint }) => ({
-      [kind]: bundle,
-      ...(kind === "checkpoint" && { previousCheckpoint: checkpoint }),
-    }));
+  /** Records a snapshot whose parts have their pins. `hasStepped`: the attempt's log names rising steps. */
+  recordSnapshot(lease: LeaseRef, snapshot: StoredSnapshot, hasStepped = false): void {
+    this.change(lease, (facts) => withSnapshot(facts, snapshot, hasStepped));
   }
 
   /** Records what the lease was started from, whose parts have their pins. */

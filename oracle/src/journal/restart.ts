@@ -15,6 +15,7 @@ export function restarted(facts: Facts, at: number, cause: RestartCause): Partia
   const hasCheckpoint = checkpoint !== undefined && checkpoint.digest !== resume;
   const hasOutput = output !== undefined && output.digest !== resumeOutput;
   const hasLasted = at - attemptAt >= SHORT_SECONDS;
+  const mayFallBack = facts.fallbackAttempt === undefined || (cause !== "command-failed" && hasLasted);
   const isFine =
     cause === "command-failed"
       ? hasCheckpoint && (hasLasted || hasAdvanced(facts))
@@ -24,6 +25,7 @@ export function restarted(facts: Facts, at: number, cause: RestartCause): Partia
     steps: steps.filter((step) => step !== "started"),
     attempt: attempt + 1,
     restartedAt: at,
+    ...(facts.fallback && mayFallBack && { trialAttempt: attempt + 1 }),
     strikes: isFine ? 0 : strikes + Number(cause !== "worker-back" && pause?.sentAt === undefined),
     ...(pause && { pause: undefined }),
     ...(checkpoint === undefined ? {} : { resume: checkpoint.digest }),

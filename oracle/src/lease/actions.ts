@@ -33,6 +33,10 @@ const DOWNLOAD_MS = 2_000;
 /** Maximum time for the last copies of a lease that ends without a result, in milliseconds. Nobody may be paying for it. */
 const LAST_COPY_MS = 60_000;
 
+const FALLBACK_NOTICE =
+  "The command failed after a restart from a forced snapshot, which may hold half of a save. It now starts from the snapshot " +
+  "before that. `dekuper fetch --newer` downloads the forced one.";
+
 /** Carries out the planner's steps. Each is safe to repeat, because it skips what is already done. */
 export class LeaseActions {
   private readonly deps: LeaseActionDeps;
@@ -58,7 +62,7 @@ export class LeaseActions {
         return this.stop(action.cause, record, signal);
       case "pause":
         journal.recordPause(record, { sentAt: this.now() });
-        await snapshots.interrupt(record); // the commands are about to save something newer
+        await snapshots.interrupt(record, { sparesCommit: true }); // the commands are about to save something newer
         return driver.stopMain(record, signal);
       case "hold":
         await this.deps.volumes.save(record, placesOf(context.seen)[0], limit);
@@ -72,6 +76,8 @@ export class LeaseActions {
         return driver.dismissEvicted?.(record, signal);
       case "restart":
         return journal.recordRestart(record, this.now(), restartCauseOf(context.seen));
+      case "fallBack":
+        return journal.recordFallback(record, this.now());
       case "seal":
         if (context.seen !== undefined)
           await sealResult(record, context.seen, this.deps, limit, () => this.keepsUntil(context));
@@ -117,8 +123,14 @@ export class LeaseActions {
     const startedAt = Math.floor(clock.now() / 1000);
     const hasBegun = seen.attempt >= attempt && (seen.stage === "running" || seen.stage === "ended");
     if (!hasBegun) {
-      const secrets = record.resume === undefined ? key : { ...key, checkpoint: record.resume };
       await Promise.all([snapshots.stop(record), volumes.stop(record)]); // the pods may change places
+      const saved = journal.find(record) ?? record;
+      const given = givenOf(saved, key);
+      const secrets = {
+        ...key,
+        checkpoint: saved.checkpoint?.digest ?? given.checkpoint,
+        output: given.output,
+      };
       try {
         const spec = await material.spec(record, secrets);
         if (!(await this.fetchPrivate(record, spec.env.HF_TOKEN, limit.signal))) return;
@@ -128,7 +140,7 @@ export class LeaseActions {
           bundle && (await material.treesOf(bundle, secrets)).filter((root) => root !== undefined);
         const savedBy =
           bundle && (await material.treesOf(bundle, secrets)).flatMap((root, place) => (root ? place : []));
-        const outputs = await this.outputsOf(record, key);
+        const outputs = await this.outputsOf(saved, secrets);
         const hasSaved = bundle !== undefined || outputs.some(Boolean);
         const inputs = await volumes.keepInputs(record);
         const run = {
@@ -145,6 +157,8 @@ export class LeaseActions {
           ],
           ...(checkpoint === undefined ? {} : { checkpoint, savedBy }),
           outputs,
+          rollsBack: true,
+          notice: record.fallbackAttempt === attempt ? FALLBACK_NOTICE : undefined,
           masked: key.masked,
           runSeconds: Math.min(spec.duration, this.secondsLeft(record, terms)),
           // The first attempt needs all workers that were sold. Later ones continue with those that are left.
@@ -200,9 +214,9 @@ export class LeaseActions {
 
   /** Returns the newest output of each rank: that of an earlier attempt, or else the one from the consumer. */
   private async outputsOf(record: LeaseRecord, key: LeaseSecrets): Promise<readonly (Digest | undefined)[]> {
-    const { journal, material } = this.deps;
+    const { material } = this.deps;
     const given = key.output === undefined ? [] : await material.treesOf(key.output, key);
-    const own = journal.find(record)?.output?.trees ?? [];
+    const own = record.output?.trees ?? [];
     return Array.from({ length: record.envelope.workers }, (_, place) => own[place]?.root ?? given[place]);
   }
 
@@ -239,6 +253,17 @@ export class LeaseActions {
   private now(): number {
     return this.deps.reader.now();
   }
+}
+
+/** Returns the consumer's bundles that stand in for those that the lease's snapshot lacks. */
+function givenOf(
+  { snapshot, envelope }: LeaseRecord,
+  key: LeaseSecrets,
+): NonNullable<LeaseSecrets["fallback"]> {
+  if (snapshot?.isGiven) return key.fallback ?? {};
+  if (snapshot === undefined || snapshot.kind === "start") return key;
+  // The snapshot of a smaller crew may lack the output of the other ranks.
+  return fewestOf(envelope) < envelope.workers ? { output: key.output } : {};
 }
 
 function restartCauseOf(seen: LeaseObservation | undefined): RestartCause {

@@ -8,7 +8,7 @@ import {
 } from "@dekuper/protocol";
 import type { Clock } from "../chain/clock.ts";
 import { leaseName } from "../chain/leases.ts";
-import type { ClusterDriver } from "../cluster/driver.ts";
+import type { ClusterDriver, Moment } from "../cluster/driver.ts";
 import {
   holdersOf,
   type LeaseJournal,
@@ -16,12 +16,13 @@ import {
   type StoredBundle,
   type StoredTree,
 } from "../journal/leases.ts";
+import { bundlesOf, currentOf } from "../journal/snapshots.ts";
 import type { OracleLog } from "../service/log.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import { givenTo, heldBy, savedAs } from "../store/pins.ts";
 import type { Pin } from "../store/store-process.ts";
 import type { CopyProgress } from "./copy-progress.ts";
-import { Freezing, type Frozen } from "./freezing.ts";
+import type { Frozen } from "./freezing.ts";
 import { keepGiven } from "./given-save.ts";
 import { keyOf } from "./material.ts";
 import type { Places } from "./places.ts";
@@ -31,15 +32,10 @@ export const FOLDERS = ["checkpoint", "output"] as const;
 export type Folder = (typeof FOLDERS)[number];
 
 export interface BundleDeps {
-  readonly driver: Pick<ClusterDriver, "snapshot" | "freeze" | "thaw">;
+  readonly driver: Pick<ClusterDriver, "snapshot">;
   readonly blobs: BlobStore;
-  readonly journal: Pick<
-    LeaseJournal,
-    "find" | "recordBundle" | "recordTorn" | "recordGiven" | "recordSuperseded"
-  >;
+  readonly journal: Pick<LeaseJournal, "find" | "recordSnapshot" | "recordGiven" | "recordSuperseded">;
   readonly progress: Pick<CopyProgress, "note">;
-  /** The last step that the log of a lease's current attempt names. */
-  readonly stepOf: (lease: LeaseRecord) => number | undefined;
   readonly clock: Pick<Clock, "now">;
   readonly log: Pick<OracleLog, "info" | "warn">;
 }
@@ -50,8 +46,8 @@ const WORKERS_AT_A_TIME = 16;
 const READING_MS = 60_000;
 
 interface Memory {
-  /** The workers' files at the last snapshot: see `Moment.state`. */
-  states?: string | undefined;
+  /** The last copy, and the states of the workers' files in it: see `Moment.state`. */
+  last?: { readonly states: string; readonly bundle: StoredBundle };
   /** Superseded bundles that clients may still be reading, the oldest first. */
   superseded: readonly StoredBundle[];
 }
@@ -59,56 +55,48 @@ interface Memory {
 /** Copies one folder of all workers into a bundle, and deletes the bundles that it supersedes. Call it once at a time for each folder. */
 export class Bundles {
   private readonly deps: BundleDeps;
-  private readonly freezing: Freezing;
   private readonly memories = new Map<string, Memory>();
 
   constructor(deps: BundleDeps) {
     this.deps = deps;
-    this.freezing = new Freezing(deps.driver, deps.clock);
   }
 
-  /** Returns the newest bundle, which is the one before if the workers have no whole checkpoint now. Throws the driver's errors. */
-  async take(
-    given: LeaseRecord,
+  /** Returns undefined if no worker has files there, and `void` if one has changed under its copy. Throws the driver's errors. */
+  async copy(
+    lease: LeaseRecord,
     folder: Folder,
     places: Places,
+    frozen: Frozen,
     limit: SilenceLimit,
-  ): Promise<StoredBundle | undefined> {
-    const lease = { ...given, ...this.deps.journal.find(given) };
-    const before = lease[folder];
-    // Pods that are getting their files for the next attempt have nothing newer.
-    const isBetween = !lease.steps.has("started") && lease.savedAttempt === lease.attempt - 1;
-    if (lease.key === undefined || places.length === 0 || isBetween) return before;
-    await this.keepGiven(lease);
-    // The step is read first, so that the copy is not older than the one that it supersedes.
-    const isPassed = isPassedBy(lease, folder, this.deps.stepOf(lease));
-    await this.prune(
-      lease,
-      folder,
-      places.map((_, place) => arrivingOf(lease, folder, place)),
-    );
-    const frozen =
-      folder === "checkpoint" ? await this.freezing.freeze(lease, places, limit.signal) : undefined;
-    if (frozen === "torn") {
-      this.deps.journal.recordTorn(lease, lease.attempt);
-      return before;
-    }
+  ): Promise<StoredBundle | "void" | undefined> {
     const memory = this.memoryOf(lease, folder);
-    const states =
-      frozen && JSON.stringify([lease.attempt, frozen.heldBack, frozen.moments.map((one) => one?.state)]);
-    try {
-      if (states !== undefined && states === memory.states) return before;
-      const trees = await this.treesOf(lease, folder, places, frozen, limit);
-      const bundle = trees && (await this.record(lease, folder, trees));
-      if (trees !== undefined) memory.states = states;
-      if (isPassed && bundle !== undefined && bundle !== before)
-        this.deps.journal.recordSuperseded(lease, "earlier");
-      await this.prune(lease, folder);
-      return trees?.every((tree) => tree === null) && folder === "output" ? undefined : (bundle ?? before);
-    } finally {
-      if (frozen !== undefined)
-        await this.freezing.thaw(lease, places, false, AbortSignal.timeout(READING_MS));
+    const held = places.map((_, place) => heldIn(frozen, folder, place)?.state);
+    const states = JSON.stringify([lease.attempt, frozen.kind === "cut", held]);
+    if (!held.includes(undefined) && states === memory.last?.states) return memory.last.bundle;
+    const arriving = places.map((_, place) => arrivingOf(lease, folder, place));
+    await this.prune(lease, folder, arriving);
+    const trees = await this.treesOf(lease, folder, places, frozen, limit);
+    // An agent that holds nothing promises no instant, so its output need not wait for its checkpoint.
+    if (trees === undefined)
+      return frozen.moments.length === 0 ? currentOf(this.deps.journal.find(lease) ?? lease)[folder] : "void";
+    const bundle = await this.seal(lease, folder, trees);
+    if (bundle !== undefined) memory.last = { states, bundle };
+    return bundle;
+  }
+
+  /** Deletes what a new snapshot has superseded. `step` is the last one in the log at its instant. */
+  async supersede(before: LeaseRecord, step: number | undefined): Promise<void> {
+    const { journal } = this.deps;
+    const now = journal.find(before) ?? before;
+    for (const folder of FOLDERS) {
+      if (now[folder] === undefined || now[folder].digest === before[folder]?.digest) continue;
+      const gone = folder === "checkpoint" ? before.previousCheckpoint : before.output;
+      const memory = this.memoryOf(before, folder);
+      if (gone !== undefined) memory.superseded = [...memory.superseded, gone];
+      if (now.snapshot?.kind !== "start" && isPassedBy(before, folder, step))
+        journal.recordSuperseded(before, "earlier");
     }
+    for (const folder of FOLDERS) await this.prune(before, folder);
   }
 
   /** Deletes the trees that the lease no longer needs. `arriving`: names of pins that stay too. */
@@ -117,8 +105,7 @@ export class Bundles {
     const lease = journal.find(given) ?? given;
     const pins = await blobs.pins(savedAs(lease, folder));
     const current = [
-      lease[folder],
-      lease.earlier?.[folder],
+      ...bundlesOf(lease, folder),
       folder === "checkpoint" ? lease.previousCheckpoint : undefined,
     ];
     const memory = this.memoryOf(lease, folder);
@@ -127,17 +114,19 @@ export class Bundles {
     memory.superseded = [
       ...new Set([...this.beingRead(memory.superseded, holdersOf(...current), pins), ...last]),
     ];
-    const needed = new Set([...holdersOf(...current, ...memory.superseded), ...arriving]);
+    const needed = new Set([
+      ...holdersOf(...current, ...memory.superseded, memory.last?.bundle),
+      ...arriving,
+    ]);
     await blobs.drop(pins.filter(({ name }) => !needed.has(heldBy(name))));
   }
 
   forget(lease: LeaseRef): void {
-    this.freezing.forget(lease);
     for (const folder of FOLDERS) this.memories.delete(`${leaseName(lease)} ${folder}`);
   }
 
   /** Before its first own copy, a lease keeps what it was started from. */
-  private async keepGiven(lease: LeaseRecord): Promise<void> {
+  async keepGiven(lease: LeaseRecord): Promise<void> {
     const { blobs, journal, clock } = this.deps;
     if ((lease.earlier ?? lease.checkpoint ?? lease.output) !== undefined) return;
     if ((lease.key?.checkpoint ?? lease.key?.output) === undefined) return;
@@ -169,12 +158,12 @@ export class Bundles {
       .map(({ bundle }) => bundle);
   }
 
-  /** Returns the trees by place, or undefined if they make no whole checkpoint. */
+  /** Returns the trees by place, or undefined if a worker has not sent what it held. */
   private async treesOf(
     lease: LeaseRecord,
     folder: Folder,
     places: Places,
-    frozen: Frozen | undefined,
+    frozen: Frozen,
     limit: SilenceLimit,
   ): Promise<(StoredTree | null)[] | undefined> {
     const before = lease[folder]?.trees ?? [];
@@ -186,21 +175,23 @@ export class Bundles {
     let isWhole = true;
     await inParallel([...places.entries()], WORKERS_AT_A_TIME, async ([place, rank]) => {
       const last = before[place] ?? null;
-      const tree =
-        rank === undefined ? last : await this.treeOf(lease, folder, { place, rank }, frozen, limit);
-      trees[place] = tree;
-      const isEmpty = frozen?.moments[place]?.isEmpty ?? last === null;
-      if (rank === undefined ? frozen === undefined && last !== null : tree === null && !isEmpty)
-        isWhole = false;
+      const held = heldIn(frozen, folder, place);
+      if (rank === undefined) {
+        if (folder === "checkpoint" && last !== null) isWhole = false;
+        return;
+      }
+      trees[place] = held?.isEmpty ? null : await this.treeOf(lease, folder, { place, rank }, frozen, limit);
+      const mayBeEmpty = held?.isEmpty ?? (folder === "output" || (last === null && !lease.key?.checkpoint));
+      if (trees[place] === null && !mayBeEmpty) isWhole = false;
     });
-    return isWhole || folder === "output" ? trees : undefined;
+    return isWhole ? trees : undefined;
   }
 
   private async treeOf(
     lease: LeaseRecord,
     folder: Folder,
     { place, rank }: { readonly place: number; readonly rank: number },
-    frozen: Frozen | undefined,
+    frozen: Frozen,
     limit: SilenceLimit,
   ): Promise<StoredTree | null> {
     const { driver, blobs, progress } = this.deps;
@@ -212,6 +203,8 @@ export class Bundles {
     const roots = (folder === "checkpoint" && lease.attempt > 1 ? saved : [own]).flatMap(
       (one) => one?.root ?? [],
     );
+    const unrecorded = this.memoryOf(lease, folder).last?.bundle.trees[place];
+    if (unrecorded && !roots.includes(unrecorded.root)) roots.push(unrecorded.root);
     const parts = blobs.forPods({
       known: [...roots.map((root) => trees + root), ...(!own && key?.[folder] ? [givenTo(lease)] : [])],
       arriving: trees + tree,
@@ -227,7 +220,8 @@ export class Bundles {
       folder,
       maxBytes:
         folder === "output" ? envelope.outputBytes : storage * (lease.attempt > 1 ? envelope.workers : 1),
-      ...(frozen && { isFrozen: true, heldBack: frozen.heldBack }),
+      isFrozen: heldIn(frozen, folder, place) !== undefined,
+      isCut: frozen.kind === "cut",
     };
     const taken = await driver.snapshot(lease, rank, wish, parts, limit.signal);
     limit.touch();
@@ -236,29 +230,23 @@ export class Bundles {
     return { root: taken.root, size: taken.size };
   }
 
-  private async record(
+  private async seal(
     lease: LeaseRecord,
     folder: Folder,
     trees: readonly (StoredTree | null)[],
   ): Promise<StoredBundle | undefined> {
-    const { blobs, journal, clock, log } = this.deps;
-    const { taskId, index, key, [folder]: before } = lease;
+    const { blobs, clock } = this.deps;
+    const { key, [folder]: before } = lease;
     if (key === undefined || trees.every((tree) => tree === null)) return undefined;
     const { name, bytes } = await sealBundle(
       keyOf(key),
       trees.map((tree) => (tree === null ? {} : { tree: tree.root })),
     );
-    if (name === before?.digest) return before;
+    if (name === before?.digest && before.trees.length > 0) return before;
     await blobs.put(savedAs(lease, folder) + name, name, bytes);
     await blobs.sync(savedAs(lease, folder));
     const size = trees.reduce((sum, tree) => sum + (tree?.size ?? 0), bytes.length);
-    const bundle = { digest: name, size, takenAt: Math.floor(clock.now() / 1000), trees };
-    const gone = folder === "checkpoint" ? lease.previousCheckpoint : before;
-    const memory = this.memoryOf(lease, folder);
-    if (gone !== undefined) memory.superseded = [...memory.superseded, gone];
-    journal.recordBundle(lease, folder, bundle);
-    log.info({ taskId, index, folder, digest: name, size }, "snapshot-taken");
-    return bundle;
+    return { digest: name, size, takenAt: Math.floor(clock.now() / 1000), trees };
   }
 
   private memoryOf(lease: LeaseRef, folder: Folder): Memory {
@@ -273,6 +261,12 @@ function isPassedBy({ earlier }: LeaseRecord, folder: Folder, step = -1): boolea
   return (
     step > (earlier?.step ?? Number.POSITIVE_INFINITY) && (folder === "checkpoint" || !earlier?.checkpoint)
   );
+}
+
+/** Returns undefined if the worker does not hold the folder. */
+function heldIn({ moments }: Frozen, folder: Folder, place: number): Moment["output"] {
+  const held = folder === "output" ? moments[place]?.output : moments[place];
+  return held?.state ? held : undefined;
 }
 
 /** Names the pin of a worker's new parts like a tree, so that another node can get a ticket for it during a move. */

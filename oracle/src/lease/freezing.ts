@@ -1,89 +1,133 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { LeaseRef } from "@dekuper/protocol";
+import { type AttemptSteps, type LeaseRef, savingSeconds } from "@dekuper/protocol";
 import type { Clock } from "../chain/clock.ts";
 import { leaseName } from "../chain/leases.ts";
+import type { FreezeAction } from "../cluster/agents/moment.ts";
 import type { ClusterDriver, Moment } from "../cluster/driver.ts";
-import type { LeaseRecord } from "../journal/leases.ts";
-import { judgeMoment, type Looks, takesPart } from "../plan/moment.ts";
+import type { LeaseRecord, SnapshotKind } from "../journal/leases.ts";
+import { type Apart, apartOf, judgeInstant } from "../plan/instant.ts";
 import type { Places } from "./places.ts";
 
-/** How long one try waits for the workers to be between two saves, in milliseconds. */
+/** How long one try waits for an instant, in milliseconds. */
 const TRY_MS = 30_000;
 /** Pauses between two looks, in milliseconds. They grow slowly, because a save may follow the one before within a second. */
-const PAUSE_MS = { first: 25, most: 500 } as const;
+const PAUSE_MS = { first: 100, most: 500 } as const;
+/** After so many holds during which some worker has written, small routine files may be a moment apart between workers. */
+const EXACT_TRIES = 5;
 
-/** A checkpoint that the workers hold for a snapshot. */
+export interface FreezingDeps {
+  readonly driver: Pick<ClusterDriver, "freeze" | "thaw">;
+  readonly clock: Pick<Clock, "now">;
+  /** The steps that the log of a lease's current attempt names. */
+  readonly stepsOf: (lease: LeaseRecord) => AttemptSteps | undefined;
+}
+
+/** The files that the workers hold for a snapshot. */
 export interface Frozen {
-  /** By place. Undefined for a lost worker. */
+  readonly kind: SnapshotKind;
+  /** By place. Undefined for a lost worker, and for an agent of release 0.2.0 or older, which holds nothing. */
   readonly moments: readonly (Moment | undefined)[];
-  readonly heldBack: readonly string[];
+  readonly hasEnded: boolean;
 }
 
-interface Memory {
+interface Search {
   readonly attempt: number;
-  looks: Looks;
-  /** Whether each place had a part in the checkpoint at the last look. */
-  readonly takesPart: boolean[];
+  apart?: Apart | undefined;
+  /** When the search for the next instant began, in Unix seconds. */
+  since?: number | undefined;
 }
 
-/** Finds the moments at which the checkpoint folders of a lease's workers hold one whole save. */
+/** Waits for a good instant, and has all workers of a lease hold their files at it. */
 export class Freezing {
-  private readonly driver: Pick<ClusterDriver, "freeze" | "thaw">;
-  private readonly clock: Pick<Clock, "now">;
-  private readonly memories = new Map<string, Memory>();
+  private readonly deps: FreezingDeps;
+  private readonly searches = new Map<string, Search>();
 
-  constructor(driver: Pick<ClusterDriver, "freeze" | "thaw">, clock: Pick<Clock, "now">) {
-    this.driver = driver;
-    this.clock = clock;
+  constructor(deps: FreezingDeps) {
+    this.deps = deps;
   }
 
-  /** Returns `torn` if there is no such moment now, and undefined if the agents are too old to tell. Call `thaw` after a snapshot. */
-  async freeze(
-    lease: LeaseRecord,
-    places: Places,
-    signal: AbortSignal,
-  ): Promise<Frozen | "torn" | undefined> {
-    const memory = this.memoryOf(lease);
-    // The others' files alone would be a part of a checkpoint.
-    const isMissed = (place: number) => memory.takesPart[place] ?? Boolean(lease.checkpoint?.trees[place]);
-    if (places.some((rank, place) => rank === undefined && isMissed(place))) return "torn";
-    for (const began = this.clock.now(); ; ) {
-      const moments = await Promise.all(
-        places.map((rank) => (rank === undefined ? undefined : this.driver.freeze?.(lease, rank, signal))),
+  /** Returns undefined if no such instant has come. Call `thaw` afterwards in any case. */
+  async freeze(lease: LeaseRecord, places: Places, signal: AbortSignal): Promise<Frozen | undefined> {
+    const { driver, clock } = this.deps;
+    const ask = (action: FreezeAction): Promise<Frozen["moments"]> =>
+      Promise.all(
+        places.map((rank) => (rank === undefined ? undefined : driver.freeze?.(lease, rank, signal, action))),
       );
-      const present = moments.filter((moment) => moment !== undefined);
-      if (present.length < places.filter((rank) => rank !== undefined).length) return undefined;
-      for (const [place, moment] of moments.entries())
-        if (moment) memory.takesPart[place] = takesPart(moment);
-      const { isWhole, heldBack, looks } = judgeMoment(present, memory.looks, this.clock.now() / 1000);
-      memory.looks = looks;
-      if (isWhole) return { moments, heldBack };
-      const [waited, hasEnded] = [this.clock.now() - began, present.every(({ hasEnded }) => hasEnded)];
-      if (hasEnded || waited >= TRY_MS) {
-        await this.thaw(lease, places, hasEnded, signal);
-        return "torn";
-      }
+    const search = this.searchOf(lease);
+    for (let began = clock.now(), holds = 1; ; ) {
+      const looks = await ask("look");
+      if (looks.some((moment, place) => moment === undefined && places[place] !== undefined))
+        return { kind: "preferred", moments: [], hasEnded: lease.run !== undefined };
+      if (this.judge(lease, looks, search) !== undefined) {
+        const moments = await ask("hold");
+        const hasEnded = moments.every((moment) => moment?.hasEnded ?? true);
+        // If nobody has written since its own hold, all hold the same instant.
+        const needsCheck = places.length > 1 && !hasEnded && moments.every((moment) => moment?.activity);
+        const after = needsCheck ? await ask("look") : moments;
+        const kind = this.judge(lease, moments, search);
+        const isExact = after.every(
+          (one, place) => one?.activity?.events === moments[place]?.activity?.events,
+        );
+        const isHeld = moments.every((moment) => moment?.state !== "");
+        const isAgreed = kind === this.judge(lease, after, search) && (isExact || holds++ >= EXACT_TRIES);
+        if (kind !== undefined && (hasEnded || (isHeld && isAgreed))) {
+          if (kind === "commit") await ask("confirm");
+          search.since = undefined;
+          return { kind, moments, hasEnded };
+        }
+        await this.thaw(lease, places, signal);
+      } else if (lease.snapshot?.kind === "commit" || places.includes(undefined)) return undefined;
+      if (looks.some((moment) => moment?.activity?.phase === "starting")) return undefined;
+      const waited = clock.now() - began;
+      if (waited >= TRY_MS) return undefined;
       await sleep(Math.min(PAUSE_MS.most, PAUSE_MS.first + waited / 40), undefined, { signal });
     }
   }
 
-  /** Lets the workers go of their files. With `isTorn`, the first one's log says that the last save does not count. */
-  async thaw(lease: LeaseRef, places: Places, isTorn: boolean, signal: AbortSignal): Promise<void> {
-    const ranks = places.filter((rank) => rank !== undefined);
+  /** Releases the workers' files. After a save that was cut short, one worker's log says so. */
+  async thaw(lease: LeaseRef, places: Places, signal: AbortSignal, frozen?: Frozen): Promise<void> {
+    const saver = frozen?.moments.findIndex((moment) => moment?.isSaving) ?? 0;
+    const speaker = frozen?.kind === "cut" ? Math.max(0, saver) : -1;
     await Promise.allSettled(
-      ranks.map((rank, at) => this.driver.thaw?.(lease, rank, isTorn && at === 0, signal)),
+      places.map(
+        (rank, at) => rank !== undefined && this.deps.driver.thaw?.(lease, rank, at === speaker, signal),
+      ),
     );
   }
 
   forget(lease: LeaseRef): void {
-    this.memories.delete(leaseName(lease));
+    this.searches.delete(leaseName(lease));
   }
 
-  private memoryOf(lease: LeaseRecord): Memory {
-    const known = this.memories.get(leaseName(lease));
-    const memory =
-      known?.attempt === lease.attempt ? known : { attempt: lease.attempt, looks: {}, takesPart: [] };
-    this.memories.set(leaseName(lease), memory);
-    return memory;
+  private judge(lease: LeaseRecord, moments: Frozen["moments"], search: Search): SnapshotKind | undefined {
+    const [now, steps] = [this.deps.clock.now() / 1000, this.deps.stepsOf(lease)];
+    const present = moments.filter((moment) => moment !== undefined);
+    const isStarting = present.some(({ activity }) => activity?.phase === "starting");
+    search.apart = apartOf(present, search.apart, now);
+    search.since = isStarting ? undefined : (search.since ?? now);
+    const kind = judgeInstant(present, {
+      now,
+      since: search.since ?? now,
+      steppedAt: steps && steps.last > steps.first ? steps.lastAt : undefined,
+      graceSeconds: savingSeconds(lease.envelope) / 2,
+      current: lease.snapshot?.kind,
+      apart: search.apart,
+    });
+    if (!moments.some((moment, place) => moment === undefined && mayHaveFiles(lease, place))) return kind;
+    if (!present.every(({ hasEnded }) => hasEnded)) return undefined;
+    return kind === "cut" ? kind : "unsaved";
   }
+
+  private searchOf(lease: LeaseRecord): Search {
+    const known = this.searches.get(leaseName(lease));
+    const search = known?.attempt === lease.attempt ? known : { attempt: lease.attempt };
+    this.searches.set(leaseName(lease), search);
+    return search;
+  }
+}
+
+/** The others' files make a snapshot without a lost worker only if it had no part in the last one. */
+function mayHaveFiles({ checkpoint, output }: LeaseRecord, place: number): boolean {
+  const bundles = [checkpoint, output].filter((bundle) => bundle !== undefined);
+  return bundles.length === 0 || bundles.some(({ trees }) => trees[place] !== null);
 }

@@ -15,13 +15,8 @@ import {
 import { type HiredLease, leaseName } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseObservation } from "../cluster/driver.ts";
-import type {
-  EarlierSave,
-  LeaseJournal,
-  LeaseRecord,
-  LeaseSecrets,
-  StoredBundle,
-} from "../journal/leases.ts";
+import type { EarlierSave, LeaseJournal, LeaseRecord, LeaseSecrets } from "../journal/leases.ts";
+import { infoOf, snapshotInfoOf } from "../journal/snapshots.ts";
 import type { Answers, Caller } from "../peer/peer.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import { heldBy, savedAs } from "../store/pins.ts";
@@ -77,7 +72,7 @@ export class Runs
     const { members = [] } = named;
     if (record.key === undefined && !isOver) {
       const { key: seed, salt, spec, inputs, checkpoint, output, reached, secrets: masked, volumes } = named;
-      const saved = { checkpoint, output, reached };
+      const saved = { checkpoint, output, reached, fallback: named.fallback };
       this.deps.journal.recordNote(record, named.note);
       await this.take(record, { seed, salt, spec, inputs, ...saved, masked, volumes }, members);
     } else if (record.site !== undefined && !isDeepStrictEqual(record.members, members))
@@ -118,6 +113,11 @@ export class Runs
       ...(checkpoint === undefined ? {} : { checkpoint: infoOf(checkpoint) }),
       ...(previousCheckpoint === undefined ? {} : { previousCheckpoint: infoOf(previousCheckpoint) }),
       ...(output === undefined ? {} : { output: infoOf(output) }),
+      ...(record.snapshot && !record.snapshot.isGiven && { snapshot: record.snapshot }),
+      ...(record.fallback && !record.fallback.isGiven && { fallback: snapshotInfoOf(record.fallback) }),
+      ...(record.newer && {
+        newer: { ...snapshotInfoOf(record.newer), isAtEnd: record.newer.attempt === attempt },
+      }),
       ...(record.earlier && { earlier: earlierOf(record, record.earlier) }),
       ...(envelope.providers === undefined ? {} : { links: [...this.deps.linksOf(lease)] }),
       ...(result === undefined ? {} : { result }),
@@ -226,8 +226,6 @@ function endReasonOf({ stopCause, stopReason, run }: LeaseRecord): EndReason | u
   if (stopCause === "idle") return { reason: "idle", by: "node" };
   return stopCause === "disk-full" ? { reason: "task-disk-full" } : stopReason;
 }
-
-const infoOf = ({ digest, size, takenAt }: StoredBundle) => ({ digest, size, takenAt });
 
 function earlierOf(
   { round }: LeaseRecord,

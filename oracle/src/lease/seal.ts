@@ -28,8 +28,7 @@ export async function sealResult(
   const ended = runOf(record, seen, Math.floor(clock.now() / 1000));
   journal.recordRun(record, ended);
   const { run = ended } = journal.find(record) ?? {};
-  await snapshots.lastCheckpoint(record, placesOf(seen), limit);
-  const output = await snapshots.lastOutput(record, placesOf(seen), limit);
+  const output = await snapshots.last(record, placesOf(seen), limit);
   await deps.volumes.save(record, placesOf(seen)[0], limit);
   const resultOf = async (rank: number) => {
     limit.touch();

@@ -175,7 +175,7 @@ export class LeaseSteps {
     this.attend(record, facts, signal);
     const seen = cluster.find(record);
     // A restart needs the attempt's last step, also if a worker was lost in the middle of it.
-    const isRestart = plan.kind === "act" && plan.action.kind === "restart";
+    const isRestart = plan.kind === "act" && ["restart", "fallBack"].includes(plan.action.kind);
     this.deps.times.consider(
       record,
       isRestart || (seen?.stage === "ended" && seen.attempt === record.attempt),
@@ -229,7 +229,7 @@ export class LeaseSteps {
     const seen = this.deps.cluster.find(record);
     logs.follow(record, seen?.workers ?? [], signal);
     if (seen?.attempt === record.attempt && record.pause?.sentAt === undefined) {
-      snapshots.consider(record, placesOf(seen), signal);
+      snapshots.consider(record, placesOf(seen), signal, seen.news);
       volumes.consider(record, placesOf(seen)[0], signal);
     }
     const { warnAt } = moneyOf(terms, record);

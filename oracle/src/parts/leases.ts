@@ -78,7 +78,7 @@ export function runLeases(
   life.onStop(() => logs.stop());
   const snapshots = new Snapshots({
     ...shared,
-    stepOf: (record) => times.of(record).find(({ attempt }) => attempt === record.attempt)?.steps?.last,
+    stepsOf: (record) => times.of(record).find(({ attempt }) => attempt === record.attempt)?.steps,
     intervalMs: config.snapshotInterval * 1000,
   });
   const material = new Material(blobs);
@@ -134,7 +134,9 @@ export function runLeases(
       const [bucket, attempts] = [buckets.statusOf(record), times.of(record)];
       const { bytes: copiedBytes } = progress.of(record) ?? {};
       const isDiskFull = base.health.isDiskFull && (record.result ?? record.left) === undefined;
+      const overdueSince = record.run === undefined ? snapshots.overdueSince(record) : undefined;
       return {
+        ...(overdueSince && { overdueSince }),
         ...(copiedBytes && { copiedBytes }),
         ...(isDiskFull && { isDiskFull }),
         ...(bucket && { bucket }),

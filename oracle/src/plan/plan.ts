@@ -8,9 +8,10 @@ import type { StopCause } from "../journal/leases.ts";
  * - `extend`: move the commands' time limit, as the chain has moved the lease's end
  * - `stop`: end the commands
  * - `pause`, `hold`: end the commands for a move; copy all that they left, or fail
- * - `save`: take a last checkpoint of commands that did not succeed
+ * - `save`: take a last snapshot of commands that did not succeed
  * - `dismiss`: let evicted pods go, once their files are copied
- * - `restart`: count another attempt, which goes on from the last checkpoint
+ * - `restart`: count another attempt, which goes on from the last snapshot
+ * - `fallBack`: the same from the snapshot before a forced one
  * - `seal`: store outputs and logs, and sign the result
  * - `leave`: note why there is no result
  * - `unkeep`: stop keeping the pods for another run
@@ -28,6 +29,7 @@ export type LeaseAction =
         | "save"
         | "dismiss"
         | "restart"
+        | "fallBack"
         | "seal"
         | "unkeep"
         | "complete"

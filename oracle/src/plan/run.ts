@@ -1,6 +1,7 @@
 import { fewestOf, isAbsent, MAX_GRACE_SECONDS, savingSeconds } from "@dekuper/protocol";
 import type { HiredLease } from "../chain/leases.ts";
 import type { StopCause } from "../journal/leases.ts";
+import { isUnproven } from "../journal/snapshots.ts";
 import type { LeaseFacts, RecordFacts, Seconds, SeenLease } from "./facts.ts";
 import { isIdle } from "./idle.ts";
 import { moneyOf } from "./money.ts";
@@ -146,7 +147,8 @@ function planEnded(
   const hasProgress =
     (checkpoint !== undefined && checkpoint.digest !== resume) ||
     (tornAttempt === attempt && (checkpoint ?? key?.checkpoint) !== undefined);
-  return hasFailed && hasProgress && mayRestart(record) ? act("restart") : act("seal");
+  if (hasFailed && hasProgress && mayRestart(record)) return act("restart");
+  return act(hasFailed && record.fallback !== undefined && isUnproven(record) ? "fallBack" : "seal");
 }
 
 function mayRestart({ key, stopCause, strikes }: RecordFacts): boolean {

@@ -1,6 +1,7 @@
 import { setImmediate as yieldToOthers } from "node:timers/promises";
 import type { Clock } from "../chain/clock.ts";
 import { holdersOf, type LeaseJournal, type LeaseRecord } from "../journal/leases.ts";
+import { bundlesOf } from "../journal/snapshots.ts";
 import { deletionOf } from "../lease/deletion.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import type { LogStore } from "../store/log-store.ts";
@@ -55,12 +56,14 @@ export async function tidy({ blobs, logs, journal, holders, clock }: UpkeepDeps)
 
 /** Tells whether a lease needs one of its pins. While it is live, `Bundles` drops the trees that are superseded. */
 function isNeeded({ name }: Pin, record: LeaseRecord, now: number): boolean {
-  const { closedAt, round, checkpoint, previousCheckpoint, output, earlier } = record;
+  const { closedAt, round, previousCheckpoint } = record;
   if (name.startsWith(givenTo(record))) return closedAt === undefined;
   if (closedAt !== undefined && now / 1000 > (deletionOf(record) as number)) return false;
   if (name.includes("/delivery/")) return name.startsWith(deliveryOf(record, round?.number));
   if (closedAt === undefined || name.startsWith(savedAs(record, "spec"))) return true;
-  return holdersOf(checkpoint, previousCheckpoint, output, earlier?.checkpoint, earlier?.output).has(
-    heldBy(name),
-  );
+  return holdersOf(
+    previousCheckpoint,
+    ...bundlesOf(record, "checkpoint"),
+    ...bundlesOf(record, "output"),
+  ).has(heldBy(name));
 }

@@ -9,6 +9,7 @@ import {
 import type { Address } from "viem";
 import { leaseName } from "../chain/leases.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
+import { bundlesOf } from "../journal/snapshots.ts";
 import type { BlobStore } from "./blob-store.ts";
 import { CACHE, DOWNLOADS, givenTo, holderOf, isUpload, SPARE, savedAs, savedBy, uploadsOf } from "./pins.ts";
 import type { Grant, Pin } from "./store-process.ts";
@@ -201,9 +202,9 @@ export class DiskRoom {
   private async dropPreviousCheckpoints(): Promise<void> {
     const { journal, blobs } = this.deps;
     for (const record of journal.live()) {
-      const { previousCheckpoint, checkpoint, earlier } = record;
+      const { previousCheckpoint } = record;
       if (previousCheckpoint === undefined) continue;
-      const needed = [checkpoint, earlier?.checkpoint].flatMap((bundle) => bundle?.trees ?? []);
+      const needed = bundlesOf(record, "checkpoint").flatMap((bundle) => bundle?.trees ?? []);
       const alone = previousCheckpoint.trees.filter(
         (tree) => !needed.some((one) => one?.root === tree?.root),
       );

@@ -80,7 +80,7 @@ describe("the journal of leases", () => {
     const { journal } = open(t);
     const bundle = aBundle(1);
     journal.recordStart(LEASE, 55);
-    journal.recordBundle(LEASE, "checkpoint", bundle);
+    journal.recordSnapshot(LEASE, { kind: "preferred", takenAt: 1, checkpoint: bundle });
     journal.recordRestart(LEASE, 199, "command-failed");
     const { steps, startedAt, attempt, strikes, resume } = journal.find(LEASE) ?? {};
     assert.equal(steps?.has("started"), false);
@@ -100,7 +100,11 @@ describe("the journal of leases", () => {
     ] as const;
     const strikes = attempts.map(([seconds, cause, saved], index) => {
       journal.recordStart(LEASE, index * 1_000);
-      journal.recordBundle(LEASE, "checkpoint", { ...bundle, digest: bytes32(saved) });
+      journal.recordSnapshot(LEASE, {
+        kind: "preferred",
+        takenAt: 1,
+        checkpoint: { ...bundle, digest: bytes32(saved) },
+      });
       journal.recordRestart(LEASE, index * 1_000 + seconds, cause);
       return journal.find(LEASE)?.strikes;
     });
@@ -111,7 +115,8 @@ describe("the journal of leases", () => {
 describe("the end of a run in the journal", () => {
   it("has the checkpoint before the last", (t) => {
     const { journal } = open(t);
-    for (const fill of [1, 2, 3]) journal.recordBundle(LEASE, "checkpoint", aBundle(fill));
+    for (const fill of [1, 2, 3])
+      journal.recordSnapshot(LEASE, { kind: "preferred", takenAt: 1, checkpoint: aBundle(fill) });
     journal.close(LEASE);
     assert.deepEqual(journal.find(LEASE)?.previousCheckpoint, aBundle(2));
   });
@@ -134,7 +139,7 @@ describe("the end of a run in the journal", () => {
     const strikesAfter = (seconds: number, fill: number) => {
       const bundle = aBundle(fill);
       journal.recordStart(LEASE, 100);
-      journal.recordBundle(LEASE, "output", bundle);
+      journal.recordSnapshot(LEASE, { kind: "preferred", takenAt: 1, output: bundle });
       journal.recordRestart(LEASE, 100 + seconds, "worker-lost");
       return journal.find(LEASE)?.strikes;
     };

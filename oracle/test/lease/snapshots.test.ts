@@ -5,12 +5,12 @@ import { hexToBytes } from "viem";
 import type { ClusterDriver, Moment } from "../../src/cluster/driver.ts";
 import { LeaseJournal, type LeaseSecrets } from "../../src/journal/leases.ts";
 import { SilenceLimit } from "../../src/lease/silence.ts";
-import { Snapshots } from "../../src/lease/snapshots.ts";
+import { OVERDUE_MS, Snapshots } from "../../src/lease/snapshots.ts";
 import { readableBy, savedAs, uploadsOf } from "../../src/store/pins.ts";
 import { aLease, bytes32 } from "../journal/builders.ts";
 import { openDatabase } from "../journal/crash.ts";
 import { aPart } from "../peer/network.ts";
-import { aMoment } from "../plan/builders.ts";
+import { aMoment, inPhase } from "../plan/builders.ts";
 import { aStore } from "../stores.ts";
 
 const signal = new AbortController().signal;
@@ -38,9 +38,12 @@ async function running(t: TestContext, given: Partial<LeaseSecrets> = {}) {
   const faults: Error[] = [];
   const driver: Pick<ClusterDriver, "snapshot" | "freeze" | "thaw"> = {
     freeze: async (_, rank) => {
-      const text = folders.checkpoint[rank];
-      const empty = text === undefined && { isEmpty: true, saves: {} };
-      return aMoment({ hasEnded: true, state: `${text} ${clock.now}`, ...empty, ...state.moments[rank] });
+      const held = (text: string | undefined) => ({
+        state: `${text} ${clock.now}`,
+        isEmpty: text === undefined,
+      });
+      const files = { ...held(folders.checkpoint[rank]), output: held(folders.output[rank]) };
+      return aMoment({ hasEnded: true, ...inPhase("calm"), ...files, ...state.moments[rank] });
     },
     thaw: async (_, __, isTorn) => {
       state.isTorn ||= isTorn;
@@ -59,7 +62,11 @@ async function running(t: TestContext, given: Partial<LeaseSecrets> = {}) {
   };
   const blobs = await aStore(t);
   const snapshots = new Snapshots({
-    ...{ driver, blobs, journal, intervalMs: 3_000, stepOf: () => state.step },
+    ...{ driver, blobs, journal, intervalMs: 3_000 },
+    stepsOf: () =>
+      state.step === undefined
+        ? undefined
+        : { first: 0, firstAt: 0, last: state.step, lastAt: 1, stalled: 0 },
     ...{ progress: { note: () => undefined }, health: { note: () => undefined } },
     clock: { now: () => clock.now },
     log: { info: () => undefined, warn: () => undefined },
@@ -115,7 +122,7 @@ describe("snapshots of running workers", () => {
     const { blobs, record, save, known } = await running(t, { checkpoint: bytes32(8) });
     await blobs.put(uploadsOf(record(), 0), rootOf("given"), Buffer.from("given"));
     for (const text of ["a", "b"]) await save([text], [0]);
-    assert.deepEqual(known, [[rootOf("given")], [], [rootOf("a")], []]);
+    assert.deepEqual(known, [[rootOf("given")], [rootOf("a")]]);
   });
 
   it("go on where the last one broke off", async (t) => {
@@ -124,7 +131,7 @@ describe("snapshots of running workers", () => {
     faults.push(new Error("the connection broke"));
     const take = async () => {
       const limit = new SilenceLimit(signal, 60_000);
-      await snapshots.lastOutput(record(), [0], limit).finally(() => limit.end());
+      await snapshots.takeAll(record(), [0], limit).finally(() => limit.end());
     };
     await assert.rejects(take(), /the connection broke/);
     await take();
@@ -132,19 +139,21 @@ describe("snapshots of running workers", () => {
   });
 
   it("fill at most a fifth of the time", async (t) => {
-    const { clock, consider, state } = await running(t);
+    const { clock, consider, state, folders } = await running(t);
+    folders.output = ["a", "b"];
     await consider();
     clock.now += 3_000;
     const began = clock.now;
     for (; clock.now < began + 200_000; clock.now += 500) await consider();
-    assert.ok(state.takes >= 40 && state.takes <= 2 * 40 + 4, `${state.takes} s of 200 s, for two folders`);
+    assert.ok(state.takes >= 36 && state.takes <= 42, `${state.takes} s of 200 s`);
   });
 
   it("pause for half a minute at most, however long they take", async (t) => {
-    const { clock, consider, state } = await running(t);
+    const { clock, consider, state, folders } = await running(t);
+    folders.output = ["a", "b"];
     clock.takesMs = 60_000;
     for (let round = 0; round < 3; round++, clock.now += 30_000) await consider();
-    assert.equal(state.takes, 8);
+    assert.equal(state.takes, 4);
   });
 
   it("are in the order of the commands' ranks, if some workers are missing", async (t) => {
@@ -195,6 +204,51 @@ describe("a checkpoint stays as it is", () => {
     const { save, faults } = await running(t);
     faults.push(new DekuperError("DISK_FULL", "The node's disk is full."));
     await assert.rejects(save(["a"], [0]), { code: "DISK_FULL" });
+  });
+});
+
+describe("a snapshot", () => {
+  it("keeps its output too if a later save is cut short, and the result gets the newer one", async (t) => {
+    const { save, folders, state, textsIn, snapshots, record, onDisk } = await running(t);
+    folders.output = ["rows 1"];
+    await save(["whole"]);
+    [folders.output, folders.checkpoint, state.moments] = [["rows 2"], ["half"], [inPhase("saving")]];
+    const limit = new SilenceLimit(signal, 60_000);
+    const result = await snapshots.last(record(), [0, 1], limit).finally(() => limit.end());
+    await snapshots.stop(record());
+    assert.deepEqual([(await textsIn("output"))[0], (await textsIn("checkpoint"))[0]], ["rows 1", "whole"]);
+    assert.deepEqual([result?.trees[0]?.root, record().newer?.kind], [rootOf("rows 2"), "cut"]);
+    assert.deepEqual(await onDisk("half", "rows 2"), ["half", "rows 2"]);
+  });
+
+  it("that is forced retains the last good one, until a restart has made steps with it", async (t) => {
+    const { save, state, journal, record, onDisk } = await running(t);
+    await save(["good"]);
+    state.moments = [inPhase("unsure")];
+    for (const text of ["1", "2", "3"]) await save([text]);
+    assert.deepEqual(await onDisk("good", "1", "2", "3"), ["good", "3"]);
+    journal.recordRestart(record(), 9, "worker-lost");
+    journal.recordStart(record(), 10);
+    state.moments = [];
+    await save(["3"]);
+    assert.equal(record().fallback?.checkpoint?.trees[0]?.root, rootOf("good"));
+    state.step = 5;
+    await save(["3"]);
+    assert.equal(record().fallback, undefined);
+  });
+
+  it("is overdue if files wait for a commit that does not come", async (t) => {
+    const { save, state, snapshots, record, clock } = await running(t);
+    state.moments = [{ hasEnded: false, isCommitting: true }];
+    await save(["committed"]);
+    state.moments = [{ hasEnded: false }];
+    for (const news of [undefined, "save"] as const) {
+      clock.now += 60_000;
+      snapshots.consider(record(), [0, 1], signal, news);
+      await snapshots.settled();
+      clock.now += OVERDUE_MS;
+      assert.equal(snapshots.overdueSince(record()) !== undefined, news === "save");
+    }
   });
 });
 

@@ -131,3 +131,8 @@ export const aMoment = (change: Partial<Moment> = {}): Moment => ({
   ...{ saves: { "shard-N": 1 }, numbered: {}, heldBack: [], state: "" },
   ...change,
 });
+
+export const inPhase = (phase: string, more: Partial<Moment["activity"]> = {}): Partial<Moment> => ({
+  isFinished: phase === "finished",
+  activity: { phase, quietMs: 0, isLarge: false, events: 0, ...more },
+});

@@ -41,7 +41,11 @@ async function aNode(t: TestContext) {
   };
   for (const [text, pin] of Object.entries(pins)) await blobs.put(pin, aPart(text).name, Buffer.from(text));
   for (const digest of [bytes32(2), bytes32(3)])
-    journal.recordBundle(lease, "checkpoint", { digest, size: 1, takenAt: 1, trees: [] });
+    journal.recordSnapshot(lease, {
+      kind: "preferred",
+      takenAt: 1,
+      checkpoint: { digest, size: 1, takenAt: 1, trees: [] },
+    });
   const deps = {
     blobs,
     journal,

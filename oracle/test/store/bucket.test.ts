@@ -82,7 +82,7 @@ describe("checkpoints in a bucket", () => {
         if (events-- === 0) throw new Error("dead");
       };
       const upload = new Uploader(file, key, store).upload(
-        { digest, size: 1, takenAt },
+        { kind: "preferred", takenAt, [takenAt % 2 ? "checkpoint" : "output"]: { digest, size: 1, takenAt } },
         new Map([[digest, bytes.length]]),
         { put } as BucketLine,
         context.signal,
@@ -92,7 +92,9 @@ describe("checkpoints in a bucket", () => {
         () => confirmed,
       );
       const found = await checkpointsIn(bucket as never, key, run, 0);
-      for (const one of found) await one.read(one.digest as Digest);
+      for (const one of found)
+        for (const name of [one.digest, one.snapshot?.output?.digest ?? one.digest])
+          await one.read(name as Digest);
       assert.ok((found[0]?.takenAt ?? 0) >= confirmed);
     }
     assert.ok(confirmed > 30);

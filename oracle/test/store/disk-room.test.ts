@@ -153,11 +153,15 @@ describe("a node's disk", { skip: unless("root") }, () => {
     hire(lease);
     for (const root of [bytes32(1), bytes32(2)]) {
       await fill(savedAs(lease, "checkpoint") + root, 16);
-      journal.recordBundle(lease, "checkpoint", {
-        digest: root,
-        size: 1,
+      journal.recordSnapshot(lease, {
+        kind: "preferred",
         takenAt: 1,
-        trees: [{ root, size: 1 }],
+        checkpoint: {
+          digest: root,
+          size: 1,
+          takenAt: 1,
+          trees: [{ root, size: 1 }],
+        },
       });
     }
     assert.ok((await room.make(16 * MIB)) >= 16 * MIB);

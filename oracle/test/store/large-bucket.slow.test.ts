@@ -47,7 +47,12 @@ it("checkpoints of 2 TiB with made-up chunks follow each other in a bucket, over
   for (const takenAt of [1, 2, 3, 4]) {
     const sizes = new Map(Array.from({ length: PARTS }, (_, at) => [nameOf(takenAt, at), MAX_SEALED_BYTES]));
     const checkpoint = { digest: nameOf(takenAt, 0), size: 2 ** 41, takenAt };
-    await uploader().upload(checkpoint, sizes, { put } as BucketLine, signal);
+    await uploader().upload(
+      { kind: "preferred", takenAt: checkpoint.takenAt, checkpoint },
+      sizes,
+      { put } as BucketLine,
+      signal,
+    );
   }
   const run = { taskId: zeroHash, leases: [{ taskId: zeroHash, index: 0, node: zeroAddress }] };
   const found = await checkpointsIn(bucket as never, key, run, 0);

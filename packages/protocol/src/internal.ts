@@ -30,4 +30,6 @@ export { LogCurves } from "./task/curves/log.ts";
 export { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "./task/note.ts";
 export { taskFileProblemsOf } from "./task-file/problem.ts";
 export { livenessOptions } from "./wire/liveness.ts";
+export type { SnapshotInfo, SnapshotKind } from "./wire/run-status.ts";
+export { describeSnapshot, isFallbackBetter, overdueWarning, restartOutputOf } from "./wire/snapshots.ts";
 export { USAGE_GAP_SECONDS, type Usage, type UsageSample, withStats } from "./wire/usage.ts";

@@ -29,6 +29,10 @@ export const agentStateSchema = z.object({
   reason: z.string().optional(),
   /** Bytes that the command wrote to stdout and stderr. */
   logBytes: z.number().int().min(0),
+  /** The command may have begun a save since the last snapshot. */
+  hasSaved: z.boolean().optional(),
+  /** A program waits for a snapshot. */
+  isCommitting: z.boolean().optional(),
   /** Seconds by which the attempt's time limit was moved. */
   extendedSeconds: time.optional(),
   /** Bytes to and from the Internet. */

@@ -58,6 +58,7 @@ export async function startAttempt(
     checkpoint,
     owners,
     ownShards,
+    rollsBack: order.rollsBack,
     volumes,
   };
   const caches = volumes.flatMap(({ folder }) => /^cache\/(.*)/.exec(folder)?.[1] ?? []);
@@ -103,6 +104,8 @@ export async function startAttempt(
         graceBytes: graceMiBOf(spec.resources) * 2 ** 20,
         cacheBytes: cacheBytesOf(spec.resources),
         secrets: order.masked,
+        takesCommits: true,
+        notice: link === rest[0]?.link ? order.notice : undefined,
         slots: spec.resources.gpus || spec.resources.vCpus,
       };
       return link.ask({ method: "POST", path: "/start", body }, signal);

@@ -2,7 +2,7 @@ import { DekuperError, type Digest, MAX_SEALED_BYTES } from "@dekuper/protocol";
 import { bytesToHex, zeroHash } from "viem";
 import type { Parts, Snapshot, SnapshotWish } from "../driver.ts";
 import type { AgentLink } from "./agent-link.ts";
-import { type Moment, momentSchema } from "./moment.ts";
+import { type FreezeAction, type Moment, momentSchema } from "./moment.ts";
 
 const NAME_BYTES = 32;
 const HEAD_BYTES = NAME_BYTES + 4;
@@ -33,9 +33,13 @@ export async function takeSnapshot(
 }
 
 /** Returns undefined for an agent of release 0.2.0 or older. */
-export async function freeze(link: AgentLink, signal: AbortSignal): Promise<Moment | undefined> {
+export async function freeze(
+  link: AgentLink,
+  signal: AbortSignal,
+  action?: FreezeAction,
+): Promise<Moment | undefined> {
   if ((await link.heard(signal)).features?.includes("shards") !== true) return undefined;
-  return momentSchema.parse(await link.ask({ method: "POST", path: "/freeze" }, signal));
+  return momentSchema.parse(await link.ask({ method: "POST", path: "/freeze", body: { action } }, signal));
 }
 
 /**

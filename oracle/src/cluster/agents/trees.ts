@@ -22,8 +22,9 @@ export interface TreesOrder {
   /** The `place` that answers for each of them, and whether the others need its shards. */
   readonly owners?: readonly number[] | undefined;
   readonly ownShards?: boolean;
-  /** Root of the tree for /output, if there is one. The agent opens it only if the pod is new at this `place`. */
+  /** Root of the tree for /output, if there is one. Without `rollsBack`, the agent opens it only if the pod is new at this `place`. */
   readonly output?: readonly Digest[];
+  readonly rollsBack?: boolean | undefined;
   readonly place?: number;
   /** The worker's rank in the run, which chooses its share of the inputs. */
   readonly rank?: number | undefined;

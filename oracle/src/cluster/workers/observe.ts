@@ -59,6 +59,7 @@ export function observationOf(lease: LeaseObjects, stateOf: StateOf): LeaseObser
     end: stage === "ended" ? endOf(crew) : undefined,
     ...(gone ?? (isClosed ? reasonPending(gateway) : isShort ? missing(workers, seen) : {})),
     ...(crew.some(({ state }) => state?.reason === "disk-full") ? { diskFull: true } : {}),
+    news: stage === "running" ? newsOf(crew) : undefined,
     extendedSeconds: extensionOf(crew),
     features: featuresWith(states),
     traffic: trafficOf(workers.map(({ state }) => state)),
@@ -148,6 +149,11 @@ function endOf(workers: readonly Worker[]): LeaseEnd {
 function extensionOf(crew: readonly Worker[]): number | undefined {
   const times = crew.flatMap(({ state }) => (state?.phase === "running" ? (state.extendedSeconds ?? 0) : []));
   return (times.length > 0 && Math.min(...times)) || undefined;
+}
+
+function newsOf(crew: readonly Worker[]): LeaseObservation["news"] {
+  if (crew.some(({ state }) => state?.isCommitting)) return "commit";
+  return crew.some(({ state }) => state?.hasSaved) ? "save" : undefined;
 }
 
 const endedAt = ({ state }: { readonly state: AgentState }): number => state.endedAt ?? 0;

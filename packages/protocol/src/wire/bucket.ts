@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { count, hex32 } from "../base/codecs.ts";
 import { MAX_SEALED_BYTES } from "../sealed/task-key.ts";
-import { bundle } from "./run-status.ts";
+import { bundle, snapshot } from "./run-status.ts";
 
 export const BUCKET_SLOTS = 512;
 /** A node with the feature `large-checkpoints` takes up to so many. */
@@ -53,7 +53,10 @@ export const manifestSchema = z.object({
   version: z.literal(1),
   /** Counts the lease's manifests, from 0. */
   sequence: count(2 ** 32),
+  /** A bundle without trees if the snapshot has only output. */
   checkpoint: bundle,
+  /** Missing from a node of release 0.3.0, which uploads only the checkpoint. */
+  snapshot: snapshot.optional(),
   packs: z.array(
     z.object({
       slot: count(MAX_BUCKET_SLOTS - 1),

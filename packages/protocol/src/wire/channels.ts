@@ -187,6 +187,8 @@ export const channels = {
       output: hex32.optional(),
       /** How far the run had come when it saved these: see `status.earlier`. */
       reached: reached.optional(),
+      /** Set if these are of a forced snapshot: the bundles to take instead if the commands fail with them. */
+      fallback: z.object({ checkpoint: hex32.optional(), output: hex32.optional() }).optional(),
       /** The run's other sites. After one was replaced, the client sends `start` again with the new members. */
       members: z
         .array(memberSchema)

@@ -81,6 +81,24 @@ export type AttemptTime = z.output<typeof attemptTime>;
 export const reached = z.object({ step: bytes.optional(), seconds: unixSeconds });
 export type Reached = z.output<typeof reached>;
 
+/**
+ * How the instant of a snapshot was chosen. No restart takes the last two.
+ * - `start`: the lease was started from it
+ * - `commit`: the script asked for it
+ * - `end`: the commands had succeeded, or had saved on SIGTERM
+ * - `preferred`: no save seemed to be under way
+ * - `forced`: it may hold half of a save
+ * - `cut`: the commands ended in the middle of a save
+ * - `unsaved`: they ended in the setup, without a worker, or some time after their last commit
+ */
+const snapshotKinds = ["start", "commit", "end", "preferred", "forced", "cut", "unsaved"] as const;
+export type SnapshotKind = (typeof snapshotKinds)[number];
+
+/** `step` is the last one in the log by then. */
+const instant = z.object({ kind: openEnum(snapshotKinds), takenAt: unixSeconds, step: bytes.optional() });
+export const snapshot = instant.extend({ checkpoint: bundle.optional(), output: bundle.optional() });
+export type SnapshotInfo = z.output<typeof snapshot>;
+
 export const runStatus = z.object({
   phase: openEnum(runPhases),
   /** When the command began, Unix time. */
@@ -97,6 +115,14 @@ export const runStatus = z.object({
   extendedSeconds: unixSeconds.optional(),
   /** Unix time at which the provider will end the commands, because it drains its machines. */
   drainAt: unixSeconds.optional(),
+  /** The snapshot that a restart takes. `checkpoint` and `output` are its bundles. A node of release 0.3.0 copies those apart. */
+  snapshot: instant.optional(),
+  /** The last good snapshot before a forced one. */
+  fallback: snapshot.optional(),
+  /** Files that no restart takes. `isAtEnd`: the newest attempt has left them, so a result has their output. */
+  newer: snapshot.extend({ isAtEnd: z.boolean() }).optional(),
+  /** Unix time since which the workers' files have waited for a snapshot, if that is too long. */
+  overdueSince: unixSeconds.optional(),
   /** The newest checkpoint that the node has taken. */
   checkpoint: bundle.optional(),
   /** The checkpoint before `checkpoint`. */

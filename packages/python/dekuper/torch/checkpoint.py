@@ -16,6 +16,7 @@ from typing import Any
 
 import torch
 
+from dekuper.snapshots import _announce_save
 from dekuper.torch import archive
 from dekuper.torch.errors import TrainingError
 from dekuper.torch.ranks import Ranks
@@ -31,7 +32,7 @@ Entries = dict  # tensors by their keys
 
 
 class Checkpoint:
-    """Each save is a numbered folder, and `.metadata` its last file. By that, nodes tell whether it is whole."""
+    """Each save is a numbered folder, and `.metadata` its last file. By that, a start tells whether it is whole."""
 
     def __init__(self, root: Path, provider: int, series: int) -> None:
         self._series = root / f"dekuper-{provider}" / f"loop-{series}"
@@ -119,6 +120,7 @@ class Checkpoint:
         finally:
             entries.clear()
         self._prune()
+        _announce_save()
         now = time.monotonic()
         # The first save takes as long as a later one's writing, and not as its copying.
         held_up = 0 if self._due_at is None else (steps_go_on_at or now) - since

@@ -1,0 +1,51 @@
+import type { Digest } from "../base/digest.ts";
+import { formatSeconds } from "../base/units.ts";
+import type { RunStatus } from "./run-status.ts";
+
+/** A good snapshot of up to this age beats a forced one that cannot bring it along. In seconds. */
+const RECENT_SECONDS = 900;
+
+/** Returns the bundle with the working folder and /output that a restart takes. A result's bundle has the logs too. */
+export function restartOutputOf({ newer, result, output }: RunStatus): Digest | undefined {
+  return (newer?.isAtEnd ? undefined : result?.statement.delivery) ?? output?.digest;
+}
+
+type Instant = NonNullable<RunStatus["snapshot"]>;
+
+/** Tells whether a forced snapshot adds too little to its fallback to be worth the risk. */
+export function isFallbackBetter(snapshot: Instant | undefined, fallback: Instant | undefined): boolean {
+  if (snapshot?.kind !== "forced" || fallback === undefined || fallback.kind === "start") return false;
+  return snapshot.takenAt - fallback.takenAt < RECENT_SECONDS;
+}
+
+const KIND_WORDS: Partial<Record<Instant["kind"], string>> = {
+  commit: "committed",
+  forced: "forced: it may hold half of a save",
+};
+
+/** Describes the oldest snapshot that a restart of these sites would take, such as `12s ago, at step 400`. `now` is Unix time. */
+export function describeSnapshot(sites: readonly (RunStatus | undefined)[], now: number): string | undefined {
+  const instants = sites.flatMap((site): Instant[] => {
+    const bundle = site?.checkpoint ?? site?.output;
+    return bundle === undefined ? [] : [site?.snapshot ?? { kind: "unknown", takenAt: bundle.takenAt }];
+  });
+  const [oldest] = instants.sort((one, other) => one.takenAt - other.takenAt);
+  if (oldest === undefined) return undefined;
+  const { kind, takenAt, step } = oldest;
+  const age =
+    kind === "start" ? "from before this start" : `${formatSeconds(Math.max(0, now - takenAt))} ago`;
+  return [age, step !== undefined && `at step ${step}`, KIND_WORDS[kind]].filter(Boolean).join(", ");
+}
+
+/** Warns if a site's files have waited too long for a snapshot. `now` is Unix time. */
+export function overdueWarning(
+  { overdueSince, snapshot, phase }: RunStatus,
+  now: number,
+): string | undefined {
+  if (overdueSince === undefined || phase !== "running") return undefined;
+  const remedy =
+    snapshot?.kind === "commit"
+      ? "The script has written files since its last commit, and only the next commit saves them."
+      : "Look for a cause in the log, or have the script call `dekuper-commit` after each save.";
+  return `A snapshot is overdue: a restart would lose the last ${formatSeconds(now - overdueSince)}. ${remedy}`;
+}
