@@ -174,6 +174,7 @@ export const consumerCommands: readonly Entry[] = [
       ["--checkpoint", "download the newest checkpoint instead"],
       ["--previous", "download the checkpoint before the newest one instead"],
       ["--earlier", "download what was saved before a restart, a move or --resume instead"],
+      ["--newer", "download the files that no restart takes instead, such as half of a save"],
     ],
     load: async () => (await import("./consumer/fetch.ts")).fetch,
   },

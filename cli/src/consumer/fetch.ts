@@ -4,6 +4,7 @@ import {
   endWords,
   fetchCheckpoint,
   fetchEarlier,
+  fetchNewer,
   listedPaths,
   type RunHandle,
   type RunOverview,
@@ -25,19 +26,25 @@ export const fetch: Handler<{
   checkpoint?: boolean;
   previous?: boolean;
   earlier?: boolean;
-}> = async (context, [text = ""], { to, checkpoint, previous = false, earlier }) => {
+  newer?: boolean;
+}> = async (context, [text = ""], { to, checkpoint, previous = false, earlier, newer }) => {
+  if (newer && (earlier || checkpoint || previous))
+    throw new DekuperError(
+      "USAGE",
+      "--newer has the checkpoint too, and excludes --checkpoint, --previous and --earlier.",
+    );
   if (earlier && (checkpoint || previous))
     throw new DekuperError(
       "USAGE",
       "--earlier has the checkpoint too, and excludes --checkpoint and --previous.",
     );
   const { run, session } = await openRun(context, text);
-  if (earlier) return saveEarlier(context, session, run, to);
+  if (earlier || newer) return saveSnapshot(context, session, run, to, newer ? "newer" : "earlier");
   if (checkpoint === true || previous)
     return saveCheckpoint(context, session, run, to, previous).catch((error: unknown) => {
       if (!previous || !isDekuperError(error, "NOT_FOUND")) throw error;
       // A script that saves into its working folder has no other previous save.
-      return saveEarlier(context, session, run, to).catch((other: unknown) =>
+      return saveSnapshot(context, session, run, to, "earlier").catch((other: unknown) =>
         Promise.reject(isDekuperError(other, "NOT_FOUND") ? error : other),
       );
     });
@@ -114,17 +121,24 @@ async function saveCheckpoint(
   };
 }
 
-async function saveEarlier(
+const PICKS = {
+  earlier: { download: fetchEarlier, json: { isEarlier: true }, when: "before a restart" },
+  newer: { download: fetchNewer, json: { isNewer: true }, when: "after the last good snapshot" },
+} as const;
+
+async function saveSnapshot(
   context: CommandContext,
   session: Session,
   run: RunOverview,
   to: string | undefined,
+  pick: keyof typeof PICKS,
 ): Promise<Answer> {
   const { record } = run;
-  const sink = await folderSink(to ?? `${resultName(run)}-earlier`);
-  const doing = "fetching the earlier save";
+  const { download, json, when } = PICKS[pick];
+  const sink = await folderSink(to ?? `${resultName(run)}-${pick}`);
+  const doing = `fetching the ${pick} save`;
   context.progress.step(doing);
-  const { step, output, checkpoint } = await fetchEarlier({
+  const { step, output, checkpoint } = await download({
     ...session,
     run: record?.run ?? run,
     checkpoints: record?.run && session.dekuper.account.host.files.checkpoints(record),
@@ -137,13 +151,13 @@ async function saveEarlier(
   const skipped = [...(output?.skipped ?? []), ...(checkpoint?.skipped ?? [])];
   return {
     json: {
-      ...{ isEarlier: true, step: step ?? null, path, files: output?.files ?? [] },
+      ...{ ...json, step: step ?? null, path, files: output?.files ?? [] },
       checkpoint: checkpoint ? { path: checkpointPath, files: checkpoint.files } : null,
       skipped: skippedJson({ skipped }),
     },
     print: (out) => {
       printFields(out, [
-        ["saved", `before a restart${step === undefined ? "" : `, when the log had reached step ${step}`}`],
+        ["saved", `${when}${step === undefined ? "" : `, when the log had reached step ${step}`}`],
         ["output", output && `${plural(output.files.length, "file")} in ${path}`],
         ["checkpoint", checkpoint && `${plural(checkpoint.files.length, "file")} in ${checkpointPath}`],
       ]);

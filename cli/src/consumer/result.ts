@@ -1,3 +1,4 @@
+import { join } from "node:path";
 import {
   type Delivered,
   type Delivery,
@@ -29,6 +30,13 @@ export function resultJson(result: Delivery, { deployment }: Network) {
     ...(result.isLogWithheld && { logWithheld: true }),
     ...(result.ended && { ended: result.ended }),
     ...(result.earlier && { earlierSave: { step: result.earlier.step ?? null } }),
+    ...(result.snapshot && {
+      snapshot: {
+        isCut: result.snapshot.isCut,
+        step: result.snapshot.step ?? null,
+        path: snapshotPathOf(result) ?? null,
+      },
+    }),
     files,
     skipped: skippedJson({ skipped }),
     ...(problem && { problem: problem.toJSON() }),
@@ -47,6 +55,9 @@ export function resultJson(result: Delivery, { deployment }: Network) {
   };
 }
 
+const snapshotPathOf = ({ snapshot, outputPath }: Delivery): string | undefined =>
+  snapshot?.hasOutput ? join(outputPath, "../snapshot") : undefined;
+
 export const skippedJson = ({ skipped }: Pick<Delivered, "skipped">) =>
   skipped.map((one) => ({ ...one, words: skipWords(one) }));
 
@@ -61,6 +72,7 @@ export function printResult(out: Terminal, result: Delivery, id: string, words?:
   printFields(out, [
     ["outcome", statement.outcome === "Success" ? out.paint("green", ended) : out.paint("red", ended)],
     ["output", `${out.bold(outputPath)}`],
+    ["snapshot", snapshotPathOf(result)],
     ["log", logPath],
     ["earlier", result.earlierLogsPath],
     [
@@ -76,6 +88,14 @@ export function printResult(out: Terminal, result: Delivery, id: string, words?:
   ]);
   if (result.unconfirmed !== undefined && result.keepsUntil === undefined)
     out.paragraph("The provider has signed this result, but has not recorded it on the chain.", "yellow");
+  if (result.snapshot?.isCut) {
+    const { step } = result.snapshot;
+    const at = step === undefined ? "" : `, from step ${step}`;
+    out.paragraph(
+      `A save was cut short. The output is as the command left it, and --resume takes the last good snapshot${at}.`,
+      "yellow",
+    );
+  }
   if (result.isLogWithheld)
     out.paragraph("The copy is public, so the log was excluded. To copy it too: output.publicLog.", "yellow");
   printFiles(out, result);

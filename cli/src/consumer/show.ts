@@ -24,6 +24,7 @@ import {
   resultTypedData,
   type WorkerState,
 } from "@dekuper/protocol";
+import { describeSnapshot } from "@dekuper/protocol/internal";
 import { providerNames } from "../account/provider-names.ts";
 import { chosenFigures, figuresJson, printFigures } from "../output/figures.ts";
 import { formatBytes, formatCost, formatSeconds, formatTime, shortAddress } from "../output/format.ts";
@@ -117,6 +118,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
     json: {
       ...runJson(run),
       earlierSave: earlier ? { step: earlier.step ?? null } : null,
+      snapshots: statuses.map((one) => one?.snapshot ?? null),
       warnings,
       leases: run.leases.map((lease, site) => ({ ...lease, provider: names[site] })),
       node: run.leases[0]?.node ?? null,
@@ -165,6 +167,13 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
         [
           "missing",
           silent.length > 0 ? `restarts and workers: no answer from ${silent.join(", ")}` : undefined,
+        ],
+        ["snapshot", kind === "succeeded" ? undefined : describeSnapshot(statuses, Date.now() / 1000)],
+        [
+          "newer",
+          statuses.some((one) => one?.newer)
+            ? `files that no restart takes\n${out.typed(`dekuper fetch ${idOf(run)} --newer`)}`
+            : undefined,
         ],
         ["old save", needed && earlierWords(out, needed, idOf(run))],
         [

@@ -2,6 +2,7 @@ import { formatBytes } from "@dekuper/protocol";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { Notice } from "../../ui/notice.tsx";
 import type { Shown } from "../run/use-spec.ts";
 import { idOf } from "../supervisor/run-states.ts";
 import { useAccess } from "../supervisor/supervision-provider.tsx";
@@ -41,6 +42,12 @@ export function Result({ isMain, now, ...shown }: Shown & { isMain: boolean; now
           {download.words ?? deletion}
         </p>
       </div>
+      {sites?.some((site) => site?.newer?.isAtEnd && site.newer.kind === "cut") && (
+        <Notice tone="warning">
+          A save was cut short. The output is as the command left it, and a resumed run takes the last good
+          snapshot.
+        </Notice>
+      )}
       {download.error !== null && <ErrorNotice error={download.error} />}
     </section>
   );

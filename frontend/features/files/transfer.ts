@@ -34,8 +34,12 @@ export function outputOf(
   onProgress?: (done: number, total: number) => void,
 ): Source {
   return async (sink) => {
-    const { result, status } = watch.view;
-    if (result === undefined) {
+    const { result, status, sites = [status] } = watch.view;
+    // This browser's copy lacks the last good snapshot, which the provider has for a day at least.
+    const lacksSnapshot = sites.some(
+      (site) => site?.newer?.isAtEnd && Date.now() / 1000 < site.newer.takenAt + 86_400,
+    );
+    if (result === undefined || lacksSnapshot) {
       const from = { ...access, run: await watch.record(), sink, onProgress, isPreview: true };
       return (await (status?.result ? fetchRun(from) : fetchLastOutput(from))) ?? Promise.reject(gone());
     }

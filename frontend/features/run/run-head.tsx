@@ -1,6 +1,6 @@
 import { shortfallOfRunning } from "@dekuper/client";
 import { costOf, formatCost, formatSeconds, type Token } from "@dekuper/protocol";
-import { USAGE_GAP_SECONDS } from "@dekuper/protocol/internal";
+import { describeSnapshot, overdueWarning, USAGE_GAP_SECONDS } from "@dekuper/protocol/internal";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
@@ -103,7 +103,8 @@ function Outlook({ run, view, token, now }: Shown & { token: Token; now: number 
   const [permission, setPermission] = useState(globalThis.Notification?.permission);
   const shortfall = commitments && shortfallOfRunning(commitments, run.leases);
   const idle = idleSeconds(view.usage, now);
-  const savedAt = view.sites?.[0]?.checkpoint?.takenAt;
+  const snapshot = describeSnapshot(view.sites ?? [], now);
+  const overdue = view.sites?.map((site) => site && overdueWarning(site, now)).find(Boolean);
   const whoReplaces = run.supervisor?.isController
     ? "The run's controller replaces a lost provider."
     : view.canReplace
@@ -115,7 +116,7 @@ function Outlook({ run, view, token, now }: Shown & { token: Token; now: number 
       run.timeLimitAt &&
       `Ends in ${formatSeconds(run.timeLimitAt - now)} at the latest.`,
     run.extendedSeconds > 0 && `Extended by ${formatSeconds(run.extendedSeconds)}.`,
-    savedAt && `Checkpoint ${formatSeconds(now - savedAt)} ago.`,
+    snapshot && `Snapshot ${snapshot}.`,
     (view.phase ?? run.phase) === "running" &&
       view.status?.phase === "running" &&
       view.silentSince === undefined &&
@@ -124,6 +125,11 @@ function Outlook({ run, view, token, now }: Shown & { token: Token; now: number 
   return (
     <>
       {shortfall && <ShortBalance shortfall={shortfall} token={token} />}
+      {overdue && (
+        <Notice tone="warning">
+          <InlineCode text={overdue} />
+        </Notice>
+      )}
       {idle && (
         <Notice tone="warning">
           {(view.status?.workers.length ?? 1) > 1 ? "The GPUs of worker-0" : "GPUs"} idle for{" "}

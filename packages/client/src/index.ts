@@ -73,7 +73,7 @@ export type { ProjectFiles } from "./project/files.ts";
 export { type InferredTask, inferTask, type TaskRequest } from "./project/infer-task.ts";
 export { type FetchedRun, fetchRun, type SignedResult } from "./results/fetch.ts";
 export { fetchCheckpoint } from "./results/fetch-checkpoint.ts";
-export { type EarlierSave, fetchEarlier } from "./results/fetch-earlier.ts";
+export { type EarlierSave, fetchEarlier, fetchNewer } from "./results/fetch-earlier.ts";
 export { fetchLastOutput } from "./results/fetch-last-output.ts";
 export { fetchSpec } from "./results/fetch-spec.ts";
 export { findSavedWork, type SavedWork, type SavedWorkOptions } from "./resume/find-saved.ts";

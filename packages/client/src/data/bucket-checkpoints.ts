@@ -33,6 +33,7 @@ export interface CheckpointBucket {
 
 /** A whole checkpoint in a bucket. */
 export interface BucketCheckpoint extends BundleInfo {
+  readonly snapshot?: Manifest["snapshot"];
   read(part: Digest): Promise<Uint8Array>;
   link(part: Digest): ReturnType<NonNullable<TreePart["link"]>>;
 }
@@ -116,7 +117,11 @@ async function manifestAt(
   }
 }
 
-function opened(bucket: CheckpointBucket, folder: string, { checkpoint, packs }: Manifest): BucketCheckpoint {
+function opened(
+  bucket: CheckpointBucket,
+  folder: string,
+  { checkpoint, snapshot, packs }: Manifest,
+): BucketCheckpoint {
   const places = new Map<Digest, { readonly path: string; readonly offset: number; readonly size: number }>();
   for (const { slot, parts } of packs) {
     let offset = 0;
@@ -133,6 +138,7 @@ function opened(bucket: CheckpointBucket, folder: string, { checkpoint, packs }:
   };
   return {
     ...checkpoint,
+    snapshot,
     read: async (part) => {
       const { path, offset, size } = places.get(part) ?? missing(part);
       const bytes = (await bucket.read(path, offset, size)) ?? missing(part);

@@ -50,7 +50,13 @@ export interface CheckpointStore {
 export type Checkpoints = (site: number) => CheckpointStore;
 
 /** Downloads a node's checkpoint. Transfers only parts that are missing here. Refuses more than `mostBytes`. */
-export async function copyCheckpoint(from: {
+export async function copyCheckpoint(from: Parameters<typeof stageCheckpoint>[0]): Promise<void> {
+  const commit = await stageCheckpoint(from);
+  await commit();
+}
+
+/** Downloads it, and returns the function that makes it the store's newest. */
+export async function stageCheckpoint(from: {
   readonly links: Pick<Links, "get">;
   readonly key: SpendingKey;
   readonly node: Address;
@@ -59,7 +65,7 @@ export async function copyCheckpoint(from: {
   readonly mostBytes: number;
   readonly step?: number | undefined;
   readonly signal: AbortSignal;
-}): Promise<void> {
+}): Promise<() => Promise<void>> {
   const { links, key, node, checkpoint, store, mostBytes, step, signal } = from;
   let total = 0;
   const read = async (name: Digest, memory?: Uint8Array): Promise<Uint8Array> => {
@@ -88,8 +94,10 @@ export async function copyCheckpoint(from: {
   const parts = await Promise.all(
     [...names].map(async (name) => ({ name, size: (await store.size(name)) ?? 0 })),
   );
-  await store.commit({ ...checkpoint, parts, ...(step !== undefined && { step }) });
-  await store.retain(names);
+  return async () => {
+    await store.commit({ ...checkpoint, parts, ...(step !== undefined && { step }) });
+    await store.retain(names);
+  };
 }
 
 /** The salt of the task key that sealed a part. Throws `BLOB_CORRUPT`. */

@@ -20,6 +20,8 @@ export interface Restore {
   readonly outputs: SavedTrees;
   /** How far the run had come when it saved this. */
   readonly reached?: Reached | undefined;
+  /** Set for a forced snapshot: the good one before it, which the workers get if they fail with this one. */
+  readonly fallback?: Pick<Restore, "checkpoints" | "outputs"> | undefined;
 }
 
 /** A task that may go on from saved data. */
@@ -32,6 +34,7 @@ export interface LeaseData {
   readonly checkpoint?: Digest | undefined;
   readonly output?: Digest | undefined;
   readonly reached?: Reached | undefined;
+  readonly fallback?: Pick<LeaseData, "checkpoint" | "output"> | undefined;
   readonly parts: readonly TreePart[];
 }
 
@@ -61,7 +64,14 @@ export async function leaseDataOf(
   const ranks = spec.needs?.includes("restore") ? ranksOfSite(spec, site) : [];
   const output = await bundleOf(key, placed(ranks.map((rank) => outputs[rank])));
   const parts = [...(checkpoint?.parts ?? []), ...(output?.parts ?? [])];
-  return { checkpoint: checkpoint?.digest, output: output?.digest, reached, parts };
+  const data = { checkpoint: checkpoint?.digest, output: output?.digest, reached, parts };
+  if (restore.fallback === undefined) return data;
+  const { parts: more, ...fallback } = await leaseDataOf(
+    { spec, restore: { key, ...restore.fallback } },
+    index,
+  );
+  const names = new Set(parts.map(({ name }) => name));
+  return { ...data, fallback, parts: [...parts, ...more.filter(({ name }) => !names.has(name))] };
 }
 
 /** A released node takes no more saved files than this, in bytes. */

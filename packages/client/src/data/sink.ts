@@ -112,6 +112,7 @@ export function memorySink(): MemorySink {
         if (path.startsWith(OUTPUT)) files.set(path.slice(OUTPUT.length), bytes);
     },
     copy: async () => {
+      const [output, shadowed] = restartFoldersOf([...shown.keys()]);
       const filesIn = (folder: string) =>
         [...shown.values()]
           .filter(({ path }) => path.startsWith(folder))
@@ -122,8 +123,8 @@ export function memorySink(): MemorySink {
       return (
         salt && {
           salt,
-          files: filesIn(OUTPUT),
-          shadowed: filesIn(SHADOWED),
+          files: filesIn(output),
+          shadowed: filesIn(shadowed),
           links: [],
           folders: [],
           edited: [],
@@ -141,6 +142,34 @@ export const OUTPUT = "output/";
 
 /** The folder of a result for files of the working folder whose path /output has too, with other content. Only sinks with `copy` get them. */
 export const SHADOWED = ".dekuper/working/";
+
+/** The folder of a result for the output of the last good snapshot, if the commands have left other files. */
+export const SNAPSHOT = "snapshot/";
+const SNAPSHOT_SHADOWED = ".dekuper/snapshot-working/";
+
+/** Returns the two folders of a result with these paths that a restart takes: see `OUTPUT` and `SHADOWED`. */
+export const restartFoldersOf = (paths: readonly string[]): readonly [string, string] =>
+  paths.some((path) => path.startsWith(SNAPSHOT)) ? [SNAPSHOT, SNAPSHOT_SHADOWED] : [OUTPUT, SHADOWED];
+
+/** Puts a download into another folder of a sink. `hasBegun`: it joins the state that the one before has begun. */
+export function sinkBelow(folder: string, sink: ResultSink, hasBegun: boolean): ResultSink {
+  const placed = (path: string): string =>
+    path.startsWith(SHADOWED)
+      ? SNAPSHOT_SHADOWED + path.slice(SHADOWED.length)
+      : folder + path.slice(OUTPUT.length);
+  const moved = (file: ResultFile): ResultFile => ({ ...file, path: placed(file.path) });
+  return {
+    begin: async (salt) => (hasBegun ? undefined : sink.begin(salt)),
+    has: (file) => sink.has(moved(file)),
+    expect: (bytes) => sink.expect?.(bytes),
+    file: (file) => sink.file(moved(file)),
+    link: (path, target, origin) => sink.link(placed(path), target, origin),
+    makeFolder: (path, mode, origin) => sink.makeFolder(placed(path), mode, origin),
+    commit: () => sink.commit(),
+    abort: () => sink.abort(),
+    ...(sink.copy && { copy: async () => sink.copy?.() }),
+  };
+}
 
 /** Where a worker's log lies in a result. */
 export function logPath(rank: number): string {

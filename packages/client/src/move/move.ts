@@ -8,6 +8,7 @@ import {
   ranksOfSite,
   savingSeconds,
 } from "@dekuper/protocol";
+import { restartOutputOf } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { taskKeyOf } from "../account/keys.ts";
 import type { Restore } from "../data/restore.ts";
@@ -147,16 +148,14 @@ async function successionNow(options: MoveOptions): Promise<Succession> {
 }
 
 /** Reads the lists of what the old node has saved. Throws if that is not all. */
-async function stateOf(options: MoveOptions, { checkpoint, output, result }: RunStatus): Promise<Restore> {
+async function stateOf(options: MoveOptions, status: RunStatus): Promise<Restore> {
+  const { checkpoint, fallback } = status;
   const { links, run, site = 0, signal } = options;
   const { node } = leaseOf(options);
   const key = taskKeyOf(options.key, run.spec.salt);
   const open = async (bundle?: Digest): Promise<SavedTrees> =>
     bundle === undefined ? [] : openTrees(key, bundle, (name) => links.get(node, name, signal), node);
-  const [own, files] = await Promise.all([
-    open(checkpoint?.digest),
-    open(result?.statement.delivery ?? output?.digest),
-  ]);
+  const [own, files] = await Promise.all([open(checkpoint?.digest), open(restartOutputOf(status))]);
   const left = [...own, ...files]
     .flatMap((tree) => tree?.index.skipped ?? [])
     .find(({ reason }) => reason === "too-large");
@@ -167,10 +166,15 @@ async function stateOf(options: MoveOptions, { checkpoint, output, result }: Run
       { hint: "Delete some with `dekuper shell`." },
     );
   const [first = 0] = ranksOfSite(run.spec, site);
+  const atSite = (checkpoint: SavedTrees, output: SavedTrees): NonNullable<Restore["fallback"]> => ({
+    checkpoints: run.leases.map((_, at) => (at === site ? checkpoint : [])),
+    outputs: [...Array<undefined>(first), ...output],
+  });
   return {
     key,
-    checkpoints: run.leases.map((_, at) => (at === site ? own : [])),
-    outputs: [...Array<undefined>(first), ...files],
+    ...atSite(own, files),
+    fallback:
+      fallback && atSite(await open(fallback.checkpoint?.digest), await open(fallback.output?.digest)),
   };
 }
 

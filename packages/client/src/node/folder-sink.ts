@@ -1,10 +1,30 @@
-import { chmod, lstat, mkdir, open, readdir, rename, rm, rmdir, symlink, utimes } from "node:fs/promises";
+import {
+  chmod,
+  constants,
+  copyFile,
+  lstat,
+  mkdir,
+  open,
+  readdir,
+  rename,
+  rm,
+  rmdir,
+  symlink,
+  utimes,
+} from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { DekuperError, digestOf, isDekuperError } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
 import { parentsOf } from "../data/layout.ts";
 import type { Origin, OutputCopy } from "../data/output-copy.ts";
-import { type ByteSink, type NewStart, OUTPUT, type ResultFile, type ResultSink } from "../data/sink.ts";
+import {
+  type ByteSink,
+  type NewStart,
+  OUTPUT,
+  type ResultFile,
+  type ResultSink,
+  SNAPSHOT,
+} from "../data/sink.ts";
 import { diskError, isFull, type Need, requireRoom } from "./disk.ts";
 import {
   type Entry,
@@ -98,7 +118,10 @@ export class FolderSink implements ResultSink {
   }
 
   async has(file: ResultFile): Promise<boolean> {
-    const isHere = (await this.isInPlace(file)) || (await factsOf(this.placeOf(file))) !== undefined;
+    const isHere =
+      (await this.isInPlace(file)) ||
+      (await factsOf(this.placeOf(file))) !== undefined ||
+      (await this.cloneOutput(file));
     if (isHere) this.files.push(file);
     return isHere;
   }
@@ -208,6 +231,20 @@ export class FolderSink implements ResultSink {
   /** Returns the temporary path of a file before `commit`. */
   private placeOf({ path, content }: ResultFile): string {
     return join(this.incoming, digestOf(stringToBytes(`${content} ${path}`)));
+  }
+
+  /** The last good snapshot shares most files with the output: that of the result, or the copy that the result replaces. */
+  private async cloneOutput(file: ResultFile): Promise<boolean> {
+    if (!file.path.startsWith(SNAPSHOT)) return false;
+    const twin = { ...file, path: OUTPUT + file.path.slice(SNAPSHOT.length) };
+    const source = (await this.isInPlace(twin)) ? placeIn(this.folder, twin.path) : this.placeOf(twin);
+    const place = this.placeOf(file);
+    return copyFile(source, `${place}.part`, constants.COPYFILE_FICLONE)
+      .then(() => rename(`${place}.part`, place))
+      .then(
+        () => true,
+        () => false,
+      );
   }
 
   private async isInPlace({ path, content }: Pick<ResultFile, "path" | "content">): Promise<boolean> {

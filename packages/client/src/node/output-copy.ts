@@ -1,7 +1,7 @@
 import { lstat } from "node:fs/promises";
 import { threadSealer } from "@dekuper/protocol/node";
 import type { OutputCopy } from "../data/output-copy.ts";
-import { OUTPUT, SHADOWED } from "../data/sink.ts";
+import { restartFoldersOf } from "../data/sink.ts";
 import { isUnchanged, readState } from "./folder-state.ts";
 import { placeIn } from "./place-in.ts";
 import { fileOn } from "./source-file.ts";
@@ -15,8 +15,9 @@ export async function readOutputCopy(folder: string): Promise<OutputCopy | undef
   const links: OutputCopy["links"][number][] = [];
   const folders: OutputCopy["folders"][number][] = [];
   const edited: string[] = [];
+  const roots = restartFoldersOf(Object.keys(state.entries));
   for (const [whole, entry] of Object.entries(state.entries)) {
-    const below = [OUTPUT, SHADOWED].find((name) => whole.startsWith(name));
+    const below = roots.find((name) => whole.startsWith(name));
     if (below === undefined) continue;
     const path = whole.slice(below.length);
     const { origin } = entry;
@@ -27,7 +28,7 @@ export async function readOutputCopy(folder: string): Promise<OutputCopy | undef
       const facts = await lstat(absolute).catch(() => undefined);
       if (facts === undefined || !isUnchanged(entry, facts)) edited.push(path);
       else
-        (below === OUTPUT ? files : shadowed).push({
+        (below === roots[0] ? files : shadowed).push({
           ...fileOn(absolute, path, facts),
           mode: entry.mode,
           mtime: entry.mtime,

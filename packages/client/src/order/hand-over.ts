@@ -84,13 +84,14 @@ export async function giveKey(options: HandOverOptions, site: number): Promise<v
   const { market, links, run, onProgress, signal } = options;
   const lease = run.leases[site];
   if (lease === undefined) return;
-  const { taskId, index, node, checkpoint, output, reached } = lease;
+  const { taskId, index, node, checkpoint, output, reached, fallback } = lease;
   const members = membersFor(run, site);
   const request = {
     ...(await handOverOf(options, run, lease)),
     ...(checkpoint && { checkpoint }),
     ...(output && { output }),
     ...(reached && { reached }),
+    ...(fallback && { fallback }),
     ...(members.length > 0 && { members }),
   };
   const give = async (): Promise<void> => {

@@ -122,7 +122,7 @@ async function leaseOf(
   task: PreparedTask,
   { offer, quote, volumes }: Agreed,
   lease: { readonly taskId: Hex; readonly index: number },
-  { checkpoint, output, reached, parts }: LeaseData,
+  { checkpoint, output, reached, fallback, parts }: LeaseData,
 ): Promise<HiredLease> {
   const { spec, sealedSpec, project } = task;
   const { node, provider, workers, features, fit, keptBytes = 0 } = offer;
@@ -138,6 +138,7 @@ async function leaseOf(
     ...{ ...lease, node, provider, workers, duration, ratePerHour, orderBefore, sealedSpec: sealedSpec.name },
     ...(checkpoint && { checkpoint }),
     ...(output && { output }),
+    ...(fallback && { fallback }),
     ...((checkpoint ?? output) && reached && { reached }),
     ...(restoredBytes > 0 && { restoredBytes }),
     ...(volumes && { volumes }),

@@ -92,6 +92,7 @@ async function restoreOf(
   const hasCheckpoint = saved.checkpoints.flat().some(Boolean);
   return {
     key: saved.key,
+    fallback: saved.fallback,
     checkpoints: (hasCheckpoint ? saved : (task.restore ?? saved)).checkpoints,
     outputs: outputs.some(Boolean) ? outputs : (task.restore?.outputs ?? []),
   };

@@ -1,7 +1,9 @@
+import { DekuperError } from "@dekuper/protocol";
 import { type Delivered, download, type SiteBundle } from "../data/download.ts";
 import { isOwnDiskFull } from "../data/own-disk.ts";
-import { OUTPUT, type ResultFile, type ResultSink } from "../data/sink.ts";
-import { furthestAt, noEarlierSave, readerOf } from "../resume/find-earlier.ts";
+import { sinkBelow } from "../data/sink.ts";
+import { SnapshotList } from "../resume/snapshot-list.ts";
+import { noEarlierSave, pickEarlier, pickNewer } from "../resume/snapshot-picks.ts";
 import type { KnownRun } from "../runs/run.ts";
 import type { fetchCheckpoint } from "./fetch-checkpoint.ts";
 
@@ -23,41 +25,41 @@ export interface EarlierSave {
  * Downloads what a run had saved before its commands started again: after a crash, a move, a replacement or a resume. Of several
  * such saves, it takes the one that had come furthest. Throws `NOT_FOUND` if there is none, as when the steps have come further since.
  */
-export async function fetchEarlier(options: Options): Promise<EarlierSave> {
+export function fetchEarlier(options: Options): Promise<EarlierSave> {
+  return fetchPick(options, pickEarlier, noEarlierSave);
+}
+
+/** Downloads the last files that no restart has taken, such as a save that was cut short. Throws `NOT_FOUND` if there are none. */
+export function fetchNewer(options: Options): Promise<EarlierSave> {
+  const noneError = (): DekuperError =>
+    new DekuperError("NOT_FOUND", "The provider has no files that are newer than the run's snapshot.", {
+      hint: "`dekuper fetch` gets the result, and `dekuper fetch --checkpoint` the snapshot's CHECKPOINT_DIR.",
+    });
+  return fetchPick(options, pickNewer, noneError);
+}
+
+async function fetchPick(
+  options: Options,
+  pick: typeof pickEarlier,
+  noneError: () => DekuperError,
+): Promise<EarlierSave> {
   const { key, run, sink, onProgress } = options;
-  const sites = await Promise.all(run.leases.map((_, site) => furthestAt(options, site)));
+  const sites = await Promise.all(run.leases.map((_, site) => pick(new SnapshotList(options, site))));
   const spec = run.spec && { ...run.spec, output: { maxBytes: run.spec.resources.storageMiB * 2 ** 20 } };
   const saved: { output?: Delivered; checkpoint?: Delivered } = {};
   try {
     for (const folder of ["output", "checkpoint"] as const) {
       const bundles = new Map<number, SiteBundle>();
       for (const [site, found] of sites.entries())
-        if (found?.[folder])
-          bundles.set(site, { bundle: found[folder], read: readerOf(options, site, found) });
-      const to = folder === "output" ? sink : below("checkpoint/", sink, saved.output !== undefined);
+        if (found?.[folder]) bundles.set(site, { bundle: found[folder], read: found.read });
+      const to = folder === "output" ? sink : sinkBelow("checkpoint/", sink, saved.output !== undefined);
       if (bundles.size > 0) saved[folder] = await download({ key, sink: to, bundles, spec, onProgress });
     }
-    if ((saved.output ?? saved.checkpoint) === undefined) throw noEarlierSave();
+    if ((saved.output ?? saved.checkpoint) === undefined) throw noneError();
     await sink.commit();
   } catch (error) {
     if (isOwnDiskFull(error)) await sink.abort();
     throw error;
   }
   return { ...saved, step: sites.find((found) => found?.step !== undefined)?.step };
-}
-
-/** Puts a download into another folder of a sink. `hasBegun`: it joins the state that the one before has begun. */
-function below(folder: string, sink: ResultSink, hasBegun: boolean): ResultSink {
-  const placed = (path: string): string => folder + path.slice(OUTPUT.length);
-  const moved = (file: ResultFile): ResultFile => ({ ...file, path: placed(file.path) });
-  return {
-    begin: async (salt) => (hasBegun ? undefined : sink.begin(salt)),
-    has: (file) => sink.has(moved(file)),
-    expect: (bytes) => sink.expect?.(bytes),
-    file: (file) => sink.file(moved(file)),
-    link: (path, target, origin) => sink.link(placed(path), target, origin),
-    makeFolder: (path, mode, origin) => sink.makeFolder(placed(path), mode, origin),
-    commit: () => sink.commit(),
-    abort: () => sink.abort(),
-  };
 }

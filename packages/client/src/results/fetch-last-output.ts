@@ -2,7 +2,7 @@ import { type Digest, ranksOfSite } from "@dekuper/protocol";
 import { commitDownload, type Delivered, type SiteBundle } from "../data/download.ts";
 import { bundleOf } from "../data/saved-tree.ts";
 import type { ResultSink } from "../data/sink.ts";
-import { findSavedWork, type SavedWorkOptions } from "../resume/find-saved.ts";
+import { findWork, type SavedWorkOptions } from "../resume/find-saved.ts";
 
 /**
  * Downloads the last copy of a run's output that its nodes took, for a run that ended without a result. No node has signed it. Where a
@@ -16,7 +16,7 @@ export async function fetchLastOutput(
   },
 ): Promise<Delivered | undefined> {
   const { key, run, sink, onProgress } = options;
-  const saved = await findSavedWork(options);
+  const saved = await findWork(options, true);
   if (saved === undefined || !saved.outputs.some(Boolean)) return undefined;
   const spread = run.spec ?? { workers: saved.outputs.length };
   const bundles = new Map<number, SiteBundle>();

@@ -12,7 +12,7 @@ import { type Address, type Hex, isAddressEqual } from "viem";
 import type { SpendingKey } from "../account/keys.ts";
 import type { Market } from "../chain/market.ts";
 import { type Delivered, download } from "../data/download.ts";
-import type { ResultSink } from "../data/sink.ts";
+import { type ResultSink, SNAPSHOT, sinkBelow } from "../data/sink.ts";
 import type { Links } from "../peer/links.ts";
 import { isCut } from "../peer/retries.ts";
 import type { HiredLease, LeaseAt, Run, RunRef } from "../runs/run.ts";
@@ -45,6 +45,13 @@ export interface FetchedRun extends Delivered, SignedResult {
   readonly round?: number | undefined;
   /** Set if a provider also keeps a save from before a restart, for as long as the result: see `fetchEarlier`. */
   readonly earlier?: { readonly step?: number | undefined } | undefined;
+  /**
+   * Set if a restart would not take the result's files. `isCut`: the commands ended in the middle of a save. `hasOutput`: the last good
+   * snapshot has other output, which is in the sink's `snapshot/`. No provider has signed that.
+   */
+  readonly snapshot?:
+    | { readonly isCut: boolean; readonly hasOutput: boolean; readonly step?: number | undefined }
+    | undefined;
   /** @internal True if the run has gone on from that save. */
   readonly isEarlierPassed?: boolean | undefined;
 }
@@ -104,6 +111,25 @@ export async function fetchRun(options: {
     );
     const [delivered, ...confirmed] = await Promise.all([downloading, ...onChain]);
     const unconfirmed = found.flatMap(({ lease }, at) => (confirmed[at] ? [] : [lease.node]));
+    const behind = found.filter(({ status }) => status.newer?.isAtEnd);
+    const hasOutput = behind.some(
+      ({ status: { output, newer } }) => output && output.digest !== newer?.output?.digest,
+    );
+    if (hasOutput) {
+      const bundles = found.flatMap(({ site, lease, status: { output } }) =>
+        output ? [[site, { bundle: output.digest, read: read(lease.node) }] as const] : [],
+      );
+      const below = sinkBelow(SNAPSHOT, sink, true);
+      await download({
+        key,
+        sink: below,
+        spec: run.spec,
+        bundles: new Map(bundles),
+        open: links.openPart,
+        onProgress,
+      });
+    }
+    const isCutShort = behind.some(({ status }) => status.newer?.kind === "cut");
     const missing = run.leases.filter((lease) => !found.some((one) => one.lease === lease));
     if (missing.length > 0) await sink.preserve?.();
     await sink.commit();
@@ -125,6 +151,7 @@ export async function fetchRun(options: {
       ...(ended && { ended }),
       ...(keepsUntil && { keepsUntil }),
       ...(round && { round }),
+      ...(behind[0] && { snapshot: { isCut: isCutShort, hasOutput, step: behind[0].status.snapshot?.step } }),
       ...(earlier && {
         earlier: { step: earlier.step },
         isEarlierPassed: found.every((one) => !one.earlier || isEarlierPassed(run, one.site, one)),
@@ -182,6 +209,7 @@ async function resultsOf(
     readonly round: number | undefined;
     readonly earlier: RunStatus["earlier"];
     readonly attempts: RunStatus["attempts"];
+    readonly status: RunStatus;
   }[]
 > {
   let silence: unknown;
@@ -204,9 +232,10 @@ async function resultsOf(
     states.find((each) => isMissing(each) && each.status.phase !== "over") ?? states.find(isMissing);
   if (missing !== undefined && (missing.status.phase !== "over" || states.every(isMissing)))
     throw noResult(missing.status);
-  return states.flatMap(({ site, lease, status: { result, ended, keepsUntil, round, earlier, attempts } }) =>
-    result ? { site, lease, result, ended, keepsUntil, round, earlier, attempts } : [],
-  );
+  return states.flatMap(({ site, lease, status }) => {
+    const { result, ended, keepsUntil, round, earlier, attempts } = status;
+    return result ? { site, lease, status, result, ended, keepsUntil, round, earlier, attempts } : [];
+  });
 }
 
 async function requireSigned(

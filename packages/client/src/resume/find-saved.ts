@@ -1,20 +1,17 @@
-import { type Digest, isDekuperError, type Reached, type RunStatus, workersOfSite } from "@dekuper/protocol";
+import { type Digest, isDekuperError, type Reached, workersOfSite } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
-import { type BucketCheckpoint, type CheckpointBucket, checkpointsIn } from "../data/bucket-checkpoints.ts";
+import type { CheckpointBucket } from "../data/bucket-checkpoints.ts";
 import { type Checkpoints, saltOf } from "../data/checkpoint.ts";
 import { sealCopy } from "../data/output-copy.ts";
 import type { Restore } from "../data/restore.ts";
 import { openTrees, type SavedTree, type SavedTrees } from "../data/saved-tree.ts";
 import type { ResultSink } from "../data/sink.ts";
 import type { Links } from "../peer/links.ts";
-import { askStatus } from "../peer/status.ts";
-import { type KnownRun, type LeaseAt, leasesAt } from "../runs/run.ts";
+import type { KnownRun, LeaseAt } from "../runs/run.ts";
 import { reachedBy } from "../runs/steps.ts";
-import { furthestAt } from "./find-earlier.ts";
-
-/** A node that is slow still has the newest state. In milliseconds. */
-const STATUS_MS = 20_000;
+import { type Snapshot, SnapshotList } from "./snapshot-list.ts";
+import { forRestart, pickEarlier } from "./snapshot-picks.ts";
 
 /** The checkpoints and files that a run has saved. */
 export interface SavedWork extends Restore {
@@ -55,11 +52,19 @@ export interface SavedWorkOptions {
  * Finds what a run has saved: at its nodes while they keep it, and otherwise in its bucket and in this machine's copies. It downloads only lists of
  * files. Returns undefined if there is nothing to go on from.
  */
-export async function findSavedWork(options: SavedWorkOptions): Promise<SavedWork | undefined> {
+export function findSavedWork(options: SavedWorkOptions): Promise<SavedWork | undefined> {
+  return findWork(options, false);
+}
+
+/** `prefersNewer` takes the output as the commands left it, also if no restart would. */
+export async function findWork(
+  options: SavedWorkOptions,
+  prefersNewer: boolean,
+): Promise<SavedWork | undefined> {
   const { key, run, signal } = options;
   const isWanted = (site: number) => site === (options.site ?? site);
   const sites = await Promise.all(
-    run.leases.map((lease, site) => (isWanted(site) ? savedAt(options, lease, site) : undefined)),
+    run.leases.map((_, site) => (isWanted(site) ? savedAt(options, site, prefersNewer) : undefined)),
   );
   const salt = run.spec?.salt ?? sites.find((site) => site?.salt !== undefined)?.salt;
   if (salt === undefined) return undefined;
@@ -90,35 +95,42 @@ export async function findSavedWork(options: SavedWorkOptions): Promise<SavedWor
     checkpoints,
     outputs: Array.from(outputs),
     edited: copy?.edited ?? [],
+    ...(sites.some((at) => at?.fallback) && {
+      fallback: {
+        checkpoints: sites.map((at) => (at?.fallback ?? at)?.checkpoint ?? []),
+        outputs: Array.from({ length: ranks.workers }, (_, rank) => {
+          const { fallback } = sites[Math.floor(rank / each)] ?? {};
+          return fallback ? fallback.output?.[rank % each] : outputs[rank];
+        }),
+      },
+    }),
   };
 }
 
-interface SavedAtSite {
-  readonly salt: Hex | undefined;
+interface Opened {
   readonly checkpoint?: SavedTrees | undefined;
-  readonly takenAt?: number;
-  readonly isSilent: boolean;
-  readonly reached: Reached | undefined;
-  readonly output: SavedTrees | undefined;
+  /** Undefined: the copy in the result folder stands in. */
+  readonly output?: SavedTrees | undefined;
 }
 
-/** A bundle at a node, in a bucket, or else on this machine. */
-type Source = Pick<BucketCheckpoint, "digest" | "takenAt"> &
-  Partial<BucketCheckpoint & Pick<LeaseAt, "node">>;
+interface SavedAtSite extends Opened {
+  readonly salt: Hex | undefined;
+  readonly takenAt: number;
+  readonly isSilent: boolean;
+  readonly reached: Reached | undefined;
+  readonly fallback?: Opened | undefined;
+}
 
-async function savedAt(options: SavedWorkOptions, lease: LeaseAt, site: number): Promise<SavedAtSite> {
-  const { links, key, run, bucket, signal } = options;
-  const store = options.checkpoints?.(site);
+async function savedAt(options: SavedWorkOptions, site: number, prefersNewer: boolean): Promise<SavedAtSite> {
+  const { key, run, earlier, signal } = options;
+  const list = new SnapshotList(earlier ? { ...options, bucket: undefined } : options, site);
   let salt = run.spec?.salt;
   /** Returns undefined if the bundle is deleted, or its node is gone. */
-  const open = async (source: Source | undefined): Promise<SavedTrees | undefined> => {
-    if (source === undefined) return undefined;
-    const { digest, node, link } = source;
-    const read = async (name: Digest): Promise<Uint8Array> => {
-      const isHere = (await store?.size(name)) !== undefined;
-      const far = isHere ? undefined : (source.read?.(name) ?? (node && links?.get(node, name, signal)));
-      return far ?? store?.read(name) ?? new Uint8Array();
-    };
+  const openBundle = async (
+    { read, node, link }: Snapshot,
+    digest?: Digest,
+  ): Promise<SavedTrees | undefined> => {
+    if (digest === undefined) return [];
     try {
       salt ??= saltOf(await read(digest));
       const trees = await openTrees(taskKeyOf(key, salt), digest, read, node);
@@ -134,78 +146,45 @@ async function savedAt(options: SavedWorkOptions, lease: LeaseAt, site: number):
       return undefined;
     }
   };
-  let isSilent = false;
-  let reached: Reached | undefined;
-  const ask = async (
-    one: LeaseAt | undefined,
-    isExpected = true,
-  ): Promise<Record<"checkpoint" | "output", Source | undefined>> => {
-    const isAsked = one !== undefined && links !== undefined && one.node !== options.unasked;
-    const answer = isAsked ? await statusOf(links, one, signal) : undefined;
-    isSilent ||= isExpected && answer === null;
-    // A kept machine has only the work of its newest run.
-    const status =
-      run.spec !== undefined && one === lease && answer?.round !== run.round ? undefined : answer;
-    const at = (digest?: Digest, takenAt = 0): Source | undefined =>
-      one && digest && { digest, takenAt, node: one.node };
-    const { checkpoint, output, result, attempts } = status ?? {};
-    reached ??= attempts && reachedBy({ attempts, at: Math.floor(Date.now() / 1000) });
-    return {
-      checkpoint: at(checkpoint?.digest, checkpoint?.takenAt),
-      output: at(result?.statement.delivery ?? output?.digest),
-    };
+  const open = async (snapshot: Snapshot): Promise<Opened> => ({
+    checkpoint: await openBundle(snapshot, snapshot.checkpoint),
+    output: await openBundle(snapshot, snapshot.output),
+  });
+  const found = (opened: Opened, takenAt = 0): SavedAtSite => {
+    const { attempts } = list.status ?? {};
+    const reached = attempts && reachedBy({ attempts, at: Math.floor(Date.now() / 1000) });
+    return { ...opened, salt, takenAt, reached, isSilent: list.silence !== undefined };
   };
-  const found = async (
-    output: Source | undefined,
-    checkpoint?: SavedTrees,
-    takenAt = 0,
-  ): Promise<SavedAtSite> => {
-    const trees = await open(output);
-    return { salt, checkpoint, takenAt, isSilent, reached, output: trees?.some(Boolean) ? trees : undefined };
-  };
-  if (options.earlier) {
-    const { node, step, checkpoint, output } =
-      (links && (await furthestAt({ ...options, links }, site))) ?? {};
-    const at = (digest?: Digest): Source | undefined =>
-      digest && { digest, takenAt: 0, ...(node && { node }) };
-    reached = step === undefined ? undefined : { step, seconds: 0 };
-    return found(at(output), await open(at(checkpoint)));
+  if (earlier) {
+    const snapshot = options.links && (await pickEarlier(list));
+    const reached = snapshot?.step === undefined ? undefined : { step: snapshot.step, seconds: 0 };
+    return { ...found(snapshot ? await open(snapshot) : {}), reached, isSilent: false };
   }
-  const own = await ask(lease);
-  const atNode = await open(own.checkpoint);
-  if (atNode !== undefined) return found(own.output, atNode, own.checkpoint?.takenAt);
-  const uploaded = bucket && salt ? await checkpointsIn(bucket, taskKeyOf(key, salt), run, site) : [];
-  const copies: Source[] = [...uploaded, await store?.newest()].filter((one) => one !== undefined);
-  // Until a run has saved again, a provider before has its newest state: the one that it moved from, or a lost one that is back.
-  let moved = await ask(undefined);
-  for (const before of leasesAt(run, site).slice(0, -1).reverse()) {
-    const { isMoved = false, progress, node } = before;
-    const isNewer = copies.every(({ takenAt }) => takenAt <= (progress?.at ?? 0));
-    const has = await ask(
-      isNewer && (isMoved || links?.isSilent?.(node) === false) ? before : undefined,
-      isMoved,
-    );
-    if (has.checkpoint !== undefined || moved.output === undefined) moved = has;
-    if (has.checkpoint !== undefined || isMoved) break;
+  let output: SavedTrees | undefined;
+  for await (const snapshot of forRestart(list)) {
+    if (await isBehindCopy(snapshot, options)) continue;
+    const { newer } = (prefersNewer && snapshot.place === "provider" && list.status) || {};
+    const opened = await open(newer?.isAtEnd ? { ...snapshot, output: newer.output?.digest } : snapshot);
+    if (snapshot.isWhole) {
+      if (!opened.checkpoint || !opened.output) continue;
+      const fallback = snapshot.fallback && (await open(snapshot.fallback));
+      return {
+        ...found(opened, snapshot.takenAt),
+        fallback: fallback?.checkpoint && fallback.output && fallback,
+      };
+    }
+    if (opened.output?.some(Boolean)) output ??= opened.output;
+    if (snapshot.checkpoint && opened.checkpoint) return found({ ...opened, output }, snapshot.takenAt);
   }
-  const hasCopy = (moved.output && (await options.output?.copy?.())) !== undefined;
-  const output = own.output ?? (moved.checkpoint !== undefined || !hasCopy ? moved.output : undefined);
-  for (const source of [moved.checkpoint, ...copies.sort((one, other) => other.takenAt - one.takenAt)]) {
-    const trees = await open(source);
-    if (trees !== undefined) return found(output, trees, source?.takenAt);
-  }
-  return found(output);
+  return found({ output });
 }
 
-/** Returns null if the node does not answer, and undefined if it has forgotten the lease. */
-function statusOf(
-  links: Pick<Links, "ask">,
-  lease: LeaseAt,
-  signal?: AbortSignal,
-): Promise<RunStatus | null | undefined> {
-  return askStatus(links, lease, signal, STATUS_MS).catch((error: unknown) => {
-    signal?.throwIfAborted();
-    if (isDekuperError(error, "VERSION_UNSUPPORTED")) throw error; // it may have newer data than this machine
-    return isDekuperError(error, "NOT_FOUND") ? undefined : null;
-  });
+/** Tells whether the result folder has come further than a snapshot that has only output. */
+async function isBehindCopy(snapshot: Snapshot, { output }: SavedWorkOptions): Promise<boolean> {
+  if (snapshot.place === "provider" || snapshot.checkpoint !== undefined) return false;
+  const copy = await output?.copy?.();
+  return (
+    copy !== undefined &&
+    (!snapshot.isWhole || copy.files.some(({ mtime }) => mtime / 1000 > snapshot.takenAt + 1))
+  );
 }

@@ -82,6 +82,10 @@ export async function resumeTask(
     placed.outputs.slice(0, workers),
     changes,
   );
+  const fallback = saved.fallback && {
+    checkpoints: saved.fallback.checkpoints,
+    outputs: (await resolveConflicts(saved.key, saved.fallback.outputs.slice(0, workers), changes)).outputs,
+  };
   const checkpoints = saved.checkpoints.flat();
   const taskWith = async (outputs: SavedTrees) => ({
     ...withRoomFor(task, savedBytesOf({ ...saved, outputs })),
@@ -95,7 +99,7 @@ export async function resumeTask(
       ),
       task.prepaid,
     )),
-    restore: { key: saved.key, checkpoints: saved.checkpoints, outputs, reached: saved.reached },
+    restore: { key: saved.key, checkpoints: saved.checkpoints, outputs, reached: saved.reached, fallback },
   });
   const [whole, partial] = [await taskWith(outputs), await taskWith([])];
   const isPartial =
@@ -112,6 +116,8 @@ export async function resumeTask(
   const names = silent.map((lease) => ("provider" in lease ? lease.provider : lease.node));
   const notes = [
     silent.length > 0 && `No answer from ${names.join(", ")}, which may have newer work than this copy.`,
+    fallback !== undefined &&
+      "The snapshot may hold half of a save. If the command fails with it, it starts once more from the snapshot before.",
     isPartial &&
       "The providers that fit this task must upgrade to restore files, so only the checkpoint comes back.",
     !isPartial &&

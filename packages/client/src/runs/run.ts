@@ -68,6 +68,8 @@ export interface HiredLease extends LeaseAt {
   readonly checkpoint?: Digest | undefined;
   /** Name of the output whose files the workers find again. */
   readonly output?: Digest | undefined;
+  /** What the workers get instead if they fail with these. */
+  readonly fallback?: Pick<HiredLease, "checkpoint" | "output"> | undefined;
   /** How far the run had come when it saved these. */
   readonly reached?: Reached | undefined;
   /** Sealed bytes of both, and of its volumes. */

@@ -2,8 +2,8 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { addressOf } from "../account/signer.ts";
 import { askStatus } from "../peer/status.ts";
-import { noEarlierSave } from "../resume/find-earlier.ts";
 import { type ResumeFacts, resumeTask } from "../resume/resume-task.ts";
+import { noEarlierSave } from "../resume/snapshot-picks.ts";
 import { whyNotKept } from "../runs/rerun.ts";
 import type { HiredLease, Run } from "../runs/run.ts";
 import { withChoice } from "../task/provider-choice.ts";

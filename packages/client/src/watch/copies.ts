@@ -6,8 +6,9 @@ import {
   type TreeIndex,
   workersOfSite,
 } from "@dekuper/protocol";
+import { isFallbackBetter, restartOutputOf } from "@dekuper/protocol/internal";
 import type { SpendingKey } from "../account/keys.ts";
-import { type Checkpoints, copyCheckpoint } from "../data/checkpoint.ts";
+import { type Checkpoints, stageCheckpoint } from "../data/checkpoint.ts";
 import { download, type SiteBundle } from "../data/download.ts";
 import { isOwnDiskFull } from "../data/own-disk.ts";
 import type { NewStart, ResultSink } from "../data/sink.ts";
@@ -40,6 +41,8 @@ export interface CopyOptions {
 }
 
 type Kind = "output" | "checkpoint";
+/** Makes a downloaded checkpoint the newest. Returns false if this client keeps none. */
+type Commit = () => Promise<boolean>;
 type Notify = (
   notice: "not-copied" | "disk-full" | "copied" | "large-checkpoint",
   words: string,
@@ -60,6 +63,11 @@ export class Copies {
   private readonly indexes = new Map<Digest, TreeIndex>();
   /** The newest output of each site. */
   private readonly outputs = new Map<number, SiteBundle>();
+  /** Those that the sink has. */
+  private shown = new Map<number, SiteBundle>();
+  /** The checkpoints that come with the next copy of the output, so that this machine has one instant of each site. */
+  private readonly paired = new Map<number, { readonly digest: Digest; stage(): Promise<Commit> }>();
+  private readonly unpaired = new Set<number>();
   private outputAt = 0;
   /** When each copy that waits for room has last found the disk full. */
   private readonly fullAt = new Map<string, number>();
@@ -80,23 +88,28 @@ export class Copies {
   }
 
   /** Starts copying new data of one site. */
-  follow(
-    site: number,
-    lease: LeaseAt,
-    { output, checkpoint, result, pause, ended, bucket, attempts }: RunStatus,
-  ): void {
+  follow(site: number, lease: LeaseAt, status: RunStatus): void {
+    const { snapshot, fallback, checkpoint, result, pause, ended, bucket, attempts } = status;
     if (pause !== undefined || ended?.reason === "moved") return; // that state goes from node to node
+    if (result === undefined && isFallbackBetter(snapshot, fallback)) return; // a copy has no fallback
     const isUploaded = bucket !== undefined && bucket.problem === undefined;
+    const bundle = isFinal(result) ? undefined : restartOutputOf(status);
+    this.paired.delete(site);
     // A later run may go on from the last checkpoint, when the node has deleted it.
-    if (checkpoint !== undefined && !isUploaded && result?.statement.outcome !== "Success")
-      this.begin("checkpoint", `checkpoint ${site}`, checkpoint.digest, () =>
-        this.copyCheckpoint(site, lease, checkpoint, lastStepOf(attempts)),
-      );
+    if (checkpoint !== undefined && !isUploaded && result?.statement.outcome !== "Success") {
+      const { digest } = checkpoint;
+      const stage = (): Promise<Commit> =>
+        this.stageCheckpoint(site, lease, checkpoint, snapshot?.step ?? lastStepOf(attempts));
+      const isPaired = snapshot && bundle && this.options.output && !this.unpaired.has(site);
+      if (isPaired && this.have.get(`checkpoint ${site}`) !== digest)
+        this.paired.set(site, { digest, stage });
+      else this.begin("checkpoint", `checkpoint ${site}`, digest, async () => (await stage())());
+    }
     if (isFinal(result)) return;
-    const bundle = result?.statement.delivery ?? output?.digest;
     if (bundle !== undefined && this.outputs.get(site)?.bundle !== bundle)
       this.outputs.set(site, outputOf(this.options.links, lease, bundle, this.signal));
     const newest = [...this.outputs.values()].map(({ bundle }) => bundle).join();
+    if (this.paired.size > 0) this.have.delete("output");
     if (newest !== "" && Date.now() - this.outputAt > OUTPUT_MS)
       this.begin("output", "output", newest, () => this.copyOutput());
   }
@@ -168,22 +181,52 @@ export class Copies {
   private async copyOutput(): Promise<boolean> {
     const { key, run, output: sink } = this.options;
     if (sink === undefined) return false;
-    await download({ key, bundles: new Map(this.outputs), sink, spec: run.spec, indexes: this.indexes });
-    this.signal.throwIfAborted();
-    await sink.commit();
-    this.outputAt = Date.now();
-    return true;
+    const [bundles, paired] = [new Map(this.outputs), new Map(this.paired)];
+    const names = [...paired.keys()].map((site) => `checkpoint ${site}`);
+    const done = Promise.withResolvers<void>();
+    await Promise.all(names.map((name) => this.busy.get(name)));
+    for (const name of names) this.busy.set(name, done.promise);
+    try {
+      await download({ key, bundles, sink, spec: run.spec, indexes: this.indexes });
+      const commits = new Map<number, Commit | undefined>();
+      for (const [site, { stage }] of paired)
+        commits.set(site, await stage().catch((error: unknown) => this.unpair(site, error)));
+      this.signal.throwIfAborted();
+      await sink.commit();
+      [this.outputAt, this.shown] = [Date.now(), bundles];
+      for (const [site, { digest }] of paired) {
+        if (this.paired.get(site)?.digest === digest) this.paired.delete(site);
+        const isCopied = await commits.get(site)?.();
+        if (isCopied !== undefined) this.have.set(`checkpoint ${site}`, digest);
+        if (isCopied) await this.onCopied("checkpoint");
+      }
+      return true;
+    } finally {
+      for (const name of names) this.busy.delete(name);
+      done.resolve();
+    }
   }
 
-  private async copyCheckpoint(
+  /** If this machine cannot take a checkpoint, the output comes alone. After a node's error, both stay as they were. */
+  private unpair(site: number, error: unknown): undefined {
+    this.paired.delete(site);
+    if (isOwnDiskFull(error) || !isDekuperError(error) || error.code === "WRONG_STATE")
+      return void this.unpaired.add(site);
+    const before = this.shown.get(site);
+    if (before === undefined) this.outputs.delete(site);
+    else this.outputs.set(site, before);
+    throw error;
+  }
+
+  private async stageCheckpoint(
     site: number,
     lease: LeaseAt,
     checkpoint: BundleInfo,
     step: number | undefined,
-  ): Promise<boolean> {
+  ): Promise<Commit> {
     const { links, key, run, checkpoints } = this.options;
     const store = checkpoints?.(site);
-    if (store === undefined) return false;
+    if (store === undefined) return async () => false;
     const { taskId, index, node } = lease;
     const { spec } = run;
     if (checkpoint.size >= LARGE_BYTES && store.expect !== undefined && !this.isLarge) {
@@ -195,9 +238,22 @@ export class Copies {
     const mostBytes = spec
       ? 2 * spec.resources.storageMiB * MIB * workersOfSite(spec)
       : Number.POSITIVE_INFINITY;
-    await copyCheckpoint({ links, key, node, checkpoint, store, mostBytes, step, signal: this.signal });
-    await links.ask(node, "kept", { taskId, index, checkpoint: checkpoint.digest }, this.signal);
-    return true;
+    const commit = await stageCheckpoint({
+      links,
+      key,
+      node,
+      checkpoint,
+      store,
+      mostBytes,
+      step,
+      signal: this.signal,
+    });
+    return async () => {
+      await commit();
+      this.unpaired.delete(site);
+      await links.ask(node, "kept", { taskId, index, checkpoint: checkpoint.digest }, this.signal);
+      return true;
+    };
   }
 }
 

@@ -1,5 +1,7 @@
 /** What a provider's status says about dangers to a run's saved work. */
+
 import { formatBytes, type RunStatus } from "@dekuper/protocol";
+import { overdueWarning } from "@dekuper/protocol/internal";
 import type { HiredLease, KnownRun } from "../runs/run.ts";
 import { setbackOf } from "../runs/steps.ts";
 
@@ -42,6 +44,7 @@ export function warningsOfSites(
     if (status === undefined) continue;
     kinds.set(beganAgainWords(run, site, status), "began-again");
     kinds.set(providerDiskWords(run, status), "provider-disk-full");
+    kinds.set(overdueWarning(status, Date.now() / 1000), "snapshot-overdue");
   }
   return [...kinds].flatMap(([message, kind]) => (message === undefined ? [] : { kind, message }));
 }
