@@ -25,6 +25,7 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   scale: async () => (await import("./scale.ts")).measureScale(),
   "training/reserved": async ({ rounds }) => (await import("./training/speed.ts")).measureReserved(rounds),
   "training/shared": async ({ rounds }) => (await import("./training/speed.ts")).measureShared(rounds),
+  "training/agent": async () => (await import("./training/agent.ts")).measureAgent(),
   "training/operations": async () => (await import("./training/operations.ts")).measureOperations(),
   "data/transfer": async () => (await import("./data/transfer.ts")).measureTransfers(),
   "data/pods": async () => (await import("./data/pods.ts")).measurePods(),

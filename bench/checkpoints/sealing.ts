@@ -1,10 +1,9 @@
-import { readFileSync } from "node:fs";
 import { processOf } from "../../test/kit/faults.ts";
 import { until } from "../../test/kit/until.ts";
 import type { MixedMarket, Provider } from "../../test/releases/mixed-market.ts";
 import { cpuMsOf } from "../daemon-meter.ts";
 import { markdownTable, quantile, type Report, rounded, say } from "../report.ts";
-import { podProcesses } from "../training/pod-processes.ts";
+import { podProcesses, textOf } from "../training/pod-processes.ts";
 import { UPTIME_LINE, uptimeMs } from "../uptime.ts";
 import { checkpointsOf, openBesideRelease } from "./beside-release.ts";
 
@@ -108,13 +107,4 @@ dd if=/dev/urandom of='new\n' bs=1M count=${gib * 1024} conv=fsync 2>&-; mv new?
   };
   say(`${provider.name}, ${gib} GiB: ${JSON.stringify(cost)}`);
   return cost;
-}
-
-/** A process that has ended has no files. */
-function textOf(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
 }

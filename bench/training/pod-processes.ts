@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { clusterLayout } from "@dekuper/kubernetes";
 import { podPids } from "../../test/kit/faults.ts";
@@ -11,4 +12,13 @@ export async function podProcesses({ record }: TestMarket) {
       found.push({ pid, isAgent: (await readFile(`/proc/${pid}/comm`, "utf8")) === "agent\n" });
   if (!found.some(({ isAgent }) => isAgent)) throw new Error("The clusters' cgroups hold no agent.");
   return found;
+}
+
+/** A process that has ended has no files. */
+export function textOf(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return "";
+  }
 }

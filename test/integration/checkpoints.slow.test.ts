@@ -90,6 +90,23 @@ describe("a training that is killed at random moments always resumes from a whol
     await using run = await FollowedRun.start(network, { task, from });
     await killRepeatedly(run, 1);
   });
+
+  for (const name of ["trainer", "accelerate", "lightning", "dcp"])
+    it(`also if ${name} dies inside a save, twice`, async () => {
+      const site = pythonPackages("trainers", join(root, "packages/python/test/requirements.txt"));
+      const inputs = ["aimed.py", ...(name === "dcp" ? [] : [site])];
+      const command = `PYTHONPATH=$PWD/site:$PYTHONPATH python3 -B aimed.py ${name} || exit 1`;
+      await using run = await FollowedRun.start(network, {
+        task: { ...torch, name, command, inputs, resources },
+        from,
+      });
+      await run.line(/^step 2$/, 0);
+      await until("the second save", async () => (await run.status()).snapshot?.step === 2);
+      await run.user.release(name);
+      await run.command.output();
+      const starts = run.lines.flatMap(({ text }) => BEGAN.exec(text)?.[0] ?? []);
+      assert.deepEqual(starts, ["began after 0", "began after 2", "began after 2"]);
+    });
 });
 
 describe("a task that saves", { concurrency: 3 }, () => {
@@ -149,6 +166,29 @@ torch.save({"step": 2, "weights": torch.ones(2**20)}, Dying())`,
     const { podUid } = await podOf((await run.provider()).kubeconfig, (await run.record()).taskId, 0);
     await killInPod(podUid, /^sleep\0+900/);
     await run.line(/^began after 1$/, 0);
+  });
+
+  it("and commits in Python restarts from that commit, while the same call does nothing at home", async () => {
+    const script = `import os, pathlib, time, dekuper
+state = pathlib.Path(os.environ["CHECKPOINT_DIR"], "state")
+if state.exists():
+    print("began after", state.read_text())
+    raise SystemExit
+state.write_text("1")
+dekuper.commit()
+state.write_text("2")
+time.sleep(8)
+raise SystemExit(1)`;
+    const task = {
+      name: "commit",
+      template: "pytorch",
+      command: "python3 commit.py",
+      inputs: ["commit.py"],
+      resources: small,
+    };
+    await using run = await FollowedRun.start(network, { task, files: { "commit.py": script } });
+    assert.equal((await run.line(BEGAN, 0)).text, "began after 1");
+    assert.equal(await run.user.python("import dekuper; print(dekuper.commit())").output(), "None\n");
   });
 
   it("for a long time under torchrun is waited for by `stop`, if its `grace` allows that", async () => {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { globSync, statSync } from "node:fs";
-import { readFile, writeFile } from "node:fs/promises";
+import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -136,8 +136,10 @@ describe("checkpoints in a bucket", () => {
         run.user.path("fetched"),
       ]);
       assert.equal(await readFile(join(path, "n"), "utf8"), `${last}\n`);
+      await rm(run.user.path("got"), { recursive: true }); // so the output comes from the bucket too
       run.follow("--resume");
       await run.line(new RegExp(`^began after ${last}$`));
+      await assertNoStepLost(run);
     });
   });
 

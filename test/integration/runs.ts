@@ -81,7 +81,7 @@ export function testRuns(network: TestMarket, provider: LocalProvider): void {
     assert.deepEqual(Object.fromEntries(output), { attempts: "1\n2\n", epochs: "1\n2\n" });
   });
 
-  it("keeps the whole copies of files that a stop leaves half-written", async () => {
+  it("delivers the files that a stop leaves half-written, and keeps the snapshot before them", async () => {
     await using consumer = await network.consumer();
     const run = await consumer.start({
       at,
@@ -95,9 +95,10 @@ export function testRuns(network: TestMarket, provider: LocalProvider): void {
     const { market, links } = consumer.session;
     await stopRun({ market, links, run });
     const { output, log } = await consumer.result(run);
-    assert.equal(output.get("last.pt"), "whole\n");
+    assert.equal(output.get("last.pt"), "half\n");
     assert.match(log, /last.pt was half-written/);
-    await untilCopied(consumer, run, "checkpoint", "last.pt", "whole\n");
+    for (const folder of ["output", "checkpoint"] as const)
+      await untilCopied(consumer, run, folder, "last.pt", "whole\n");
   });
 
   it("ends when the consumer stops it, and delivers what it has written", async () => {

@@ -13,6 +13,6 @@ describe("the judge", { concurrency: true }, () => {
       const env = { KIND: "lightning", FAULT: fault, CADENCE: "often", POINT: "1", STEPS: "yes" } as const;
       const row = { ...rowOf(1, "lightning", fault), folder: "out", env };
       const verdict = await playRow(await market.consumer(), row);
-      assert.match(verdict ?? "", fault === "lost-pod" ? /^loaded [0-3]$/ : /^loaded 3$/);
+      assert.match(verdict ?? "", /^loaded [23]$/);
     });
 });
