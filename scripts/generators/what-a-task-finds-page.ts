@@ -42,17 +42,8 @@ After a lost pod, at a replacement provider and with \`--resume\`, each worker f
 
 ## Half-written files
 
-A checkpoint [counts only as a whole](checkpoints.md#restarts). For other files: if a program is rewriting one when the node takes a copy, or when the command is killed, the last whole copy of that file stays. The log says so at the end.
-
-| A file that is open for writing | What the copy has |
-| --- | --- |
-| has an earlier whole copy, as after \`torch.save\` to the same path | that copy |
-| is an input that the program rewrites | nothing, so your own file stays |
-| only grows, or is a log by its name: \`*.log\`, \`*.out\`, \`*.err\`, \`log\`, \`log.txt\`, TensorBoard's events | the file as it is |
-| has been open for 10 minutes, like a database, or for an hour if it is shorter than its whole copy | the file as it is |
-| has no earlier copy | the file as it is. A new pod does not get half of a model file, such as \`*.pt\` or \`*.safetensors\`. |
-
-A program that catches an error in the middle of a save, and closes the file, leaves no sign of that. Write to another name and rename the file to be safe from this too.
+A result has each file as the command left it, also half-written. A restart takes [the last good snapshot](checkpoints.md#when-a-snapshot-is-taken) instead.
+The command \`dekuper-commit\` on the \`PATH\` [takes one now](checkpoints.md#commits).
 
 ## A full disk
 
