@@ -117,7 +117,13 @@ train_step() {
 train() { for _ in 1 2 3 4 5 6 7 8; do train_step; done; }
 train_until() { until [ -e "$SHARED/$1" ]; do train_step; done; }
 
-report() { echo "$*" >"$SHARED/report-$rank"; mv "$SHARED/report-$rank" "$SHARED/verdict-$rank"; exit 0; }
+# Like a real loader, it fails on a broken save, and notices no mix.
+report() {
+  echo "$*" >"$SHARED/report-$rank"
+  mv "$SHARED/report-$rank" "$SHARED/verdict-$rank"
+  [ "$1" != broken ] || exit 1
+  exit 0
+}
 exists() { [ -e "$1$SUFFIX" ]; }
 
 load() {

@@ -169,8 +169,8 @@ func (h *history) phaseAtEnd(end End, now time.Time, hasModel bool) Phase {
 		return Finished
 	case !isRecent || position == atEnd || !hasModel:
 		return Calm
-	case (h.term != nil || end.IsKilled) && printedAt.Before(h.changedAt):
-		return Saving
+	case (h.term != nil || end.IsKilled) && printedAt.Before(h.changedAt) && h.saves[len(h.saves)-1].replaced > 0:
+		return Saving // A mix with the save before would load without an error, so no fallback would follow.
 	case h.term == nil && !end.IsKilled && end.At.Sub(end.Began) > cheapToRepeat:
 		return Calm
 	}

@@ -68,7 +68,7 @@ func TestEarlierSavesTellWhereOneEnds(t *testing.T) {
 	s.save("a-1", whole, 1)
 	s.expect("just after a first file", Saving, nil)
 	s.expect("a failure there", Unsure, &End{})
-	s.expect("a kill there", Saving, &End{IsKilled: true})
+	s.expect("a kill there", Unsure, &End{IsKilled: true})
 	s.wait(29)
 	s.expect("in a first pause", Unsure, nil)
 	s.save("b-1", whole, 3600)

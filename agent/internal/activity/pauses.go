@@ -62,7 +62,7 @@ func restAfter(last write, pauses []pause) (time.Duration, position) {
 	case slices.Max(same) < longestSinceSame/2:
 		return min(3*slices.Max(same)+usualRest, longestSinceSame/2), inMiddle
 	case last.size >= largeBytes && slices.Min(same) < longestDoubt && mayBeShard(last, pauses):
-	case slices.Min(same) >= min(longestSinceSame/2, routineGap):
+	case slices.Min(same) >= min(longestSinceSame/2, 2*shortRest):
 		return min(shortRest, slices.Min(same)/2), atEnd
 	}
 	return usualRest, unseen
