@@ -17,16 +17,19 @@ func (f *Folder) CommandBegins() {
 	}
 }
 
+// CanRollBack tells whether a command has begun, and has got the restored files.
+func (f *Folder) CanRollBack() bool {
+	_, err := os.Lstat(filepath.Join(f.work, staging))
+	return f.commandBegan.Load() != nil && err != nil
+}
+
 // RollBack undoes what commands in this pod have written since a snapshot of the output, and returns missing parts as Open does.
 // Entries that no snapshot can hold stay. The inputs that it has removed come back with Inputs.Reopen.
-func (f *Folder) RollBack(ctx context.Context, key *Key, store *Store, roots []string, inputs *Inputs) (missing []string, err error) {
+// isOwn is false for the snapshot of another worker, whose files may have the same sizes and dates as this one's.
+func (f *Folder) RollBack(ctx context.Context, key *Key, store *Store, roots []string, isOwn bool, inputs *Inputs) (missing []string, err error) {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	f.thaw()
-	began := f.commandBegan.Load()
-	if _, err := os.Lstat(filepath.Join(f.work, staging)); began == nil || err == nil {
-		return nil, nil
-	}
 	trees, missing, err := store.readTrees(key, roots)
 	if err != nil || len(missing) > 0 {
 		return missing, err
@@ -36,13 +39,13 @@ func (f *Folder) RollBack(ctx context.Context, key *Key, store *Store, roots []s
 		want := unionOf(pick(withoutReleasedHalves(trees), func(entry location) bool { return entry.isWork == isWork }), dir)
 		want.former, want.own = places{}, map[string]bool{}
 		for name := range want.files {
-			want.own[name] = true
+			want.own[name] = isOwn
 		}
 		unions[isWork] = want
 	}
 	name := fmt.Sprint("back ", f.dir, roots)
 	if !f.isFilling || f.filling != name {
-		if err := f.removeNewer(trees, unions, *began, inputs); err != nil {
+		if err := f.removeNewer(trees, unions, *f.commandBegan.Load(), inputs); err != nil {
 			return nil, err
 		}
 	}

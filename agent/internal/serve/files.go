@@ -175,17 +175,18 @@ func (s *server) openCheckpoint(ctx context.Context, key *sealed.Key, order open
 
 func (s *server) openOutput(ctx context.Context, key *sealed.Key, order openOrder) (missing []string, err error) {
 	folder := s.folders["output"]
-	if order.Output != nil && (s.opened.Output == nil || order.Place != s.opened.Place) {
+	isOwn, rollsBack := order.Place == s.opened.Place, order.RollsBack && s.opened.Output != nil && folder.CanRollBack()
+	if order.Output != nil && !rollsBack && (s.opened.Output == nil || !isOwn || order.RollsBack) {
 		s.opened.Output = nil // Until it is complete, the folder belongs to no place.
 		return folder.Restore(ctx, key, s.store, order.Output)
 	}
-	if !order.RollsBack {
+	if !rollsBack {
 		return nil, nil
 	}
 	if name := fmt.Sprint(order.Attempt, order.Output); name != s.rolledBack {
 		_ = s.KillLeftovers()
 		s.inputs.Others = placesOf(order.Trees)
-		if missing, err = folder.RollBack(ctx, key, s.store, order.Output, &s.inputs); err != nil || len(missing) > 0 {
+		if missing, err = folder.RollBack(ctx, key, s.store, order.Output, isOwn, &s.inputs); err != nil || len(missing) > 0 {
 			return missing, err
 		}
 		s.rolledBack = name

@@ -35,6 +35,7 @@ interface Search {
   apart?: Apart | undefined;
   /** When the search for the next instant began, in Unix seconds. */
   since?: number | undefined;
+  isStarting?: boolean;
 }
 
 /** Waits for a good instant, and has all workers of a lease hold their files at it. */
@@ -77,7 +78,7 @@ export class Freezing {
         }
         await this.thaw(lease, places, signal);
       } else if (lease.snapshot?.kind === "commit" || places.includes(undefined)) return undefined;
-      if (looks.some((moment) => moment?.activity?.phase === "starting")) return undefined;
+      if (search.isStarting) return undefined;
       const waited = clock.now() - began;
       if (waited >= TRY_MS) return undefined;
       await sleep(Math.min(PAUSE_MS.most, PAUSE_MS.first + waited / 40), undefined, { signal });
@@ -95,6 +96,11 @@ export class Freezing {
     );
   }
 
+  /** Tells whether the task's setup was still running at the last look. */
+  isStarting(lease: LeaseRecord): boolean {
+    return this.searchOf(lease).isStarting === true;
+  }
+
   forget(lease: LeaseRef): void {
     this.searches.delete(leaseName(lease));
   }
@@ -102,9 +108,9 @@ export class Freezing {
   private judge(lease: LeaseRecord, moments: Frozen["moments"], search: Search): SnapshotKind | undefined {
     const [now, steps] = [this.deps.clock.now() / 1000, this.deps.stepsOf(lease)];
     const present = moments.filter((moment) => moment !== undefined);
-    const isStarting = present.some(({ activity }) => activity?.phase === "starting");
+    search.isStarting = present.some(({ activity }) => activity?.phase === "starting");
     search.apart = apartOf(present, search.apart, now);
-    search.since = isStarting ? undefined : (search.since ?? now);
+    search.since = search.isStarting ? undefined : (search.since ?? now);
     const kind = judgeInstant(present, {
       now,
       since: search.since ?? now,

@@ -59,7 +59,7 @@ export class Snapshots {
     if (schedule.taking !== undefined || (now < schedule.dueAt && !isEarly)) return;
     if (news !== undefined) schedule.earlyAt = now + intervalMs;
     schedule.dueAt = now + intervalMs;
-    if (lease.snapshot?.kind !== "commit" || news !== undefined) schedule.waitingSince ??= now;
+    if (lease.snapshot?.kind !== "commit" || news === "save") schedule.waitingSince ??= now;
     const stop = new AbortController();
     const done = this.tryToTake(lease, places, AbortSignal.any([signal, stop.signal])).finally(() => {
       schedule.taking = undefined;
@@ -143,6 +143,7 @@ export class Snapshots {
     let frozen: Frozen | undefined;
     try {
       frozen = await this.freezing.freeze(lease, places, limit.signal);
+      if (this.freezing.isStarting(lease)) schedule.waitingSince = undefined;
       if (frozen === undefined) return undefined;
       const began = clock.now();
       schedule.copying = frozen.kind;
