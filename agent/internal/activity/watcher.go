@@ -107,7 +107,9 @@ func (w *Watcher) Settle(isCommit bool) {
 			w.history.committedAt = w.history.settledAt
 		}
 	})
-	time.Sleep(ClockTick)
+	if isCommit {
+		time.Sleep(ClockTick)
+	}
 }
 
 // Terminate must be called just before SIGTERM, because death closes all files.

@@ -1,13 +1,16 @@
+import os
 import signal
 import socket
+import tempfile
 from unittest import mock
 
 import torch.distributed as dist
-from cluster import ClusterTest
+from cluster import PATIENCE_SECONDS, ClusterTest
 from regression import script, signal_at
 
 
 class AtOneProvider(ClusterTest):
+    @mock.patch.dict(os.environ, DEKUPER_COMMIT_SOCKET="")
     def test_the_weights_are_those_of_a_plain_loop_and_no_socket_opens(self):
         with mock.patch.object(socket, "socket", side_effect=AssertionError):
             plain = self.start(script(30, rows=200, plain=True), of=0)
@@ -26,6 +29,18 @@ class AtOneProvider(ClusterTest):
     def test_the_first_step_is_saved_at_once(self):
         self.start(script(20, in_step=signal_at(2, signal.SIGKILL))).exit_codes()
         self.assertEqual(self.start(script(20)).results()[0]["schedule"][0], (1, 1))
+
+    def test_the_agent_hears_of_a_save(self):
+        with tempfile.TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX) as agent:
+            agent.bind(f"{folder}/agent")
+            agent.listen()
+            agent.settimeout(PATIENCE_SECONDS)
+            with mock.patch.dict(os.environ, DEKUPER_COMMIT_SOCKET=f"{folder}/agent"):
+                training = self.start(script(20, in_step=signal_at(2, signal.SIGKILL)))
+            with agent.accept()[0] as request:
+                self.assertEqual(request.recv(64), b"saved\n")
+                os.remove(f"{folder}/agent")
+            training.exit_codes()
 
     def test_a_finished_training_is_not_repeated(self):
         (first := self.start(script(5))).results()
