@@ -8,7 +8,7 @@ touch "$rows"
 if [ -e model ] || [ -e optimizer ]; then
   read -r step weights <model
   read -r other <optimizer
-  [ -n "$step" ] && [ "$step" = "$other" ] || { echo "mixed: $step and $other" >>"$SHARED/starts"; exit 1; }
+  [ "${step:-none}" = "$other" ] || { echo "mixed: $step and $other" >>"$SHARED/starts"; exit 1; }
 fi
 echo "loaded $step" >>"$SHARED/starts"
 head -n "$step" "$rows" >"$rows.kept" && mv "$rows.kept" "$rows"

@@ -58,6 +58,8 @@ describe("a snapshot", { concurrency: true }, () => {
       [10, 10],
       "also without the provider",
     );
+    const next = user.task("next", "cat optimizer", { inputs: ["run://cut/sft_epoch3/optimizer"] });
+    assert.match(await user.run("run", next, "--wait"), /^100 whole$/m);
     run.follow("--resume");
     assert.equal((await run.line(/^found/)).text, "found 100 whole 100 whole 100 whole");
   });

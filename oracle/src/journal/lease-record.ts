@@ -221,7 +221,7 @@ export interface LeaseRecord {
   readonly fallback?: StoredSnapshot | undefined;
   /** Files that no restart takes, and the attempt that left them. */
   readonly newer?: (StoredSnapshot & { readonly attempt: number }) | undefined;
-  /** The last attempt that began with a forced snapshot, and the last that began with a fallback. */
+  /** The attempt that has yet to show that it can load a forced snapshot, and the last that began with a fallback. */
   readonly trialAttempt?: number | undefined;
   readonly fallbackAttempt?: number | undefined;
   /** All workers' CHECKPOINT_DIR. */

@@ -21,7 +21,7 @@ import type {
 import { RecordReader } from "./record-reader.ts";
 import { type RestartCause, restarted } from "./restart.ts";
 import { sealText } from "./sealed.ts";
-import { fallenBack, withSnapshot } from "./snapshots.ts";
+import { fallenBack, isUnproven, withSnapshot } from "./snapshots.ts";
 
 export type * from "./lease-record.ts";
 
@@ -148,7 +148,10 @@ export class LeaseJournal {
   }
 
   recordAttempts(lease: LeaseRef, attempts: readonly AttemptTime[]): void {
-    this.change(lease, () => ({ attempts }));
+    this.change(lease, (facts) => ({
+      attempts,
+      ...(!isUnproven({ ...facts, attempts }) && { trialAttempt: undefined }),
+    }));
   }
 
   recordUsage(lease: LeaseRef, usage: Usage): void {

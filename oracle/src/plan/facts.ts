@@ -37,7 +37,6 @@ export type RecordFacts = Pick<
   | "checkpoint"
   | "savedAttempt"
   | "tornAttempt"
-  | "attempts"
   | "trialAttempt"
   | "fallback"
   | "run"

@@ -1,7 +1,6 @@
 import { fewestOf, isAbsent, MAX_GRACE_SECONDS, savingSeconds } from "@dekuper/protocol";
 import type { HiredLease } from "../chain/leases.ts";
 import type { StopCause } from "../journal/leases.ts";
-import { isUnproven } from "../journal/snapshots.ts";
 import type { LeaseFacts, RecordFacts, Seconds, SeenLease } from "./facts.ts";
 import { isIdle } from "./idle.ts";
 import { moneyOf } from "./money.ts";
@@ -148,7 +147,9 @@ function planEnded(
     (checkpoint !== undefined && checkpoint.digest !== resume) ||
     (tornAttempt === attempt && (checkpoint ?? key?.checkpoint) !== undefined);
   if (hasFailed && hasProgress && mayRestart(record)) return act("restart");
-  return act(hasFailed && record.fallback !== undefined && isUnproven(record) ? "fallBack" : "seal");
+  return act(
+    hasFailed && record.fallback !== undefined && record.trialAttempt === attempt ? "fallBack" : "seal",
+  );
 }
 
 function mayRestart({ key, stopCause, strikes }: RecordFacts): boolean {

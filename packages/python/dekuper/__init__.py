@@ -17,7 +17,19 @@ from typing import Literal, Union
 from dekuper.command import DekuperError, Json, answer, events
 from dekuper.snapshots import commit
 
-__all__ = ["DekuperError", "Json", "LogPiece", "Run", "clear_copies", "commit", "copies", "find", "plan", "run", "sweep"]
+__all__ = [
+    "DekuperError",
+    "Json",
+    "LogPiece",
+    "Run",
+    "clear_copies",
+    "commit",
+    "copies",
+    "find",
+    "plan",
+    "run",
+    "sweep",
+]
 
 # Pods import this package with the Python of their image, which may be 3.8.
 Path = Union[str, "os.PathLike[str]"]

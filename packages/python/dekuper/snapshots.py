@@ -12,7 +12,8 @@ from dekuper.command import DekuperError
 def commit() -> None:
     """Makes the present files of all workers the state that a restart finds, and returns once they are held.
 
-    Call it from one process at each provider, when all have saved. From then on, the provider takes snapshots only at commits.
+    Call it from one process at each provider, when all have saved.
+    From then on, the provider takes snapshots only at commits.
     """
     try:
         failure = _send(b"commit\n")

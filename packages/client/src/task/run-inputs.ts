@@ -144,9 +144,11 @@ async function outputOf(
   const contents = new Map<Digest, TreePart>();
   const data: WorkerData[] = [];
   let taskKey: TaskKey | undefined;
-  for (const { site, lease, result } of results) {
+  for (const { site, lease, result, status } of results) {
     const read = (name: Digest) => links.get(lease.node, name, signal);
-    const bundle = await read(result.statement.delivery);
+    // After a save that was cut short, the last good snapshot has the files that load.
+    const good = status.newer?.isAtEnd && status.newer.kind === "cut" ? status.output?.digest : undefined;
+    const bundle = await read(good ?? result.statement.delivery);
     taskKey = taskKeyOf(key, saltOf(bundle));
     const { workers } = await openBundle(taskKey, bundle);
     for (const [number, { tree }] of workers.entries()) {
