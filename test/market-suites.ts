@@ -171,7 +171,7 @@ export const marketSuites: readonly Suite[] = [
   eachFile({
     group: "managed",
     files: ["test/managed/*.test.ts"],
-    needs: [...isolatedLightPods, "python"],
+    needs: [...realPods, "python"],
     inputs: network,
   }),
   eachFile(

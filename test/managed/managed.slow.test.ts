@@ -16,7 +16,6 @@ import { aTraining, managedBy, type Shown, UNDISTURBED } from "./training.ts";
 const webhook = await startWebhook({ after });
 const notify = webhook.url.replace("127.0.0.1", LOCAL_MARKET.host);
 const network = await TestMarket.open({
-  mode: "light",
   providers: 3,
   images: ["busybox", "dekuper"],
   hosts: { privateHosts: [new URL(notify).host] },
