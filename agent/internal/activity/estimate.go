@@ -200,6 +200,10 @@ func (h *history) isStream(path string, file *openFile, now time.Time) bool {
 	if now.Sub(file.first) > longestSave && (isSlow || now.Sub(file.last) > longestDoubt) {
 		return true
 	}
+	// A file that earlier saves have written whole is no log, however slowly it grows now.
+	if own := h.series[SeriesOf(path)]; own != nil && own.newestSize > 0 && (file.kept == 0 || own.count > 1 && !own.isRegular()) {
+		return false
+	}
 	hasOutlivedSave := len(h.saves) > 0 && h.saves[len(h.saves)-1].began.Sub(file.first) > routineGap
 	printedAt := h.PrintedAt()
 	if h.term != nil {

@@ -116,6 +116,21 @@ func TestAStalledWriteIsNotQuiet(t *testing.T) {
 	}
 }
 
+func TestASlowSaveIsNoLog(t *testing.T) {
+	s := newScript(t)
+	s.save("state", "step 10", 10)
+	file := s.create("state", "")
+	for range 100 {
+		s.append(file, "w")
+		s.wait(0.3)
+	}
+	s.expect("while it grows", Saving, nil)
+	s.terminate(s.now)
+	file.Close()
+	s.closed(file.Name(), s.now)
+	s.expect("after a stop", Saving, &End{})
+}
+
 func TestFilesThatFollowTheStepsHoldNothingUp(t *testing.T) {
 	s := newScript(t)
 	log := s.create("model.pt", "")

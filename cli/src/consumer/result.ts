@@ -88,11 +88,11 @@ export function printResult(out: Terminal, result: Delivery, id: string, words?:
   ]);
   if (result.unconfirmed !== undefined && result.keepsUntil === undefined)
     out.paragraph("The provider has signed this result, but has not recorded it on the chain.", "yellow");
-  if (result.snapshot?.isCut) {
-    const { step } = result.snapshot;
-    const at = step === undefined ? "" : `, from step ${step}`;
+  if (result.snapshot?.isCut || result.snapshot?.hasOutput) {
+    const { step, isCut } = result.snapshot;
+    const at = step === undefined ? "" : `, taken at step ${step}`;
     out.paragraph(
-      `A save was cut short. The output is as the command left it, and --resume takes the last good snapshot${at}.`,
+      `${isCut ? "A save was cut short. " : ""}The output is as the command left it, and --resume takes the last good snapshot${at}.`,
       "yellow",
     );
   }
