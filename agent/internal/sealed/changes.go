@@ -76,8 +76,8 @@ func (f *Folder) list(wish Wish) (*listing, error) {
 }
 
 func (f *Folder) listWork(l *listing, wish Wish) error {
-	known := f.written
-	if known != nil && !wish.Ended && known.withLeftovers == wish.WithLeftovers && time.Now().Before(known.expires) {
+	known, withLeftovers := f.written, l.leftovers != nil
+	if known != nil && !wish.Ended && known.withLeftovers == withLeftovers && time.Now().Before(known.expires) {
 		from, err := l.open(f.work, true, f.filled)
 		if err != nil {
 			return err
@@ -103,7 +103,7 @@ func (f *Folder) listWork(l *listing, wish Wish) error {
 		for _, entry := range l.Skipped {
 			names[entry.Path] = true
 		}
-		f.written = &written{names, began.Add(rescanShare * time.Since(began)), wish.WithLeftovers}
+		f.written = &written{names, began.Add(rescanShare * time.Since(began)), withLeftovers}
 	}
 	return nil
 }
