@@ -21,9 +21,9 @@ import {
 import { openInThread, threadSealer } from "@dekuper/protocol/node";
 import { bytesToHex, zeroHash } from "viem";
 import { freePort } from "../../devnet/market/src/processes.ts";
-import { taskKeyOf } from "../../packages/client/src/account/keys.ts";
 import { download } from "../../packages/client/src/data/download.ts";
-import { sendParts } from "../../packages/client/src/data/send.ts";
+import { sendParts } from "../../packages/client/src/lease/upload/inputs.ts";
+import { taskKeyOf } from "../../packages/client/src/model/keys.ts";
 
 const MIB = 2 ** 20;
 const signal = new AbortController().signal;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { PASSED_OVER_SECONDS } from "../../packages/client/src/order/provider-records.ts";
+import { PASSED_OVER_SECONDS } from "../../packages/client/src/lease/order/provider-records.ts";
 import { askHere } from "../../test/kit/in-process.ts";
 import { MarketFixture } from "./market-fixture.ts";
 

@@ -10,7 +10,7 @@ import { type Draft, taskFileOf } from "../features/draft/draft.ts";
 import { commandOf, fieldOf, withFields, withGpu } from "../features/draft/edit.ts";
 import { EXAMPLES } from "../features/draft/examples.ts";
 import { withInferred } from "../features/draft/inferred.ts";
-import { neededSets } from "../features/order/stored-copies.ts";
+import { neededSets } from "../features/draft/stored-copies.ts";
 import { filesIn, inApp, key, network, picked, salt, token, withFiles } from "./drafts.ts";
 
 const DDP = 'import torch\ntorch.distributed.init_process_group("nccl")\n';

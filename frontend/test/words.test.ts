@@ -4,9 +4,9 @@ import type { RunStatus } from "@dekuper/protocol";
 import { formatCost, formatMoney } from "@dekuper/protocol";
 import { paceWords } from "../features/charts/pace.ts";
 import { gpuGigabytes } from "../features/gpus/models.ts";
-import { runWords } from "../features/run/run-words.ts";
 import { linksOf } from "../features/run/site-links.ts";
 import { labelsOf } from "../features/runs/labels.ts";
+import { runWords } from "../features/watch/run-headline.ts";
 import { endOf } from "../features/watch/run-view.ts";
 import { countWords } from "../features/workers/worker-words.ts";
 

@@ -1,7 +1,5 @@
 /** @internal */
-export { writeBackup } from "./backup/backup.ts";
-/** @internal */
-export { stageBackup } from "./backup/restore.ts";
+
 export type { ClusterCapacity, ClusterDriver, LeaseObservation } from "./cluster/driver.ts";
 export { createKubernetesDriver } from "./cluster/kubernetes-driver.ts";
 export { loadConfig, networkOf, parseConfig } from "./config/load.ts";
@@ -12,9 +10,12 @@ export { checkNode } from "./doctor/node-checks.ts";
 export { checkSettings } from "./doctor/settings-check.ts";
 /** @internal */
 export { USUAL_TARGETS } from "./doctor/targets.ts";
+export type { LeaseStatus, NodeStatus } from "./operations/status.ts";
 export { type OracleHandle, type OracleOptions, runOracle } from "./oracle.ts";
 export { type Earning, readEarnings, readRequests } from "./sales/reports.ts";
 export { type Drain, readDrain, writeDrain } from "./service/drain.ts";
 /** @internal */
 export { nodeAddressOf, statusUrlOf } from "./service/start.ts";
-export type { LeaseStatus, NodeStatus } from "./service/status.ts";
+export { writeBackup } from "./state/backup.ts";
+/** @internal */
+export { stageBackup } from "./state/restore.ts";

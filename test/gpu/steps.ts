@@ -11,7 +11,7 @@ import { terminalProgress } from "../../devnet/market/src/progress.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
 import { type LocalProvider, NetworkState } from "../../devnet/market/src/state.ts";
 import { startNetwork } from "../../devnet/market/src/up.ts";
-import type { NodeStatus } from "../../oracle/src/service/status.ts";
+import type { NodeStatus } from "../../oracle/src/operations/status.ts";
 import { root } from "../lib/run-suite.ts";
 
 export interface GpuTest {

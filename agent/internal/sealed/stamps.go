@@ -9,7 +9,7 @@ import (
 )
 
 // Each entry of a volume's tree has a stamp: the name of the save that changed it last. The consumer merges saves by these stamps:
-// see packages/client/src/volumes/merge.ts.
+// see packages/client/src/data/volumes/merge.ts.
 
 // stamped is an entry of a volume's last tree.
 type stamped struct {

@@ -6,8 +6,8 @@ import type { Address } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import { isAlive } from "../../../cli/src/processes.ts";
 import { writeWhole } from "../../../cli/src/write-whole.ts";
-import { keyOfSignature } from "../../../packages/client/src/account/keys.ts";
 import { signInMessage } from "../../../packages/client/src/account/sign-in.ts";
+import { keyOfSignature } from "../../../packages/client/src/model/keys.ts";
 import { untilReady } from "./processes.ts";
 import type { LocalProvider, NetworkState, StartedNetwork } from "./state.ts";
 

@@ -3,8 +3,8 @@ import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Notice } from "../../ui/notice.tsx";
-import { SignInDialog } from "../key/sign-in-dialog.tsx";
 import { useRotationStep } from "../key/use-rotation-step.ts";
+import { SignInDialog } from "./sign-in-dialog.tsx";
 
 /** Says that the balance ends before a run does, and offers to add what is missing. */
 export function ShortBalance({ shortfall, token }: { shortfall: Shortfall; token: Token }) {

@@ -3,10 +3,10 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Notice } from "../../ui/notice.tsx";
-import { SignInDialog } from "../key/sign-in-dialog.tsx";
 import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { useFunds } from "../market/market-queries.ts";
+import { SignInDialog } from "./sign-in-dialog.tsx";
 
 /** Tells whether the key has the coin to order a run and to stop it. Undefined until that is known. */
 export function useHasGas(): boolean | undefined {

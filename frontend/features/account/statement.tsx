@@ -7,7 +7,7 @@ import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Empty, Skeleton } from "../../ui/page.tsx";
 import { saveAs } from "../../ui/save-as.ts";
 import { useRuns, type useStatement } from "../market/market-queries.ts";
-import { useNodeNames } from "../run/use-provider-names.ts";
+import { useNodeNames } from "../market/use-provider-names.ts";
 import styles from "./account.module.css";
 
 const SHOWN = 100;

@@ -3,10 +3,10 @@ import { skipToken, useQuery } from "@tanstack/react-query";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Notice } from "../../ui/notice.tsx";
-import type { Shown } from "../run/use-spec.ts";
-import { idOf } from "../supervisor/run-states.ts";
 import { useAccess } from "../supervisor/supervision-provider.tsx";
 import { deletionWords } from "../watch/deletion.ts";
+import { idOf } from "../watch/run-states.ts";
+import type { Shown } from "../watch/run-view.ts";
 import { askSites } from "../watch/summaries.ts";
 import { useDownload } from "./use-download.ts";
 

@@ -1,9 +1,9 @@
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { saveStream } from "../../ui/save-stream.ts";
-import type { Shown } from "../run/use-spec.ts";
 import { useAccess } from "../supervisor/supervision-provider.tsx";
-import { useWatch } from "../watch/use-watch.ts";
+import { useWatch } from "../supervisor/use-watch.ts";
+import type { Shown } from "../watch/run-view.ts";
 import { downloadAll, outputOf } from "./transfer.ts";
 
 export const asZip = (name: string, size: number) => (stream: ReadableStream<Uint8Array>) =>

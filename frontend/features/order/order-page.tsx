@@ -12,11 +12,11 @@ import { Title } from "../../ui/title.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { useRuns, useToken } from "../market/market-queries.ts";
 import { recordIdOfOrder } from "../storage/released-records.ts";
-import { idOf, isLeft } from "../supervisor/run-states.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
-import { useRunView, useWatch } from "../watch/use-watch.ts";
+import { useRunView, useWatch } from "../supervisor/use-watch.ts";
+import { orderWords } from "../watch/order-progress.ts";
+import { idOf, isLeft } from "../watch/run-states.ts";
 import styles from "./order.module.css";
-import { orderWords } from "./order-words.ts";
 import { ORDER_PREFIX } from "./place-order.ts";
 
 const STEPS = { waiting: "Waiting", hiring: "Launching", running: "Running" } as const;

@@ -2,7 +2,7 @@ import { type Choice, type Dekuper, type RunOptions, trialsOf } from "@dekuper/c
 import type { Hex } from "viem";
 import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
 import { loadDraft } from "../draft/load.ts";
-import { sealDraft, unsealDraft } from "./sealed-drafts.ts";
+import { sealDraft, unsealDraft } from "../draft/sealed-drafts.ts";
 
 type Submission = Parameters<Dekuper["propose"]>[0];
 

@@ -3,13 +3,13 @@ import type { Hex } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { useMachines } from "../submit/use-draft.ts";
+import { useWatch } from "../supervisor/use-watch.ts";
+import type { RunWords } from "../watch/run-headline.ts";
+import type { Shown } from "../watch/run-view.ts";
 import { failedRank } from "../watch/run-view.ts";
-import { useWatch } from "../watch/use-watch.ts";
 import { remedyFor } from "./remedies.ts";
 import styles from "./run.module.css";
-import type { RunWords } from "./run-words.ts";
 import { useAgain, withCause } from "./use-again.ts";
-import type { Shown } from "./use-spec.ts";
 
 /** Lines of a failed run's log that are shown, and that are searched for the cause. torchrun adds its own report. */
 const LAST_LINES = 8;

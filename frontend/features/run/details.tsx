@@ -7,10 +7,10 @@ import { Facts } from "../../ui/facts.tsx";
 import { Card, Cards } from "../../ui/page.tsx";
 import { isolationNames } from "../gpus/isolation-names.ts";
 import { gigabytes } from "../gpus/models.ts";
-import type { RunView } from "../watch/run-view.ts";
-import { useNote } from "../watch/use-lineage.ts";
+import { useNote } from "../supervisor/use-lineage.ts";
+import type { RunView, Shown } from "../watch/run-view.ts";
 import styles from "./run.module.css";
-import { machineWords, type Shown } from "./use-spec.ts";
+import { machineWords } from "./use-spec.ts";
 
 /** Maximum number of events to show, the newest ones. */
 const MOMENTS = 5;

@@ -1,7 +1,7 @@
 import { goodputOf, goodputWords } from "@dekuper/client";
 import { useNow } from "../../ui/use-now.ts";
+import type { Shown } from "../watch/run-view.ts";
 import styles from "./run.module.css";
-import type { Shown } from "./use-spec.ts";
 
 /** The share of the paid time that made new steps, and where the rest went. */
 export function Goodput({ run, view }: Pick<Shown, "run" | "view">) {

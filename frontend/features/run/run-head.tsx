@@ -13,17 +13,18 @@ import { ShortBalance } from "../account/short-balance.tsx";
 import { Result } from "../files/result.tsx";
 import { gigabytes } from "../gpus/models.ts";
 import { useCommitments } from "../market/market-queries.ts";
+import { useProviderNames } from "../market/use-provider-names.ts";
+import { useNote } from "../supervisor/use-lineage.ts";
+import { useWatch } from "../supervisor/use-watch.ts";
+import { runWords } from "../watch/run-headline.ts";
+import type { Shown } from "../watch/run-view.ts";
 import { idleSeconds } from "../watch/usage.ts";
-import { useNote } from "../watch/use-lineage.ts";
-import { useWatch } from "../watch/use-watch.ts";
 import { Again } from "./again.tsx";
 import { ExtendButton } from "./extend-button.tsx";
 import { Origin } from "./origin.tsx";
 import styles from "./run.module.css";
-import { runWords } from "./run-words.ts";
 import { StopButton } from "./stop-button.tsx";
-import { useProviderNames } from "./use-provider-names.ts";
-import { machineWords, type Shown } from "./use-spec.ts";
+import { machineWords } from "./use-spec.ts";
 
 /** A run's state, machine and money, and what the user can do. */
 export function RunHead({ token, ...shown }: Shown & { token: Token }) {

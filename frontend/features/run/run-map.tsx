@@ -1,10 +1,10 @@
 import type { LeaseAt } from "@dekuper/client";
 import type { RunStatus } from "@dekuper/protocol";
 import { useNow } from "../../ui/use-now.ts";
+import { useProviderNames } from "../market/use-provider-names.ts";
 import { countWords } from "../workers/worker-words.ts";
 import styles from "./run-map.module.css";
 import { linksOf, type RunLink } from "./site-links.ts";
-import { useProviderNames } from "./use-provider-names.ts";
 
 interface RunMapProps {
   /** One for each provider. */

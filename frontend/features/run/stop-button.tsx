@@ -1,9 +1,9 @@
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
-import { idOf } from "../supervisor/run-states.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
-import type { Shown } from "./use-spec.ts";
+import { idOf } from "../watch/run-states.ts";
+import type { Shown } from "../watch/run-view.ts";
 
 /** Asks once, and lets the provider save. After that, or if the provider is silent, one click stops the clock on the chain. */
 export function StopButton({

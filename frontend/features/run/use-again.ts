@@ -7,7 +7,7 @@ import { type Draft, taskFileOf } from "../draft/draft.ts";
 import { withFields } from "../draft/edit.ts";
 import { draftOfSpec } from "../draft/from-spec.ts";
 import { keepOpened } from "../draft/kept-drafts.ts";
-import { draftOf } from "../order/sealed-drafts.ts";
+import { draftOf } from "../draft/sealed-drafts.ts";
 import { usePlaceOrder } from "../order/use-place-order.tsx";
 import type { Access } from "../supervisor/access.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";

@@ -4,14 +4,6 @@ import { skipToken, useQuery } from "@tanstack/react-query";
 import { counted } from "../../ui/count.ts";
 import type { Access } from "../supervisor/access.ts";
 import { useAccess } from "../supervisor/supervision-provider.tsx";
-import type { RunView } from "../watch/run-view.ts";
-
-/** What the parts of a run's page share. */
-export interface Shown {
-  readonly run: RunOverview;
-  readonly view: RunView;
-  readonly spec: TaskSpec | undefined;
-}
 
 const ANSWER_MS = 20_000;
 const AGAIN_MS = 5_000;

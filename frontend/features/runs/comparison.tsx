@@ -4,12 +4,12 @@ import { useEffect, useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { ChartGrid } from "../charts/charts.tsx";
-import { idOf } from "../supervisor/run-states.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
+import { useEarlier } from "../supervisor/use-lineage.ts";
 import type { Entries } from "../watch/entries.ts";
 import { joinedFigures, mainFigure } from "../watch/figures.ts";
 import { summaryOf } from "../watch/lineage.ts";
-import { useEarlier } from "../watch/use-lineage.ts";
+import { idOf } from "../watch/run-states.ts";
 import { labelsOf } from "./labels.ts";
 import styles from "./runs.module.css";
 

@@ -1,8 +1,8 @@
 import { type Dekuper, type RunOverview, wholeStatus } from "@dekuper/client";
 import { releasedReasonOf } from "../storage/released-records.ts";
-import { idOf } from "../supervisor/run-states.ts";
 import { entryOf, keepEntry, showEntry } from "../watch/entries.ts";
 import { noteOf, summaryOf } from "../watch/lineage.ts";
+import { idOf } from "../watch/run-states.ts";
 import { endings, endOf } from "../watch/run-view.ts";
 import { askSites } from "../watch/summaries.ts";
 import { readUsage } from "../watch/usage.ts";

@@ -1,7 +1,7 @@
 /** Which rows the list of runs has, and in which order. */
 import { type RunOverview, rankTrials, type TrialValues, trialWords } from "@dekuper/client";
-import { idOf } from "../supervisor/run-states.ts";
 import type { Entries, Entry } from "../watch/entries.ts";
+import { idOf } from "../watch/run-states.ts";
 
 /** `by`: `start`, `cost`, or `metric NAME`. */
 export interface Order {

@@ -2,8 +2,8 @@ import { useEffect, useState } from "react";
 import { Title } from "../../ui/title.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 import { useRuns } from "../market/market-queries.ts";
-import { isLeft, isOpen } from "../supervisor/run-states.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
+import { isLeft, isOpen } from "../watch/run-states.ts";
 
 /** What the app does on every page for a user who has signed in: it supervises open runs, and puts news into the tab's title. */
 export function Background() {

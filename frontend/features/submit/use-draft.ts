@@ -17,10 +17,10 @@ import {
 } from "../draft/kept-drafts.ts";
 import { draftInLink } from "../draft/link.ts";
 import { reread, withEditsNoted } from "../draft/sources.ts";
+import { deleteUnneededCopies } from "../draft/stored-copies.ts";
 import { useKey } from "../key/key-provider.tsx";
 import { useNodes } from "../market/market-queries.ts";
 import { useNetwork } from "../network/network-provider.tsx";
-import { deleteUnneededCopies } from "../order/stored-copies.ts";
 
 /** What the parts of the form share. */
 export interface Editing {

@@ -3,8 +3,8 @@ import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { allFilesOf, taskFileOf } from "../draft/draft.ts";
 import { loadDraft } from "../draft/load.ts";
+import { draftOf } from "../draft/sealed-drafts.ts";
 import { withSecretsApart } from "../draft/secrets.ts";
-import { draftOf } from "../order/sealed-drafts.ts";
 import type { RunCopies } from "../watch/copies.ts";
 
 type Files = Host["files"];

@@ -16,11 +16,11 @@ import type { Address, Hex } from "viem";
 import { browserLogs } from "../storage/browser-logs.ts";
 import { browserRecords } from "../storage/browser-records.ts";
 import { RunCopies } from "../watch/copies.ts";
+import { idOf } from "../watch/run-states.ts";
 import { RunWatch } from "../watch/run-watch.ts";
 import type { Access } from "./access.ts";
 import { browserFiles } from "./browser-files.ts";
 import { browserLocks } from "./browser-locks.ts";
-import { idOf } from "./run-states.ts";
 import { noteStop, openStops, type Stop, sendStop } from "./stops.ts";
 
 export interface Opening {

@@ -2,9 +2,9 @@
 import { type Dekuper, type RunOverview, readNote } from "@dekuper/client";
 import type { RunNote, Usage } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
-import { idOf } from "../supervisor/run-states.ts";
 import { entryOf, keepEntry, lastOf, showEntry } from "./entries.ts";
 import { type Figures, joinedFigures } from "./figures.ts";
+import { idOf } from "./run-states.ts";
 import { orderKey, readSummary, type Summary, summaries } from "./summaries.ts";
 import { readUsage } from "./usage.ts";
 

@@ -1,5 +1,12 @@
-import { type EndKind, endKindOf, endWords, type Phase, type Skipped } from "@dekuper/client";
-import type { EndReason, ResultStatement, RunStatus } from "@dekuper/protocol";
+import {
+  type EndKind,
+  endKindOf,
+  endWords,
+  type Phase,
+  type RunOverview,
+  type Skipped,
+} from "@dekuper/client";
+import type { EndReason, ResultStatement, RunStatus, TaskSpec } from "@dekuper/protocol";
 import type { Usage } from "@dekuper/protocol/internal";
 import { browserStore } from "../storage/browser-store.ts";
 import type { ListedFile } from "./copies.ts";
@@ -77,3 +84,10 @@ export const UNKNOWN: RunView = { log: new LogBook(), files: [], figures: new Ma
 /** The worker whose log tells why a run has failed. */
 export const failedRank = (status: RunStatus | undefined): number =>
   Math.max(0, status?.workers.indexOf("failed") ?? 0);
+
+/** What the parts of a run's page share. */
+export interface Shown {
+  readonly run: RunOverview;
+  readonly view: RunView;
+  readonly spec: TaskSpec | undefined;
+}

@@ -15,11 +15,8 @@ import {
 import { isDekuperError, type RunStatus } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { pause } from "../../ui/pause.ts";
-import { progressWords } from "../order/order-words.ts";
-import { endingWords } from "../run/run-words.ts";
 import { releasedReasonOf } from "../storage/released-records.ts";
 import type { Access } from "../supervisor/access.ts";
-import { idOf, isOpen } from "../supervisor/run-states.ts";
 import { listingSink, type RunCopies } from "./copies.ts";
 import { mayBeDeleted } from "./deletion.ts";
 import { entryOf, keepEntry, lastOf, showEntry } from "./entries.ts";
@@ -27,6 +24,9 @@ import { figuresIn, mainFigure, withOthers } from "./figures.ts";
 import { withStatus } from "./history.ts";
 import { LogBook } from "./log-book.ts";
 import { showNotification } from "./notification.ts";
+import { progressWords } from "./order-progress.ts";
+import { endingWords } from "./run-headline.ts";
+import { idOf, isOpen } from "./run-states.ts";
 import {
   endings,
   endOf,

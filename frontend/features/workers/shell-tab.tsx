@@ -8,7 +8,7 @@ import { Snippet } from "../../ui/copy.tsx";
 import { describeError } from "../../ui/describe-error.ts";
 import { Empty } from "../../ui/page.tsx";
 import { useLinks } from "../peers/links-provider.tsx";
-import type { Shown } from "../run/use-spec.ts";
+import type { Shown } from "../watch/run-view.ts";
 import styles from "./log.module.css";
 import { WorkerSelect } from "./worker-select.tsx";
 

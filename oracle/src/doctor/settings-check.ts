@@ -19,9 +19,9 @@ import { journal } from "../journal/schema.ts";
 import { offerOf } from "../market/offer.ts";
 import { requireFormerOwner } from "../market/presence.ts";
 import { readCertificate } from "../peer/reach/tls-certificate.ts";
-import { databasesIn } from "../service/databases.ts";
 import { nodeAddressOf } from "../service/start.ts";
-import { requireDeployment } from "../service/state-folder.ts";
+import { databasesIn } from "../state/databases.ts";
+import { requireDeployment } from "../state/state-folder.ts";
 import { isFree, tcpPlacesOf } from "./node-checks.ts";
 
 /**

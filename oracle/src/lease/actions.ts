@@ -15,11 +15,11 @@ import type { LeaseRecord, LeaseSecrets, RestartCause, StopCause } from "../jour
 import { isRestart, REFUSED_SECONDS } from "../plan/lease.ts";
 import type { LeaseAction } from "../plan/plan.ts";
 import { extensionOf, lastSeconds } from "../plan/run.ts";
+import type { SilenceLimit } from "../progress/silence.ts";
 import { printable } from "../service/log.ts";
 import type { LeaseActionDeps } from "./action-deps.ts";
 import { placesOf } from "./places.ts";
 import { sealResult } from "./seal.ts";
-import type { SilenceLimit } from "./silence.ts";
 
 /** What an action works on. */
 export interface LeaseContext {

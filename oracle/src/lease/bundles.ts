@@ -17,16 +17,16 @@ import {
   type StoredTree,
 } from "../journal/leases.ts";
 import { bundlesOf, currentOf } from "../journal/snapshots.ts";
+import type { CopyProgress } from "../progress/copy-progress.ts";
+import type { SilenceLimit } from "../progress/silence.ts";
 import type { OracleLog } from "../service/log.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import { givenTo, heldBy, savedAs } from "../store/pins.ts";
 import type { Pin } from "../store/store-process.ts";
-import type { CopyProgress } from "./copy-progress.ts";
 import type { Frozen } from "./freezing.ts";
 import { keepGiven } from "./given-save.ts";
 import { keyOf } from "./material.ts";
 import type { Places } from "./places.ts";
-import type { SilenceLimit } from "./silence.ts";
 
 export const FOLDERS = ["checkpoint", "output"] as const;
 export type Folder = (typeof FOLDERS)[number];

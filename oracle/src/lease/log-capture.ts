@@ -1,8 +1,8 @@
 import { isAbsent, isDekuperError, type LeaseRef } from "@dekuper/protocol";
 import { leaseName } from "../chain/leases.ts";
 import type { ClusterDriver, WorkerObservation } from "../cluster/driver.ts";
+import { SilenceLimit } from "../progress/silence.ts";
 import type { LogId, LogStore } from "../store/log-store.ts";
-import { SilenceLimit } from "./silence.ts";
 
 /** Maximum silence of the cluster while it sends the rest of an ended command's log, in milliseconds. */
 const SILENT_MS = 30_000;

@@ -2,13 +2,13 @@ import type { Envelope } from "@dekuper/protocol";
 import { zeroHash } from "viem";
 import type { LeaseObservation } from "../cluster/driver.ts";
 import type { EndedRun, LeaseRecord } from "../journal/leases.ts";
+import type { SilenceLimit } from "../progress/silence.ts";
 import { sealDelivery } from "../result/delivery.ts";
 import { signResult } from "../result/statement.ts";
 import { deliveryOf } from "../store/pins.ts";
 import type { LeaseActionDeps } from "./action-deps.ts";
 import { keyOf } from "./material.ts";
 import { placesOf } from "./places.ts";
-import type { SilenceLimit } from "./silence.ts";
 import { workerStatesOf } from "./worker-states.ts";
 
 /** Exit code after SIGTERM. */

@@ -3,12 +3,12 @@ import { leaseName } from "../chain/leases.ts";
 import type { LeaseObservation } from "../cluster/driver.ts";
 import type { LeaseRecord, SnapshotKind, StoredBundle, StoredSnapshot } from "../journal/leases.ts";
 import { currentOf, isSame } from "../journal/snapshots.ts";
+import { SilenceLimit } from "../progress/silence.ts";
 import type { Health } from "../service/health.ts";
 import { errorFields } from "../service/log.ts";
 import { type BundleDeps, Bundles, FOLDERS } from "./bundles.ts";
 import { Freezing, type FreezingDeps, type Frozen } from "./freezing.ts";
 import type { Places } from "./places.ts";
-import { SilenceLimit } from "./silence.ts";
 
 export type SnapshotDeps = BundleDeps &
   FreezingDeps & {

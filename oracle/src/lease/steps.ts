@@ -7,12 +7,14 @@ import { type ChainLease, leaseName } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { TransactionQueue } from "../chain/transactions.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
-import type { Links } from "../links/links.ts";
+import type { Links } from "../mesh/links.ts";
 import type { LeaseFacts } from "../plan/facts.ts";
 import { bytesAtStart, planLease } from "../plan/lease.ts";
 import { isClaimDue, moneyOf } from "../plan/money.ts";
 import type { LeaseAction, Plan } from "../plan/plan.ts";
 import type { AttemptTimes } from "../progress/attempt-times.ts";
+import type { CopyProgress } from "../progress/copy-progress.ts";
+import { SilenceLimit } from "../progress/silence.ts";
 import type { UsageMeter } from "../progress/usage-meter.ts";
 import type { Ledger } from "../sales/ledger.ts";
 import type { Health } from "../service/health.ts";
@@ -22,11 +24,9 @@ import type { LeaseVolumes } from "../volumes/lease-volumes.ts";
 import type { LeaseActions } from "./actions.ts";
 import type { ChainView } from "./chain-view.ts";
 import type { ClusterView } from "./cluster-view.ts";
-import type { CopyProgress } from "./copy-progress.ts";
 import type { IdleWatch } from "./idle-watch.ts";
 import type { LogCapture } from "./log-capture.ts";
 import { placesOf } from "./places.ts";
-import { SilenceLimit } from "./silence.ts";
 import type { Snapshots } from "./snapshots.ts";
 
 export interface LeaseStepsDeps {

@@ -11,8 +11,8 @@ import { leaseName } from "../chain/leases.ts";
 import type { ClusterDriver, KeyedTree, Snapshot, SnapshotWish, VolumeOrder } from "../cluster/driver.ts";
 import type { OracleConfig } from "../config/schema.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
-import type { CopyProgress } from "../lease/copy-progress.ts";
-import { SilenceLimit } from "../lease/silence.ts";
+import type { CopyProgress } from "../progress/copy-progress.ts";
+import { SilenceLimit } from "../progress/silence.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import {

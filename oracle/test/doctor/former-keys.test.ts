@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { type Address, zeroAddress } from "viem";
 import { renderNamespace } from "../../src/cluster/objects/fences.ts";
 import { type FormerKeySources, findFormerKeys } from "../../src/doctor/former-keys.ts";
-import { FormerKeyWatch } from "../../src/service/former-key-watch.ts";
+import { FormerKeyWatch } from "../../src/operations/former-key-watch.ts";
 import { address, bytes32 } from "../journal/builders.ts";
 
 const NOW = Date.parse("2026-01-01T00:00:00Z");

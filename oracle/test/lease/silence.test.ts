@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { SilenceLimit } from "../../src/lease/silence.ts";
+import { SilenceLimit } from "../../src/progress/silence.ts";
 
 describe("a limit on silence", () => {
   it("lets work continue while it makes progress, and aborts it otherwise", (t) => {

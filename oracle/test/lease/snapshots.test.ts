@@ -4,8 +4,8 @@ import { DekuperError, type Digest, openBundle, sealBundle, TaskKey } from "@dek
 import { hexToBytes } from "viem";
 import type { ClusterDriver, Moment } from "../../src/cluster/driver.ts";
 import { LeaseJournal, type LeaseSecrets } from "../../src/journal/leases.ts";
-import { SilenceLimit } from "../../src/lease/silence.ts";
 import { OVERDUE_MS, Snapshots } from "../../src/lease/snapshots.ts";
+import { SilenceLimit } from "../../src/progress/silence.ts";
 import { readableBy, savedAs, uploadsOf } from "../../src/store/pins.ts";
 import { aLease, bytes32 } from "../journal/builders.ts";
 import { openDatabase } from "../journal/crash.ts";

@@ -24,7 +24,7 @@ import {
 } from "@dekuper/protocol";
 import { tcp } from "@libp2p/tcp";
 import { type Address, bytesToHex, type Hex } from "viem";
-import { sendTask } from "../../../packages/client/src/data/send.ts";
+import { sendTask } from "../../../packages/client/src/lease/upload/inputs.ts";
 import type { TestAccount } from "../../../packages/client/test/chain.ts";
 import { chain } from "./chain.ts";
 

@@ -12,8 +12,8 @@ import { checkLockedMemory } from "../../src/doctor/confinement.ts";
 import type { GpuFindings } from "../../src/doctor/gpu-probe.ts";
 import { parseFacts, tries } from "../../src/doctor/look-around.ts";
 import { failed, passed, warned } from "../../src/doctor/report.ts";
+import { GpuTests } from "../../src/operations/gpu-tests.ts";
 import { planOffer } from "../../src/plan/quote.ts";
-import { GpuTests } from "../../src/service/gpu-tests.ts";
 import { aTaskSpec, tiny } from "../task-spec.ts";
 
 const rates = { gpuHour: 100n, vCpuHour: 1n, gpus: { V100: 10n } };

@@ -1,5 +1,5 @@
 /** A process that takes the state folder in its argument, says so, and keeps it until it is killed. */
-import { openStateFolder } from "../../src/service/state-folder.ts";
+import { openStateFolder } from "../../src/state/state-folder.ts";
 
 try {
   const { instanceId } = openStateFolder(process.argv[2] ?? "");

@@ -10,8 +10,8 @@ import { createKubernetesDriver } from "../../src/cluster/kubernetes-driver.ts";
 import type { ClusterTest } from "../../src/doctor/doctor.ts";
 import type { GpuFindings } from "../../src/doctor/gpu-probe.ts";
 import { failed, passed } from "../../src/doctor/report.ts";
+import { SelfTest } from "../../src/operations/self-test.ts";
 import { Health } from "../../src/service/health.ts";
-import { SelfTest } from "../../src/service/self-test.ts";
 
 const fine: ClusterTest = { failure: undefined, withoutUserNamespaces: undefined };
 const withoutGpus = {

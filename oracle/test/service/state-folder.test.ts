@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { after, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { openStateFolder } from "../../src/service/state-folder.ts";
+import { openStateFolder } from "../../src/state/state-folder.ts";
 
 const program = fileURLToPath(new URL("./hold-state-folder.ts", import.meta.url));
 const children: ChildProcess[] = [];

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { LeaseJournal } from "../../src/journal/leases.ts";
+import { keepUp, tidy } from "../../src/operations/upkeep.ts";
 import { Lifetime } from "../../src/service/lifetime.ts";
-import { keepUp, tidy } from "../../src/service/upkeep.ts";
 import { deliveryOf, savedAs, uploadsOf } from "../../src/store/pins.ts";
 import { aLease, aResult, bytes32 } from "../journal/builders.ts";
 import { openDatabase } from "../journal/crash.ts";

@@ -6,7 +6,7 @@ import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { Parts } from "../../src/cluster/driver.ts";
 import { Database } from "../../src/journal/database.ts";
 import type { LeaseRecord } from "../../src/journal/leases.ts";
-import { SilenceLimit } from "../../src/lease/silence.ts";
+import { SilenceLimit } from "../../src/progress/silence.ts";
 import { treesOfVolume, uploadsOf } from "../../src/store/pins.ts";
 import { LeaseVolumes } from "../../src/volumes/lease-volumes.ts";
 import { VolumeService } from "../../src/volumes/volume-service.ts";

@@ -11,7 +11,7 @@ import {
   sealEntry,
 } from "../src/account/allowance-keys.ts";
 import { findIn, type RunSummary, spendingCsv, spendingKeyOf, spendingOf } from "../src/index.ts";
-import { type Ordered, overviewsOf } from "../src/supervisor/overview.ts";
+import { type Ordered, overviewsOf } from "../src/run/overview.ts";
 
 const parent = spendingKeyOf(`0x${"11".repeat(32)}`);
 const market = { chainId: 8453, taskRegistry: `0x${"22".repeat(20)}` } as unknown as Deployment;

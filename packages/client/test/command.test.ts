@@ -6,8 +6,8 @@ import { delimiter, join } from "node:path";
 import { describe, it } from "node:test";
 import { unless } from "../../../test/lib/needs.ts";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { scriptStarter } from "../src/command/interpreter.ts";
-import { needsBash } from "../src/command/needs-bash.ts";
+import { scriptStarter } from "../src/task/command/interpreter.ts";
+import { needsBash } from "../src/task/command/needs-bash.ts";
 import { prepared } from "./prepared.ts";
 
 const pathOf = (program: string): string | undefined =>

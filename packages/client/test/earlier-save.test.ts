@@ -8,10 +8,10 @@ import type { AttemptTime, BundleInfo, RunStatus } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { copyCheckpoint } from "../src/data/checkpoint.ts";
+import { withSuccessor } from "../src/lease/order/successor.ts";
+import { type HiredLease, withProgress } from "../src/model/run.ts";
+import { setbackOf } from "../src/model/steps.ts";
 import { checkpointsAt } from "../src/node/checkpoint-folder.ts";
-import { withSuccessor } from "../src/order/successor.ts";
-import { type HiredLease, withProgress } from "../src/runs/run.ts";
-import { setbackOf } from "../src/runs/steps.ts";
 import { address, aRun, aSpec } from "./builders.ts";
 import { away, key, linksOf, marketOf, outputOf, outputs, over, running, watch } from "./watch-builders.ts";
 

@@ -1,6 +1,6 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { FileRoutes } from "../src/peer/file-routes.ts";
+import { FileRoutes } from "../src/transport/file-routes.ts";
 import { address } from "./builders.ts";
 
 /** A node behind a relay with this allowance. `works` tells which tries of WebRTC succeed, counted from 1. */

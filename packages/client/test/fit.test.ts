@@ -22,9 +22,9 @@ import {
   type TaskSpec,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { PLAIN_SIZE } from "../src/task/defaults.ts";
+import { PLAIN_SIZE } from "../src/model/default-resources.ts";
+import { sizedSpec, withRoomFor } from "../src/model/sizing.ts";
 import { cudaInConfig, cudaOfImage } from "../src/task/image-cuda.ts";
-import { sizedSpec, withRoomFor } from "../src/task/sizing.ts";
 import { address, aNetwork, aRun } from "./builders.ts";
 import { anOffer } from "./operator.ts";
 

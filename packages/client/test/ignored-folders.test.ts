@@ -5,11 +5,11 @@ import { before, describe, it } from "node:test";
 import { parseTaskFile, type SourceFolder } from "@dekuper/protocol";
 import { zeroHash } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { MOST_EMPTY } from "../src/inputs/empty-folders.ts";
-import { choosePicked, layOutPicked } from "../src/inputs/picked.ts";
 import { folderSink } from "../src/node/folder-sink.ts";
 import { resultFiles } from "../src/node/result-files.ts";
 import { requireDistinct } from "../src/task/checks.ts";
+import { MOST_EMPTY } from "../src/task/inputs/empty-folders.ts";
+import { choosePicked, layOutPicked } from "../src/task/inputs/picked.ts";
 import { newHome, Project, pathsOf } from "./project-folder.ts";
 
 const foldersOf = ({ folders = [] }: SourceFolder): string[] => folders.map(({ path }) => path).sort();

@@ -5,10 +5,10 @@ import { describe, it } from "node:test";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { bytesFile } from "../src/data/sources.ts";
 import { projectFiles } from "../src/node/project-files.ts";
-import { excludedPathWarnings } from "../src/project/excluded-paths.ts";
-import { listedFiles } from "../src/project/files.ts";
-import { inferTask, type TaskRequest } from "../src/project/infer-task.ts";
-import { sourcesFrom } from "../src/project/sources.ts";
+import { sourcesFrom } from "../src/task/command/script-search.ts";
+import { listedFiles } from "../src/task/inputs/project-files.ts";
+import { excludedPathWarnings } from "../src/task/project/excluded-paths.ts";
+import { inferTask, type TaskRequest } from "../src/task/project/infer-task.ts";
 
 const picked = (texts: Record<string, string>) =>
   listedFiles(

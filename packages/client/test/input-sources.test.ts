@@ -7,7 +7,7 @@ import { envelopeOf, inputLinksSchema, linkTo, remoteInputsSchema } from "@dekup
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { type LinkingStore, pinBucketInput } from "../src/node/bucket/inputs.ts";
 import { inputSources } from "../src/node/sources/table.ts";
-import type { InputSource } from "../src/sources/source.ts";
+import type { InputSource } from "../src/task/sources/source.ts";
 import { aNetwork } from "./builders.ts";
 
 const signature = "5e".repeat(32);

@@ -18,9 +18,9 @@ import {
 } from "@dekuper/protocol";
 import { toHex, zeroHash } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { taskKeyOf } from "../src/account/keys.ts";
 import { checkpointBytesOf, leaseDataOf } from "../src/data/restore.ts";
 import { openTree } from "../src/data/saved-tree.ts";
+import { taskKeyOf } from "../src/model/keys.ts";
 import { copyInputs, readInputsCopy } from "../src/node/inputs-copy.ts";
 import { partMemo } from "../src/node/part-memo.ts";
 import { aNetwork } from "./builders.ts";

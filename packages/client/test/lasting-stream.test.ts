@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { DekuperError, sessionFrame, sessionStreams, WorkerSession } from "@dekuper/protocol";
-import { LastingStream } from "../src/peer/lasting-stream.ts";
+import { LastingStream } from "../src/transport/lasting-stream.ts";
 
 const HEAD = 5;
 

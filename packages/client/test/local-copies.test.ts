@@ -7,7 +7,7 @@ import { connect, type LocalCopy, runFolder } from "@dekuper/client/node";
 import type { Hex } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { copyCheckpoint } from "../src/data/checkpoint.ts";
-import { dropAtEnd, dropResumed } from "../src/supervisor/superseded.ts";
+import { dropAtEnd, dropResumed } from "../src/run/superseded.ts";
 import { address, aNetwork, aRun, aSpec } from "./builders.ts";
 import { key, outputOf, outputs } from "./watch-builders.ts";
 

@@ -9,25 +9,25 @@ import { type Hex, stringToBytes } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import type { ResultSink } from "../src/data/sink.ts";
 import { bytesFile } from "../src/data/sources.ts";
+import { leaseKey } from "../src/model/run.ts";
 import { checkpointsAt } from "../src/node/checkpoint-folder.ts";
 import { withinRoom } from "../src/node/controller.ts";
 import { folderSink } from "../src/node/folder-sink.ts";
 import { checkpointsFolder } from "../src/node/host/copy-folders.ts";
 import { holdCopies, takeHeldCopies } from "../src/node/host/held-copies.ts";
 import { readOutputCopy } from "../src/node/output-copy.ts";
-import { leaseKey } from "../src/runs/run.ts";
-import { filesOf, PLACES } from "../src/supervisor/managed/brief.ts";
+import { filesOf, PLACES } from "../src/run/managed/brief.ts";
 import {
   controllerTime,
   proposeManaged,
   requireDistinctLabels,
   requireManageable,
   trustedNodes,
-} from "../src/supervisor/managed/proposal.ts";
-import { decodeReport, encodeReport, withReport } from "../src/supervisor/managed/report.ts";
-import { overviewOf } from "../src/supervisor/overview.ts";
-import { planRun, planWish } from "../src/supervisor/plan.ts";
-import { newRecord, type RunRecord, type Wish } from "../src/supervisor/record.ts";
+} from "../src/run/managed/proposal.ts";
+import { decodeReport, encodeReport, withReport } from "../src/run/managed/report.ts";
+import { overviewOf } from "../src/run/overview.ts";
+import { planRun, planWish } from "../src/run/plan.ts";
+import { newRecord, type RunRecord, type Wish } from "../src/run/record.ts";
 import { type PreparedTask, sealedWork } from "../src/task/task.ts";
 import { address, aNetwork, aRun, aSpec, busybox } from "./builders.ts";
 

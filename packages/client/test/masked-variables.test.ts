@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { MAX_SECRETS } from "@dekuper/protocol";
-import { isSecret } from "../src/env/is-secret.ts";
+import { isSecret } from "../src/task/env/is-secret.ts";
 import { kindsOf, prepared, withEnvFile } from "./prepared.ts";
 
 const variables = (lines: string): [string, string][] =>

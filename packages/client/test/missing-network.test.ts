@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sourcesOf } from "../src/command/sources.ts";
-import { missingNetworkOf, type Searched } from "../src/task/missing-network.ts";
-import { possibleNetworkIn } from "../src/task/possible-network.ts";
+import { missingNetworkOf, type Searched } from "../src/task/command/missing-network.ts";
+import { possibleNetworkIn } from "../src/task/command/possible-network.ts";
+import { sourcesOf } from "../src/task/command/sources.ts";
 import { folderOf } from "./bundle-builder.ts";
 
 type Files = Record<string, string>;

@@ -1,6 +1,6 @@
 import { deepEqual } from "node:assert/strict";
 import { it } from "node:test";
-import { MAX_LINKED_ENTRIES } from "../src/inputs/layout.ts";
+import { MAX_LINKED_ENTRIES } from "../src/task/inputs/layout.ts";
 import { newHome, Project } from "./project-folder.ts";
 
 process.umask(0o022);

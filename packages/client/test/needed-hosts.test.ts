@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { FoundOffer } from "../src/order/offer.ts";
-import { ranked } from "../src/order/ranking.ts";
+import { ranked } from "../src/lease/order/ranking.ts";
+import type { FoundOffer } from "../src/model/offer.ts";
 import { neededHosts, unreachableWarning, usedIndexesOf } from "../src/task/needed-hosts.ts";
 import { folderOf } from "./bundle-builder.ts";
 

@@ -4,9 +4,9 @@ import { newRecord, newSpendingKey, readNote } from "@dekuper/client";
 import { encodeAnswer, MAX_HEADER_BYTES, type TaskSpec } from "@dekuper/protocol";
 import { type Hex, toHex } from "viem";
 import { spec as plain } from "../../protocol/test/builders.ts";
-import type { Account } from "../src/supervisor/account.ts";
-import { sealNote } from "../src/supervisor/note.ts";
-import { concealRecord } from "../src/supervisor/secrets.ts";
+import type { Account } from "../src/run/account.ts";
+import { sealNote } from "../src/run/note.ts";
+import { concealRecord } from "../src/run/secrets.ts";
 
 const key = newSpendingKey();
 const order = (number: number): Hex => toHex(number, { size: 32 });

@@ -18,7 +18,7 @@ import { noise } from "@libp2p/noise";
 import { tcp } from "@libp2p/tcp";
 import { yamux } from "@libp2p/yamux";
 import { createLibp2p } from "libp2p";
-import { prepareNode } from "../src/order/prepare.ts";
+import { prepareNode } from "../src/lease/order/prepare.ts";
 import { aNetwork, aSpec } from "./builders.ts";
 
 const network = aNetwork();

@@ -1,10 +1,10 @@
 /** Small projects, and what the SDK installs for them. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { needsBash } from "../src/command/needs-bash.ts";
-import { listedFiles } from "../src/project/files.ts";
-import { installationOf, type PackageSearch } from "../src/project/packages/installation.ts";
-import { unusedPackageFilesOf } from "../src/project/packages/unused-files.ts";
+import { needsBash } from "../src/task/command/needs-bash.ts";
+import { listedFiles } from "../src/task/inputs/project-files.ts";
+import { installationOf, type PackageSearch } from "../src/task/project/packages/installation.ts";
+import { unusedPackageFilesOf } from "../src/task/project/packages/unused-files.ts";
 
 export type Files = Readonly<Record<string, string | Uint8Array>>;
 

@@ -5,8 +5,8 @@ import { unless } from "../../../test/lib/needs.ts";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { indexHostsOf } from "../src/node/package-index.ts";
 import { projectFiles } from "../src/node/project-files.ts";
-import { inferTask } from "../src/project/infer-task.ts";
-import type { PackageSearch } from "../src/project/packages/installation.ts";
+import { inferTask } from "../src/task/project/infer-task.ts";
+import type { PackageSearch } from "../src/task/project/packages/installation.ts";
 import {
   BUILT,
   CONDA,

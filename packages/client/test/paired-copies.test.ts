@@ -4,8 +4,8 @@ import { memorySink } from "@dekuper/client";
 import { checkpointFolder } from "@dekuper/client/node";
 import { DekuperError, type Digest, type RunStatus } from "@dekuper/protocol";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import type { Links } from "../src/peer/links.ts";
-import { Copies } from "../src/watch/copies.ts";
+import { Copies } from "../src/lease/watch/copies.ts";
+import type { Links } from "../src/transport/links.ts";
 import { aRun } from "./builders.ts";
 import { key, outputOf, outputs } from "./watch-builders.ts";
 

@@ -2,7 +2,7 @@ import { deepEqual, equal, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { DekuperError } from "@dekuper/protocol";
 import { zeroHash } from "viem";
-import { prepareNode } from "../src/order/prepare.ts";
+import { prepareNode } from "../src/lease/order/prepare.ts";
 import { address, aSpec } from "./builders.ts";
 
 /** Prepares a node with these links. */

@@ -4,10 +4,10 @@ import { mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
+import type { VolumeName } from "../src/model/volume-keys.ts";
 import { originOf } from "../src/node/connect.ts";
 import { chooseProject, projectNameOf } from "../src/node/project-name.ts";
-import type { RunRecord } from "../src/supervisor/record.ts";
-import type { VolumeName } from "../src/volumes/keys.ts";
+import type { RunRecord } from "../src/run/record.ts";
 import { newHome } from "./project-folder.ts";
 
 const git = (folder: string, ...args: string[]): void =>

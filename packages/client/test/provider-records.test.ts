@@ -1,7 +1,7 @@
 import { deepEqual } from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { RunSummary } from "@dekuper/client";
-import { providerRecordsOf } from "../src/order/provider-records.ts";
+import { providerRecordsOf } from "../src/lease/order/provider-records.ts";
 import { address } from "./builders.ts";
 
 const node = address(1);

@@ -34,9 +34,9 @@ import {
 } from "@dekuper/protocol";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { leaseDataOf } from "../src/data/restore.ts";
-import { sendParts } from "../src/data/send.ts";
-import { withSuccessor } from "../src/order/successor.ts";
-import { inputDigestsOf } from "../src/resume/changed-inputs.ts";
+import { withSuccessor } from "../src/lease/order/successor.ts";
+import { inputDigestsOf } from "../src/lease/resume/changed-inputs.ts";
+import { sendParts } from "../src/lease/upload/inputs.ts";
 import { address, aNetwork, aRun, aSpec } from "./builders.ts";
 
 type Texts = Readonly<Record<string, string>>;

@@ -2,7 +2,7 @@ import { deepEqual, match } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { taskOfTrial } from "@dekuper/client";
 import { parseTaskFile } from "@dekuper/protocol";
-import { slipsIn } from "../src/command/slips.ts";
+import { slipsIn } from "../src/task/project/mistakes.ts";
 import { folderOf } from "./bundle-builder.ts";
 
 async function slips(fields: object, files: Record<string, string> = {}, values = {}): Promise<string[]> {

@@ -11,10 +11,10 @@ import {
 import { zeroAddress, zeroHash } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { withRestore } from "../src/data/restore.ts";
-import { sendTask } from "../src/data/send.ts";
-import { layOutPicked } from "../src/inputs/picked.ts";
+import { sendTask } from "../src/lease/upload/inputs.ts";
 import { factsOf, readInputs } from "../src/node/inputs.ts";
 import { copyInputs, readInputsCopy } from "../src/node/inputs-copy.ts";
+import { layOutPicked } from "../src/task/inputs/picked.ts";
 import { aNetwork } from "./builders.ts";
 import { newHome, Project } from "./project-folder.ts";
 

@@ -23,7 +23,7 @@ import {
   type TreePart,
 } from "@dekuper/protocol";
 import { stringToBytes, zeroHash } from "viem";
-import { sendTask } from "../src/data/send.ts";
+import { sendTask } from "../src/lease/upload/inputs.ts";
 import { address, aNetwork, busybox } from "./builders.ts";
 import { folderOf } from "./bundle-builder.ts";
 

@@ -5,8 +5,8 @@ import { relative } from "node:path";
 import { describe, it } from "node:test";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { projectFiles } from "../src/node/project-files.ts";
-import { inferTask } from "../src/project/infer-task.ts";
-import { typedPathsOf } from "../src/project/typed-paths.ts";
+import { inferTask } from "../src/task/project/infer-task.ts";
+import { typedPathsOf } from "../src/task/project/typed-paths.ts";
 
 const OVERRIDES = [
   "~callbacks.stop",

@@ -2,9 +2,9 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { fittedLineage, type TreeFile } from "@dekuper/protocol";
 import { pad } from "viem";
-import { conflictName, conflictsIn, conflictWords } from "../src/volumes/conflicts.ts";
-import type { Replica, Save } from "../src/volumes/history.ts";
-import { Merge } from "../src/volumes/merge.ts";
+import { conflictName, conflictsIn, conflictWords } from "../src/data/volumes/conflicts.ts";
+import type { Replica, Save } from "../src/data/volumes/history.ts";
+import { Merge } from "../src/data/volumes/merge.ts";
 import { type Files, indexWith, VolumeWorld, type WorldRun } from "./volume-world.ts";
 
 const copyOf = (path: string, { taskId }: WorldRun) => `${path}.conflict-${taskId.slice(0, 10)}`;

@@ -1,8 +1,8 @@
 /** Nodes and runs of one volume in memory. They save as agent and daemon do; the client's rules are the real ones. */
 import { type KeptSave, newestSaves, stampOf, type TreeFile, type TreeIndex } from "@dekuper/protocol";
 import { type Hex, pad, sha256, toHex } from "viem";
-import { type History, historyOf, type Replica, releasedReplica } from "../src/volumes/history.ts";
-import { Merge } from "../src/volumes/merge.ts";
+import { type History, historyOf, type Replica, releasedReplica } from "../src/data/volumes/history.ts";
+import { Merge } from "../src/data/volumes/merge.ts";
 import { address } from "./builders.ts";
 
 export type Files = Record<string, string>;

@@ -2,7 +2,7 @@ import type { Deployment } from "@dekuper/protocol";
 import { hkdf } from "@noble/hashes/hkdf.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToBigInt, hexToBytes, numberToBytes } from "viem";
-import { type SpendingKey, spendingKeyOf } from "./keys.ts";
+import { type SpendingKey, spendingKeyOf } from "../model/keys.ts";
 
 /** Size of a secret, and of an entry in a list on the chain. */
 export const WORD_BYTES = 32;

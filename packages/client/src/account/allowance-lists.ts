@@ -8,7 +8,7 @@ import { failedTo } from "../chain/errors.ts";
 import type { Market } from "../chain/market.ts";
 import { signPermitAs } from "../chain/permit.ts";
 import { type Sender, send } from "../chain/send.ts";
-import type { SpendingKey } from "./keys.ts";
+import type { SpendingKey } from "../model/keys.ts";
 
 export type Chain = Pick<Market, "publicClient" | "network" | "wallet">;
 

@@ -7,9 +7,9 @@ import type { LogStore } from "../chain/kept-logs.ts";
 import type { Market } from "../chain/market.ts";
 import { costSoFarOf, isOver, lockedIn, type RunSummary } from "../chain/runs.ts";
 import { readRunsOfAll } from "../chain/task-book.ts";
+import type { SpendingKey } from "../model/keys.ts";
 import { allowanceKeyOf, closerOf, listKeyOf, openEntry, type Root } from "./allowance-keys.ts";
 import { entryCall, lengthOf, senderOf, tokenOf } from "./allowance-lists.ts";
-import type { SpendingKey } from "./keys.ts";
 
 /** A key with a balance of its own, which follows from its parent's key. Amounts in token base units. */
 export interface Allowance {

@@ -1,15 +1,15 @@
 import { DekuperError, isDekuperError, MIN_SECONDS } from "@dekuper/protocol";
 import type { Address } from "viem";
+import { readCommitments } from "../chain/balance.ts";
 import { chainError } from "../chain/errors.ts";
 import type { Market } from "../chain/market.ts";
 import { chainOf } from "../chain/network-client.ts";
 import { mined, requireWallet } from "../chain/send.ts";
+import type { SpendingKey } from "../model/keys.ts";
+import { addressOf, type Signer } from "../transport/signer.ts";
 import { closerOf } from "./allowance-keys.ts";
 import { append, lengthOf, senderOf } from "./allowance-lists.ts";
-import { readCommitments } from "./balance.ts";
-import type { SpendingKey } from "./keys.ts";
 import { type MovedBalance, moveBalance } from "./move-balance.ts";
-import { addressOf, type Signer } from "./signer.ts";
 
 /** Closes an allowance for ever, unless it is closed. `payer` pays the gas. */
 export async function markClosed(payer: Market, allowance: SpendingKey): Promise<void> {

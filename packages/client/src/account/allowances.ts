@@ -5,13 +5,13 @@ import { failedTo } from "../chain/errors.ts";
 import type { LogStore } from "../chain/kept-logs.ts";
 import { isOver, lockedIn } from "../chain/runs.ts";
 import { send } from "../chain/send.ts";
-import { stopRun } from "../watch/stop.ts";
+import { stopRun } from "../lease/order/stop.ts";
+import type { SpendingKey } from "../model/keys.ts";
+import { addressOf, payInto, type Signer } from "../transport/signer.ts";
 import { closerOf, listKeyOf, openEntry, type Root, rootOf, sealEntry } from "./allowance-keys.ts";
 import { append, lengthOf, readList, senderOf, tokenOf } from "./allowance-lists.ts";
 import { ALLOWANCE_NAME, type Allowance, AllowanceReader } from "./allowance-reader.ts";
 import { markClosed, returnAllowance } from "./allowance-return.ts";
-import type { SpendingKey } from "./keys.ts";
-import { addressOf, payInto, type Signer } from "./signer.ts";
 
 /** A holder may order again with the money that a stop frees. Each round can cost the parent coin, so there are only so many. */
 const CLOSING_ROUNDS = 3;

@@ -1,6 +1,6 @@
 import { DekuperError, newerThanThis } from "@dekuper/protocol";
 import { bytesToHex, type Hex, isAddressEqual } from "viem";
-import { type SpendingKey, spendingKeyOf } from "./keys.ts";
+import { type SpendingKey, spendingKeyOf } from "../model/keys.ts";
 
 /** Encodes a spending key as a text file, which both the app and the command can read. */
 export function writeKeyFile(key: SpendingKey): string {

@@ -3,7 +3,7 @@ import { DekuperError, type Deployment, demoDollarAbi, domainOf, paymentEscrowAb
 import { type Address, hashTypedData } from "viem";
 import { getBalance, getTransactionCount, readContract } from "viem/actions";
 import type { MarketWallet } from "../chain/network-client.ts";
-import type { SpendingKey } from "./keys.ts";
+import type { SpendingKey } from "../model/keys.ts";
 import { checkedKeyOf, isKeyOfEmptySignature, type SignatureKey } from "./signature-key.ts";
 
 /**

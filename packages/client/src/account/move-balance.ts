@@ -1,7 +1,7 @@
 import type { Address } from "viem";
+import { neededBy, readCommitments } from "../chain/balance.ts";
 import type { Market } from "../chain/market.ts";
 import { requireWallet } from "../chain/send.ts";
-import { neededBy, readCommitments } from "./balance.ts";
 
 /** What has moved to another account. `amount` and `kept` in token base units, `coin` in wei. */
 export interface MovedBalance {

@@ -3,7 +3,7 @@ import { type Address, hashMessage } from "viem";
 import { createSiweMessage } from "viem/siwe";
 import type { Market } from "../chain/market.ts";
 import type { MarketWallet } from "../chain/network-client.ts";
-import { newSpendingKey, type SpendingKey } from "./keys.ts";
+import { newSpendingKey, type SpendingKey } from "../model/keys.ts";
 import { legacyKeyOf } from "./legacy-key.ts";
 import { checkedKeyOf, isKeyOfEmptySignature, type SignatureKey } from "./signature-key.ts";
 

@@ -8,7 +8,7 @@ import {
   numberToHex,
   recoverAddress,
 } from "viem";
-import { keyOfSignature, type SpendingKey } from "./keys.ts";
+import { keyOfSignature, type SpendingKey } from "../model/keys.ts";
 
 /** The key that follows from a wallet's signature. */
 export interface SignatureKey {

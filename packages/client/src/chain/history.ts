@@ -1,7 +1,7 @@
 import type { Address, Hex } from "viem";
-import type { Period, Statement } from "../statement/statement.ts";
 import type { ScanOptions } from "./kept-logs.ts";
 import type { RunSummary } from "./runs.ts";
+import type { Period, Statement } from "./statement.ts";
 
 /** What has happened in a market. Each revision of the contracts has its own way to tell. */
 export interface History {

@@ -1,6 +1,5 @@
 import { taskRegistryAbi } from "@dekuper/protocol";
 import { type Address, type Hex, isAddressEqual, zeroHash } from "viem";
-import { makeStatement, type Period, type Statement } from "../statement/statement.ts";
 import { failedTo } from "./errors.ts";
 import { decodeEvents, type LeaseEvent, type MarketEvent, type TaskCreated, topicFor } from "./events.ts";
 import { readHead } from "./head.ts";
@@ -9,6 +8,7 @@ import type { KeptLogs, LogQuery, ScanOptions } from "./kept-logs.ts";
 import { type LeaseState, readLease, readTask } from "./leases.ts";
 import type { ChainAccess } from "./logs.ts";
 import { clockOf, endOf, type LeaseSummary, type RunSummary, totalOf } from "./runs.ts";
+import { makeStatement, type Period, type Statement } from "./statement.ts";
 
 /** The history of a deployment of release 0.1.0, whose contracts forget ended leases. It needs all logs since the deployment, once. */
 export class LogHistory implements History {

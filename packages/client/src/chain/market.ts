@@ -10,7 +10,6 @@ import {
   readRevision,
 } from "@dekuper/protocol";
 import type { Address, Hex, PublicClient } from "viem";
-import type { Period, Statement } from "../statement/statement.ts";
 import { type AccountInfo, type Funds, readFunds, readToken, type TokenInfo } from "./account.ts";
 import { checkNetwork } from "./check.ts";
 import { type DepositOptions, deposit, withdraw } from "./deposit.ts";
@@ -37,6 +36,7 @@ import { type Reclaimed, reclaim } from "./reclaim.ts";
 import { lockedIn, type RunSummary } from "./runs.ts";
 import { requireWallet, type SentTransaction, send } from "./send.ts";
 import { StateHistory } from "./state-history.ts";
+import type { Period, Statement } from "./statement.ts";
 import { nameSuccessor, type Office, takeOver } from "./successors.ts";
 
 /** One deployment of the market: reads its state, and sends the transactions of one account. Every error is a `DekuperError`. */

@@ -7,7 +7,7 @@ import {
   type TransactionReceipt,
   TransactionReceiptNotFoundError,
 } from "viem";
-import { pause } from "../time/clock.ts";
+import { pause } from "../base/clock.ts";
 import type { MarketWallet } from "./network-client.ts";
 
 /** A transaction with its nonce and fees, as `prepareTransactionRequest` makes it. Fees in wei per gas. */

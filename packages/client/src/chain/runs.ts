@@ -1,6 +1,6 @@
 import { costOf, type Digest, MIN_SECONDS, type Order, worth } from "@dekuper/protocol";
 import { type Address, type Hex, zeroHash } from "viem";
-import type { LeaseAt, RunRef } from "../runs/run.ts";
+import type { LeaseAt, RunRef } from "../model/run.ts";
 import { type LeaseState, lockedFor } from "./leases.ts";
 
 /**

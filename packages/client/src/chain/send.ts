@@ -13,7 +13,7 @@ import {
   type TransactionReceipt,
 } from "viem";
 import { estimateMaxPriorityFeePerGas, getBlock, getTransactionCount } from "viem/actions";
-import { pause } from "../time/clock.ts";
+import { pause } from "../base/clock.ts";
 import { chainError } from "./errors.ts";
 import { chainOf, type MarketWallet } from "./network-client.ts";
 import { type Clients, MINE_TIMEOUT_MS, type Prepared, receiptOf } from "./pending.ts";

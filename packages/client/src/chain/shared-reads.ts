@@ -1,4 +1,4 @@
-import type { Clock } from "../time/clock.ts";
+import type { Clock } from "../base/clock.ts";
 import type { Market } from "./market.ts";
 
 /** How long an answer is shared after it has arrived, in milliseconds. */

@@ -1,6 +1,5 @@
 import { paymentEscrowAbi, rpcFaultOf, taskRegistryAbi } from "@dekuper/protocol";
 import { type Address, type Hex, isAddressEqual } from "viem";
-import { makeStatement, type Period, type Statement } from "../statement/statement.ts";
 import { EndedRuns } from "./ended-runs.ts";
 import { failedTo, isRefusal } from "./errors.ts";
 import { decodeEvents, topicFor, topicOf } from "./events.ts";
@@ -9,6 +8,7 @@ import type { History } from "./history.ts";
 import type { KeptLogs, LogQuery, LogStore, ScanOptions } from "./kept-logs.ts";
 import { type ChainAccess, type DatedLog, dated, getLogs, inOrder, type TopicFilter } from "./logs.ts";
 import { lockedIn, type RunSummary } from "./runs.ts";
+import { makeStatement, type Period, type Statement } from "./statement.ts";
 import { readRuns, readRunsOf } from "./task-book.ts";
 
 /** Maximum number of task ids in one filter. */

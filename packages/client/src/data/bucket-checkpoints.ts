@@ -19,8 +19,8 @@ import {
   type TreePart,
   workersOfSite,
 } from "@dekuper/protocol";
-import type { Links } from "../peer/links.ts";
-import { type HiredLease, type LeaseAt, leasesAt, type Run, type RunRef } from "../runs/run.ts";
+import { type HiredLease, type LeaseAt, leasesAt, type Run, type RunRef } from "../model/run.ts";
+import type { Links } from "../transport/links.ts";
 
 /** The folder of a task's `checkpoints`, opened with the consumer's login: see `checkpointBucket`. Paths are relative to it. */
 export interface CheckpointBucket {

@@ -13,12 +13,12 @@ import {
   type TreeIndex,
   workersOfSite,
 } from "@dekuper/protocol";
-import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
+import { AT_ONCE, readAhead } from "../base/parallel.ts";
+import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
+import type { OpenPart } from "../transport/open-part.ts";
 import { saltOf } from "./checkpoint.ts";
 import { layoutOf, type PlacedFile, type Skipped, type WorkerData } from "./layout.ts";
-import type { OpenPart } from "./open-part.ts";
 import { isOwnDiskFull } from "./own-disk.ts";
-import { AT_ONCE, readAhead } from "./parallel.ts";
 import { OUTPUT, type ResultSink } from "./sink.ts";
 
 /** What one site of a run has written. */

@@ -6,6 +6,7 @@ import {
   type TreeFile,
   type TreeIndex,
 } from "@dekuper/protocol";
+import { parentsOf } from "../base/paths.ts";
 import type { Origin } from "./output-copy.ts";
 import { logPath, OUTPUT, type ResultFile, SHADOWED } from "./sink.ts";
 
@@ -128,9 +129,4 @@ class Places {
     for (const parent of parents) this.folders.add(parent);
     return true;
   }
-}
-
-/** Returns the parent folders of a path: `a` and `a/b` for `a/b/c`. */
-export function parentsOf(path: string): string[] {
-  return [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index));
 }

@@ -2,7 +2,7 @@ import { link, mkdir, readdir, readFile, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { type Digest, inParallel, isDekuperError } from "@dekuper/protocol";
 import type { CheckpointStore, HeldCheckpoint } from "../data/checkpoint.ts";
-import type { RecordFormat } from "../runs/record-format.ts";
+import type { RecordFormat } from "../model/record-format.ts";
 import { diskError, freeBytesAt, HEADROOM_BYTES, isFull, type Need, requireRoom } from "./disk.ts";
 import { readRecord, writeRecord } from "./record-file.ts";
 import { writeWhole } from "./write-whole.ts";

@@ -2,9 +2,9 @@ import { existsSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { ranksOfSite } from "@dekuper/protocol";
-import type { Links } from "../peer/links.ts";
-import { type Run, workersOf } from "../runs/run.ts";
-import { within } from "../time/clock.ts";
+import { within } from "../base/clock.ts";
+import { type Run, workersOf } from "../model/run.ts";
+import type { Links } from "../transport/links.ts";
 import { replaceFile } from "./record-file.ts";
 
 /** What a worker wrote at a provider from which its run has moved. */

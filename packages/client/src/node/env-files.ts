@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { DekuperError, isDekuperError, type TaskFile } from "@dekuper/protocol";
-import { parseEnvFiles } from "../env/env-files.ts";
-import type { EnvFiles } from "../env/task-variables.ts";
+import { parseEnvFiles } from "../task/env/env-files.ts";
+import type { EnvFiles } from "../task/env/task-variables.ts";
 import { readSettingsFile, whyUnreadable } from "./settings-file.ts";
 
 /** `parseEnvFiles` for the files of a folder. */

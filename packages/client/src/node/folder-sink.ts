@@ -15,7 +15,7 @@ import {
 import { dirname, join, resolve } from "node:path";
 import { DekuperError, digestOf, isDekuperError } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
-import { parentsOf } from "../data/layout.ts";
+import { parentsOf } from "../base/paths.ts";
 import type { Origin, OutputCopy } from "../data/output-copy.ts";
 import {
   type ByteSink,

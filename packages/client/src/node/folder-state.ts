@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { Digest } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { Origin } from "../data/output-copy.ts";
-import type { RecordFormat } from "../runs/record-format.ts";
+import type { RecordFormat } from "../model/record-format.ts";
 import { readRecord, writeRecord } from "./record-file.ts";
 
 /** The entries that this program wrote into a result folder, by path. It never removes others. */

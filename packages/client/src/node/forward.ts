@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { DekuperError, isDekuperError, type LeaseRef, type WorkerSession } from "@dekuper/protocol";
 import type { Address } from "viem";
-import type { Links } from "../peer/links.ts";
-import { pause } from "../time/clock.ts";
+import { pause } from "../base/clock.ts";
+import type { Links } from "../transport/links.ts";
 
 /** Maximum number of open connections, about as many streams as a node allows one consumer. Others wait. */
 const MOST_OPEN = 48;

@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import { parentPort, workerData } from "node:worker_threads";
 import { DekuperError, type PartServerWay } from "@dekuper/protocol/thread";
-import { unreachable } from "../peer/retries.ts";
+import { unreachable } from "../transport/retries.ts";
 import { IDLE_MS, ticketOf, tlsOf } from "./part-server-agent.ts";
 import { connectTls, tunnelTo } from "./tunnel.ts";
 

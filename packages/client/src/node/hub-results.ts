@@ -3,7 +3,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { DekuperError } from "@dekuper/protocol";
-import { invalid } from "../task/checks.ts";
+import { invalid } from "../model/task-problems.ts";
 import type { Env } from "./bucket/address.ts";
 import { type CopiedResult, isLog, type ResultCopy } from "./result-files.ts";
 

@@ -3,7 +3,7 @@ import { copyFile, mkdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { MANY_ENTRIES, type SourceFile, type SourceFolder } from "@dekuper/protocol";
-import type { RecordFormat } from "../runs/record-format.ts";
+import type { RecordFormat } from "../model/record-format.ts";
 import { tryReadRecord, writeRecord } from "./record-file.ts";
 import { fileOn } from "./source-file.ts";
 

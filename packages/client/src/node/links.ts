@@ -1,6 +1,6 @@
 import { holdDataChannels, openInThread, useProxy } from "@dekuper/protocol/node";
-import { createLinks, type Links, type LinksOptions } from "../peer/links.ts";
-import type { LoadWebRtc } from "../peer/webrtc.ts";
+import { createLinks, type Links, type LinksOptions } from "../transport/links.ts";
+import type { LoadWebRtc } from "../transport/webrtc.ts";
 import { owningSockets } from "./owned-sockets.ts";
 import { openPartLine } from "./part-line.ts";
 import { proxiedTcp, proxiedWebSockets } from "./proxied-transports.ts";

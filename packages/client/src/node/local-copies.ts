@@ -1,9 +1,9 @@
 import { basename } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
-import { addressOf } from "../account/signer.ts";
-import type { Account } from "../supervisor/account.ts";
-import { endedAtOf, expireSecrets, expiryOf } from "../supervisor/expiry.ts";
-import { type RunRecord, runOf } from "../supervisor/record.ts";
+import type { Account } from "../run/account.ts";
+import { endedAtOf, expireSecrets, expiryOf } from "../run/expiry.ts";
+import { type RunRecord, runOf } from "../run/record.ts";
+import { addressOf } from "../transport/signer.ts";
 import { bytesOf, noteTold, removeCopy, type StoredCopy, storedCopies } from "./host/copy-folders.ts";
 
 /** What this machine keeps of one run beside its result folder: checkpoints, inputs and logs. */

@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe } from "node:diagnostics_channel";
 import type { Socket } from "node:net";
 import type { Transport } from "@libp2p/interface";
-import type { TransportFactory } from "../peer/libp2p.ts";
+import type { TransportFactory } from "../transport/libp2p.ts";
 
 /** How long connections may take to close in order when libp2p stops, in milliseconds. */
 const CLOSE_MS = 1_000;

@@ -1,8 +1,8 @@
 import { extname } from "node:path";
 import { type AnswerOf, DekuperError, decodeAnswer, requireName } from "@dekuper/protocol";
 import { Threads } from "@dekuper/protocol/node";
-import { AT_ONCE } from "../data/parallel.ts";
-import type { PartLine } from "../peer/part-lines.ts";
+import { AT_ONCE } from "../base/parallel.ts";
+import type { PartLine } from "../transport/part-lines.ts";
 import type { GetWork, Got } from "./get-thread.ts";
 import { PartServerAgent } from "./part-server-agent.ts";
 

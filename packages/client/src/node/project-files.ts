@@ -1,7 +1,7 @@
 import { open, readdir, realpath, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, join, relative, resolve, sep } from "node:path";
-import type { Location, ProjectFiles } from "../project/files.ts";
+import type { Location, ProjectFiles } from "../task/inputs/project-files.ts";
 import { type GitRules, gitRulesOf } from "./inputs/git-rules.ts";
 import { isWithin, RuleFiles } from "./inputs/rule-files.ts";
 import { indexHostsOf } from "./package-index.ts";

@@ -1,11 +1,11 @@
 /** Chooses the project of a task that names none. docs/design/volumes.md has the rules. */
 import { existsSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
-import type { RecordFormat } from "../runs/record-format.ts";
-import type { RunRecord } from "../supervisor/record.ts";
-import type { TaskWarning } from "../task/warning.ts";
-import type { VolumeName } from "../volumes/keys.ts";
-import { surveyVolumes, type VolumeSearch } from "../volumes/list.ts";
+import { surveyVolumes, type VolumeSearch } from "../data/volumes/list.ts";
+import type { RecordFormat } from "../model/record-format.ts";
+import type { TaskWarning } from "../model/task-problems.ts";
+import type { VolumeName } from "../model/volume-keys.ts";
+import type { RunRecord } from "../run/record.ts";
 import { tryReadRecord, writeRecord } from "./record-file.ts";
 import { isSameRepository, labelOf, nameOfRepository, type Repository, repositoryOf } from "./repository.ts";
 

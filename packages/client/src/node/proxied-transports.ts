@@ -5,8 +5,8 @@ import type { DialTransportOptions, Transport } from "@libp2p/interface";
 import { tcp } from "@libp2p/tcp";
 import { webSockets } from "@libp2p/websockets";
 import type { Multiaddr } from "@multiformats/multiaddr";
-import type { TransportFactory } from "../peer/libp2p.ts";
-import { PROXY_FAILED } from "../peer/retries.ts";
+import type { TransportFactory } from "../transport/libp2p.ts";
+import { PROXY_FAILED } from "../transport/retries.ts";
 import { type Target, tunnelTo } from "./tunnel.ts";
 
 /** The method with which both transports open their connection. They have no option for that. */

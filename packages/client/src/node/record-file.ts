@@ -8,7 +8,7 @@ import {
   encodeRecord,
   isUnreadable,
   type RecordFormat,
-} from "../runs/record-format.ts";
+} from "../model/record-format.ts";
 import { diskError } from "./disk.ts";
 
 /**

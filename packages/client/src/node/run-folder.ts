@@ -2,9 +2,9 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { type DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { damagedRecord, isUnreadable } from "../runs/record-format.ts";
-import type { Run } from "../runs/run.ts";
-import { type ListableRuns, RUN_RECORD, recordOf, runOf } from "../runs/run-record.ts";
+import { damagedRecord, isUnreadable } from "../model/record-format.ts";
+import type { Run } from "../model/run.ts";
+import { type ListableRuns, RUN_RECORD, recordOf, runOf } from "../model/stored-run.ts";
 import { readRecord, writeRecord } from "./record-file.ts";
 
 /**

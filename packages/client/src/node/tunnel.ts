@@ -5,7 +5,7 @@ import { request as secureRequest } from "node:https";
 import { connect, isIP, isIPv6, type OnReadOpts, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectSecurely, type TLSSocket } from "node:tls";
 import { DekuperError, proxyFor, proxyWords } from "@dekuper/protocol/thread";
-import { pause } from "../time/clock.ts";
+import { pause } from "../base/clock.ts";
 
 /** Time for the proxy before the direct way is tried too, in milliseconds. */
 const HEAD_START_MS = 1_000;

@@ -5,7 +5,8 @@ import {
   type TaskSpec,
   taskSpecSchema,
 } from "@dekuper/protocol";
-import { parentsOf } from "../data/layout.ts";
+import { parentsOf } from "../base/paths.ts";
+import { invalid } from "../model/task-problems.ts";
 
 /** The fields' names in the task file. */
 const fieldOfSpec: Readonly<Record<string, string>> = {
@@ -82,11 +83,4 @@ export function requireDistinct({ files, links = [], folders = [] }: SourceFolde
     if (parent !== undefined) throw invalid("inputs", `${parent} as a file and as a folder`, "one of them");
     checkedFolder = folder;
   }
-}
-
-/** Makes the error for a wrong field of a task file. */
-export function invalid(field: string, got: string, expected: string): DekuperError {
-  return new DekuperError("TASK_FILE_INVALID", `${field}: got ${got}, expected ${expected}.`, {
-    details: { field, got, expected },
-  });
 }

@@ -1,8 +1,8 @@
 import { formatMiB, type TaskSpec } from "@dekuper/protocol";
-import type { FoundOffer } from "../order/offer.ts";
-import { SIZE_FIELDS, SIZE_KINDS, type Size } from "./defaults.ts";
-import type { Sizing } from "./sizing.ts";
-import type { TaskWarning } from "./warning.ts";
+import { SIZE_FIELDS, SIZE_KINDS, type Size } from "../model/default-resources.ts";
+import type { FoundOffer } from "../model/offer.ts";
+import type { Sizing } from "../model/sizing.ts";
+import type { TaskWarning } from "../model/task-problems.ts";
 
 const list = new Intl.ListFormat("en");
 

@@ -10,8 +10,8 @@ import {
   type TaskSpec,
   utf8Length,
 } from "@dekuper/protocol";
-import { sharesOf, splitAmong } from "../inputs/split.ts";
-import { invalid } from "./checks.ts";
+import { invalid } from "../model/task-problems.ts";
+import { sharesOf, splitAmong } from "./inputs/split.ts";
 
 const counted = (count: number): string => count.toLocaleString("en");
 

@@ -7,8 +7,8 @@ import {
   type TreeOptions,
 } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { type SpendingKey, taskKeyOf } from "../account/keys.ts";
-import { projectOf } from "../volumes/project.ts";
+import { projectOf } from "../data/volumes/project.ts";
+import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 
 /** How a machine seals inputs. */
 export interface Sealing {

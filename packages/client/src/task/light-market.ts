@@ -1,6 +1,6 @@
 /** What a plan says on a light local market, whose pods are processes of the user. See docs/local-market.md. */
 import { DekuperError, type Network, type TaskSpec } from "@dekuper/protocol";
-import type { TaskWarning } from "./warning.ts";
+import type { TaskWarning } from "../model/task-problems.ts";
 
 const WITH_KUBERNETES = "start the market with --kubernetes, which needs Debian and root";
 /** A line that is not indented, as in a branch, and has no fallback. */

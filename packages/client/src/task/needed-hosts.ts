@@ -1,6 +1,6 @@
 import { destinationSets, MAX_DESTINATIONS, type SourceFolder } from "@dekuper/protocol";
-import type { FoundOffer } from "../order/offer.ts";
-import type { TaskWarning } from "./warning.ts";
+import type { FoundOffer } from "../model/offer.ts";
+import type { TaskWarning } from "../model/task-problems.ts";
 
 /** A line that installs only what the image lacks may need nothing. */
 const INSTALLS = /(?<!\|\| (?:python3? -m )?)\b(?:pip3?|uv) (?:install|download|sync|add)\b/;

@@ -1,12 +1,12 @@
 import { bucketBytesOf, formatBytes, MAX_BUCKET_SLOTS, missingFeatures } from "@dekuper/protocol";
 import { storageOfSite } from "../data/bucket-checkpoints.ts";
 import { RELEASED_SAVED_BYTES } from "../data/restore.ts";
-import type { FoundOffer } from "../order/offer.ts";
-import { volumeWarnings } from "../volumes/warnings.ts";
+import { volumeWarnings } from "../data/volumes/warnings.ts";
+import type { FoundOffer } from "../model/offer.ts";
+import type { TaskWarning } from "../model/task-problems.ts";
 import { fitWarnings } from "./fit-warnings.ts";
 import { unreachableWarning } from "./needed-hosts.ts";
 import type { PreparedTask } from "./task.ts";
-import type { TaskWarning } from "./warning.ts";
 
 /** Shorter values are too common to be hidden. */
 const LEAST_SECRET = 6;

@@ -7,9 +7,9 @@ import {
   workersOfSite,
 } from "@dekuper/protocol";
 import { bytesToHex, zeroHash } from "viem";
-import type { Run } from "../runs/run.ts";
+import type { Run } from "../model/run.ts";
+import { asWritten, type Sizing } from "../model/sizing.ts";
 import type { ReleasedWork } from "./released-work.ts";
-import { asWritten, type Sizing } from "./sizing.ts";
 
 /** The parts of a run or a prepared task that define its work. */
 export interface Work {

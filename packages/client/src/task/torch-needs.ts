@@ -1,7 +1,7 @@
 /** Nodes supply `dekuper.torch` to their pods. That of release 0.2.0 neither syncs with today's nor reads its checkpoints. */
 import type { Feature, TaskSpec } from "@dekuper/protocol";
-import { importsDekuperTorch } from "../command/sources.ts";
-import type { HiredLease, LeaseAt } from "../runs/run.ts";
+import type { HiredLease, LeaseAt } from "../model/run.ts";
+import { importsDekuperTorch } from "./command/sources.ts";
 
 const TODAYS: Feature = "torch-shards";
 /** What the earlier library refuses or lacks. */

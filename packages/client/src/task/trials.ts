@@ -1,5 +1,5 @@
 import { DekuperError, type TaskFile } from "@dekuper/protocol";
-import { withOverrides } from "../command/task-command.ts";
+import { withOverrides } from "./command/task-command.ts";
 
 /** Variables and overrides of one trial, from the command line. */
 export type TrialValues = Readonly<Record<string, string>>;

@@ -1,7 +1,7 @@
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { within } from "../time/clock.ts";
-import { poll } from "../time/polling.ts";
+import { within } from "../base/clock.ts";
+import { poll } from "../base/polling.ts";
 
 /** What a webhook is told. */
 export interface RunNews {

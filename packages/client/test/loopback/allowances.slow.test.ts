@@ -6,7 +6,6 @@ import { allowanceKeyOf, closerOf, listKeyOf, rootOf, sealEntry } from "../../sr
 import { append } from "../../src/account/allowance-lists.ts";
 import { closedProblem } from "../../src/account/allowance-return.ts";
 import { Allowances } from "../../src/account/allowances.ts";
-import type { Signer } from "../../src/account/signer.ts";
 import {
   createMarket,
   type Links,
@@ -17,6 +16,7 @@ import {
   type SpendingKey,
   walletClientOf,
 } from "../../src/index.ts";
+import type { Signer } from "../../src/transport/signer.ts";
 import { deployMarket, startTestChain, testChainAt } from "../chain.ts";
 import { type Operator, registerNode } from "../operator.ts";
 import { startPublicRpc } from "../public-rpc.ts";

@@ -22,8 +22,8 @@ import {
 import { tcp } from "@libp2p/tcp";
 import type { Address, Hex } from "viem";
 import { patterned } from "../../../protocol/test/builders.ts";
-import { sendParts } from "../../src/data/send.ts";
-import type { TransportFactory } from "../../src/peer/libp2p.ts";
+import { sendParts } from "../../src/lease/upload/inputs.ts";
+import type { TransportFactory } from "../../src/transport/libp2p.ts";
 import { aNetwork, aSpec } from "../builders.ts";
 import { startFakeNode } from "../fake-node.ts";
 import { startFakePartServer } from "../fake-part-server.ts";

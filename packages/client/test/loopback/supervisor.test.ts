@@ -5,8 +5,8 @@ import { type LocalMarket, startLocalMarket } from "../../../../frontend/test/lo
 import { type SimulatedNode, startSimulatedNode } from "../../../../frontend/test/simulated-node.ts";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { connect } from "../../src/node/index.ts";
-import type { Proposal } from "../../src/supervisor/proposal.ts";
-import type { RunHandle } from "../../src/supervisor/run-handle.ts";
+import type { Proposal } from "../../src/run/proposal.ts";
+import type { RunHandle } from "../../src/run/run-handle.ts";
 import { asRoot, smallDisk } from "../small-disk.ts";
 
 describe("programs that share an account", () => {

@@ -1,4 +1,4 @@
-import type { Phase } from "../../src/supervisor/record.ts";
+import type { Phase } from "../../src/run/record.ts";
 import { EVENTS } from "./events.ts";
 import type { Report } from "./main.ts";
 import { MANAGED_EVENTS } from "./managed/events.ts";

@@ -1,4 +1,4 @@
-import { stopOf } from "../../src/supervisor/record.ts";
+import { stopOf } from "../../src/run/record.ts";
 import { Chain } from "./chain.ts";
 import { EVENTS } from "./events.ts";
 import { takeOverGlobals } from "./globals.ts";

@@ -1,7 +1,7 @@
 import { type BundleInfo, costOf, type Digest, isDekuperError, type Outcome } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import type { RunRecord } from "../../src/supervisor/record.ts";
-import type { StoredError } from "../../src/supervisor/stored-error.ts";
+import type { RunRecord } from "../../src/run/record.ts";
+import type { StoredError } from "../../src/run/stored-error.ts";
 import { type Chain, type ChainObserver, costOfLease, type Lease } from "./chain.ts";
 import { confirmedSeconds, type Entry, Ledger, leasesOf, reachable, type Work } from "./ledger.ts";
 import type { Machine, MachineObserver } from "./machine.ts";

@@ -1,7 +1,7 @@
 import type { BundleInfo, Digest, Outcome } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import type { Proposal } from "../../src/supervisor/proposal.ts";
-import { isOpen, type RunRecord } from "../../src/supervisor/record.ts";
+import type { Proposal } from "../../src/run/proposal.ts";
+import { isOpen, type RunRecord } from "../../src/run/record.ts";
 import type { Lease } from "./chain.ts";
 import type { Pod, Saved } from "./pod.ts";
 import type { Program } from "./program.ts";

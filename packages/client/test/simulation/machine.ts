@@ -1,12 +1,12 @@
 import type { BundleInfo, SourceFolder } from "@dekuper/protocol";
 import type { Hex } from "viem";
+import { Alarm } from "../../src/base/clock.ts";
 import type { CheckpointStore } from "../../src/data/checkpoint.ts";
 import { type MemorySink, memorySink } from "../../src/data/sink.ts";
 import { bytesFile } from "../../src/data/sources.ts";
-import type { Files, Holder, Host, Locks, RecordStore, Release } from "../../src/supervisor/host.ts";
-import type { RunRecord } from "../../src/supervisor/record.ts";
-import { recordText } from "../../src/supervisor/record-format.ts";
-import { Alarm } from "../../src/time/clock.ts";
+import type { Files, Holder, Host, Locks, RecordStore, Release } from "../../src/run/host.ts";
+import type { RunRecord } from "../../src/run/record.ts";
+import { recordText } from "../../src/run/record-format.ts";
 import { memoryCheckpoints } from "../memory-stores.ts";
 import type { Program } from "./program.ts";
 

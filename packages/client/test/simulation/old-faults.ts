@@ -4,19 +4,19 @@ import type { Invariant } from "./world.ts";
 /** Faults that release 0.2.0 had, put back into today's source, and the invariant that each must break. */
 export const OLD_FAULTS: Readonly<Record<string, Patch & { readonly breaks: Invariant }>> = {
   "a move loses an extension": {
-    file: "client/src/runs/time-limit.ts",
+    file: "client/src/chain/time-limit.ts",
     from: "lease.duration + extensionOf(run, lease, order)",
     to: "lease.duration",
     breaks: "an extension holds",
   },
   "resume takes only the newest run, although it saved nothing": {
-    file: "client/src/supervisor/saved-work.ts",
+    file: "client/src/run/saved-work.ts",
     from: "runs.slice(0, MOST_RUNS)",
     to: "runs.slice(0, 1)",
     breaks: "the newest saved work is found",
   },
   "only the runs of the current key are seen": {
-    file: "client/src/supervisor/account.ts",
+    file: "client/src/run/account.ts",
     from: "this.signers.map(async (signer)",
     to: "this.signers.slice(0, 1).map(async (signer)",
     breaks: "nothing is paid twice",

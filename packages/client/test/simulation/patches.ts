@@ -22,7 +22,7 @@ export const CHEAP_CRYPTOGRAPHY: readonly Patch[] = [
   standIn("chain/result.ts", "resultSigner", "async function"),
   standIn("chain/order.ts", "taskIdOf"),
   standIn("sealed/task-key.ts", "TaskKey", "class"),
-  { file: "client/src/account/keys.ts", from: "@noble/hashes/hkdf.js", to: STAND_INS },
+  { file: "client/src/model/keys.ts", from: "@noble/hashes/hkdf.js", to: STAND_INS },
   { file: "protocol/src/chain/order.ts", from: "@noble/hashes/hkdf.js", to: STAND_INS },
 ];
 
@@ -38,7 +38,7 @@ export const MODELLED_LISTS: readonly Patch[] = [
   { file: "client/src/account/allowances.ts", from: '"./allowance-reader.ts"', to: `"${LISTS}"` },
   { file: "client/src/account/allowances.ts", from: "await this.#vouchFor(key);", to: "" },
   { file: "client/src/account/allowance-return.ts", from: "(await sendAllCoin(market, parent))", to: "0n" },
-  { file: "client/src/account/keys.ts", from: "viem/accounts", to: STAND_INS },
+  { file: "client/src/model/keys.ts", from: "viem/accounts", to: STAND_INS },
   { file: "client/src/account/allowance-keys.ts", from: "@noble/hashes/hkdf.js", to: STAND_INS },
 ];
 

@@ -1,6 +1,6 @@
 import { DekuperError, parseTaskFile, type TaskFile } from "@dekuper/protocol";
 import { bytesFile } from "../../src/data/sources.ts";
-import type { Submission } from "../../src/supervisor/submission.ts";
+import type { Submission } from "../../src/run/submission.ts";
 import { prepareTask } from "../../src/task/task.ts";
 import { NETWORK, TOKEN } from "./market.ts";
 import type { Random } from "./random.ts";

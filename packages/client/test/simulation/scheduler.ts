@@ -1,4 +1,4 @@
-import type { Clock } from "../../src/time/clock.ts";
+import type { Clock } from "../../src/base/clock.ts";
 
 export interface Timer {
   readonly at: number;

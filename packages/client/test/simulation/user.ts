@@ -1,9 +1,9 @@
-import { type SpendingKey, spendingKeyOf } from "../../src/account/keys.ts";
-import type { Signer } from "../../src/account/signer.ts";
-import { Dekuper } from "../../src/supervisor/dekuper.ts";
-import type { RunOverview } from "../../src/supervisor/overview.ts";
-import type { RunHandle } from "../../src/supervisor/run-handle.ts";
-import type { RunOptions } from "../../src/supervisor/submission.ts";
+import { type SpendingKey, spendingKeyOf } from "../../src/model/keys.ts";
+import { Dekuper } from "../../src/run/dekuper.ts";
+import type { RunOverview } from "../../src/run/overview.ts";
+import type { RunHandle } from "../../src/run/run-handle.ts";
+import type { RunOptions } from "../../src/run/submission.ts";
+import type { Signer } from "../../src/transport/signer.ts";
 import type { Chain } from "./chain.ts";
 import type { Invariants } from "./invariants.ts";
 import type { Entry } from "./ledger.ts";

@@ -5,7 +5,7 @@ import { worth } from "@dekuper/protocol";
 import fc from "fast-check";
 import { type Hex, zeroHash } from "viem";
 import type { MarketEvent } from "../../src/chain/events.ts";
-import { makeStatement } from "../../src/statement/statement.ts";
+import { makeStatement } from "../../src/chain/statement.ts";
 import { address } from "../builders.ts";
 import { accounts, feeRecipient, histories } from "./market-model.ts";
 

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { DekuperError, MAX_LINK_BYTES, pathProblem } from "@dekuper/protocol";
-import type { PinnedInput, WrittenInput } from "../../sources/source.ts";
+import type { PinnedInput, WrittenInput } from "../../task/sources/source.ts";
 import { encodeKey } from "./address.ts";
 import type { Bucket } from "./bucket.ts";
 import type { BucketFile } from "./listing.ts";

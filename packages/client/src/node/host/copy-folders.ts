@@ -2,7 +2,7 @@
 import { lstat, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { inParallel } from "@dekuper/protocol";
-import type { RunRecord } from "../../supervisor/record.ts";
+import type { RunRecord } from "../../run/record.ts";
 import { replaceFile } from "../record-file.ts";
 
 /** All that is on the disk of one run. */

@@ -5,21 +5,14 @@
 import { join } from "node:path";
 import type { DekuperError, EndReason, Outcome } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { canBeMined } from "../../order/mining.ts";
-import { endKindOf } from "../../runs/ends.ts";
-import { encodeRecord, isUnreadable, type RecordFormat } from "../../runs/record-format.ts";
-import type { Run } from "../../runs/run.ts";
-import { RUN_RECORD, recordOf, runOf as runOfStored, type StoredRun } from "../../runs/run-record.ts";
-import {
-  newRecord,
-  type RunRecord,
-  runOf,
-  type StopWish,
-  stopOf,
-  withPhase,
-} from "../../supervisor/record.ts";
-import { isConcealed } from "../../supervisor/secrets.ts";
-import { endWords, stopWords } from "../../watch/end-words.ts";
+import { canBeMined } from "../../lease/order/mining.ts";
+import { endWords, stopWords } from "../../model/end-messages.ts";
+import { endKindOf } from "../../model/ends.ts";
+import { encodeRecord, isUnreadable, type RecordFormat } from "../../model/record-format.ts";
+import type { Run } from "../../model/run.ts";
+import { RUN_RECORD, recordOf, runOf as runOfStored, type StoredRun } from "../../model/stored-run.ts";
+import { newRecord, type RunRecord, runOf, type StopWish, stopOf, withPhase } from "../../run/record.ts";
+import { isConcealed } from "../../run/secrets.ts";
 import type { ProcessIdentity } from "../processes.ts";
 import { readRecord, tryReadRecord, writeRecord } from "../record-file.ts";
 

@@ -2,7 +2,7 @@
 import { cp, lstat, mkdir, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { ResultSink } from "../../data/sink.ts";
-import type { RunRecord } from "../../supervisor/record.ts";
+import type { RunRecord } from "../../run/record.ts";
 import { folderSink } from "../folder-sink.ts";
 import { type Entry, readState, writeState } from "../folder-state.ts";
 import { placeIn } from "../place-in.ts";

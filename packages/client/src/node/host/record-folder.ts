@@ -1,11 +1,11 @@
 import { join } from "node:path";
 import { type DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { isUnreadable } from "../../runs/record-format.ts";
-import type { RecordStore } from "../../supervisor/host.ts";
-import type { RecordHead, RunRecord } from "../../supervisor/record.ts";
-import { fromStored, RECORD, toStored } from "../../supervisor/record-format.ts";
-import { headOf } from "../../supervisor/record-heads.ts";
+import { isUnreadable } from "../../model/record-format.ts";
+import type { RecordStore } from "../../run/host.ts";
+import type { RecordHead, RunRecord } from "../../run/record.ts";
+import { fromStored, RECORD, toStored } from "../../run/record-format.ts";
+import { headOf } from "../../run/record-heads.ts";
 import { readRecord, tryReadRecord, writeRecord } from "../record-file.ts";
 import { taskIdsIn } from "../run-folder.ts";
 import type { FormerRecords } from "./former-records.ts";

@@ -1,7 +1,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { tryParseJson } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import type { RecordHead } from "../../supervisor/record.ts";
+import type { RecordHead } from "../../run/record.ts";
 import { replaceFile } from "../record-file.ts";
 
 /** Records are of this release, in `records/`, or only of an earlier one. */

@@ -1,5 +1,5 @@
-import { holdsKey, mayHoldKey } from "../../inputs/key-files.ts";
-import { isLfsPointer, mayBeLfsPointer } from "../../inputs/lfs.ts";
+import { holdsKey, mayHoldKey } from "../../task/inputs/key-files.ts";
+import { isLfsPointer, mayBeLfsPointer } from "../../task/inputs/lfs.ts";
 import { readNow } from "../source-file.ts";
 
 const textOf = (absolute: string, size: number): string =>

@@ -1,6 +1,6 @@
 import { join, relative, sep } from "node:path";
-import { parentsOf } from "../../data/layout.ts";
-import type { TaskWarning } from "../../task/warning.ts";
+import { parentsOf } from "../../base/paths.ts";
+import type { TaskWarning } from "../../model/task-problems.ts";
 import { GitError, runGit } from "../run-git.ts";
 import { gitFolderOf, readGitSettings, topOf } from "./git-settings.ts";
 import { foldersAbove, RuleFiles } from "./rule-files.ts";

@@ -1,7 +1,7 @@
 import { opendir } from "node:fs/promises";
 import { join } from "node:path";
 import { pathProblem } from "@dekuper/protocol";
-import { EMPTY_LEVELS, emptyFoldersOf, type FolderListing } from "../../inputs/empty-folders.ts";
+import { EMPTY_LEVELS, emptyFoldersOf, type FolderListing } from "../../task/inputs/empty-folders.ts";
 import type { LeftOut } from "./walk.ts";
 
 /** Entries to read of one folder, which may have millions, and of all that lie in an ignored one. */

@@ -1,6 +1,6 @@
 import { readdir, realpath } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { below } from "../../inputs/layout.ts";
+import { below } from "../../base/paths.ts";
 import type { LeftOut, Walked } from "./walk.ts";
 
 /**

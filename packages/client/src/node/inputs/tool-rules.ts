@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join, parse } from "node:path";
-import { skyRulesOf } from "../../inputs/skyignore.ts";
-import type { TaskWarning } from "../../task/warning.ts";
+import type { TaskWarning } from "../../model/task-problems.ts";
+import { skyRulesOf } from "../../task/inputs/skyignore.ts";
 import { type GitContext, type GitRules, gitRulesOf, gitRulesOfData } from "./git-rules.ts";
 import { foldersAbove, RuleFiles } from "./rule-files.ts";
 

@@ -1,5 +1,5 @@
-import { type FetchedInputs, pinInputs } from "../../sources/pin.ts";
-import type { SourceContext, WrittenInput } from "../../sources/source.ts";
+import { type FetchedInputs, pinInputs } from "../../task/sources/pin.ts";
+import type { SourceContext, WrittenInput } from "../../task/sources/source.ts";
 import { inputSources, sourceOf } from "./table.ts";
 
 /** `pinInputs` with all kinds of sources. `readInputs` finds the other inputs. */

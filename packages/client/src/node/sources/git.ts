@@ -3,9 +3,9 @@ import { lstat, lutimes, mkdir, mkdtemp, readdir, rename, rm, stat, utimes } fro
 import { homedir } from "node:os";
 import { basename, join, relative } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
-import { lfsPointersError } from "../../inputs/lfs.ts";
-import type { Checkout, SentSource } from "../../sources/source.ts";
-import { invalid } from "../../task/checks.ts";
+import { invalid } from "../../model/task-problems.ts";
+import { lfsPointersError } from "../../task/inputs/lfs.ts";
+import type { Checkout, SentSource } from "../../task/sources/source.ts";
 import { isPointerFile } from "../inputs/contents.ts";
 import { GitError, runGit } from "../run-git.ts";
 

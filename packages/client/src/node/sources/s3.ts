@@ -1,4 +1,4 @@
-import type { FetchedSource } from "../../sources/source.ts";
+import type { FetchedSource } from "../../task/sources/source.ts";
 import { parseBucketAddress } from "../bucket/address.ts";
 import { pinBucketInput } from "../bucket/inputs.ts";
 

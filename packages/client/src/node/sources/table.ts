@@ -1,7 +1,7 @@
-import { earlierRunSource } from "../../sources/earlier-run.ts";
-import { hubSource } from "../../sources/hub.ts";
-import type { InputSource } from "../../sources/source.ts";
-import { webSource } from "../../sources/web.ts";
+import { earlierRunSource } from "../../task/sources/earlier-run.ts";
+import { hubSource } from "../../task/sources/hub.ts";
+import type { InputSource } from "../../task/sources/source.ts";
+import { webSource } from "../../task/sources/web.ts";
 import { gitSource } from "./git.ts";
 import { s3Source } from "./s3.ts";
 

@@ -8,9 +8,9 @@ import {
   type Root,
 } from "../../../src/account/allowance-keys.ts";
 import type { Allowance } from "../../../src/account/allowance-reader.ts";
-import type { SpendingKey } from "../../../src/account/keys.ts";
 import type { Market } from "../../../src/chain/market.ts";
 import { costSoFarOf, isOver, lockedIn } from "../../../src/chain/runs.ts";
+import type { SpendingKey } from "../../../src/model/keys.ts";
 import type { Lists } from "../market.ts";
 
 export { senderOf, tokenOf } from "../../../src/account/allowance-lists.ts";

@@ -3,22 +3,22 @@ import type { Patch } from "../patches.ts";
 /** What keeps two supervisors of a managed run apart, taken out of today's source. Some history must fail without each. */
 export const MISSING_GUARDS: Readonly<Record<string, Patch>> = {
   "a restarted controller does not read the chain": {
-    file: "client/src/supervisor/managed/catch-up.ts",
+    file: "client/src/run/managed/catch-up.ts",
     from: "return mined.filter(({ taskId }) => !known.includes(taskId));",
     to: "return [];",
   },
   "a stop counts before the controller's node has copied it": {
-    file: "client/src/supervisor/managed/controllers.ts",
+    file: "client/src/run/managed/controllers.ts",
     from: "isStopping ? await copied() : told",
     to: "told",
   },
   "a controller repeats an extension that it has forgotten": {
-    file: "client/src/supervisor/steps/wishes.ts",
+    file: "client/src/run/steps/requests.ts",
     from: "wish.upTo !== undefined &&",
     to: "false &&",
   },
   "a controller hires after its own lease was stopped": {
-    file: "client/src/supervisor/managed/catch-up.ts",
+    file: "client/src/run/managed/catch-up.ts",
     from: "isHere && lease && requirePaid",
     to: "false && requirePaid",
   },

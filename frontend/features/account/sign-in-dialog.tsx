@@ -1,0 +1,56 @@
+import dynamic from "next/dynamic";
+import { useEffect, useState } from "react";
+import { Button } from "../../ui/button.tsx";
+import { Dialog } from "../../ui/dialog.tsx";
+import { Empty, Skeleton } from "../../ui/page.tsx";
+import { useKey } from "../key/key-provider.tsx";
+import { useRotationStep } from "../key/use-rotation-step.ts";
+import { useCommitments } from "../market/market-queries.ts";
+import type { Need } from "./add-money.tsx";
+
+const SignInSteps = dynamic(async () => (await import("./sign-in-steps.tsx")).SignInSteps, {
+  loading: () => <Skeleton height="10rem" />,
+});
+
+/** Signs in if necessary, and then adds money. A sign-in to a key that has money counts as `onAdded`. */
+export function SignInDialog({ open, onClose, ...steps }: Need & { open: boolean; onClose: () => void }) {
+  const { key } = useKey();
+  const step = useRotationStep();
+  const hasMoney = Boolean(useCommitments().data?.free);
+  const [beganSignedOut, setBeganSignedOut] = useState(false);
+  const isSignIn = open && (beganSignedOut || key === undefined);
+  if (isSignIn !== beganSignedOut) setBeganSignedOut(isSignIn);
+  const { onAdded } = steps;
+  useEffect(() => void (isSignIn && hasMoney && onAdded?.()), [isSignIn, hasMoney, onAdded]);
+  return (
+    <Dialog
+      open={open}
+      title={
+        key === undefined ? "Sign in" : step ? "Replace your key" : steps.isGasOnly ? "Add gas" : "Add money"
+      }
+      onClose={onClose}
+    >
+      <SignInSteps {...steps} />
+    </Dialog>
+  );
+}
+
+/** Stands in for what only the owner of a key can see. */
+export function SignInFirst({ title }: { title: string }) {
+  const [open, setOpen] = useState(false);
+  return (
+    <>
+      <Empty
+        title={title}
+        action={
+          <Button variant="primary" onClick={() => setOpen(true)}>
+            Sign in
+          </Button>
+        }
+      >
+        Your wallet or your key file opens your runs in any browser.
+      </Empty>
+      <SignInDialog open={open} onClose={() => setOpen(false)} />
+    </>
+  );
+}

@@ -1,0 +1,97 @@
+import type { SignedIn } from "@dekuper/client";
+import { useState } from "react";
+import { Button } from "../../ui/button.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import { Skeleton } from "../../ui/page.tsx";
+import { saveKey, useRandomKey } from "../key/key-file.tsx";
+import { useKey } from "../key/key-provider.tsx";
+import { OpenKey } from "../key/open-key.tsx";
+import type { Secrecy } from "../key/secrecy.ts";
+import { SignedOutKeys } from "../key/signed-out-keys.tsx";
+import { useToken } from "../market/market-queries.ts";
+import { useNetwork } from "../network/network-provider.tsx";
+import { Wallets } from "../wallet/wallets.tsx";
+import { AddMoney, type Need } from "./add-money.tsx";
+
+/** The steps before the first run: sign in, then add money. */
+export function SignInSteps(need: Need) {
+  const { key, isSafe } = useKey();
+  const [isNewAccount, setNewAccount] = useState(false);
+  const token = useToken();
+  return (
+    <Wallets>
+      {key === undefined ? (
+        <SignIn onUnrecoverable={() => setNewAccount(true)} />
+      ) : token === undefined ? (
+        <Skeleton height="6rem" />
+      ) : (
+        <div className="stack">
+          {isNewAccount && !isSafe && (
+            <p>
+              Your wallet cannot be relied on to restore a key, so this is a new account with a key file. If
+              you have an account already, sign out and open its file.
+            </p>
+          )}
+          <AddMoney key={key.account.address} spendingKey={key} token={token} {...need} />
+        </div>
+      )}
+    </Wallets>
+  );
+}
+
+function SignIn({ onUnrecoverable }: { onUnrecoverable: () => void }) {
+  const { setKey, setSecrecy, signedOut } = useKey();
+  const { light } = useNetwork();
+  const start = useRandomKey();
+  const [choice, setChoice] = useState<{ opened: SignedIn; secrecy: Secrecy }>();
+  const open = ({ key, isRecoverable, former }: SignedIn, secrecy: Secrecy): void => {
+    setSecrecy([...former, key], secrecy);
+    setKey(key, isRecoverable, former);
+    if (isRecoverable) return;
+    saveKey(key);
+    onUnrecoverable();
+  };
+  const sharedKey = choice?.opened.sharedKey;
+  if (choice !== undefined && sharedKey !== undefined)
+    return (
+      <div className="stack">
+        <Notice tone="warning">
+          Earlier versions of this app gave all wallets like yours one shared account, which anybody can open.
+          Somebody has used it.
+        </Notice>
+        <Button size="large" variant="primary" onClick={() => open(choice.opened, choice.secrecy)}>
+          Continue with my own key
+        </Button>
+        <p className="muted">
+          If you added money with this wallet before, open the shared account to move it out. Its balance and
+          runs may also be other people's.
+        </p>
+        <Button onClick={() => open({ key: sharedKey, isRecoverable: true, former: [] }, "exposed")}>
+          Open the shared account
+        </Button>
+      </div>
+    );
+  return (
+    <div className="stack">
+      <p className="muted">
+        Your account is a key that this browser keeps. It pays for your runs, and can spend only the money
+        that you add.
+      </p>
+      <SignedOutKeys />
+      {!light && (
+        <>
+          {" "}
+          <Button size="large" variant={signedOut.length === 0 ? "primary" : "secondary"} onClick={start}>
+            Start without a wallet
+          </Button>
+          <p className="muted">This makes a new key, and saves it as a file.</p>
+        </>
+      )}
+      <OpenKey
+        onKey={(opened, secrecy) =>
+          opened.sharedKey ? setChoice({ opened, secrecy }) : open(opened, secrecy)
+        }
+      />
+    </div>
+  );
+}

@@ -1,0 +1,70 @@
+import { type RunRecord, type SpendingKey, taskKeyOf } from "@dekuper/client";
+import { bytesToString, concatBytes, type Hex, sha256, stringToBytes } from "viem";
+import type { Access } from "../supervisor/access.ts";
+import { type Draft, sourceOf } from "./draft.ts";
+import { releasedDraftOf } from "./released-drafts.ts";
+import { withoutSecrets } from "./secrets.ts";
+import { withUnread } from "./sources.ts";
+import { COPIES_LOCK, fileSets, sealedDrafts } from "./stored-copies.ts";
+
+const nameOf = (key: SpendingKey, value: unknown): Hex =>
+  sha256(concatBytes([key.reveal(), stringToBytes(JSON.stringify(value))]));
+
+/**
+ * Stores the draft of an order, and returns its name. Its text and secrets are encrypted with the spending key, as they are at the
+ * provider. Orders with the same files share one copy of them.
+ */
+export async function sealDraft(key: SpendingKey, draft: Draft): Promise<Hex> {
+  const { yaml, secrets, sweep, duration, resume, sources, start, taskDigest, inferred, fitted, editedHere } =
+    draft;
+  const open = new Set(withoutSecrets(draft).files);
+  const secretFiles = draft.files
+    .filter((file) => !open.has(file))
+    .map(async ({ path, blob }) => [path, [...new Uint8Array(await blob.arrayBuffer())]]);
+  const text = {
+    yaml,
+    texts: draft.texts,
+    secrets,
+    sweep,
+    duration,
+    resume,
+    ...{ start, taskDigest, inferred, fitted, editedHere },
+    files: await Promise.all(secretFiles),
+  };
+  const files = nameOf(
+    key,
+    [...open].map(({ path, blob }) => [path, blob.size, (blob as File).lastModified]),
+  );
+  const name = nameOf(key, [text, files]);
+  const { bytes: sealed } = await taskKeyOf(key, name).seal(stringToBytes(JSON.stringify(text)));
+  // Files without a source cannot be asked for again, so they take no room, and stay.
+  const bytes = [...open].reduce((sum, { path, blob }) => sum + (sourceOf(draft, path) ? blob.size : 0), 0);
+  await navigator.locks.request(COPIES_LOCK, async () => {
+    if ((await fileSets.get(`files ${files}`)) === undefined) await fileSets.put(`files ${files}`, [...open]);
+    await sealedDrafts.put(`sealed ${name}`, { text: sealed, files, sources, bytes, sealedAt: Date.now() });
+  });
+  return name;
+}
+
+/** Returns undefined if the draft is missing, or none of the keys has sealed it. */
+export async function unsealDraft(keys: readonly SpendingKey[], name: Hex): Promise<Draft | undefined> {
+  const record = await sealedDrafts.get(`sealed ${name}`);
+  const opened =
+    record &&
+    (await Promise.any(keys.map((key) => taskKeyOf(key, name).open(record.text))).catch(() => undefined));
+  if (record === undefined || opened === undefined) return undefined;
+  const text: Omit<Draft, "files"> & { files: [string, number[]][] } = JSON.parse(bytesToString(opened));
+  const secretFiles = text.files.map(([path, bytes]) => ({ path, blob: new Blob([Uint8Array.from(bytes)]) }));
+  const copy = await fileSets.get(`files ${record.files}`);
+  const draft = { ...text, sources: record.sources, files: [...(copy ?? []), ...secretFiles] };
+  return copy === undefined ? withUnread(draft, () => true) : draft;
+}
+
+/** Returns the draft of a run, if this browser has ordered it. The current key seals it, also if a former one orders. */
+export function draftOf(
+  access: Access,
+  { id, origin }: Pick<RunRecord, "id" | "origin">,
+): Promise<Draft | undefined> {
+  const keys = [access, ...access.otherKeys].map(({ key }) => key);
+  return origin.draft === undefined ? releasedDraftOf(id) : unsealDraft(keys, origin.draft);
+}

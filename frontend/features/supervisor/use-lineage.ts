@@ -1,0 +1,52 @@
+import type { RunOverview } from "@dekuper/client";
+import type { RunNote } from "@dekuper/protocol/internal";
+import { skipToken, useQueries, useQuery } from "@tanstack/react-query";
+import { useMemo } from "react";
+import { useListedRuns } from "../market/market-queries.ts";
+import { type Figures, joinedFigures } from "../watch/figures.ts";
+import { type Earlier, earlierOf, noteOf } from "../watch/lineage.ts";
+import { idOf } from "../watch/run-states.ts";
+import { useSupervision } from "./supervision-provider.tsx";
+
+const AGAIN_MS = 5_000;
+const SILENT_MS = 60_000;
+
+/** Returns a run's settings and origin. Undefined for a stranger's run, and until they are read. */
+export function useNote(run: RunOverview): RunNote | undefined {
+  const supervision = useSupervision();
+  const account = supervision?.accessOf(run.consumer) && supervision.dekuper.account;
+  const { data } = useQuery({
+    queryKey: ["note", idOf(run), run.tasks.length, account !== undefined],
+    queryFn: account ? () => noteOf(account, run) : skipToken,
+    staleTime: Number.POSITIVE_INFINITY,
+    // The node gets it after the order.
+    refetchInterval: ({ state }) => run.isActive && !state.data && state.dataUpdateCount < 20 && AGAIN_MS,
+  });
+  return data ?? undefined;
+}
+
+/** Returns what came before the present providers of some runs. They are read again when `stage` changes. */
+export function useEarlier(runs: readonly RunOverview[], stage = ""): (Earlier | undefined)[] {
+  const account = useSupervision()?.dekuper.account;
+  const { data: all, isPending } = useListedRuns();
+  return useQueries({
+    queries: runs.map((run) => ({
+      queryKey: ["earlier", idOf(run), run.tasks.length, stage],
+      queryFn: account && all && !isPending ? () => earlierOf(account, all, run) : skipToken,
+      staleTime: Number.POSITIVE_INFINITY,
+      structuralSharing: false,
+      refetchInterval: ({ state }: { state: { data?: Earlier | undefined } }) =>
+        state.data?.isWhole === false && SILENT_MS,
+    })),
+  }).map(({ data }) => data);
+}
+
+/** Returns a run's curves from the first step of its training on, and what came before its present provider. */
+export function useWholeFigures(
+  run: RunOverview,
+  own: Figures,
+): { figures: Figures; earlier: Earlier | undefined } {
+  const [earlier] = useEarlier([run], useNote(run) ? "noted" : "");
+  const figures = useMemo(() => (earlier ? joinedFigures(earlier.figures, own) : own), [earlier, own]);
+  return { figures, earlier };
+}

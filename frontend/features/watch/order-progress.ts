@@ -1,0 +1,28 @@
+import { providersOf, type RunOverview, type StartProgress } from "@dekuper/client";
+import { formatBytes } from "@dekuper/protocol";
+import { isLeft } from "./run-states.ts";
+
+/** Says how far a run is that the chain does not have yet. Only the tab that orders it knows `doing`. */
+export function orderWords(run: RunOverview, doing?: string): string {
+  const { pending, retries, phase } = run.record ?? {};
+  if (isLeft(run)) return "This order was left unfinished. Nothing is paid.";
+  if (run.supervisor?.isController) return "Its controller looks for a machine. You pay only the controller.";
+  if (pending) return "Waiting for the chain. After a reload, that can take two minutes.";
+  if (phase === "waiting" && retries?.hire) return "Waiting for a free machine at this price. This is free.";
+  return `${doing ?? "Looking for a machine."} This is free.`;
+}
+
+export function progressWords(progress: StartProgress): string | undefined {
+  switch (progress.step) {
+    case "preparing":
+      return `${progress.provider}: ${progress.doing.replace(/\.?$/, ".")}`;
+    case "sending":
+      return `Uploading to ${progress.provider}: ${formatBytes(progress.sent)} of ${formatBytes(progress.total)}.`;
+    case "failed":
+      return `${progress.provider} failed: ${progress.words}. Trying the next one.`;
+    case "ordering":
+      return `Ordering at ${providersOf(progress)}.`;
+    default:
+      return undefined;
+  }
+}

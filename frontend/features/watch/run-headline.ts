@@ -1,0 +1,76 @@
+import { endKindOf, type Phase, type RunOverview, ruleOf, stopOf, stopWords } from "@dekuper/client";
+import { formatSeconds } from "@dekuper/protocol";
+import type { Tone } from "../../ui/notice.tsx";
+import type { End, RunView } from "./run-view.ts";
+
+export interface RunWords {
+  readonly title: string;
+  readonly tone: Tone;
+  /** What it means, or what comes next. */
+  readonly text?: string | undefined;
+  /** It has not ended. */
+  readonly isLive: boolean;
+  readonly hasFailed: boolean;
+}
+
+type Known = Pick<RunOverview, "state" | "phase" | "end" | "record" | "supervisor">;
+
+const OVER: readonly Phase[] = ["delivering", "warm", "ended"];
+
+export function endingWords({ kind, words }: End): RunWords {
+  const { label, isFailure } = ruleOf(kind);
+  return {
+    title: label.replace(/^./, (first) => first.toUpperCase()),
+    text: words || undefined,
+    tone: isFailure ? "bad" : kind === "succeeded" ? "good" : "warning",
+    isLive: false,
+    hasFailed: isFailure,
+  };
+}
+
+/** Describes the state of a run. `now` is Unix time in seconds. */
+export function runWords(run: Known, view: Partial<RunView>, now: number): RunWords {
+  const { status, silentSince, doing, phase = run.phase } = view;
+  const end = view.end ?? (OVER.includes(phase) && run.end?.words ? run.end : undefined);
+  if (end !== undefined) return endingWords(end);
+  const { why: ended } = (run.record && stopOf(run.record)) ?? {};
+  if (run.state === "stopped" && (ended !== undefined || phase === "ended")) {
+    const words = `${stopWords(ended)} The provider has a day to hand over the files.`;
+    return endingWords({ kind: ended ? endKindOf({ ended }) : "stopped", words });
+  }
+  if (phase === "ended" || phase === "warm")
+    return run.state === "left"
+      ? endingWords({ kind: "abandoned", words: "" })
+      : { title: "Ended", tone: "neutral", isLive: false, hasFailed: false };
+  const live = (title: string, tone: Tone, text?: string): RunWords => ({
+    title,
+    tone,
+    text,
+    isLive: true,
+    hasFailed: false,
+  });
+  const keepOpen = (text: string): string =>
+    run.supervisor?.isController ? text : `${text} Keep this site open.`;
+  if (phase === "waiting") return live("Waiting", "info");
+  if (phase === "hiring") return live("Launching", "info", doing);
+  if (phase === "moving") return live("Moving", "info", keepOpen(doing ?? "It goes to another provider."));
+  if (phase === "replacing")
+    return live(
+      "Replacing a lost provider",
+      "warning",
+      keepOpen(doing ?? "The lost one is not paid any more."),
+    );
+  if (silentSince !== undefined)
+    return live(`No answer for ${formatSeconds(now - silentSince)}`, "warning", "You still pay.");
+  if (phase === "stopping" || status?.ended?.reason === "requested")
+    return live("Stopping", "warning", keepOpen("You pay until the provider has saved the files."));
+  const attempt = status === undefined || status.attempt < 2 ? undefined : `Attempt ${status.attempt}`;
+  if (phase === "delivering" || status?.phase === "ending" || status?.phase === "over")
+    return live("Saving the result", "info");
+  if (status?.phase === "running" && status.startedAt !== undefined)
+    return live(`Running for ${formatSeconds(Math.max(1, now - status.startedAt))}`, "good", attempt);
+  if (status?.phase === "starting" && status.attempt > 0) return live("Starting again", "warning", attempt);
+  if (status?.phase === "unknown") return live("In a state that this app does not know", "info");
+  // The provider has not answered yet, or the run belongs to another account.
+  return live(status === undefined ? "Ordered" : "Starting", "info");
+}

@@ -1,0 +1,27 @@
+import type { Clock } from "../chain/clock.ts";
+import type { FormerKey } from "../doctor/former-keys.ts";
+import { errorFields, type OracleLog } from "../service/log.ts";
+
+const EVERY_MS = 60_000;
+
+/** Knows the cluster's former keys, and logs each when it appears or changes. */
+export class FormerKeyWatch {
+  found: readonly FormerKey[] = [];
+
+  async run(
+    find: () => Promise<readonly FormerKey[]>,
+    { clock, log }: { readonly clock: Pick<Clock, "sleep">; readonly log: Pick<OracleLog, "debug" | "warn"> },
+    signal: AbortSignal,
+  ): Promise<void> {
+    while (!signal.aborted) {
+      const before = this.found;
+      this.found = await find().catch((error: unknown) => {
+        log.debug({ error: errorFields(error) }, "former-keys-not-read"); // the doctor names a missing right
+        return before;
+      });
+      for (const key of this.found)
+        if (!before.some(({ words }) => words === key.words)) log.warn(key, "former-key");
+      await clock.sleep(EVERY_MS, signal);
+    }
+  }
+}

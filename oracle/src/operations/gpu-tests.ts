@@ -1,0 +1,139 @@
+import type { Clock } from "../chain/clock.ts";
+import type { ClusterDriver } from "../cluster/driver.ts";
+import type { GpuVerdict } from "../cluster/gpu-verdicts.ts";
+import { checkGpuPrice } from "../doctor/cluster-facts.ts";
+import { type GpuFindings, type GpuMachine, MOST_GPU_TESTS, testableOf } from "../doctor/gpu-probe.ts";
+import type { DoctorCheck } from "../doctor/report.ts";
+import type { PriceList } from "../plan/prices.ts";
+import type { Warning } from "../service/health.ts";
+import { errorFields, type OracleLog } from "../service/log.ts";
+
+export interface GpuTestsDeps {
+  /** Returns undefined if the test could not run. */
+  readonly testGpus: (
+    machine: GpuMachine,
+    wish: { readonly isQuick: boolean; readonly userNamespaces: boolean },
+    signal: AbortSignal,
+  ) => Promise<GpuFindings | undefined>;
+  /** Those of the driver, which offers only GPUs that have passed. */
+  readonly gpuVerdicts: Map<string, GpuVerdict>;
+  readonly driver: Pick<ClusterDriver, "capacity">;
+  readonly settings: () => { readonly rates: PriceList };
+  readonly clock: Pick<Clock, "now">;
+  readonly log: Pick<OracleLog, "info" | "warn">;
+}
+
+/** Time until the next test, in milliseconds. `doubted`: after one that has passed, if a consumer's pod has failed since. */
+export const RETEST_MS = { passed: 24 * 3_600_000, doubted: 5 * 60_000, failed: 30_000 } as const;
+const LOOK_MS = 10_000;
+
+interface Known {
+  readonly host: string;
+  found?: GpuFindings;
+  testedAt: number;
+  nextAt: number;
+}
+
+/** Tests the GPUs of each machine when they appear or change, and again each day. A slow machine holds up no other. */
+export class GpuTests {
+  private readonly deps: GpuTestsDeps;
+  private readonly onChange: () => void;
+  /** By the id of the GPUs. */
+  private readonly known = new Map<string, Known>();
+  /** These two are by machine, so that they outlast a change of its GPUs. */
+  private readonly running = new Map<string, Promise<void>>();
+  private readonly withoutUsers = new Map<string, DoctorCheck>();
+  private price: DoctorCheck | undefined;
+  private lookAt = 0;
+
+  constructor(deps: GpuTestsDeps, onChange: () => void) {
+    this.deps = deps;
+    this.onChange = onChange;
+  }
+
+  /** Set if the GPUs of all machines have failed. */
+  get failure(): DoctorCheck | undefined {
+    const all = [...this.known.values()];
+    return all.every(({ found }) => found?.state === "failed") ? all[0]?.found?.check : undefined;
+  }
+
+  get withoutUserNamespaces(): DoctorCheck | undefined {
+    return this.withoutUsers.values().next().value;
+  }
+
+  get warnings(): Warning[] {
+    const all = [...this.known.values()];
+    const checks = [this.price, ...(this.failure ? [] : all.map(({ found }) => found?.check))];
+    const waiting = all.filter(({ found }) => found?.state === "untested").map(({ host }) => host);
+    return [
+      ...checks.flatMap((check) => (check?.hint ? { words: check.detail, hint: check.hint } : [])),
+      ...waiting.map((host) => ({
+        words: `The GPUs of ${host} are not for sale until a kernel has run on them`,
+        hint: "The first test waits while the machine pulls the market's PyTorch image.",
+      })),
+    ];
+  }
+
+  doubt(): void {
+    for (const known of this.known.values())
+      known.nextAt = Math.min(known.nextAt, known.testedAt + RETEST_MS.doubted);
+  }
+
+  /** Reads the machines, and starts the tests that are due. */
+  async look(userNamespaces: boolean, signal: AbortSignal): Promise<void> {
+    const { driver, clock, gpuVerdicts, settings, log } = this.deps;
+    if (clock.now() < this.lookAt) return;
+    this.lookAt = clock.now() + LOOK_MS;
+    const { free } = await driver.capacity(signal);
+    const sets = new Map(free.flatMap(({ gpuSet }) => (gpuSet ? [[gpuSet.id, gpuSet.host]] : [])));
+    for (const id of this.known.keys()) if (!sets.has(id) && this.known.delete(id)) gpuVerdicts.delete(id);
+    for (const [id, host] of sets)
+      if (!this.known.has(id)) this.known.set(id, { host, testedAt: 0, nextAt: 0 });
+    const price = checkGpuPrice(sets.size > 0, settings().rates);
+    if (price && !this.price) log.warn({ hint: price.hint }, "no-gpus");
+    this.price = price;
+    const due = testableOf(free).flatMap((machine) => {
+      const known = this.known.get(machine.id);
+      return known && known.nextAt <= clock.now() && !this.running.has(machine.host)
+        ? { machine, known }
+        : [];
+    });
+    due.sort((one, other) => one.known.nextAt - other.known.nextAt);
+    for (const { machine, known } of due.slice(0, MOST_GPU_TESTS - this.running.size)) {
+      const test = this.test(machine, known, userNamespaces, signal);
+      this.running.set(
+        machine.host,
+        test.finally(() => this.running.delete(machine.host)),
+      );
+    }
+  }
+
+  async settled(): Promise<void> {
+    await Promise.all(this.running.values());
+  }
+
+  private async test(machine: GpuMachine, known: Known, userNamespaces: boolean, signal: AbortSignal) {
+    const { testGpus, gpuVerdicts, clock, log } = this.deps;
+    const { id, host } = machine;
+    const wish = { isQuick: known.found === undefined, userNamespaces };
+    const found = await testGpus(machine, wish, signal).catch((error: unknown) => {
+      if (!signal.aborted) log.warn({ machine: host, error: errorFields(error) }, "gpus-not-tested");
+      return undefined;
+    });
+    known.testedAt = clock.now();
+    known.nextAt = found?.state === "untested" ? 0 : known.testedAt + RETEST_MS[found?.state ?? "failed"];
+    this.lookAt = 0;
+    if (found === undefined || this.known.get(id) !== known) return;
+    const { state, check, withoutUserNamespaces } = found;
+    if (check.detail !== known.found?.check.detail)
+      log[check.hint ? "warn" : "info"](
+        { machine: host, found: check.detail, hint: check.hint },
+        "gpus-tested",
+      );
+    if (withoutUserNamespaces) this.withoutUsers.set(host, withoutUserNamespaces);
+    else if (state === "passed" && userNamespaces) this.withoutUsers.delete(host);
+    known.found = found;
+    gpuVerdicts.set(id, found);
+    this.onChange();
+  }
+}

@@ -1,0 +1,91 @@
+import type { Clock } from "../chain/clock.ts";
+import type { ClusterDriver } from "../cluster/driver.ts";
+import type { ClusterTest } from "../doctor/doctor.ts";
+import type { Health } from "../service/health.ts";
+import { errorFields } from "../service/log.ts";
+import { GpuTests, type GpuTestsDeps, RETEST_MS } from "./gpu-tests.ts";
+
+export interface SelfTestDeps extends GpuTestsDeps {
+  /** Returns undefined if no machine has room for the test. */
+  readonly test: (signal: AbortSignal) => Promise<ClusterTest | undefined>;
+  readonly driver: Pick<ClusterDriver, "useUserNamespaces" | "capacity">;
+  readonly health: Pick<Health, "testProblem" | "hints" | "gpuWarnings">;
+  readonly clock: Clock;
+}
+
+const TICK_MS = 5_000;
+
+/**
+ * Lets the node sell only while its cluster passes a test with the node's own pods. Consumers' pods decide nothing, because
+ * their images could make a sound cluster look broken, or give up its user namespaces.
+ */
+export class SelfTest {
+  private readonly deps: SelfTestDeps;
+  private readonly gpus: GpuTests;
+  private readonly tried = Promise.withResolvers<void>();
+  private found: ClusterTest | undefined;
+  private hasSeenGpus = false;
+  private hasUserNamespaces = true;
+  private testedAt = 0;
+  private nextAt = 0;
+  /** Resolves after the first attempt, whatever its result. */
+  readonly first: Promise<void> = this.tried.promise;
+
+  constructor(deps: SelfTestDeps) {
+    this.deps = deps;
+    this.gpus = new GpuTests(deps, () => this.apply());
+    deps.health.testProblem = "untested";
+  }
+
+  /** Brings the next tests forward, because a consumer's pod did not start. */
+  doubt(): void {
+    this.nextAt = Math.min(this.nextAt, this.testedAt + RETEST_MS.doubted);
+    this.gpus.doubt();
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.deps;
+    while (!signal.aborted) {
+      if (clock.now() >= this.nextAt) {
+        const found = await this.deps.test(signal).catch((error: unknown) => {
+          if (!signal.aborted) log.warn({ error: errorFields(error) }, "cluster-not-tested");
+          return undefined;
+        });
+        const hasPassed = found !== undefined && found.failure === undefined;
+        if (hasPassed) log.info({}, "cluster-tested");
+        this.found = found ?? this.found;
+        this.testedAt = clock.now();
+        this.nextAt = this.testedAt + RETEST_MS[hasPassed ? "passed" : "failed"];
+        this.apply();
+      }
+      await this.lookAtGpus(signal).catch(() => undefined); // the node reports a cluster that does not answer
+      this.apply();
+      this.tried.resolve();
+      await clock.sleep(TICK_MS, signal);
+    }
+    this.tried.resolve();
+    await this.gpus.settled();
+  }
+
+  private async lookAtGpus(signal: AbortSignal): Promise<void> {
+    const { found, gpus } = this;
+    if (found === undefined || found.failure !== undefined) return;
+    await gpus.look(found.withoutUserNamespaces === undefined, signal);
+    // The first tests are quick, and decide which isolation the node offers.
+    if (!this.hasSeenGpus) await gpus.settled();
+    this.hasSeenGpus = true;
+  }
+
+  private apply(): void {
+    const { driver, health, log } = this.deps;
+    const failure = this.found?.failure ?? this.gpus.failure;
+    health.testProblem = failure ? "test-failed" : this.hasSeenGpus ? undefined : "untested";
+    if (failure) health.hints["test-failed"] = `${failure.detail}. ${failure.hint}`;
+    health.gpuWarnings = this.gpus.warnings;
+    const without = this.found?.withoutUserNamespaces ?? this.gpus.withoutUserNamespaces;
+    if (this.found?.failure || this.hasUserNamespaces === !without) return;
+    this.hasUserNamespaces = !without;
+    driver.useUserNamespaces?.(!without);
+    if (without) log.warn({ why: without.detail, hint: without.hint }, "container-isolation");
+  }
+}

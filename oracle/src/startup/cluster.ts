@@ -1,0 +1,95 @@
+import { DekuperError } from "@dekuper/protocol";
+import { followKubeconfig } from "../cluster/api/kubeconfig.ts";
+import { KubernetesApi } from "../cluster/api/kubernetes-api.ts";
+import { ownAddressesOf } from "../cluster/api/own-address.ts";
+import type { ClusterDriver } from "../cluster/driver.ts";
+import type { GpuVerdict, GpuVerdicts } from "../cluster/gpu-verdicts.ts";
+import { createKubernetesDriver } from "../cluster/kubernetes-driver.ts";
+import { testCluster } from "../doctor/doctor.ts";
+import { findFormerKeys } from "../doctor/former-keys.ts";
+import { testGpus } from "../doctor/gpu-probe.ts";
+import { ClusterView } from "../lease/cluster-view.ts";
+import { FormerKeyWatch } from "../operations/former-key-watch.ts";
+import { SelfTest } from "../operations/self-test.ts";
+import { untilReachable } from "../service/start.ts";
+import type { Base, Chain, Cluster } from "./parts.ts";
+
+/** Time limit for a machine to pull the market's PyTorch image. The next test goes on with the layers that it has. */
+const PULL_SECONDS = 4 * 3_600;
+
+/** Waits for the cluster, and takes the lock that lets one daemon at a time work with a key. */
+export async function connectCluster(base: Base, chain: Chain, given?: ClusterDriver): Promise<Cluster> {
+  const { node, state, clock, log, life, fail } = base;
+  const { signal } = life;
+  const isTested = given === undefined && (base.config.selfTest || !base.network.local);
+  const gpuVerdicts = isTested ? new Map<string, GpuVerdict>() : undefined;
+  const driver = given ?? kubernetesDriver(base, gpuVerdicts);
+  await untilReachable(() => driver.start(signal), log, { signal });
+  life.onStop(() => driver.stop());
+  const { instanceId } = state;
+  const lock = await untilReachable(() => driver.acquireLeaderLock({ node, instanceId }, signal), log, {
+    signal,
+  });
+  life.onStop(() => lock.release());
+  const onLost = () =>
+    fail(new DekuperError("LEADER_LOCK_HELD", "The leader lock was lost: another daemon may use this key."));
+  lock.lost.addEventListener("abort", onLost, { once: true });
+  const selfTest = gpuVerdicts && startSelfTest(base, driver, gpuVerdicts);
+  const formerKeys = given === undefined ? watchFormerKeys(base, chain) : undefined;
+  return { driver, view: new ClusterView(driver, clock), selfTest, formerKeys };
+}
+
+function watchFormerKeys(base: Base, { reader }: Chain): FormerKeyWatch {
+  const { config, network, node, life } = base;
+  const api = new KubernetesApi(followKubeconfig(config.kubeconfig));
+  const find = () => findFormerKeys({ api, reader, deployment: network.deployment, node }, life.signal);
+  const watch = new FormerKeyWatch();
+  life.run(watch.run(find, base, life.signal));
+  return watch;
+}
+
+function startSelfTest(base: Base, driver: ClusterDriver, gpuVerdicts: Map<string, GpuVerdict>): SelfTest {
+  const { config, settings, network, life } = base;
+  const kernel = { torchImage: network.images.torch, pullSeconds: PULL_SECONDS };
+  const selfTest = new SelfTest({
+    ...base,
+    driver,
+    test: (signal) => testCluster({ ...settings(), signal }),
+    gpuVerdicts,
+    testGpus: (machine, { isQuick, userNamespaces }, signal) =>
+      testGpus(
+        { ...settings(), ...kernel, isQuick, userNamespaces: userNamespaces && config.userNamespaces },
+        machine,
+        signal,
+      ),
+  });
+  life.run(selfTest.run(life.signal));
+  return selfTest;
+}
+
+function kubernetesDriver(
+  { config, settings, node, metrics }: Base,
+  gpuVerdicts: GpuVerdicts | undefined,
+): ClusterDriver {
+  return createKubernetesDriver({
+    ...config,
+    get nodeSelector() {
+      return settings().nodeSelector;
+    },
+    get tolerations() {
+      return settings().tolerations;
+    },
+    node,
+    gpuVerdicts,
+    networkSets: config.internet.sets,
+    privateHosts: config.internet.privateHosts,
+    privateCa: config.internet.privateCa,
+    proxy: config.internet.proxy,
+    ownAddresses: ownAddressesOf(config),
+    onTraffic: ({ sent, received }) => {
+      metrics.traffic.inc({ direction: "sent" }, sent);
+      metrics.traffic.inc({ direction: "received" }, received);
+    },
+    onRequest: (verb) => metrics.clusterRequests.inc({ verb }),
+  });
+}

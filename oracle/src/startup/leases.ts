@@ -1,0 +1,150 @@
+import { join } from "node:path";
+import type { LeaseRef } from "@dekuper/protocol";
+import { type BucketLine, bucketLine } from "../bucket/bucket-line.ts";
+import { Buckets } from "../bucket/buckets.ts";
+import { HireWatch } from "../chain/hires.ts";
+import { LeaseActions } from "../lease/actions.ts";
+import { ChainView } from "../lease/chain-view.ts";
+import { Extensions } from "../lease/extensions.ts";
+import { IdleWatch } from "../lease/idle-watch.ts";
+import { LogCapture } from "../lease/log-capture.ts";
+import { LeaseLoop } from "../lease/loop.ts";
+import { Material } from "../lease/material.ts";
+import { Reruns } from "../lease/reruns.ts";
+import { Runs } from "../lease/runs.ts";
+import { Snapshots } from "../lease/snapshots.ts";
+import { LeaseSteps } from "../lease/steps.ts";
+import { keepUp } from "../operations/upkeep.ts";
+import { AttemptTimes } from "../progress/attempt-times.ts";
+import { CopyProgress } from "../progress/copy-progress.ts";
+import { UsageMeter } from "../progress/usage-meter.ts";
+import { errorFields } from "../service/log.ts";
+import { LeaseVolumes } from "../volumes/lease-volumes.ts";
+import type { NodeLinks } from "./links.ts";
+import type { Market } from "./market.ts";
+import type { Base, Chain, Cluster } from "./parts.ts";
+
+/** Starts the loop that handles all leases. */
+export function runLeases(
+  base: Base,
+  chain: Chain,
+  cluster: Cluster,
+  { accounts, waiting, downloads, capacity, disk, room, volumeService, ownAddresses }: Market,
+  nodeLinks: NodeLinks | undefined,
+): {
+  readonly runs: Runs;
+  readonly reruns: Reruns;
+  readonly buckets: Buckets;
+  readonly progress: CopyProgress;
+  readonly usage: UsageMeter;
+} {
+  const { config, network, node, state, log, life } = base;
+  const { driver, view } = cluster;
+  const { deployment } = network;
+  const { leases: journal, account, blobs } = state;
+  const { signal } = life;
+  const progress = new CopyProgress(base.clock);
+  const shared = {
+    ...base,
+    ...chain,
+    room,
+    progress,
+    deployment,
+    driver,
+    cluster: view,
+    journal,
+    account,
+    blobs,
+    signal,
+  };
+  const times = new AttemptTimes(journal, base.clock);
+  const usage = new UsageMeter(shared);
+  let line: BucketLine | undefined;
+  const buckets = new Buckets({
+    ...shared,
+    dir: join(config.stateDir, "buckets"),
+    line: async () => {
+      line ??= bucketLine(blobs, await ownAddresses());
+      return line;
+    },
+  });
+  life.run(buckets.run(signal));
+  const logs = new LogCapture({
+    driver,
+    logs: state.logs,
+    onBytes: (of, bytes) => of.rank === 0 && times.read(of, bytes),
+    onFailure: (of, error) => log.warn({ ...of, error: errorFields(error) }, "log-capture-broke"),
+  });
+  life.onStop(() => logs.stop());
+  const snapshots = new Snapshots({
+    ...shared,
+    stepsOf: (record) => times.of(record).find(({ attempt }) => attempt === record.attempt)?.steps,
+    intervalMs: config.snapshotInterval * 1000,
+  });
+  const material = new Material(blobs);
+  const volumes = new LeaseVolumes({
+    ...shared,
+    volumes: state.volumes,
+    trees: volumeService.trees,
+    settings: { keep: config.volumes.keep, maxBytes: disk.volumeBytes },
+    intervalMs: 4 * config.snapshotInterval * 1000,
+  });
+  const actions = new LeaseActions({ ...shared, logs, material, downloads, snapshots, volumes });
+  const hires = new HireWatch(chain.reader, deployment, node);
+  const leases = new ChainView({ ...shared, hires });
+  chain.gas.termsOf = (lease) => leases.termsOf(lease);
+  const idle = new IdleWatch({
+    ...shared,
+    material,
+    logs,
+    ask: async (lease, member, until) => nodeLinks?.links.silenceAt(lease, member, until),
+    onChange: () => loop.wake(),
+  });
+  const steps = new LeaseSteps({
+    ...shared,
+    chain: leases,
+    actions,
+    idle,
+    times,
+    usage,
+    logs,
+    snapshots,
+    volumes,
+    links: nodeLinks?.links,
+    keepFinishedPods: config.keepFinishedPods,
+    onChange: () => loop.wake(),
+  });
+  const loop = new LeaseLoop({ ...shared, chain: leases, steps, waiting, pollMs: config.pollInterval });
+  if (nodeLinks !== undefined) {
+    nodeLinks.onChange = () => loop.wake();
+    nodeLinks.silenceOf = (record) => idle.answerFor(record);
+  }
+  life.run(loop.run(signal));
+  life.run(keepUp({ ...shared, logs: state.logs, holders: [volumeService, downloads.files] }, signal));
+  const asked = {
+    ...{ ...shared, material, logs },
+    termsOf: (lease: LeaseRef) => leases.termsOf(lease),
+    hurry: () => loop.hurry(),
+  };
+  const runs = new Runs({
+    ...asked,
+    extensions: new Extensions({ ...shared, accounts, capacity }),
+    drainAt: () => base.health.drain?.by,
+    moreOf: (record) => {
+      const [bucket, attempts] = [buckets.statusOf(record), times.of(record)];
+      const { bytes: copiedBytes } = progress.of(record) ?? {};
+      const isDiskFull = base.health.isDiskFull && (record.result ?? record.left) === undefined;
+      const overdueSince = record.run === undefined ? snapshots.overdueSince(record) : undefined;
+      return {
+        ...(overdueSince && { overdueSince }),
+        ...(copiedBytes && { copiedBytes }),
+        ...(isDiskFull && { isDiskFull }),
+        ...(bucket && { bucket }),
+        ...(attempts.length > 0 && { attempts }),
+      };
+    },
+    seen: (lease) => view.find(lease),
+    linksOf: (lease) => nodeLinks?.links.statusOf(lease) ?? [],
+  });
+  return { runs, buckets, progress, usage, reruns: new Reruns({ ...asked, runs, wake: () => loop.wake() }) };
+}

@@ -1,0 +1,100 @@
+import { existsSync } from "node:fs";
+import type { LinksOffer } from "@dekuper/protocol";
+import { readLeases } from "../chain/leases.ts";
+import type { LeaseRecord } from "../journal/leases.ts";
+import { doorAddresses } from "../mesh/addresses.ts";
+import { Door } from "../mesh/door.ts";
+import { LinkBook } from "../mesh/link-book.ts";
+import { Links } from "../mesh/links.ts";
+import { Measures } from "../mesh/measures.ts";
+import type { PeerNode } from "../peer/peer-node.ts";
+import { PACKED_PROGRAM } from "../service/program.ts";
+import type { Base, Chain, Cluster } from "./parts.ts";
+
+/** The links between this provider's workers and those of others. */
+export interface NodeLinks {
+  readonly links: Links;
+  readonly measures: Measures;
+  /** What the node says about its links. Undefined while it cannot reach its pods. */
+  readonly offer: () => LinksOffer | undefined;
+  /** The libp2p node, which starts later. */
+  peer?: Pick<PeerNode, "ask" | "multiaddrs" | "reachability">;
+  /** Called when a lease may be able to start. */
+  onChange?: () => void;
+  /** For how many seconds a lease's log has been silent. */
+  silenceOf?: (record: LeaseRecord) => number | undefined;
+}
+
+/** Starts the door. Returns undefined if there is no program for it, so that the node takes no runs with several providers. */
+export async function openLinks(
+  base: Base,
+  { reader, directory }: Chain,
+  { driver }: Cluster,
+): Promise<NodeLinks | undefined> {
+  const { config, network, node, state, clock, log, life, metrics } = base;
+  const { host, port, announce, program = PACKED_PROGRAM } = config.links;
+  if (!existsSync(program)) {
+    log.info({ program }, "no-links");
+    return undefined;
+  }
+  const { deployment } = network;
+  const book = new LinkBook(clock.now, ({ sent, received }) => {
+    metrics.linkBytes.inc({ direction: "sent" }, sent);
+    metrics.linkBytes.inc({ direction: "received" }, received);
+  });
+  const door = new Door({
+    program,
+    host,
+    port,
+    isLocalNetwork: network.local,
+    onLinks: (lease, links) => {
+      if (book.note(lease, links)) opened.onChange?.();
+    },
+    onProblem: (fields) => log.warn(fields, "door-problem"),
+  });
+  await door.start();
+  life.onStop(() => door.stop());
+  const addresses = () =>
+    doorAddresses({
+      announce,
+      port: door.port,
+      multiaddrs:
+        [opened.peer?.reachability.announce ?? config.announce, opened.peer?.multiaddrs ?? []].find(
+          (list) => list.length > 0,
+        ) ?? [],
+      isLocalNetwork: network.local,
+    });
+  const measures = new Measures({ door, nodes: directory, node, clock });
+  const links = new Links({
+    journal: state.leases,
+    driver,
+    door,
+    keys: state.linkKeys,
+    book,
+    readLease: async (other, lease) => {
+      const [found] = await readLeases(reader, deployment, other, [lease]);
+      return found ?? { kind: "unknown" };
+    },
+    addresses,
+    ask: async (other, request, signal) => {
+      if (opened.peer === undefined) throw new Error("the peer node has not started");
+      return opened.peer.ask(other, request, signal);
+    },
+    silenceOf: (record) => opened.silenceOf?.(record),
+    now: () => reader.now(),
+    onChange: () => opened.onChange?.(),
+    log,
+  });
+  const opened: NodeLinks = {
+    links,
+    measures,
+    offer: () => {
+      if (!driver.reachesPods) return undefined;
+      const { upload } = measures;
+      return { door: [...addresses()], ...(upload === undefined ? {} : { uploadBytesPerSecond: upload }) };
+    },
+  };
+  // On a local network, all measurements would compete for one machine.
+  if (!network.local) life.run(measures.run(life.signal));
+  return opened;
+}

@@ -1,0 +1,57 @@
+import type { Network } from "@dekuper/protocol";
+import type { Address } from "viem";
+import type { Clock } from "../chain/clock.ts";
+import type { ChainReader } from "../chain/reader.ts";
+import type { TransactionQueue } from "../chain/transactions.ts";
+import type { ClusterDriver } from "../cluster/driver.ts";
+import type { OracleConfig } from "../config/schema.ts";
+import type { ClusterView } from "../lease/cluster-view.ts";
+import type { NodeDirectory } from "../market/directory.ts";
+import type { GasWatch } from "../market/gas-watch.ts";
+import type { FormerKeyWatch } from "../operations/former-key-watch.ts";
+import type { SelfTest } from "../operations/self-test.ts";
+import type { Ledger } from "../sales/ledger.ts";
+import type { Health } from "../service/health.ts";
+import type { Lifetime } from "../service/lifetime.ts";
+import type { OracleLog } from "../service/log.ts";
+import type { Metrics } from "../service/metrics.ts";
+import type { State } from "./state.ts";
+
+/** Services for all parts of the daemon. */
+export interface Base {
+  /** The configuration at the start, and with the newest values of `LIVE_SETTINGS`. */
+  readonly config: OracleConfig;
+  readonly settings: () => OracleConfig;
+  readonly ledger: Ledger;
+  readonly network: Network;
+  readonly node: Address;
+  readonly state: State;
+  readonly life: Lifetime;
+  readonly clock: Clock;
+  readonly log: OracleLog;
+  readonly metrics: Metrics;
+  readonly health: Health;
+  /** Ends the daemon because of an error. */
+  readonly fail: (error: unknown) => void;
+  /** Called after each journalled step; tests stop the daemon there. */
+  readonly onStep: ((step: string) => void) | undefined;
+}
+
+export interface Chain {
+  readonly reader: ChainReader;
+  /** The revision of the contracts. */
+  readonly revision: number;
+  readonly queue: TransactionQueue;
+  readonly gas: GasWatch;
+  /** The other nodes of the market. */
+  readonly directory: NodeDirectory;
+}
+
+export interface Cluster {
+  readonly driver: ClusterDriver;
+  readonly view: ClusterView;
+  /** Missing if the cluster is not tested. */
+  readonly selfTest: SelfTest | undefined;
+  /** Missing if the cluster is not Kubernetes. */
+  readonly formerKeys: FormerKeyWatch | undefined;
+}

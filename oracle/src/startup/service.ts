@@ -1,0 +1,84 @@
+import { formatEther } from "viem";
+import type { ClusterDriver } from "../cluster/driver.ts";
+import { leaseStatusOf, type NodeStatus } from "../operations/status.ts";
+import type { PeerNode } from "../peer/peer-node.ts";
+import { FIXES } from "../service/health.ts";
+import { startHttpServer } from "../service/http-server.ts";
+import type { Market } from "./market.ts";
+import type { Base, Chain, Cluster } from "./parts.ts";
+
+/** Serves health checks, metrics and status over HTTP. Returns the URL. */
+export async function serve(
+  base: Base,
+  chain: Chain,
+  { driver, formerKeys }: Cluster,
+  market: Market,
+  peer: PeerNode,
+): Promise<string> {
+  const { config, node, state, life, health, metrics } = base;
+  const { reader } = chain;
+  const http = await startHttpServer(config.httpHost, config.httpPort, {
+    notReady: () => health.problems.map(({ words, hint }) => `${words}\n${hint}`).join("\n") || undefined,
+    metrics: async () => {
+      await Promise.all([refresh(base, chain, market), refreshGpus(base, driver)]);
+      return { type: metrics.registry.contentType, body: await metrics.registry.metrics() };
+    },
+    status: (): NodeStatus => ({
+      node,
+      peerId: peer.peerId,
+      multiaddrs: peer.multiaddrs,
+      reachability: peer.reachability,
+      headBlock: reader.head?.number,
+      problem: health.problems[0]?.words,
+      problems: health.problems,
+      gpuWarnings: health.gpuWarnings,
+      drain: health.drain,
+      formerKeys: formerKeys?.found ?? [],
+      leases: state.leases.live().map(leaseStatusOf),
+      gpus: gpusOf(base, market),
+      heartbeats: { peers: peer.presence().size, received: peer.heartbeatsReceived },
+      connected: peer.connectedNodes(),
+    }),
+  });
+  life.onStop(() => http.stop());
+  return http.url;
+}
+
+function gpusOf({ state }: Base, { capacity }: Market): { readonly sold: number; readonly free: number } {
+  const held = state.leases.live().filter(({ steps }) => steps.has("hired") && !steps.has("torn_down"));
+  const sold = held.reduce((sum, { envelope }) => sum + envelope.resources.gpus * envelope.workers, 0);
+  return { sold, free: capacity.load().freeGpus };
+}
+
+/** Updates the metrics of the leases' GPUs, and removes those of ended leases. */
+async function refreshGpus({ metrics, life }: Base, driver: ClusterDriver): Promise<void> {
+  const loads = await driver.gpuLoads(life.signal).catch(() => []);
+  metrics.gpuLoad.reset();
+  metrics.gpuMemory.reset();
+  for (const { load, memoryBytes, ...labels } of loads) {
+    if (load !== undefined) metrics.gpuLoad.set(labels, load);
+    if (memoryBytes !== undefined) metrics.gpuMemory.set(labels, memoryBytes);
+  }
+}
+
+/** Updates the figures that change without an event. */
+async function refresh(base: Base, { reader, queue }: Chain, market: Market): Promise<void> {
+  const { metrics, state, health } = base;
+  const reasons: readonly string[] = health.problems.map(({ reason }) => reason);
+  for (const reason of Object.keys(FIXES))
+    metrics.notSelling.set({ reason }, Number(reasons.includes(reason)));
+  for (const answer of ["offered", "refused"]) metrics.requests.inc({ answer }, 0);
+  metrics.diskFree.set(await state.blobs.freeBytes());
+  metrics.diskSize.set(market.disk.sizeBytes);
+  metrics.diskReserve.set(market.disk.reserveBytes);
+  metrics.diskAvailable.set(await market.room.availableBytes().catch(() => Number.NaN));
+  const gpus = gpusOf(base, market);
+  metrics.soldGpus.set(gpus.sold);
+  metrics.freeGpus.set(gpus.free);
+  metrics.gasSpent.set(Number(formatEther(state.transactions.spent())));
+  metrics.refusedCalls.set(queue.backingOff);
+  metrics.pendingTransactions.set(queue.pending);
+  const { address } = state.account;
+  const balance = await reader.read((client) => client.getBalance({ address })).catch(() => undefined);
+  if (balance !== undefined) metrics.coinLeft.set(Number(formatEther(balance)));
+}

@@ -1,0 +1,96 @@
+import { join } from "node:path";
+import type { Deployment } from "@dekuper/protocol";
+import { readKeystore, type Secret } from "@dekuper/protocol/node";
+import { hkdf } from "@noble/hashes/hkdf.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { type Hex, hexToBytes } from "viem";
+import { type PrivateKeyAccount, privateKeyToAccount } from "viem/accounts";
+import { systemClock } from "../chain/clock.ts";
+import type { OracleConfig } from "../config/schema.ts";
+import { Database } from "../journal/database.ts";
+import { LeaseJournal } from "../journal/leases.ts";
+import { TransactionJournal } from "../journal/transactions.ts";
+import { LinkKeys } from "../mesh/keys.ts";
+import { salesTables } from "../sales/tables.ts";
+import type { Lifetime } from "../service/lifetime.ts";
+import type { OracleLog } from "../service/log.ts";
+import { programOf } from "../service/program.ts";
+import { passwordOf } from "../service/start.ts";
+import { settleBackups } from "../state/restore.ts";
+import { markOf, openStateFolder, requireDeployment } from "../state/state-folder.ts";
+import type { BlobStore } from "../store/blob-store.ts";
+import { createBlobStore } from "../store/blob-store.ts";
+import type { LogStore } from "../store/log-store.ts";
+import { createLogStore } from "../store/log-store.ts";
+import { pinReleasedParts } from "../store/released-parts.ts";
+import { VolumeStore, volumeTables } from "../volumes/volume-store.ts";
+
+/** Everything that the daemon keeps on disk, and the operator's key. */
+export interface State {
+  readonly instanceId: string;
+  readonly key: Secret;
+  readonly account: PrivateKeyAccount;
+  /** Derives 32 secret bytes from the operator's key, other ones for each use. */
+  readonly secretFor: (use: string) => Uint8Array;
+  readonly leases: LeaseJournal;
+  readonly transactions: TransactionJournal;
+  readonly sales: Database;
+  readonly volumes: VolumeStore;
+  readonly blobs: BlobStore;
+  readonly logs: LogStore;
+  readonly linkKeys: LinkKeys;
+}
+
+/** Takes the state folder and opens the key. Throws `STATE_LOCKED`, `KEYSTORE_INVALID` or `CHAIN_CHANGED`. */
+export async function openState(
+  config: OracleConfig,
+  deployment: Deployment,
+  life: Lifetime,
+  log: Pick<OracleLog, "warn">,
+  onStep?: (step: string) => void,
+): Promise<State> {
+  const { stateDir } = config;
+  const folder = openStateFolder(stateDir, () => settleBackups(config));
+  life.onStop(() => folder.release());
+  const key = await readKeystore(config.keystore, passwordOf(config));
+  const secret = key.reveal() as Hex;
+  const db = new Database(stateDir);
+  life.onStop(() => db.close());
+  keepDeployment(db, deployment);
+  const sales = new Database(stateDir, salesTables);
+  life.onStop(() => sales.close());
+  const volumes = new Database(stateDir, volumeTables);
+  life.onStop(() => volumes.close());
+  const dir = join(stateDir, "blobs");
+  const blobs = await createBlobStore({
+    dir,
+    program: await programOf(config),
+    onProblem: (words) => log.warn({ words }, "store-problem"),
+  });
+  life.onStop(() => blobs.close());
+  const { now } = systemClock;
+  const secretFor = (use: string): Uint8Array =>
+    hkdf(sha256, hexToBytes(secret), undefined, new TextEncoder().encode(`dekuper ${use}`), 32);
+  const logs = createLogStore({ dir: join(stateDir, "logs"), secret: secretFor("logs") });
+  life.onStop(() => logs.close());
+  const leases = new LeaseJournal(db, secretFor("journal"), now, onStep);
+  await pinReleasedParts({ blobs, dir, leases, journal: db, volumes });
+  return {
+    instanceId: folder.instanceId,
+    key,
+    account: privateKeyToAccount(secret),
+    leases,
+    transactions: new TransactionJournal(db, now),
+    sales,
+    volumes: new VolumeStore(volumes),
+    blobs,
+    secretFor,
+    logs,
+    linkKeys: new LinkKeys(secretFor("links")),
+  };
+}
+
+function keepDeployment(db: Database, deployment: Deployment): void {
+  db.run("INSERT OR IGNORE INTO meta (key, value) VALUES ('deployment', ?)", markOf(deployment));
+  requireDeployment(String(db.get("SELECT value FROM meta WHERE key = 'deployment'")?.value), deployment);
+}

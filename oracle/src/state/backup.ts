@@ -1,0 +1,120 @@
+import { createReadStream, existsSync, rmSync } from "node:fs";
+import { copyFile, cp, link, mkdir, mkdtemp, readdir, readFile, stat, writeFile } from "node:fs/promises";
+import { join, relative } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import type { Writable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { inParallel } from "@dekuper/protocol";
+import { pack } from "tar-stream";
+import { downloadTables } from "../downloads/file-cache.ts";
+import { diskError } from "../journal/database.ts";
+import { CACHE, SPARE } from "../store/pins.ts";
+import { volumeTables } from "../volumes/volume-store.ts";
+import { databasesIn } from "./databases.ts";
+import { DRAFT, KEYSTORE, type NodeFiles, PASSWORD, WORK } from "./layout.ts";
+
+/** Not `instance-id`: a restored daemon must notice if the original still runs. */
+const PLAIN_FILES = ["webrtc.pem", "drain.json", "buckets"];
+const NAME_BYTES = 32;
+const LINKS_AT_A_TIME = 16;
+
+/**
+ * Writes the key and the state of a node as a tar archive, without caches and cached downloads. The daemon may run meanwhile. Returns
+ * the bytes of the files. It does not end `to`.
+ */
+export async function writeBackup(node: NodeFiles, to: Writable, signal: AbortSignal): Promise<number> {
+  await mkdir(join(node.stateDir, WORK), { recursive: true, mode: 0o700 });
+  const draft = await mkdtemp(join(node.stateDir, WORK, DRAFT));
+  const remove = () => rmSync(draft, { recursive: true, force: true });
+  process.once("exit", remove); // a closed pipe ends the command at once
+  try {
+    await freeze(node.stateDir, draft);
+    const found = await readdir(draft, { recursive: true, withFileTypes: true });
+    const paths = found
+      .filter((entry) => entry.isFile())
+      .map(({ parentPath, name }) => join(parentPath, name));
+    const files = new Map(paths.map((path) => [relative(draft, path), path]));
+    if (node.passwordFile !== undefined) files.set(PASSWORD, node.passwordFile);
+    return await archive(files.set(KEYSTORE, node.keystore), to, signal);
+  } catch (error) {
+    throw diskError(error);
+  } finally {
+    process.off("exit", remove);
+    remove();
+  }
+}
+
+/** Puts the state of one moment into `draft`. A copy of the files themselves could mix two states of a database. */
+async function freeze(stateDir: string, draft: string): Promise<void> {
+  const linked = new Set<string>();
+  const linkChunks = () => linkPins(join(stateDir, "blobs"), join(draft, "blobs"), linked);
+  // Once for the chunks that the daemon drops while the databases are copied, and once for those that it adds.
+  await linkChunks();
+  for (const { folder, tables } of databasesIn(stateDir)) {
+    const from = join(folder, tables.file);
+    if (tables === downloadTables || !existsSync(from)) continue;
+    const copy = join(draft, relative(stateDir, from));
+    await mkdir(join(copy, ".."), { recursive: true });
+    execute(from, "VACUUM INTO ?", copy);
+    if (tables === volumeTables) execute(copy, "DELETE FROM volumes WHERE NOT is_named");
+  }
+  await linkChunks();
+  for (const name of PLAIN_FILES)
+    await cp(join(stateDir, name), join(draft, name), { recursive: true }).catch(unlessGone);
+}
+
+function execute(path: string, sql: string, ...values: string[]): void {
+  const db = new DatabaseSync(path, { timeout: 5_000 });
+  try {
+    db.prepare(sql).run(...values);
+  } finally {
+    db.close();
+  }
+}
+
+/** Copies the store's pins, and holds their chunks by hard links. agent/internal/store/README.md describes its folder. */
+async function linkPins(store: string, to: string, linked: Set<string>): Promise<void> {
+  for (const folder of ["pins", "parts"]) await mkdir(join(to, folder), { recursive: true });
+  for (const pin of (await readdir(join(store, "pins")).catch(unlessGone)) ?? []) {
+    if ([CACHE, SPARE].some((prefix) => pin.replaceAll("_", "/").startsWith(prefix))) continue;
+    const records = await readFile(join(store, "pins", pin)).catch(unlessGone);
+    if (records === undefined) continue;
+    await writeFile(join(to, "pins", pin), records);
+    const names = Array.from({ length: records.length / NAME_BYTES }, (_, at) =>
+      records.toString("hex", at * NAME_BYTES, (at + 1) * NAME_BYTES),
+    );
+    await inParallel([...new Set(names)], LINKS_AT_A_TIME, async (name) => {
+      if (linked.has(name)) return;
+      const [from, path] = [join(store, "parts", name), join(to, "parts", name)];
+      // Some file systems have no hard links.
+      await link(from, path)
+        .catch(() => copyFile(from, path))
+        .then(() => linked.add(name), unlessGone);
+    });
+  }
+}
+
+/** `files`: paths by their names in the archive. */
+async function archive(
+  files: ReadonlyMap<string, string>,
+  to: Writable,
+  signal: AbortSignal,
+): Promise<number> {
+  const tar = pack();
+  let bytes = 0;
+  const fill = async () => {
+    for (const [name, path] of files) {
+      const { size } = await stat(path);
+      await pipeline(createReadStream(path), tar.entry({ name, size, mode: 0o600 }) as unknown as Writable);
+      bytes += size;
+    }
+    tar.finalize();
+  };
+  void fill().catch((error: Error) => tar.destroy(error));
+  await pipeline(tar as AsyncIterable<Uint8Array>, to, { signal, end: false }).finally(() => tar.destroy());
+  return bytes;
+}
+
+function unlessGone(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== "ENOENT") throw error;
+}

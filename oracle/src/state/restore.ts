@@ -1,0 +1,114 @@
+import {
+  copyFileSync,
+  createWriteStream,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
+import type { Readable, Writable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { extract } from "tar-stream";
+import type { Address } from "viem";
+import { diskError } from "../journal/database.ts";
+import { pendingMigrations } from "../journal/migrations.ts";
+import { nodeAddressOf } from "../service/start.ts";
+import { databasesIn } from "./databases.ts";
+import { DRAFT, KEYSTORE, type NodeFiles, PASSWORD, WORK } from "./layout.ts";
+
+/** The folder of a whole backup: while it waits for the next start, and once the former state is out of its way. */
+const [WAITING, ARRIVING] = ["waiting", "arriving"];
+/** What of the state folder a backup replaces. */
+const STATE = /^(blobs|logs|buckets|drain\.json|webrtc\.pem|(?!lock\.)\w+\.sqlite[\w.-]*)$/;
+
+/**
+ * Unpacks a backup for the daemon's next start, and returns its node. Changes nothing that a daemon uses.
+ * @throws `STATE_DAMAGED` unless it is a whole backup; `VERSION_UNSUPPORTED`; `DISK_FULL`
+ */
+export async function stageBackup(
+  { stateDir }: NodeFiles,
+  from: Readable,
+  signal: AbortSignal,
+): Promise<Address> {
+  const work = join(stateDir, WORK);
+  mkdirSync(work, { recursive: true, mode: 0o700 });
+  const draft = mkdtempSync(join(work, DRAFT));
+  try {
+    await unpack(from, draft, signal);
+    if (!existsSync(join(draft, KEYSTORE))) throw new Error("it ends before the key");
+    const node = nodeAddressOf({ keystore: join(draft, KEYSTORE) });
+    for (const { folder, tables } of databasesIn(draft)) pendingMigrations(folder, tables);
+    rmSync(join(work, WAITING), { recursive: true, force: true });
+    renameSync(draft, join(work, WAITING));
+    return node;
+  } catch (error) {
+    const cause = diskError(error);
+    if (isDekuperError(cause) || signal.aborted) throw cause;
+    const why = (cause as Error).message.replace(/\.$/, "");
+    throw new DekuperError("STATE_DAMAGED", `This is no whole backup of a node: ${why}.`, {
+      cause,
+      hint: "Nothing was changed. Give a file of `dekuper node backup`. `kubectl exec` passes it on only with -i.",
+    });
+  } finally {
+    rmSync(draft, { recursive: true, force: true });
+  }
+}
+
+async function unpack(from: Readable, folder: string, signal: AbortSignal): Promise<void> {
+  const tar = extract();
+  void pipeline(from, tar as unknown as Writable, { signal }).catch((error: Error) => tar.destroy(error));
+  for await (const entry of tar) {
+    const { name, type } = entry.header;
+    const parts = name.split("/");
+    const isKnown = name === KEYSTORE || name === PASSWORD || STATE.test(parts[0] ?? "");
+    if (type !== "file" || !isKnown || parts.includes(".."))
+      throw new Error(`it has ${JSON.stringify(name)}`);
+    const path = join(folder, name);
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    await pipeline(entry as AsyncIterable<Uint8Array>, createWriteStream(path, { mode: 0o600, flush: true }));
+  }
+}
+
+/**
+ * Deletes what killed commands have left, and puts a waiting backup into place. The former key and state move to `backups/replaced-*`.
+ * The caller holds the state folder's lock. After a crash, the next call goes on.
+ */
+export function settleBackups({ stateDir, keystore, passwordFile }: NodeFiles): void {
+  const work = join(stateDir, WORK);
+  if (!existsSync(work)) return;
+  for (const name of readdirSync(work))
+    if (name.startsWith(DRAFT)) rmSync(join(work, name), { recursive: true, force: true });
+  const [waiting, arriving] = [join(work, WAITING), join(work, ARRIVING)];
+  const keyFiles = Object.entries({
+    [KEYSTORE]: keystore,
+    ...(passwordFile && { [PASSWORD]: passwordFile }),
+  });
+  if (existsSync(waiting) && !existsSync(arriving)) {
+    const replaced = join(work, `replaced-${Math.floor(statSync(waiting).mtimeMs)}`);
+    mkdirSync(dirname(join(replaced, KEYSTORE)), { recursive: true, mode: 0o700 });
+    for (const [name, path] of keyFiles) if (existsSync(path)) copyFileSync(path, join(replaced, name));
+    moveState(stateDir, replaced);
+    renameSync(waiting, arriving);
+  }
+  if (!existsSync(arriving)) return;
+  for (const [name, path] of keyFiles) {
+    if (!existsSync(join(arriving, name))) continue;
+    const content = readFileSync(join(arriving, name));
+    // The same key may lie in a place that cannot be written.
+    if (!existsSync(path) || !content.equals(readFileSync(path)))
+      writeFileSync(path, content, { mode: 0o600, flush: true });
+  }
+  moveState(arriving, stateDir);
+  rmSync(arriving, { recursive: true });
+}
+
+function moveState(from: string, to: string): void {
+  for (const name of readdirSync(from)) if (STATE.test(name)) renameSync(join(from, name), join(to, name));
+}

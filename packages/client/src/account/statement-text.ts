@@ -1,0 +1,78 @@
+import { type CsvCell, formatAmount, formatSeconds, toCsv } from "@dekuper/protocol";
+import { type Address, formatUnits } from "viem";
+import type { TokenInfo } from "../chain/account.ts";
+import type { PayLine, Statement, StatementLine } from "../chain/statement.ts";
+
+export type Token = Pick<TokenInfo, "symbol" | "decimals">;
+
+interface Wording {
+  /** Writes the amounts. Default: exactly. */
+  readonly format?: typeof formatAmount;
+  /** Names of providers, by the addresses of their nodes. Default: a payment names no provider. */
+  readonly names?: ReadonlyMap<Address, string>;
+}
+
+/** Describes one line, such as `Paid 0.5 USDC to Halle 4 for 15m at 2 USDC an hour`. */
+export function lineWords(line: StatementLine, token: Token, wording: Wording = {}): string {
+  const { format = formatAmount, names } = wording;
+  const money = (amount: bigint) => format(amount, token);
+  if ("party" in line)
+    return line.kind === "deposited" ? `Deposited ${money(line.change)}` : `Withdrew ${money(-line.change)}`;
+  const time = `${formatSeconds(line.seconds)} at ${money(line.ratePerHour)} an hour`;
+  const to = names === undefined ? "" : ` to ${names.get(line.node) ?? line.node}`;
+  if (line.kind === "spent") return `Paid ${money(line.amount)}${to} for ${time}`;
+  if (line.kind === "fee") return `Received a fee of ${money(line.fee)} for ${time}`;
+  const fee = line.fee > 0n ? `, less a fee of ${money(line.fee)}` : "";
+  return `Earned ${money(line.amount)} for ${time}${fee}`;
+}
+
+export const date = (seconds: number): string => new Date(seconds * 1000).toISOString().replace(".000Z", "Z");
+export const decimal = (amount: bigint, { decimals }: Token): string => formatUnits(amount, decimals);
+
+/** A column that only payments have. */
+const ofPay =
+  (cell: (line: PayLine, token: Token) => CsvCell) =>
+  (line: StatementLine, token: Token): CsvCell =>
+    "taskId" in line ? cell(line, token) : undefined;
+
+const columns: Readonly<Record<string, (line: StatementLine, token: Token) => CsvCell>> = {
+  time: ({ time }) => date(time),
+  kind: ({ kind }) => kind,
+  change: ({ change }, token) => decimal(change, token),
+  balance: ({ balance }, token) => decimal(balance, token),
+  token: (_, { symbol }) => symbol,
+  task: ofPay(({ taskId }) => taskId),
+  lease: ofPay(({ index }) => index),
+  consumer: ofPay(({ consumer }) => consumer),
+  node: ofPay(({ node }) => node),
+  owner: ofPay(({ payee }) => payee),
+  from: ofPay(({ from }) => date(from)),
+  until: ofPay(({ until }) => date(until)),
+  seconds: ofPay(({ seconds }) => seconds),
+  rate_per_hour: ofPay(({ ratePerHour }, token) => decimal(ratePerHour, token)),
+  amount: ofPay(({ amount }, token) => decimal(amount, token)),
+  fee: ofPay(({ fee }, token) => decimal(fee, token)),
+  party: (line) => ("party" in line ? line.party : undefined),
+  block: ({ block }) => block,
+  transaction: ({ transaction }) => transaction,
+};
+
+/**
+ * Returns the lines as CSV (RFC 4180). Amounts are decimal numbers of tokens. Missing values are empty.
+ * @param names of runs by their task ids, and of providers by their nodes. They add the last columns `run` and `provider`.
+ */
+export function statementCsv(
+  { lines }: Statement,
+  token: Token,
+  names?: ReadonlyMap<string, string>,
+): string {
+  const all = {
+    ...columns,
+    ...(names && {
+      run: ofPay(({ taskId }) => names.get(taskId)),
+      provider: ofPay(({ node }) => names.get(node)),
+    }),
+  };
+  const rows = lines.map((line) => Object.values(all).map((cell) => cell(line, token)));
+  return toCsv([Object.keys(all), ...rows]);
+}

@@ -1,0 +1,38 @@
+/** Relative paths with forward slashes, as tasks and projects use them. The empty string is the root. */
+
+export const joined = (...parts: readonly string[]): string => parts.filter((part) => part !== "").join("/");
+
+export const folderOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf("/")));
+
+export const lastNameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
+
+/** Returns a folder and those above it, the root last. */
+export const upwardsFrom = (folder: string): string[] =>
+  folder === "" ? [""] : [folder, ...upwardsFrom(folderOf(folder))];
+
+/** Returns the way from a folder to a path, such as `../data`. */
+export function pathFrom(folder: string, path: string): string {
+  const above = upwardsFrom(folder);
+  const steps = above.findIndex((one) => one === "" || `${path}/`.startsWith(`${one}/`));
+  const rest = path.slice(above[steps]?.length).replace(/^\//, "");
+  return joined(...Array<string>(steps).fill(".."), rest) || ".";
+}
+
+/** Returns the parent folders of a path: `a` and `a/b` for `a/b/c`. */
+export function parentsOf(path: string): string[] {
+  return [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index));
+}
+
+/** Joins two paths, either of which may be empty. */
+export const below = (folder: string, path: string): string =>
+  folder && path ? `${folder}/${path}` : folder || path;
+
+/** Removes `.`, empty names, and `..` after a name from a relative path. */
+export function normalPath(path: string): string {
+  const names: string[] = [];
+  for (const name of path.split("/")) {
+    if (name === ".." && (names.at(-1) ?? "..") !== "..") names.pop();
+    else if (name !== "" && name !== ".") names.push(name);
+  }
+  return names.join("/");
+}

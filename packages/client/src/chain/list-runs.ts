@@ -1,0 +1,46 @@
+import type { Hex } from "viem";
+import { runName, type SpendingKey } from "../model/keys.ts";
+import type { RunRef, RunStore } from "../model/run.ts";
+import { readableRuns } from "../model/stored-run.ts";
+import type { Market } from "./market.ts";
+import { type RunSummary, totalOf } from "./runs.ts";
+
+/** A run with its decrypted name. */
+export interface NamedRun extends RunSummary {
+  readonly name: string;
+}
+
+/**
+ * Returns the runs of a key's account, newest first. If a provider was replaced, `runs` knows which tasks were ordered
+ * for the same run: it then has its last providers, and all payments count.
+ */
+export async function listRuns(from: {
+  readonly market: Pick<Market, "runs">;
+  readonly key: SpendingKey;
+  readonly runs?: Pick<RunStore, "all"> | undefined;
+}): Promise<NamedRun[]> {
+  const { market, key, runs } = from;
+  const [tasks, own] = await Promise.all([
+    market.runs(key.account.address),
+    runs === undefined ? [] : readableRuns(runs),
+  ]);
+  const recordOf = (taskId: Hex) => own.find(({ orders }) => orders.includes(taskId));
+  const groups = Map.groupBy(tasks.toReversed(), ({ taskId }) => recordOf(taskId)?.taskId ?? taskId);
+  return [...groups].reverse().map(([taskId, same]) => {
+    const run = joinedOrders(same as [RunSummary], recordOf(taskId));
+    return { ...run, name: runName(key, run.order) };
+  });
+}
+
+/** Joins the orders of one run, the oldest first. It has the leases that `record` names, and all payments. */
+export function joinedOrders(
+  orders: readonly [RunSummary, ...RunSummary[]],
+  record: RunRef | undefined,
+): RunSummary {
+  const [first] = orders;
+  const leases = (record?.leases ?? []).flatMap(
+    (lease) => orders.find((task) => task.taskId === lease.taskId)?.leases[lease.index] ?? [],
+  );
+  if (orders.length === 1 || leases.length === 0) return first;
+  return { ...first, ...totalOf(leases), paid: orders.reduce((sum, { paid }) => sum + paid, 0n) };
+}

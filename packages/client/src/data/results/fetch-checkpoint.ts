@@ -1,0 +1,38 @@
+import { DekuperError } from "@dekuper/protocol";
+import { SnapshotList } from "../../lease/resume/snapshot-list.ts";
+import { pickCheckpoint } from "../../lease/resume/snapshot-picks.ts";
+import type { CheckpointBucket } from "../bucket-checkpoints.ts";
+import type { Checkpoints } from "../checkpoint.ts";
+import { commitDownload, type Delivered, type SiteBundle } from "../download.ts";
+import type { fetchRun } from "./fetch.ts";
+
+type Options = Omit<Parameters<typeof fetchRun>[0], "market"> & {
+  /** The copies that `watchRun` made. They stand in for nodes that are lost, or have deleted the run. */
+  readonly checkpoints?: Checkpoints | undefined;
+  /** The folder of the spec's `checkpoints`, which stands in too. */
+  readonly bucket?: CheckpointBucket | undefined;
+  /** Fetches the checkpoint before the newest one. */
+  readonly previous?: boolean | undefined;
+};
+
+/**
+ * Downloads the newest checkpoint of each provider into a sink, while the run goes on or after its end. Throws
+ * `NOT_FOUND` if the run has no such checkpoint.
+ */
+export async function fetchCheckpoint(options: Options): Promise<Delivered> {
+  const { key, run, sink, previous, onProgress } = options;
+  const bundles = new Map<number, SiteBundle>();
+  for (const site of run.leases.keys()) {
+    const found = await pickCheckpoint(new SnapshotList(options, site), previous === true);
+    if (found?.checkpoint) bundles.set(site, { bundle: found.checkpoint, read: found.read });
+  }
+  if (bundles.size === 0)
+    throw new DekuperError(
+      "NOT_FOUND",
+      previous === true
+        ? "Neither the provider nor this machine has a checkpoint before the run's last one."
+        : "The run has saved nothing in $CHECKPOINT_DIR.",
+    );
+  const spec = run.spec && { ...run.spec, output: { maxBytes: run.spec.resources.storageMiB * 2 ** 20 } };
+  return commitDownload({ key, sink, bundles, spec, onProgress });
+}

@@ -1,0 +1,34 @@
+import { type Digest, ranksOfSite } from "@dekuper/protocol";
+import { findWork, type SavedWorkOptions } from "../../lease/resume/find-saved.ts";
+import { commitDownload, type Delivered, type SiteBundle } from "../download.ts";
+import { bundleOf } from "../saved-tree.ts";
+import type { ResultSink } from "../sink.ts";
+
+/**
+ * Downloads the last copy of a run's output that its nodes took, for a run that ended without a result. No node has signed it. Where a
+ * node is gone, `output` stands in: a sink that `watchRun` has filled, which may be `sink` itself. Returns undefined if there is no copy.
+ */
+export async function fetchLastOutput(
+  options: Omit<SavedWorkOptions, "checkpoints" | "site"> & {
+    readonly sink: ResultSink;
+    /** Bytes of files done so far and in all. */
+    readonly onProgress?: ((done: number, total: number) => void) | undefined;
+  },
+): Promise<Delivered | undefined> {
+  const { key, run, sink, onProgress } = options;
+  const saved = await findWork(options, true);
+  if (saved === undefined || !saved.outputs.some(Boolean)) return undefined;
+  const spread = run.spec ?? { workers: saved.outputs.length };
+  const bundles = new Map<number, SiteBundle>();
+  for (let site = 0; site < (run.spec?.providers ?? 1); site++) {
+    const trees = ranksOfSite(spread, site).map((rank) => saved.outputs[rank]);
+    const bundle = await bundleOf(saved.key, trees);
+    if (bundle === undefined) continue;
+    const parts = new Map(bundle.parts.map((part) => [part.name, part]));
+    const read = async (name: Digest) => (await parts.get(name)?.seal()) ?? new Uint8Array();
+    bundles.set(site, { bundle: bundle.digest, read });
+  }
+  // The sink may have files that this copy lacks, or that a person has changed since.
+  await sink.preserve?.({ id: `${run.taskId} last`, isRestored: true });
+  return commitDownload({ key, sink, bundles, spec: run.spec, onProgress });
+}

@@ -1,0 +1,37 @@
+import { decodeSpec, isDekuperError, type Order, type TaskSpec } from "@dekuper/protocol";
+import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
+import type { LeaseAt } from "../../model/run.ts";
+import type { Links } from "../../transport/links.ts";
+import { saltOf } from "../checkpoint.ts";
+
+/**
+ * Gets the spec of an order from its node, and checks it against the order. Returns undefined if the node has deleted it, does not have
+ * it yet, or runs release 0.1.0.
+ */
+export async function fetchSpec(from: {
+  readonly links: Pick<Links, "ask" | "get">;
+  readonly key: SpendingKey;
+  readonly lease: LeaseAt;
+  readonly order: Pick<Order, "specDigest">;
+  readonly signal?: AbortSignal | undefined;
+}): Promise<TaskSpec | undefined> {
+  const { links, key, order, signal } = from;
+  const { node, taskId, index } = from.lease;
+  const answer = await links.ask(node, "spec", { taskId, index }, signal).catch(unlessAbsent);
+  for (const digest of answer?.digests ?? []) {
+    const spec = await links
+      .get(node, digest, signal)
+      .then((sealed) => taskKeyOf(key, saltOf(sealed)).open(sealed))
+      .then((bytes) => decodeSpec(bytes, order.specDigest))
+      .catch(unlessAbsent);
+    if (spec !== undefined) return spec;
+  }
+  return undefined;
+}
+
+/** `BLOB_CORRUPT`: it is the spec of a later run on a kept machine. */
+const ABSENT: readonly string[] = ["NOT_FOUND", "BLOB_NOT_FOUND", "BLOB_CORRUPT", "VERSION_UNSUPPORTED"];
+
+function unlessAbsent(error: unknown): undefined {
+  if (!isDekuperError(error) || !ABSENT.includes(error.code)) throw error;
+}

@@ -1,0 +1,204 @@
+import { isDekuperError, type KeptSave, type KeptVolume } from "@dekuper/protocol";
+import type { Address, Hex } from "viem";
+import { within } from "../../base/clock.ts";
+import type { Market } from "../../chain/market.ts";
+import type { SpendingKey } from "../../model/keys.ts";
+import { type VolumeName, volumeKeyOf, volumeNameOf } from "../../model/volume-keys.ts";
+import type { Links } from "../../transport/links.ts";
+import { contentsOf } from "../saved-tree.ts";
+import { conflictsIn, type VolumeConflict } from "./conflicts.ts";
+import { type History, historyOf, type Ordered, type Replica, releasedReplica } from "./history.ts";
+import { mergeOf, type Readers } from "./sides.ts";
+
+/** A volume as one node keeps it. */
+export interface Volume extends VolumeName, Omit<KeptVolume, "label" | "replica"> {
+  readonly node: Address;
+  /** Set if it belongs to another key of the account than the one that searches. */
+  readonly owner?: Address | undefined;
+  /** True if other nodes have all that counts of this named volume. */
+  readonly isOutdated: boolean;
+  /** Set if runs have saved side by side, here or elsewhere. The next run begins with their merge, which has so many sealed bytes. */
+  readonly merge?: { readonly saves: number; readonly bytes: number } | undefined;
+  /** Missing if there is none. */
+  readonly conflicts?: readonly VolumeConflict[] | undefined;
+}
+
+export interface FoundVolumes {
+  /** Outdated ones come last, and before them those that the oldest runs have saved. */
+  readonly volumes: readonly Volume[];
+  /** Nodes that the account has hired lately, and that did not answer. */
+  readonly silent: readonly Address[];
+}
+
+export interface VolumeSearch {
+  readonly market: Pick<Market, "runs">;
+  /** Without `get`, the list says nothing of merges and conflicts. */
+  readonly links: Pick<Links, "ask"> & Partial<Pick<Links, "get">>;
+  readonly key: SpendingKey;
+  /** @internal The account's other keys, whose volumes count too. */
+  readonly otherKeys?: readonly Pick<VolumeSearch, "links" | "key">[] | undefined;
+  /** Default: all. */
+  readonly only?: readonly VolumeName[] | undefined;
+  /** @internal Nodes that count as silent. */
+  readonly unasked?: readonly Address[] | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** `saves`: only for a named volume. */
+interface Copy {
+  readonly volume: Omit<Volume, "isOutdated">;
+  readonly saves?: Replica | undefined;
+}
+
+/** What the nodes have answered, and the account's orders before that, the last first. */
+export interface Survey extends Pick<FoundVolumes, "silent"> {
+  readonly copies: readonly Copy[];
+  readonly runs: readonly Ordered[];
+}
+
+/** Maximum number of nodes to ask: those of the newest runs. */
+const MOST_NODES = 64;
+const MOST_PAGES = 1_000;
+const PAGE_MS = 15_000;
+
+/** Asks the nodes that the account has hired for its volumes. The chain names them, so every machine with the key finds the same. */
+export async function listVolumes(search: VolumeSearch): Promise<FoundVolumes> {
+  const survey = await surveyVolumes(search);
+  return { volumes: await volumesOf(search, survey), silent: survey.silent };
+}
+
+export async function surveyVolumes(search: VolumeSearch): Promise<Survey> {
+  const found = await Promise.all(
+    [search, ...(search.otherKeys ?? [])].map(({ key, links }) =>
+      surveyOfKey({ ...search, key, links }, key === search.key ? {} : { owner: key.account.address }),
+    ),
+  );
+  return {
+    copies: found.flatMap(({ copies }) => copies),
+    runs: found.flatMap(({ runs }) => runs).sort((one, other) => other.orderedAt - one.orderedAt),
+    silent: [...new Set(found.flatMap(({ silent }) => silent))],
+  };
+}
+
+export const historyIn = ({ copies, runs }: Survey, name: VolumeName): History =>
+  historyOf(
+    copies.flatMap(({ volume, saves }) => (saves && isSameVolume(volume, name) ? [saves] : [])),
+    runs,
+  );
+
+/** Judges the copies of a survey. It reads the indexes of volumes that have several sides, or have had a conflict. */
+export async function volumesOf(search: VolumeSearch, survey: Survey): Promise<Volume[]> {
+  const ageOf = ({ taskId, node }: Copy["volume"]) =>
+    survey.runs.findIndex((run) => run.taskId === taskId && run.leases.some((lease) => lease.node === node));
+  const known = survey.copies.map(({ volume }) => volume).filter((volume) => ageOf(volume) >= 0);
+  const volumes: Volume[] = [];
+  const byName = Map.groupBy(known, ({ project, kind, name }) => JSON.stringify([project, kind, name]));
+  for (const copies of byName.values()) {
+    const [first] = copies;
+    const { sides, ...more } = first?.kind === "named" ? await stateOf(search, historyIn(survey, first)) : {};
+    for (const copy of copies) {
+      const isOutdated = sides?.every(({ id }) => id !== copy.id) ?? false;
+      volumes.push({ ...copy, isOutdated, ...(!isOutdated && more) });
+    }
+  }
+  return volumes.sort(
+    (one, other) => Number(one.isOutdated) - Number(other.isOutdated) || ageOf(one) - ageOf(other),
+  );
+}
+
+/** Leaves out the sides that add nothing, such as the copy of a run that has only read. */
+async function stateOf(
+  search: VolumeSearch,
+  { sides }: History,
+): Promise<Partial<Pick<History, "sides"> & Pick<Volume, "merge" | "conflicts">>> {
+  if (search.links.get === undefined || (sides.length < 2 && !sides[0]?.hasConflicts)) return { sides };
+  // A volume that cannot be read must still be listed, so that it can be removed.
+  const merge = await mergeOf(search as Readers, sides).catch(() => search.signal?.throwIfAborted());
+  if (!merge) return { sides };
+  const { index } = merge.tree();
+  const conflicts = conflictsIn(index);
+  const bytes = contentsOf(index, Promise.reject).reduce((sum, { size }) => sum + size, 0);
+  return {
+    ...(merge.equals.length > 0 ? { sides: merge.equals } : { sides, merge: { saves: sides.length, bytes } }),
+    ...(conflicts.length > 0 && { conflicts }),
+  };
+}
+
+const isSameVolume = (one: VolumeName, other: VolumeName): boolean =>
+  one.project === other.project && one.kind === other.kind && one.name === other.name;
+
+async function surveyOfKey(search: VolumeSearch, owner: Pick<Volume, "owner">): Promise<Survey> {
+  const runs = await search.market.runs(search.key.account.address);
+  const nodes = [...new Set(runs.flatMap(({ leases }) => leases.map(({ node }) => node)))].slice(
+    0,
+    MOST_NODES,
+  );
+  const ask = (node: Address) =>
+    copiesAt(search, { node, ...owner }).catch((error: unknown) => {
+      search.signal?.throwIfAborted();
+      return isDekuperError(error, "VERSION_UNSUPPORTED") ? [] : undefined;
+    });
+  const answers = await Promise.all(
+    nodes.map((node) => (search.unasked?.includes(node) ? undefined : ask(node))),
+  );
+  return {
+    runs,
+    copies: answers.flatMap((copies) => copies ?? []),
+    silent: nodes.filter((_, at) => answers[at] === undefined),
+  };
+}
+
+async function copiesAt(search: VolumeSearch, at: Pick<Volume, "node" | "owner">): Promise<Copy[]> {
+  const { links, key, only, signal } = search;
+  const ids = only?.map((name) => volumeKeyOf(key, at.node, name).salt);
+  const found: Copy[] = [];
+  let after: Hex | undefined;
+  for (let page = 0; page < MOST_PAGES; page++) {
+    const request = { ...(ids && { ids }), ...(after && { after }) };
+    const { volumes, hasMore } = await links.ask(at.node, "volumes", request, within(PAGE_MS, signal));
+    for (const { label, replica, ...kept } of volumes) {
+      const name = await volumeNameOf(key, at.node, { ...kept, label });
+      if (name === undefined) continue;
+      const [volume, place] = [
+        { ...name, ...kept, ...at },
+        { ...at, id: kept.id },
+      ];
+      if (name.kind !== "named") found.push({ volume });
+      else
+        found.push({
+          volume,
+          saves: replica ? await savesAt(search, { ...place, replica }) : releasedReplica(place, kept),
+        });
+    }
+    after = volumes.at(-1)?.id;
+    if (!hasMore) break;
+  }
+  return found;
+}
+
+/** Only a later line can supersede a save, so none is missed between two pages. */
+async function savesAt(
+  { links, signal }: VolumeSearch,
+  place: Omit<Replica, "lines" | "saves">,
+): Promise<Replica> {
+  const saves: KeptSave[] = [];
+  let lines: number | undefined;
+  for (let page = 0; page < MOST_PAGES; page++) {
+    const request = { id: place.id, after: saves.at(-1)?.line ?? 0 };
+    const answer = await links.ask(place.node, "saves", request, within(PAGE_MS, signal));
+    saves.push(...answer.saves);
+    lines ??= answer.lines;
+    if (!answer.hasMore) return { ...place, lines, saves };
+  }
+  throw new RangeError("The node lists saves without end.");
+}
+
+/** Has the nodes delete these copies. Throws `WRONG_STATE` if a run uses one. */
+export async function removeVolumes(
+  links: Pick<Links, "ask">,
+  volumes: readonly Volume[],
+  signal?: AbortSignal,
+): Promise<void> {
+  // The oldest first, so that a failure never leaves an outdated copy as the newest.
+  for (const { node, id } of volumes.toReversed()) await links.ask(node, "discard", { ids: [id] }, signal);
+}

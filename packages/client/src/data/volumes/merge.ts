@@ -1,0 +1,171 @@
+/**
+ * Merges the saves of a volume, entry by entry, on their indexes. An entry's stamp names the save that changed it last. If a side comes
+ * from that save and lacks the entry, it has changed or deleted it since. That is a three-way merge which needs no parent's index.
+ */
+import {
+  type Digest,
+  hasStamp,
+  joinLineages,
+  type Lineage,
+  lineageOf,
+  stampOf,
+  type TreeFile,
+  type TreeIndex,
+} from "@dekuper/protocol";
+import type { Hex } from "viem";
+import type { TreeEntry } from "../saved-tree.ts";
+import { conflictName } from "./conflicts.ts";
+import type { Save } from "./history.ts";
+
+/** An entry as one side has it. */
+interface Version {
+  readonly entry: TreeEntry;
+  readonly by: string;
+  readonly taskId: Hex;
+  /** The save that has its content, and the parts that a file's numbers refer to. */
+  readonly save: Save;
+  readonly parts: readonly Digest[];
+}
+
+export interface MergedTree {
+  readonly index: TreeIndex;
+  /** For each of its parts, a save that has it. */
+  readonly sources: readonly Save[];
+}
+
+const isFile = (entry: TreeEntry): entry is TreeFile => "size" in entry;
+const isLink = (entry: TreeEntry): entry is TreeIndex["links"][number] => "target" in entry;
+const isFolder = ({ entry }: Version): boolean => !isFile(entry) && !isLink(entry);
+const dateOf = ({ entry }: Version): number => (isFile(entry) ? entry.mtime : 0);
+
+function* versionsOf(save: Save, { files, links, folders, parts }: TreeIndex): Iterable<Version> {
+  const own = stampOf(save);
+  for (const entries of [files, links, folders])
+    for (const entry of entries) yield { entry, by: entry.by ?? own, taskId: save.taskId, save, parts };
+}
+
+/** Takes one side after the other, so that only the result and one more index are in memory. */
+export class Merge {
+  /** The sides that have all that the merge has, and nothing else. */
+  equals: readonly Save[] = [];
+  #versions = new Map<string, readonly Version[]>();
+  #lineage: Lineage = {};
+
+  add(save: Save, index: TreeIndex): void {
+    const lineage = lineageOf(save);
+    const merged = new Map<string, readonly Version[]>();
+    let [isAsBefore, isAsSide] = [true, true];
+    const settle = (path: string, before: readonly Version[], own?: Version): void => {
+      const isShared = before.some(({ by }) => by === own?.by);
+      const staying = before.filter(({ by }) => by === own?.by || !hasStamp(lineage, by));
+      const isKept = staying.length === before.length;
+      const isAdded = own && !isShared && !hasStamp(this.#lineage, own.by);
+      if (isAdded) staying.push(own);
+      if (staying.length > 0) merged.set(path, staying);
+      isAsBefore &&= isKept && !isAdded;
+      isAsSide &&= own ? staying.length === 1 && staying[0]?.by === own.by : staying.length === 0;
+    };
+    for (const own of versionsOf(save, index)) {
+      settle(own.entry.path, this.#versions.get(own.entry.path) ?? [], own);
+      this.#versions.delete(own.entry.path);
+    }
+    for (const [path, before] of this.#versions) settle(path, before);
+    this.equals = [...(isAsBefore ? this.equals : []), ...(isAsSide ? [save] : [])];
+    this.#versions = merged;
+    this.#lineage = joinLineages([this.#lineage, lineage]);
+  }
+
+  /** Takes the contents of unchanged files from an older save, whose node then need not get them again. */
+  borrow(save: Save, index: TreeIndex): void {
+    for (const old of versionsOf(save, index)) {
+      const { entry } = old;
+      const versions = this.#versions.get(entry.path);
+      if (versions === undefined || !isFile(entry)) continue;
+      const lent = (now: Version): Version =>
+        now.by === old.by && isFile(now.entry) && now.entry.size === entry.size
+          ? { ...now, save, parts: old.parts, entry: { ...now.entry, parts: entry.parts } }
+          : now;
+      this.#versions.set(entry.path, versions.map(lent));
+    }
+  }
+
+  /** Of different versions of a path, a folder keeps the name, or else the file that was written last. The others lie beside it. */
+  tree(): MergedTree {
+    const folders = foldersOf(this.#versions.keys());
+    const copies = new Set<string>();
+    const isTaken = (path: string) => this.#versions.has(path) || folders.has(path) || copies.has(path);
+    const tree = new TreeBuilder();
+    for (const [path, all] of this.#versions) {
+      for (const [at, version] of distinct(all).entries()) {
+        if (at === 0 && (isFolder(version) || !folders.has(path))) {
+          tree.add(version, { path, by: version.by });
+          continue;
+        }
+        const copy = conflictName(path, version.taskId, isTaken);
+        copies.add(copy);
+        // Without a stamp, it counts as written by the run that begins with it. Its own side never had it under this name.
+        tree.add(version, { path: copy, by: undefined });
+      }
+    }
+    return tree.finish();
+  }
+}
+
+/**
+ * Returns the versions with different contents, that which keeps the name first. Of equal ones, every merge picks the same. Otherwise
+ * two merges could each give up the one that the other has kept.
+ */
+function distinct(versions: readonly Version[]): readonly Version[] {
+  if (versions.length === 1) return versions;
+  const sorted = versions.toSorted((one, other) => (one.by < other.by ? 1 : -1));
+  return sorted
+    .filter((one, at) => sorted.findIndex(({ entry }) => isSame(entry, one.entry)) === at)
+    .sort((one, other) => Number(isFolder(other)) - Number(isFolder(one)) || dateOf(other) - dateOf(one));
+}
+
+function isSame(one: TreeEntry, other: TreeEntry): boolean {
+  if (isFile(one) && isFile(other)) {
+    const isEqual = one.sum && other.sum ? one.sum === other.sum : one.mtime === other.mtime;
+    return one.size === other.size && (one.size === 0 || isEqual);
+  }
+  if (isLink(one) && isLink(other)) return one.target === other.target;
+  return ![one, other].some((entry) => isFile(entry) || isLink(entry));
+}
+
+function foldersOf(paths: Iterable<string>): Set<string> {
+  const folders = new Set<string>();
+  for (const path of paths)
+    for (let end = path.lastIndexOf("/"); end > 0; end = path.lastIndexOf("/", end - 1)) {
+      if (folders.has(path.slice(0, end))) break;
+      folders.add(path.slice(0, end));
+    }
+  return folders;
+}
+
+class TreeBuilder {
+  readonly #entries: Pick<TreeIndex, "files" | "links" | "folders"> = { files: [], links: [], folders: [] };
+  readonly #numbers = new Map<Digest, number>();
+  readonly #sources: Save[] = [];
+
+  add({ entry, save, parts: names }: Version, place: Pick<TreeEntry, "path" | "by">): void {
+    const { files, links, folders } = this.#entries;
+    if (isLink(entry)) links.push({ ...entry, ...place });
+    else if (!isFile(entry)) folders.push({ ...entry, ...place });
+    else {
+      const parts = entry.parts.map(([part, offset, length]): TreeFile["parts"][number] => {
+        const name = names[part] as Digest;
+        if (!this.#numbers.has(name)) this.#numbers.set(name, this.#sources.push(save) - 1);
+        return [this.#numbers.get(name) as number, offset, length];
+      });
+      files.push({ ...entry, ...place, parts });
+    }
+  }
+
+  finish(): MergedTree {
+    const parts = [...this.#numbers.keys()];
+    return {
+      index: { version: 1, parts, ...this.#entries, skipped: [], unnamed: 0 },
+      sources: this.#sources,
+    };
+  }
+}

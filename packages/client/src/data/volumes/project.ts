@@ -1,0 +1,143 @@
+import { DekuperError, type FolderTree, type TaskFile, type TaskKey } from "@dekuper/protocol";
+import type { Address, Hex } from "viem";
+import type { SpendingKey } from "../../model/keys.ts";
+import type { FoundOffer } from "../../model/offer.ts";
+import type { HiredLease, RunStore } from "../../model/run.ts";
+import { isStorageOpen, type Sized, withRoomFor } from "../../model/sizing.ts";
+import { readableRuns } from "../../model/stored-run.ts";
+import {
+  foldersOf,
+  inputsOfProject,
+  type LeaseVolumes,
+  type VolumeName,
+  volumeKeyOf,
+} from "../../model/volume-keys.ts";
+import type { Signer } from "../../transport/signer.ts";
+import { surveyVolumes, type Volume, type VolumeSearch, volumesOf } from "./list.ts";
+
+/** What a task shares with the other runs of its project. */
+export interface Project {
+  readonly name: string;
+  /** True if nodes may keep the inputs and the caches. */
+  readonly isCached: boolean;
+  /** The named volumes, in the order of the spec's mounts. `newest`: see `locateVolumes`. */
+  readonly named: readonly {
+    readonly name: string;
+    readonly newest?: Volume | undefined;
+    /** @internal The nodes without which no run may begin. */
+    readonly holders?: readonly Address[];
+    /** @internal The lost provider that had it last. */
+    readonly missed?: string;
+  }[];
+  /** Nodes that may have a newer copy, but did not answer. */
+  readonly silent?: readonly Address[] | undefined;
+  /** Returns the ids that the task's volumes have at a node. */
+  idsAt(node: Address): Hex[];
+  /** Returns the inputs as sealed for a node that keeps them, and their volume's id. */
+  inputsAt(node: Address): { readonly id: Hex; readonly tree: FolderTree } | undefined;
+}
+
+/** `treeOf` seals the task's inputs, if it has any. */
+export function projectOf(
+  name: string,
+  { cache = true, volumes = {} }: Pick<TaskFile, "cache" | "volumes">,
+  key: SpendingKey,
+  treeOf: ((key: TaskKey) => FolderTree) | undefined,
+): Project {
+  const named = Object.keys(volumes).map((name) => ({ name }));
+  const trees = new Map<Address, FolderTree>();
+  return {
+    ...{ name, named, isCached: cache },
+    idsAt: (node) =>
+      foldersOf({ project: name, named, isCached: cache }).map((one) => volumeKeyOf(key, node, one).salt),
+    inputsAt: (node) => {
+      if (treeOf === undefined) return undefined;
+      const own = volumeKeyOf(key, node, inputsOfProject(name));
+      const tree = trees.get(node) ?? treeOf(own);
+      trees.set(node, tree);
+      return { id: own.salt, tree };
+    },
+  };
+}
+
+export const namesOf = ({ name: project, named }: Pick<Project, "name" | "named">): VolumeName[] =>
+  named.map(({ name }) => ({ project, kind: "named", name }));
+
+/** Returns the volumes that a task uses at the node of an offer, or undefined for none. `sendProject` adds what they begin with. */
+export function volumesAt(
+  project: Project | undefined,
+  { volumeSeconds }: Pick<FoundOffer, "volumeSeconds">,
+): LeaseVolumes | undefined {
+  if (project === undefined) return undefined;
+  const isCached = project.isCached && volumeSeconds !== undefined;
+  const named = project.named.map(({ name }) => ({ name }));
+  return isCached || named.length > 0 ? { project: project.name, isCached, named } : undefined;
+}
+
+/** Tells whether a kept machine would lack a newer save. Nodes of release 0.2.0 fill a pod's volumes only once. */
+export function lacksSaves({ taskId, features, volumes }: HiredLease, project: Project | undefined): boolean {
+  const isNewer = ({ newest }: Project["named"][number], at: number) =>
+    newest?.merge !== undefined ||
+    (newest !== undefined && newest.taskId !== taskId && newest.savedAt !== volumes?.named[at]?.savedAt);
+  return !features?.includes("saves") && project?.named.some(isNewer) === true;
+}
+
+/** Returns the sealed bytes that a volume begins with. */
+export const bytesOf = (newest: Volume | undefined): number => (newest?.merge ?? newest)?.bytes ?? 0;
+
+export const silentVolume = (name: string, { node, provider }: Pick<HiredLease, "node" | "provider">) =>
+  new DekuperError("INPUT_MISSING", `volumes: ${name} was last at ${provider}, which does not answer.`, {
+    details: { field: "volumes", node },
+    hint: "Try again later. To begin with an empty volume, give it another name.",
+    retryable: true,
+  });
+
+/**
+ * Finds the newest state of each named volume of a task. Throws `INPUT_MISSING` if the node that had one last is silent, unless its
+ * lease was given up, and `TASK_FILE_INVALID` if they do not fit into the task's storage.
+ */
+export async function locateVolumes<Task extends Sized & { readonly project?: Project | undefined }>(
+  task: Task,
+  search: Omit<VolumeSearch, "only" | "otherKeys"> & {
+    readonly runs?: Pick<RunStore, "all"> | undefined;
+    /** @internal */
+    readonly otherKeys?: readonly Signer[] | undefined;
+    /** @internal A node that the run is leaving for good, whatever its lease's state. */
+    readonly lost?: Address | undefined;
+  },
+): Promise<Task> {
+  const { project, spec } = task;
+  if (project === undefined || project.named.length === 0) return task;
+  const only = namesOf(project);
+  const [survey, records] = await Promise.all([
+    surveyVolumes({ ...search, only }),
+    search.runs ? readableRuns(search.runs) : [],
+  ]);
+  const { silent, runs } = survey;
+  const volumes = await volumesOf(search, survey);
+  const leases = records
+    .flatMap(({ leases }) => leases)
+    .sort((one, other) => other.orderBefore - one.orderBefore);
+  const named = only.map(({ name }) => {
+    const current = volumes.filter((volume) => volume.name === name && !volume.isOutdated);
+    const found = { name, newest: current[0], holders: current.map(({ node }) => node) };
+    const last = leases.find(
+      ({ volumes }) => volumes?.project === project.name && volumes.named.some((one) => one.name === name),
+    );
+    if (last === undefined) return found;
+    const { state } = runs.find(({ taskId }) => taskId === last.taskId)?.leases[last.index] ?? {};
+    const isGivenUp = last.node === search.lost || state === "stopped" || state === "left";
+    if (!silent.includes(last.node)) return { ...found, holders: [...found.holders, last.node] };
+    if (isGivenUp) return { ...found, missed: last.provider };
+    throw silentVolume(name, last);
+  });
+  const bytes = named.reduce((sum, { newest }) => sum + bytesOf(newest), 0);
+  const mib = Math.ceil((bytes + spec.inputBytes) / 2 ** 20);
+  if (mib > spec.resources.storageMiB && !isStorageOpen(task))
+    throw new DekuperError(
+      "TASK_FILE_INVALID",
+      `resources.storage: got ${spec.resources.storageMiB}Mi, expected at least ${mib}Mi for the inputs and the volumes.`,
+      { details: { field: "resources.storage" } },
+    );
+  return { ...withRoomFor(task, bytes, "volumesMiB"), project: { ...project, named, silent } };
+}

@@ -1,0 +1,53 @@
+/** Reads the indexes of a volume's saves from their nodes. */
+import type { Digest, TaskKey, TreeIndex } from "@dekuper/protocol";
+import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
+import type { Links } from "../../transport/links.ts";
+import { openTree, type SavedTree } from "../saved-tree.ts";
+import type { Save, VolumePlace } from "./history.ts";
+import { Merge } from "./merge.ts";
+
+interface Reader {
+  readonly key: SpendingKey;
+  readonly links: Pick<Links, "get">;
+}
+
+/** The keys of an account, each with its connections. */
+export interface Readers extends Reader {
+  readonly otherKeys?: readonly Reader[] | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+const EMPTY: TreeIndex = {
+  version: 1,
+  parts: [],
+  files: [],
+  links: [],
+  folders: [],
+  skipped: [],
+  unnamed: 0,
+};
+
+const readerOf = (readers: Readers, { owner }: VolumePlace): Reader =>
+  readers.otherKeys?.find(({ key }) => key.account.address === owner) ?? readers;
+
+export const keyAt = (readers: Readers, place: VolumePlace): TaskKey =>
+  taskKeyOf(readerOf(readers, place).key, place.id);
+
+export const partAt = (readers: Readers, place: VolumePlace, name: Digest): Promise<Uint8Array> =>
+  readerOf(readers, place).links.get(place.node, name, readers.signal);
+
+/** Returns undefined for an empty save. Throws `BLOB_NOT_FOUND` if its run has saved again meanwhile. */
+export async function treeOf(readers: Readers, save: Save): Promise<SavedTree | undefined> {
+  return (
+    save.root && openTree(keyAt(readers, save), save.root, (name) => partAt(readers, save, name), save.node)
+  );
+}
+
+export const indexOf = async (readers: Readers, save: Save): Promise<TreeIndex> =>
+  (await treeOf(readers, save))?.index ?? EMPTY;
+
+export async function mergeOf(readers: Readers, sides: readonly Save[]): Promise<Merge> {
+  const merge = new Merge();
+  for (const side of sides) merge.add(side, await indexOf(readers, side));
+  return merge;
+}

@@ -1,0 +1,49 @@
+/** What a user must hear of a run's volumes, before it starts and after it has ended. */
+import type { TaskSpec } from "@dekuper/protocol";
+import type { HiredLease } from "../../model/run.ts";
+import type { TaskWarning } from "../../model/task-problems.ts";
+import { conflictWords } from "./conflicts.ts";
+import { listVolumes, type VolumeSearch } from "./list.ts";
+import { namesOf, type Project } from "./project.ts";
+
+/** Says what a run lacks that goes on without a lost provider. */
+export function missedWords(name: string, provider: string, hasCopy: boolean): string {
+  return (
+    `The volume ${name} was last at ${provider}, which does not answer. So it begins ${hasCopy ? "with an older copy" : "empty"}. ` +
+    `If ${provider} returns, the next run gets the files of both.`
+  );
+}
+
+export function volumeWarnings(
+  project: Pick<Project, "named"> | undefined,
+  { mounts }: Pick<TaskSpec, "mounts">,
+): TaskWarning[] {
+  return (project?.named ?? []).flatMap(({ name, newest, missed }, at) => [
+    ...(missed ? [{ kind: "volume-missed", message: missedWords(name, missed, newest !== undefined) }] : []),
+    ...(newest?.conflicts
+      ? [{ kind: "volume-conflict", message: conflictWords(name, newest.conflicts, mounts?.[at]) }]
+      : []),
+  ]);
+}
+
+/** Describes the conflicts of an ended run's volumes, if another run went on beside it. It asks only the nodes of those runs. */
+export async function conflictsAfter(
+  search: VolumeSearch,
+  { taskId, volumes }: Pick<HiredLease, "taskId" | "volumes">,
+  { mounts }: Pick<TaskSpec, "mounts">,
+): Promise<string[]> {
+  if (!volumes?.named.length) return [];
+  const runs = await search.market.runs(search.key.account.address);
+  const { orderedAt = 0 } = runs.find((run) => run.taskId === taskId) ?? {};
+  const beside = runs.filter(({ endedAt = orderedAt }) => endedAt >= orderedAt);
+  if (beside.length < 2) return [];
+  const nodesOf = (some: typeof runs) => some.flatMap(({ leases }) => leases.map(({ node }) => node));
+  const asked = new Set(nodesOf(beside));
+  const only = namesOf({ name: volumes.project, named: volumes.named });
+  const unasked = nodesOf(runs).filter((node) => !asked.has(node));
+  const found = await listVolumes({ ...search, otherKeys: [], only, unasked });
+  return only.flatMap(({ name }, at) => {
+    const { conflicts } = found.volumes.find((volume) => volume.name === name) ?? {};
+    return conflicts ? conflictWords(name, conflicts, mounts?.[at]) : [];
+  });
+}

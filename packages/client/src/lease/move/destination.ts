@@ -1,0 +1,47 @@
+import { DekuperError, isDekuperError, type RunStatus, taskIdOf } from "@dekuper/protocol";
+import type { Address } from "viem";
+import { withRestore } from "../../data/restore.ts";
+import { withRoomFor } from "../../model/sizing.ts";
+import { fitted, type PreparedTask, sealedWork } from "../../task/task.ts";
+import { findOffers } from "../order/find.ts";
+import { type Preparation, prepareNode } from "../order/prepare.ts";
+import { leaseOf, noSuccessor, type Succession, type SuccessorOptions } from "../order/successor.ts";
+
+/** Finds the best other provider for a site, and has it make the pods and take the inputs. Nothing is paid. Throws `NO_NODE_FITS`. */
+export async function prepareDestination(
+  options: SuccessorOptions & { readonly to?: Address | undefined },
+  { spec, limits, members, without: partners }: Succession,
+  { checkpoint, output }: Pick<RunStatus, "checkpoint" | "output"> = {},
+): Promise<Preparation & { readonly task: PreparedTask }> {
+  const { market, links, key, otherKeys, run, to, onProgress, signal } = options;
+  const without = [...partners, leaseOf(options).node];
+  if (to !== undefined && without.includes(to))
+    throw new DekuperError("USAGE", "The run is at that provider already.");
+  if (to !== undefined && limits.choice?.only?.includes(to) === false)
+    throw new DekuperError("NO_NODE_FITS", `The run's \`only\` does not name ${to}.`, {
+      hint: "The run stays where it is.",
+    });
+  const choice = to === undefined ? limits.choice : { ...limits.choice, only: [to] };
+  const work = await sealedWork(key, withRestore(spec, true, checkpoint?.size), options.task.prepaid);
+  const savedBytes = ((checkpoint?.size ?? 0) + (output?.size ?? 0)) / leaseOf(options).workers;
+  const wanted = withRoomFor({ ...options.task, ...work, ...limits, choice, restore: undefined }, savedBytes);
+  const found = await findOffers({ market, links, task: wanted, members, without, signal });
+  const declined = [...found.declined];
+  for (const offer of found.offers) {
+    await options.confirmProvider?.(offer);
+    const task = await fitted(key, wanted, 1, offer.workers, offer.fit?.size);
+    await options.fund?.({ ...task.order, ratePerHour: offer.ratePerHour });
+    const lease = { taskId: taskIdOf(market.network.deployment, key.account.address, task.order), index: 0 };
+    const preparation = { market, links, key, otherKeys, offer, lease, task, onProgress, signal };
+    try {
+      await prepareNode(preparation);
+      return preparation;
+    } catch (error) {
+      signal?.throwIfAborted();
+      if (!isDekuperError(error) || error.code === "INPUT_CHANGED") throw error;
+      const { node, provider } = offer;
+      declined.unshift({ node, provider, words: error.message.replace(`${provider}: `, ""), isForNow: true });
+    }
+  }
+  throw noSuccessor(run, declined, "The run stays where it is.");
+}

@@ -1,0 +1,221 @@
+import {
+  DekuperError,
+  type Digest,
+  isDekuperError,
+  lacksFeatures,
+  loadingSeconds,
+  type RunStatus,
+  ranksOfSite,
+  savingSeconds,
+} from "@dekuper/protocol";
+import { restartOutputOf } from "@dekuper/protocol/internal";
+import type { Address } from "viem";
+import { within } from "../../base/clock.ts";
+import { poll } from "../../base/polling.ts";
+import type { Restore } from "../../data/restore.ts";
+import { openTrees, type SavedTrees } from "../../data/saved-tree.ts";
+import { endWords } from "../../model/end-messages.ts";
+import { taskKeyOf } from "../../model/keys.ts";
+import { type HiredLease, type Run, withProgress } from "../../model/run.ts";
+import { giveKey, handOver } from "../order/hand-over.ts";
+import { tooDear } from "../order/limits.ts";
+import { orderLeases } from "../order/order.ts";
+import { keepReady } from "../order/prepare.ts";
+import { stopRun } from "../order/stop.ts";
+import {
+  leaseOf,
+  noSuccessor,
+  type Succession,
+  type SuccessorOptions,
+  sameTask,
+  successionOf,
+  withSuccessor,
+} from "../order/successor.ts";
+import { hasBegun, standstillOf } from "../watch/standstill.ts";
+import { prepareDestination } from "./destination.ts";
+import { PausedLease, patientStatus, requireUnfinished } from "./paused-lease.ts";
+import { streamSave } from "./stream.ts";
+
+export interface MoveOptions extends SuccessorOptions {
+  /** The node to move to. The run's choice of providers must admit it. Default: the best offer. */
+  readonly to?: Address | undefined;
+  /** Called when the commands are told to save, and when they run at the new provider. */
+  readonly onStage?: ((stage: "saving" | "started") => void) | undefined;
+}
+
+/** The budget keeps room for paying both providers this long after the order, in seconds. */
+const OVERLAP_SECONDS = 300;
+const POLL_MS = 100;
+
+/**
+ * Moves one site of a run to another provider, within the rest of its time and money. It prepares the new provider, has the
+ * commands save as at any stop, streams their checkpoint and files from pod to pod, starts them there, and then ends the old lease.
+ * If that fails, the run goes on where it was; the error's `details.wasPaused` tells whether its commands start again.
+ * It also moves a run that its provider has just ended for a drain. Change a run's providers one at a time.
+ */
+export async function moveRun(given: MoveOptions): Promise<Run> {
+  const { market, links, run, site = 0, onStage, signal } = given;
+  const old = leaseOf(given);
+  const status = await patientStatus(links, old, signal);
+  requireUnfinished(status);
+  // The last save leaves its pods through the node's own disk.
+  if (status.isDiskFull === true)
+    throw new DekuperError(
+      "DISK_FULL",
+      `The disk of ${old.provider} is full, so it cannot take the run's last save.`,
+      {
+        hint: "The run continues where it is. Copy files with `dekuper cp`, and move it when there is room.",
+        retryable: true,
+      },
+    );
+  if (status.attempt > 0 && status.attempts === undefined && !old.features?.includes("move"))
+    throw lacksFeatures(
+      "node",
+      ["move"],
+      "Stop the run, and resume elsewhere with `dekuper run TASK --resume`.",
+    );
+  const options = { ...given, task: await sameTask(given) };
+  const succession = await successionNow(options);
+  const destination = await prepareDestination(options, succession, status);
+  const paused = new PausedLease(links, old);
+  const waiting = new AbortController();
+  let moved: Run | undefined;
+  try {
+    onStage?.("saving");
+    void keepReady(destination, waiting.signal);
+    let isSaved = false;
+    const streaming = streamSave(links, old, destination, () => isSaved, waiting.signal);
+    const saved = await paused.save(
+      savingSeconds(run.spec) + loadingSeconds(run.spec.resources.storageMiB * 2 ** 20 * old.workers),
+      signal,
+    );
+    isSaved = true;
+    const task = {
+      ...destination.task,
+      restore: await stateOf(options, saved),
+    };
+    await streaming;
+    const order = {
+      isHurried: true,
+      ...options,
+      task,
+      offers: [destination.offer],
+      members: succession.members,
+      confirmProvider: undefined,
+    };
+    moved = await orderLeases(order, async (_, [lease]) => {
+      // The old provider was paid while the new one got ready.
+      const words = tooDear(
+        { ...task, ...(await successionNow(options)).limits },
+        lease.ratePerHour,
+        await market.token(),
+      );
+      if (words !== undefined) throw noSuccessor(run, [{ ...lease, words, isForNow: false }], "");
+      await paused.commit(saved);
+      moved = withSuccessor(withProgress(run, site, saved), site, lease, true);
+      return moved;
+    });
+    await Promise.all([handOver({ ...options, run: moved }, [site]), tellPartners(options, moved)]);
+    await requireStart(options, leaseOf({ run: moved, site }));
+  } catch (error) {
+    await goBack(options, paused, moved);
+    if (!isDekuperError(error)) throw error;
+    const hint =
+      error.code === "WRONG_STATE"
+        ? error.hint
+        : `${error.hint ?? ""} The run stays at ${old.provider}.`.trim();
+    throw new DekuperError(error.code, error.message, {
+      details: { ...error.details, wasPaused: true },
+      hint,
+      cause: error,
+    });
+  } finally {
+    waiting.abort();
+    paused.release();
+  }
+  onStage?.("started");
+  // If this fails, the node ends the lease by itself within a minute.
+  await stopRun({ market, links, run: { leases: [old] }, why: { reason: "moved" }, signal }).catch(
+    () => undefined,
+  );
+  return moved;
+}
+
+async function successionNow(options: MoveOptions): Promise<Succession> {
+  // If the chain is quiet, its head is old.
+  const now = Math.max(Number((await options.market.head()).timestamp), Math.floor(Date.now() / 1000));
+  return successionOf(options, now, now + OVERLAP_SECONDS);
+}
+
+/** Reads the lists of what the old node has saved. Throws if that is not all. */
+async function stateOf(options: MoveOptions, status: RunStatus): Promise<Restore> {
+  const { checkpoint, fallback } = status;
+  const { links, run, site = 0, signal } = options;
+  const { node } = leaseOf(options);
+  const key = taskKeyOf(options.key, run.spec.salt);
+  const open = async (bundle?: Digest): Promise<SavedTrees> =>
+    bundle === undefined ? [] : openTrees(key, bundle, (name) => links.get(node, name, signal), node);
+  const [own, files] = await Promise.all([open(checkpoint?.digest), open(restartOutputOf(status))]);
+  const left = [...own, ...files]
+    .flatMap((tree) => tree?.index.skipped ?? [])
+    .find(({ reason }) => reason === "too-large");
+  if (left !== undefined)
+    throw new DekuperError(
+      "OUTPUT_UNREADABLE",
+      `A move would lose ${JSON.stringify(left.path)}: the run's files are larger than \`output.maxSize\`.`,
+      { hint: "Delete some with `dekuper shell`." },
+    );
+  const [first = 0] = ranksOfSite(run.spec, site);
+  const atSite = (checkpoint: SavedTrees, output: SavedTrees): NonNullable<Restore["fallback"]> => ({
+    checkpoints: run.leases.map((_, at) => (at === site ? checkpoint : [])),
+    outputs: [...Array<undefined>(first), ...output],
+  });
+  return {
+    key,
+    ...atSite(own, files),
+    fallback:
+      fallback && atSite(await open(fallback.checkpoint?.digest), await open(fallback.output?.digest)),
+  };
+}
+
+/** Tells the run's other providers who has the site. One that is away hears it from `watchRun`. */
+async function tellPartners(
+  { market, links, key, otherKeys, site = 0 }: MoveOptions,
+  run: Run,
+): Promise<void> {
+  const telling = { market, links, key, otherKeys, run, signal: within(20_000) };
+  await Promise.allSettled(run.leases.map((_, other) => other !== site && giveKey(telling, other)));
+}
+
+async function requireStart({ links, run: { spec }, signal }: MoveOptions, lease: HiredLease): Promise<void> {
+  const load = {
+    inputBytes: spec.inputBytes + (lease.restoredBytes ?? 0),
+    isPrivate: spec.login !== undefined,
+    silentFor: 0,
+    idle: 0,
+  };
+  const since = Date.now();
+  const hasStarted = async (): Promise<boolean> => {
+    const status = await patientStatus(links, lease, signal);
+    if (hasBegun(status.phase) && status.attempt > 0) return true;
+    if (status.phase === "over")
+      throw new DekuperError("NO_NODE_FITS", `${lease.provider} did not start the run. ${endWords(status)}`);
+    if (standstillOf(status.phase, { ...load, waitingFor: (Date.now() - since) / 1000 }) !== undefined)
+      throw new DekuperError("TIMED_OUT", `${lease.provider} did not start the run in time.`);
+    return false;
+  };
+  await poll(hasStarted, { everyMs: POLL_MS, signal });
+}
+
+/** Lets the old provider go on. `moved`: the record with the new lease, if that may have been ordered. */
+async function goBack(options: MoveOptions, paused: PausedLease, moved: Run | undefined): Promise<void> {
+  const { market, links, store, run, site } = options;
+  if (moved !== undefined) {
+    const leases = [leaseOf({ run: moved, site })];
+    // This fails for an order that was never mined.
+    await stopRun({ market, links, run: { leases }, now: true }).catch(() => undefined);
+    await store.save({ ...run, orders: moved.orders });
+    await tellPartners(options, run);
+  }
+  await paused.resume().catch(() => undefined); // the pause also ends by itself
+}

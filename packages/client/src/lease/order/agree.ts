@@ -1,0 +1,251 @@
+import {
+  DekuperError,
+  isDekuperError,
+  type LeaseRef,
+  type Quote,
+  quoteSigner,
+  refusalWords,
+  taskIdOf,
+} from "@dekuper/protocol";
+import { type Address, isAddressEqual } from "viem";
+import { within } from "../../base/clock.ts";
+import type { FoundOffer } from "../../model/offer.ts";
+import type { Run } from "../../model/run.ts";
+import { commonSize } from "../../model/sizing.ts";
+import { shapesOf } from "../../model/spread.ts";
+import type { LeaseVolumes } from "../../model/volume-keys.ts";
+import { fitted, type PreparedTask } from "../../task/task.ts";
+import { isCut } from "../../transport/retries.ts";
+import { ANSWER_MS } from "../../transport/status.ts";
+import { rateOfAll, tooDear } from "./limits.ts";
+import { keepReady, type Preparation, prepareNode, unready } from "./prepare.ts";
+import type { StartOptions } from "./start-options.ts";
+import { connect } from "./ways.ts";
+
+/** A provider that has the task ready, and its signed price. */
+export interface Agreed {
+  readonly offer: FoundOffer;
+  readonly quote: Quote;
+  readonly volumes?: LeaseVolumes | undefined;
+}
+
+export interface AgreeOptions
+  extends Pick<
+    StartOptions,
+    | "market"
+    | "links"
+    | "key"
+    | "otherKeys"
+    | "task"
+    | "offers"
+    | "onProgress"
+    | "confirmRate"
+    | "confirmProvider"
+    | "signal"
+  > {
+  /** Nodes that the run has already. */
+  readonly members?: readonly Address[] | undefined;
+  readonly isHurried?: Preparation["isHurried"];
+  /** Orders with the signed prices. Called again with others if a provider is the reason that it failed. */
+  readonly order: (task: PreparedTask, agreed: readonly Agreed[]) => Promise<Run>;
+}
+
+/** Minimum time until a quote expires, so that the order can still be mined, in seconds. */
+const LEAST_SECONDS = 20;
+/** Maximum time until a quote expires, in seconds. Until then, an order that was sent may still be mined. */
+const MOST_SECONDS = 600;
+
+/** One of several providers failed, so another one may succeed in its place. */
+class ProviderFailed extends Error {
+  readonly offer: FoundOffer;
+  readonly fault: DekuperError;
+
+  constructor(offer: FoundOffer, fault: DekuperError) {
+    super(fault.message);
+    this.offer = offer;
+    this.fault = fault;
+  }
+}
+
+/**
+ * Prepares the task at as many providers as it needs, gets their signed prices, and orders. If a provider fails
+ * before the order, the next best one takes its place. Throws `NO_NODE_FITS` if too few are left.
+ */
+export async function agree(options: AgreeOptions): Promise<Run> {
+  const { market, key, signal, onProgress, confirmRate } = options;
+  const token = await market.token();
+  const accepted = new Map<Address, bigint>();
+  let offers = options.offers;
+  let before: readonly FoundOffer[] = [];
+  let last: unknown;
+  for (;;) {
+    const each = offers[0]?.workers ?? 0;
+    const { fewest = 1, most = 1 } = shapesOf(options.task.spec).find((shape) => shape.each === each) ?? {};
+    const { chosen } = await connect({ ...options, token, offers, most });
+    if (chosen.length < fewest) throw tooFew(options.offers, offers, fewest, last);
+    const seats = seated(chosen, before);
+    // A consumer who was asked has agreed to the price of the provider that failed, and to no higher one.
+    for (const [at, { node, ratePerHour }] of confirmRate ? seats.entries() : []) {
+      const old = before[at];
+      const rate = old && (accepted.get(old.node) ?? old.ratePerHour);
+      if (rate !== undefined && rate < ratePerHour && !before.some((one) => one.node === node))
+        accepted.set(node, rate);
+    }
+    for (const offer of seats) if (!before.includes(offer)) await options.confirmProvider?.(offer);
+    const task = await fitted(key, options.task, seats.length, each, commonSize(seats));
+    try {
+      const agreed = await quotesOf({ ...options, task }, seats, accepted);
+      return await options.order(task, agreed).catch((error: unknown) => {
+        throw signal?.aborted === true ? error : blamed(error, agreed);
+      });
+    } catch (error) {
+      if (!(error instanceof ProviderFailed)) throw error;
+      const { offer, fault } = error;
+      last = fault;
+      const words = fault.message.replace(`${offer.provider}: `, ""); // the event names the provider already
+      onProgress?.({ step: "failed", node: offer.node, provider: offer.provider, words });
+      offers = offers.filter((other) => other !== offer);
+      before = seats;
+    }
+  }
+}
+
+/** Keeps each provider's place, because its pods belong to one lease of the order. */
+function seated(chosen: readonly FoundOffer[], before: readonly FoundOffer[]): readonly FoundOffer[] {
+  const kept = chosen
+    .map((_, index) => before[index])
+    .map((offer) => offer && chosen.includes(offer) && offer);
+  const others = chosen.filter((offer) => !kept.includes(offer)).values();
+  return kept.map((offer) => offer || (others.next().value as FoundOffer));
+}
+
+/** Prepares all providers, and then asks all for their price, so that no price expires while a node pulls an image. */
+async function quotesOf(
+  options: AgreeOptions,
+  offers: readonly FoundOffer[],
+  accepted: Map<Address, bigint>,
+): Promise<readonly Agreed[]> {
+  const { market, key, task, confirmRate, signal } = options;
+  const taskId = taskIdOf(market.network.deployment, key.account.address, task.order);
+  for (;;) {
+    const ready = new AbortController();
+    let missing = offers.length;
+    const volumes = await atAll(offers, signal, async (offer, index, signal) => {
+      const preparation = { ...options, offer, lease: { taskId, index }, signal };
+      const begun = await prepareNode(preparation);
+      if (--missing === 0) ready.abort();
+      await keepReady(preparation, AbortSignal.any([ready.signal, signal]));
+      return begun;
+    });
+    const agreed = await atAll(offers, signal, async (offer, index, signal) => ({
+      offer,
+      volumes: volumes[index],
+      quote: await quoteOf(options, offer, { taskId, index }, signal),
+    }));
+    const raised = agreed.find(({ offer, quote }) => quote.ratePerHour > offer.ratePerHour)?.offer;
+    const dear = raised && tooDear(task, rateOfAll(agreed.map(({ quote }) => quote)), await market.token());
+    if (raised && dear) throw new ProviderFailed(raised, unready(raised, `at its new price the run ${dear}`));
+    const dearer = agreed.find(
+      ({ offer, quote }) => quote.ratePerHour > (accepted.get(offer.node) ?? offer.ratePerHour),
+    );
+    if (dearer === undefined) return agreed;
+    const { offer, quote } = dearer;
+    if (!(await confirmRate?.(offer, quote.ratePerHour)))
+      throw new ProviderFailed(
+        offer,
+        unready(offer, confirmRate ? "you declined its price" : "it asks more than it offered"),
+      );
+    accepted.set(offer.node, quote.ratePerHour); // the quotes may have expired while the consumer decided
+  }
+}
+
+/** Gets a signed price from a node that has the task ready. */
+async function quoteOf(
+  { market, links }: AgreeOptions,
+  offer: FoundOffer,
+  lease: LeaseRef,
+  signal: AbortSignal,
+): Promise<Quote> {
+  const answer = await links.ask(offer.node, "quote", lease, within(ANSWER_MS, signal));
+  if ("refused" in answer) throw unready(offer, refusalWords(answer.refused));
+  const { quote } = answer;
+  const signer = await quoteSigner(market.network.deployment, lease, quote);
+  if (signer === undefined || !isAddressEqual(signer, offer.node))
+    throw unready(offer, "another key signed its price");
+  // Only a price that looks wrong by this machine's clock costs a round trip, because the chain's time decides.
+  const left = quote.expiry - Date.now() / 1000;
+  if (left >= LEAST_SECONDS && left <= MOST_SECONDS) return quote;
+  const now = Number((await market.head()).timestamp);
+  if (quote.expiry < now + LEAST_SECONDS) throw unready(offer, "its price expires too soon");
+  // If the chain is quiet, its head is old.
+  if (quote.expiry > Math.max(now, Date.now() / 1000) + MOST_SECONDS)
+    throw unready(offer, "its price expires too late");
+  return quote;
+}
+
+/** Does the same with all providers at the same time. After the first failure, it cancels the others and throws. */
+async function atAll<Result>(
+  offers: readonly FoundOffer[],
+  signal: AbortSignal | undefined,
+  work: (offer: FoundOffer, index: number, signal: AbortSignal) => Promise<Result>,
+): Promise<Result[]> {
+  const failed = new AbortController();
+  const until = signal ? AbortSignal.any([signal, failed.signal]) : failed.signal;
+  const works = offers.map((offer, index) =>
+    work(offer, index, until).catch((error: unknown) => {
+      const isFault = isNodesFault(error) && signal?.aborted !== true;
+      failed.abort(isFault ? new ProviderFailed(offer, error) : error); // only the first one counts
+      throw error;
+    }),
+  );
+  await Promise.allSettled(works);
+  failed.signal.throwIfAborted();
+  return Promise.all(works);
+}
+
+/** Finds the provider because of which the contract refused an order. */
+function blamed(error: unknown, agreed: readonly Agreed[]): unknown {
+  if (!isNodesFault(error)) return error;
+  const { index, node = error.details.account } = error.details;
+  const culprit = agreed[Number(index)] ?? agreed.find(({ offer }) => offer.node === node) ?? agreed[0];
+  return culprit === undefined ? error : new ProviderFailed(culprit.offer, error);
+}
+
+function tooFew(
+  offers: readonly FoundOffer[],
+  left: readonly FoundOffer[],
+  fewest: number,
+  cause: unknown,
+): DekuperError {
+  const [first] = offers;
+  if (first === undefined) return new DekuperError("NO_NODE_FITS", "No node offers to run the task.");
+  if (isDekuperError(cause, "VERSION_UNSUPPORTED")) return cause;
+  const tried = offers.length === 1 ? `${first.provider} did not get` : `None of ${offers.length} nodes got`;
+  const words =
+    left.length >= fewest
+      ? "The providers that are left cost more than the task allows, or cannot connect"
+      : fewest === 1
+        ? `${tried} the task ready`
+        : `Fewer than ${fewest} of ${offers.length} nodes got the task ready`;
+  return new DekuperError("NO_NODE_FITS", `${words}. Nothing was ordered.`, {
+    cause,
+    hint: cause instanceof Error ? cause.message : "Try again later.",
+  });
+}
+
+/** Tells whether another node may succeed after this error. This is so for every error that a node reports. */
+function isNodesFault(error: unknown): error is DekuperError {
+  const codes = [
+    "NO_NODE_FITS",
+    "BLOB_QUOTA",
+    "BLOB_CORRUPT",
+    "MESSAGE_INVALID",
+    "VERSION_UNSUPPORTED",
+    "NOT_FOUND",
+    "WRONG_STATE",
+    "TRANSACTION_REVERTED",
+  ];
+  return (
+    isDekuperError(error) && (isCut(error) || error.details.from === "node" || codes.includes(error.code))
+  );
+}

@@ -1,0 +1,106 @@
+import type { Address } from "viem";
+import { pause } from "../../base/clock.ts";
+import type { MarketNode } from "../../chain/nodes.ts";
+import type { Links } from "../../transport/links.ts";
+
+/** Number of nodes to ask first. */
+const FIRST_WAVE = 8;
+/** Maximum number of nodes that were asked and have not answered. */
+const MOST_OPEN = 256;
+/** One in this many asked nodes has not earned anything yet, so that new providers get a chance. */
+const NEWCOMER_EACH = 4;
+/** How long to wait for the first nodes before asking the next, in milliseconds. Later answers still count. */
+const PATIENCE_MS = 400;
+/** Number of answers whose live nodes are asked out of turn. */
+const HINTS = 3;
+
+/** A node whose announced offer fits a task. */
+export interface Candidate extends MarketNode {
+  readonly announcedRate: bigint;
+}
+
+export interface Asking<Node extends Candidate> {
+  /** Asks a node, and never throws. Returns the nodes that it says are alive. */
+  readonly ask: (node: Node) => Promise<readonly Address[] | undefined>;
+  readonly isEnough: (next: Node) => boolean;
+  /** Called when nodes are asked out of turn. */
+  readonly onHint: () => void;
+  readonly until: AbortSignal;
+}
+
+/**
+ * Asks some nodes at the same time, and then twice as many while there are too few offers, up to the last one. Nodes that an
+ * answer calls alive need not wait behind those that may be mere registrations. Returns when all have answered, or at `until`.
+ */
+export async function askInWaves<Node extends Candidate>(
+  order: readonly Node[],
+  { ask, isEnough, onHint, until }: Asking<Node>,
+): Promise<void> {
+  const waiting = new Set(order);
+  const open = new Set<Promise<void>>();
+  let hints = HINTS;
+  const begin = (node: Node): Promise<void> => {
+    waiting.delete(node);
+    const answer = ask(node).then((alive = []) => {
+      open.delete(answer);
+      const named = new Set(hints > 0 && !until.aborted ? alive : []);
+      const next =
+        named.size === 0 ? [] : byAnnouncedRate([...waiting].filter(({ address }) => named.has(address)));
+      if (next.length === 0) return;
+      hints--;
+      onHint();
+      for (const other of next.slice(0, FIRST_WAVE)) begin(other);
+    });
+    open.add(answer);
+    return answer;
+  };
+  const aborted = new Promise<void>((resolve) => {
+    if (until.aborted) resolve();
+    else until.addEventListener("abort", () => resolve(), { once: true });
+  });
+  for (let size = FIRST_WAVE; !until.aborted; size *= 2) {
+    const [next] = waiting;
+    if (next === undefined || isEnough(next)) break;
+    const wave = [...waiting].slice(0, Math.max(0, Math.min(size, MOST_OPEN - open.size))).map(begin);
+    const answered = wave.length === 0 ? Promise.race(open) : Promise.all(wave);
+    await Promise.race([answered, pause(PATIENCE_MS, until).catch(() => undefined)]);
+  }
+  while (open.size > 0 && !until.aborted) await Promise.race([Promise.all(open), aborted]);
+}
+
+/** Sorts nodes: the cheapest first, with some newcomers among them, and nodes that could not be reached recently last. */
+export function askingOrder<Node extends Candidate>(
+  candidates: readonly Node[],
+  links: Pick<Links, "isSilent">,
+): Node[] {
+  const [silent, present] = split(byAnnouncedRate(candidates), ({ address }) => links.isSilent(address));
+  const [known, unknown] = split(present, ({ paid }) => paid > 0n);
+  const newcomers = oneOfEachAddress(unknown);
+  const ordered: Node[] = [];
+  while (known.length + newcomers.length > 0) {
+    const isNewcomer = ordered.length % NEWCOMER_EACH === NEWCOMER_EACH - 1;
+    const [first, second] = isNewcomer ? [newcomers, known] : [known, newcomers];
+    ordered.push(...(first.length > 0 ? first : second).splice(0, 1));
+  }
+  return [...ordered, ...silent];
+}
+
+/** Only one node can listen at an address, so each address has a turn before any has its second. */
+function oneOfEachAddress<Node extends Candidate>(nodes: readonly Node[]): Node[] {
+  const turns = new Map<string | undefined, number>();
+  const withTurns = nodes.map((node) => {
+    const address = node.offer?.addresses[0];
+    const turn = turns.get(address) ?? 0;
+    turns.set(address, turn + 1);
+    return { node, turn };
+  });
+  return withTurns.sort((left, right) => left.turn - right.turn).map(({ node }) => node);
+}
+
+const byAnnouncedRate = <Node extends Candidate>(nodes: readonly Node[]): Node[] =>
+  nodes.toSorted((left, right) => Number(left.announcedRate - right.announcedRate));
+
+/** Splits items into those that match and the others. */
+export function split<Item>(items: readonly Item[], belongs: (item: Item) => boolean): [Item[], Item[]] {
+  return [items.filter(belongs), items.filter((item) => !belongs(item))];
+}

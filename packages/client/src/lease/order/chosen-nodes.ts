@@ -1,0 +1,77 @@
+import { type Isolation, isDekuperError, type Network } from "@dekuper/protocol";
+import { checksummed } from "@dekuper/protocol/internal";
+import { type Address, getAddress } from "viem";
+import type { Market } from "../../chain/market.ts";
+import type { MarketNode } from "../../chain/nodes.ts";
+import type { DeclinedOffer } from "../../model/offer.ts";
+import type { ProviderChoice } from "../../model/provider-choice.ts";
+import { UNLISTED } from "./no-provider.ts";
+
+/** The market, as far as a search reads nodes. Without `node`, it finds those of `only` among the usual ones. */
+export type NodeSource = Pick<Market, "nodes"> & Partial<Pick<Market, "allNodes" | "node" | "network">>;
+
+/** Every node can claim these classes, and no client can check them. */
+const UNCHECKED: readonly Isolation[] = ["sandbox", "tee"];
+
+/** Reads the nodes that a task may hire, and says why it may not hire the others. */
+export async function chosenNodes(
+  market: NodeSource,
+  isolation: Isolation,
+  choice: ProviderChoice = {},
+): Promise<{ readonly nodes: readonly MarketNode[]; readonly declined: readonly DeclinedOffer[] }> {
+  const only = choice.only && [...new Set(choice.only.map((node) => checksummed(node, "only")))];
+  for (const node of choice.never ?? []) checksummed(node, "never");
+  const read =
+    only === undefined ? await (market.allNodes?.() ?? market.nodes()) : await readEach(market, only);
+  const declined: DeclinedOffer[] = [];
+  const decline = (node: Address, provider: string, words: string) =>
+    declined.push({ node, provider, words, isForNow: false });
+  for (const address of only ?? [])
+    if (!read.some((node) => node.address === address && node.offer !== undefined && !node.isRetired))
+      decline(address, address, "is no node of this market, or has retired");
+  const nodes = read.filter((node) => {
+    const words = objectionTo(node, isolation, choice, market.network);
+    if (words !== undefined && node.offer !== undefined && !node.isRetired)
+      decline(node.address, node.offer.name, words);
+    return words === undefined;
+  });
+  return { nodes, declined };
+}
+
+/** Reads nodes by their addresses, so that it finds them however many others have earned more. */
+async function readEach(market: NodeSource, addresses: readonly Address[]): Promise<MarketNode[]> {
+  const { node } = market;
+  if (node === undefined) return (await market.nodes()).filter(({ address }) => addresses.includes(address));
+  const unlessUnknown = (error: unknown) => {
+    if (isDekuperError(error, "NOT_FOUND")) return [];
+    throw error;
+  };
+  return (await Promise.all(addresses.map((address) => node(address).catch(unlessUnknown)))).flat();
+}
+
+function objectionTo(
+  { address, offer }: MarketNode,
+  isolation: Isolation,
+  { only, never, region }: ProviderChoice,
+  network: Pick<Network, "providers"> | undefined,
+): string | undefined {
+  const isIn = (nodes: readonly Address[] | undefined) => nodes?.some((node) => getAddress(node) === address);
+  if (isIn(network?.providers) === false) return UNLISTED;
+  if (isIn(never)) return "is excluded by `never`";
+  if (region !== undefined && !region.some((wanted) => isRegion(offer?.region ?? "", wanted)))
+    return `has ${offer?.region ? `the region "${offer.region}"` : "no region"}, not ${region.join(" or ")}`;
+  const isListed = only !== undefined || network?.providers !== undefined;
+  if (
+    UNCHECKED.includes(isolation) &&
+    offer !== undefined &&
+    UNCHECKED.includes(offer.isolation) &&
+    !isListed
+  )
+    return `claims ${offer.isolation} isolation, which nothing can check; name it under \`only\` to believe it`;
+  return undefined;
+}
+
+function isRegion(announced: string, wanted: string): boolean {
+  const plain = (text: string) => text.trim().toLowerCase();
+  return [announced, ...announced.split(",")].some((part) => plain(part) === plain(wanted));
+}

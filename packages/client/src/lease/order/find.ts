@@ -1,0 +1,274 @@
+import {
+  closedTo,
+  DekuperError,
+  destinationsOf,
+  type Envelope,
+  envelopeOf,
+  fewestOf,
+  isDekuperError,
+  isPassing,
+  leaseSeconds,
+  lowestRateOf,
+  misfitOf,
+  refusalWords,
+} from "@dekuper/protocol";
+import type { Address } from "viem";
+import type { Market } from "../../chain/market.ts";
+import type { Project } from "../../data/volumes/project.ts";
+import type { DeclinedOffer, DeclineReason, FoundOffer } from "../../model/offer.ts";
+import type { ProviderChoice } from "../../model/provider-choice.ts";
+import { type GivenSize, type Sizing, withSize } from "../../model/sizing.ts";
+import { type Shape, shapesOf, spreadOver } from "../../model/spread.ts";
+import { neededHosts } from "../../task/needed-hosts.ts";
+import type { Links } from "../../transport/links.ts";
+import { isCut } from "../../transport/retries.ts";
+import { type Candidate as Asked, askInWaves, askingOrder, split } from "./asking.ts";
+import { chosenNodes, type NodeSource } from "./chosen-nodes.ts";
+import { askWithin, isLastResort, type SizeRange, sizeRangeAt, smallestSpec } from "./fit.ts";
+import { Grace } from "./grace.ts";
+import { type Limits, payable, priceRefusal, rateOfAll } from "./limits.ts";
+import { readProviderRecords } from "./provider-records.ts";
+import { isPassedOver, ranked } from "./ranking.ts";
+import { connect, type Way } from "./ways.ts";
+
+/** Ask more nodes if there are fewer offers than this. */
+const ENOUGH = 3;
+const RECENT = 3;
+/** How long a node may take to answer, in milliseconds. */
+const ANSWER_MS = 12_000;
+
+interface Candidate extends Asked {
+  readonly provider: string;
+  /** Maximum number of workers that the task can pay for at this node. */
+  readonly workers: number;
+  readonly sizes: SizeRange | undefined;
+}
+
+/** The market's answer to a task. */
+export interface FoundOffers {
+  /** First the `hires` that the run would hire, then the next best. Empty if there are too few. */
+  readonly offers: readonly FoundOffer[];
+  /** Number of providers that the run would hire together. */
+  readonly hires: number;
+  /** The measured connections between them. Nodes measure none for an account without a balance. */
+  readonly ways: readonly Way[];
+  readonly declined: readonly DeclinedOffer[];
+}
+
+interface Search {
+  readonly market: NodeSource & Pick<Market, "token"> & Parameters<typeof readProviderRecords>[0];
+  readonly links: Pick<Links, "ask" | "isSilent"> & Partial<Pick<Links, "fileRoute">>;
+  readonly task: Limits & {
+    readonly choice?: ProviderChoice | undefined;
+    readonly project?: Project | undefined;
+    readonly indexHosts?: readonly string[] | undefined;
+    readonly sizing?: Sizing | undefined;
+  };
+  /** Nodes that the run has already. The new ones must reach them. */
+  readonly members?: readonly Address[] | undefined;
+  /** Nodes to leave out. */
+  readonly without?: readonly Address[] | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Asks the most suitable nodes for their price. Returns the offer with the cheapest workers first, and nodes that have
+ * just failed this consumer last. The nodes reserve nothing, and slow or dead ones do not delay the others. If a task needs
+ * several providers, they measure the connections between each other.
+ */
+export async function findOffers(from: Search): Promise<FoundOffers> {
+  let found: FoundOffers = { offers: [], hires: 0, ways: [], declined: [] };
+  for (const shape of shapesOf(from.task.spec)) {
+    found = await choose(from, shape, await askForOffers(from, shape));
+    // Each provider's processors may take its part of the limits, but a dear partner needs more than its own.
+    const { sizing, rateCap, budget } = from.task;
+    const isLimited = (rateCap ?? budget) !== undefined && sizing?.open.vCpus !== undefined;
+    if (isLimited && shape.most > 1 && found.hires < shape.most) {
+      const frugal = await choose(from, shape, await askForOffers(from, shape, true));
+      if (frugal.hires > found.hires) found = frugal;
+    }
+    if (found.offers.length > 0) break;
+  }
+  return found;
+}
+
+/** Chooses providers that reach each other and that the task can pay for together. */
+async function choose(
+  { market, links, task, members, signal }: Search,
+  { fewest, most }: Shape,
+  { offers, declined }: Pick<FoundOffers, "offers" | "declined">,
+): Promise<FoundOffers> {
+  const token = await market.token();
+  const isQuote = members === undefined; // the order measures again
+  const { chosen, ways, apart } = await connect({
+    links,
+    task,
+    token,
+    offers,
+    most,
+    members,
+    isQuote,
+    signal,
+  });
+  const refused = apart.map(({ offer, reason }) => ({ ...nameOf(offer), ...reason }));
+  if (chosen.length >= Math.max(1, fewest)) {
+    const others = offers.filter(
+      (offer) => !chosen.includes(offer) && !apart.some((each) => each.offer === offer),
+    );
+    return {
+      offers: [...(await Promise.all(chosen.map((offer) => withFileRoute(links, offer)))), ...others],
+      hires: chosen.length,
+      ways,
+      declined: [...declined, ...refused],
+    };
+  }
+  const dear =
+    payable(task, offers, token).length < Math.min(fewest, offers.length)
+      ? priceRefusal(task, rateOfAll(offers.slice(0, fewest)), token, "together with others, ")
+      : undefined;
+  const reason = dear ?? {
+    words: `is free, but the task needs ${fewest} providers`,
+    isForNow: offers.length + declined.filter(({ isForNow }) => isForNow).length >= fewest,
+  };
+  const free = offers
+    .filter((offer) => !apart.some((each) => each.offer === offer))
+    .map((offer) => ({ ...nameOf(offer), ...reason }));
+  return { offers: [], hires: 0, ways: [], declined: [...free, ...declined, ...refused] };
+}
+
+async function withFileRoute(links: Search["links"], offer: FoundOffer): Promise<FoundOffer> {
+  const files = await links.fileRoute?.(offer.node).catch(() => undefined); // the upload reports a node that has gone
+  return files === undefined || files.kind === "direct" ? offer : { ...offer, files };
+}
+
+const nameOf = ({ node, provider }: FoundOffer) => ({ node, provider });
+
+/** `isFrugal`: the task buys no more processors than it must. */
+async function askForOffers(
+  from: Search,
+  shape: Shape,
+  isFrugal = false,
+): Promise<Pick<FoundOffers, "offers" | "declined">> {
+  const { market, links, without = [], signal } = from;
+  const task = { ...from.task, spec: spreadOver(smallestSpec(from.task), shape.most, shape.each) };
+  const envelope = envelopeOf(task.spec);
+  const { resources } = task.spec;
+  const hosts = neededHosts(task);
+  const [chosen, token, records] = await Promise.all([
+    chosenNodes(market, resources.isolation, task.choice),
+    market.token(),
+    readProviderRecords(market).catch(() => undefined), // the order reports an RPC that fails
+  ]);
+  signal?.throwIfAborted();
+  const fewest = fewestOf(envelope);
+  const declined = chosen.declined.filter(({ node }) => !without.includes(node));
+  const candidates: Candidate[] = [];
+  for (const node of chosen.nodes) {
+    if (node.offer === undefined || node.isRetired || without.includes(node.address)) continue;
+    const workers = affordable(task, envelope, lowestRateOf(node.offer, resources, 1));
+    const sizes = sizeRangeAt(isFrugal ? { ...task, rateCap: 0n } : task, node.offer, workers * shape.most);
+    const candidate = {
+      ...node,
+      sizes,
+      provider: node.offer.name,
+      workers,
+      announcedRate: lowestRateOf(node.offer, resources, workers),
+    };
+    // An offer lists only the machines that are ready, and so none while a kubelet restarts.
+    const misfit =
+      node.offer.machines.length === 0
+        ? { reason: "no-machines" }
+        : (misfitOf(resources, fewest, node.offer) ??
+          closedTo(destinationsOf(task.spec), node.offer.network) ??
+          sizes?.refusal);
+    const reason = misfit
+      ? { words: refusalWords(misfit), isForNow: isPassing(misfit) }
+      : priceRefusal(task, candidate.announcedRate, token);
+    if (reason === undefined) candidates.push(candidate);
+    else declined.push({ node: node.address, provider: candidate.provider, ...reason });
+  }
+
+  const answers = new Map<Candidate, FoundOffer | DeclineReason>();
+  const isOffer = (answer: FoundOffer | DeclineReason): answer is FoundOffer => !("words" in answer);
+  const countOffers = (counts = (_: FoundOffer) => true) =>
+    [...answers.values()].filter((answer) => isOffer(answer) && !isPassedOver(answer) && counts(answer))
+      .length;
+  const search = new AbortController();
+  const until = AbortSignal.any([search.signal, ...(signal ? [signal] : [])]);
+  const grace = new Grace(() => search.abort());
+  const askOne = async (candidate: Candidate): Promise<readonly Address[] | undefined> => {
+    const { address, provider, offer, paid, workers, sizes } = candidate;
+    answers.set(candidate, { words: "did not answer in time", isForNow: true });
+    try {
+      const volumes = task.project?.idsAt(address);
+      const inTime = AbortSignal.any([until, AbortSignal.timeout(ANSWER_MS)]);
+      const ask = (size: GivenSize | undefined) =>
+        links.ask(
+          address,
+          "offer",
+          {
+            envelope: { ...envelopeOf(withSize(task, size)), workers },
+            ...(volumes?.length && { volumes }),
+            ...(hosts.length > 0 && { hosts }),
+          },
+          inTime,
+        );
+      const isTooDear = (rate: bigint) => priceRefusal(task, rate, token) !== undefined;
+      const { alive, spareStorageMiB: _, ...answer } = await askWithin(sizes, ask, isTooDear);
+      const reason =
+        "refused" in answer
+          ? { words: refusalWords(answer.refused), isForNow: isPassing(answer.refused) }
+          : answer.workers < fewest || answer.workers > workers
+            ? { words: `offers ${answer.workers} workers, which was not asked for`, isForNow: false }
+            : answer.ratePerHour === 0n
+              ? { words: "names no price", isForNow: false }
+              : priceRefusal(task, answer.ratePerHour, token);
+      const record = records?.get(address);
+      const found = {
+        ...answer,
+        node: address,
+        provider,
+        region: offer?.region,
+        paid,
+        ...(record && { record }),
+      } as FoundOffer;
+      answers.set(candidate, reason ?? found);
+      if (countOffers() >= shape.fewest && !until.aborted) grace.begin();
+      return alive;
+    } catch (error) {
+      if (isDekuperError(error, "VERSION_UNSUPPORTED"))
+        answers.set(candidate, { words: error.message, isForNow: false, mustUpgrade: true });
+      else if (error instanceof DekuperError)
+        answers.set(candidate, {
+          words: isCut(error) && !error.details.proxy ? "cannot be reached" : error.message,
+          isForNow: true,
+        });
+      return undefined;
+    }
+  };
+  // Nodes that could not be reached recently come last.
+  const isEnough = (next: Candidate) =>
+    countOffers((offer) => !isLastResort(offer)) >=
+    (links.isSilent(next.address) ? shape.fewest : shape.most - 1 + ENOUGH);
+  // The nodes of the last runs may have the project's data.
+  const recent = task.project === undefined ? [] : [...(records?.keys() ?? [])].slice(-RECENT);
+  const order = split(
+    askingOrder(candidates, links),
+    ({ address }) => recent.includes(address) && !links.isSilent(address),
+  );
+  await askInWaves(order.flat(), { ask: askOne, isEnough, onHint: () => grace.renew(), until });
+  grace.end();
+  search.abort();
+  signal?.throwIfAborted();
+  const offers = ranked([...answers.values()].filter(isOffer), task.spec.duration);
+  for (const [{ address: node, provider }, answer] of answers)
+    if (!isOffer(answer)) declined.push({ node, provider, ...answer });
+  return { offers, declined };
+}
+
+/** Returns how many workers a task can pay for at this hourly price. Never fewer than the task needs. */
+function affordable({ spec, rateCap, budget }: Limits, envelope: Envelope, rateOfOne: bigint): number {
+  const limits = [rateCap, budget && (budget * 3600n) / BigInt(leaseSeconds(spec))];
+  const counts = limits.flatMap((most) => (most === undefined ? [] : [most / rateOfOne]));
+  return Math.max(fewestOf(envelope), Math.min(envelope.workers, ...counts.map(Number)));
+}

@@ -1,0 +1,181 @@
+/** Finds what one provider gives a task in the fields that it leaves open: see `Sizing`. */
+import {
+  type AnswerOf,
+  leaseSeconds,
+  lowestRateOf,
+  type Misfit,
+  type NodeOffer,
+  type PricedMachine,
+  roomFor,
+  runsCuda,
+  workerRateOn,
+} from "@dekuper/protocol";
+import {
+  SIZE_KINDS,
+  type Size,
+  sizeForGpus,
+  sizeWith,
+  TRAINING_SIZE,
+  whole,
+} from "../../model/default-resources.ts";
+import {
+  type Fit,
+  filledMiBOf,
+  type GivenSize,
+  leastSize,
+  type Sized,
+  withSize,
+} from "../../model/sizing.ts";
+import type { Limits } from "./limits.ts";
+
+/** The sizes that a task may have at a provider. */
+export interface SizeRange {
+  readonly least: GivenSize;
+  /** The most that the task can pay for. */
+  readonly most: GivenSize;
+  /** Set if the run would lose its GPUs there. */
+  readonly refusal?: Misfit | undefined;
+  readonly fitOf: (size: GivenSize) => Fit;
+}
+
+/** A price that is higher by less than this factor is not worth a word. */
+const NOTICEABLE = 1.02;
+
+/** Returns a task's spec with the smallest workers that can run it. A provider that declines those declines all. */
+export const smallestSpec = (task: Sized): Sized["spec"] =>
+  withSize(task, task.sizing && leastSize(task.spec, task.sizing));
+
+/**
+ * Returns the sizes of a task at a node, or undefined if it has one size that needs no word, or no machine fits. `workers` is their number at all
+ * providers that share the task's limits.
+ */
+export function sizeRangeAt(
+  task: Limits & Sized,
+  offer: Pick<NodeOffer, "machines" | "rates">,
+  workers: number,
+): SizeRange | undefined {
+  const { spec, sizing } = task;
+  const { resources } = smallestSpec(task);
+  const fitting = offer.machines.filter((machine) => roomFor(resources, machine) > 0);
+  if (fitting.length === 0) return undefined;
+  if (sizing === undefined) return withoutGpus(resources, offer);
+  // A machine that names no version may have any.
+  const usable = fitting.filter(({ cuda }) => cuda === undefined || runsCuda(cuda, sizing.cuda));
+  const machines = usable.length > 0 ? usable : fitting;
+  const oldCuda = usable.length > 0 ? undefined : newestCuda(fitting);
+  const isMixed = usable.length < fitting.length && usable.some(({ cuda }) => cuda !== undefined);
+  const cuda = isMixed ? { cuda: sizing.cuda } : {};
+  const least = { ...leastSize(spec, sizing), ...cuda };
+  // The node may use any kind of machine that fits, so the smallest share counts.
+  const shares = machines.map((machine) => sizeForGpus(resources.gpus, machine, filledMiBOf(spec, sizing)));
+  const usual = sizeWith((kind) => {
+    const share = Math.min(...shares.map((size) => size[kind]), sizing.before?.[kind] ?? Infinity);
+    return kind in sizing.open ? Math.max(least[kind], share) : least[kind];
+  });
+  // Within that share, only processors cost money.
+  const spare = spareRate(task, lowestRateOf({ ...offer, machines }, resources, workers));
+  const each = offer.rates.vCpuHour * BigInt(workers);
+  const affordable = spare === undefined || each === 0n ? Infinity : least.vCpus + Number(spare / each);
+  const most = { ...usual, vCpus: Math.min(usual.vCpus, affordable), ...cuda };
+  const fitOf = (size: GivenSize): Fit => {
+    const lacks = (kind: keyof Size, given: Size) =>
+      given[kind] < Math.min(usual[kind], resources.gpus * TRAINING_SIZE[kind]);
+    const isSmaller = (kind: keyof Size) => kind !== "vCpus" && size[kind] < (sizing.before?.[kind] ?? 0);
+    const isSmall = SIZE_KINDS.some((kind) => lacks(kind, size) && size[kind] < most[kind]);
+    const cramped = SIZE_KINDS.some(isSmaller)
+      ? "before"
+      : isSmall
+        ? "room"
+        : lacks("vCpus", most) && "limit";
+    const excess = excessOf(withSize(task, size).resources, { ...offer, machines });
+    return {
+      size,
+      ...(cramped && { cramped }),
+      ...(oldCuda && { oldCuda }),
+      ...(excess && { excess }),
+    };
+  };
+  const isStepBack = oldCuda !== undefined && sizing.before !== undefined && !sizing.before.isOld;
+  const refusal = { reason: "cuda", needs: sizing.cuda ?? "", has: oldCuda ?? "" } as const;
+  return { least, most, fitOf, ...(isStepBack && { refusal }) };
+}
+
+/** A task without GPUs has one size. It is worth a word if it blocks a whole GPU, and pays for that. */
+function withoutGpus(
+  size: Sized["spec"]["resources"],
+  offer: Pick<NodeOffer, "machines" | "rates">,
+): SizeRange | undefined {
+  const excess = excessOf(size, offer);
+  return excess && { least: size, most: size, fitOf: () => ({ size, excess }) };
+}
+
+const newestCuda = (machines: readonly PricedMachine[]): string =>
+  machines.reduce((newest, { cuda = "" }) => (runsCuda(newest, cuda) ? newest : cuda), "0.0");
+
+/** Returns what a task may pay in an hour beyond `rate`. Half of a budget's rest stays free for moves and extensions. */
+function spareRate({ spec, rateCap, budget }: Limits, rate: bigint): bigint | undefined {
+  const spares = [
+    ...(rateCap === undefined ? [] : [rateCap - rate]),
+    ...(budget === undefined ? [] : [((budget * 3600n) / BigInt(leaseSeconds(spec)) - rate) / 2n]),
+  ];
+  const [least] = spares.sort((one, other) => Number(one - other));
+  return least !== undefined && least < 0n ? 0n : least;
+}
+
+function excessOf(
+  need: Sized["spec"]["resources"],
+  { machines, rates }: Pick<NodeOffer, "machines" | "rates">,
+): Fit["excess"] {
+  const [machine] = machines
+    .filter((one) => roomFor(need, one) > 0)
+    .sort((one, other) => Number(workerRateOn(one, rates, need) - workerRateOn(other, rates, need)));
+  // A node of release 0.1.0 sells only the GPUs that a task names.
+  if (machine?.gpuHour === undefined) return undefined;
+  const gpusFor = (kind: keyof Size) => (need[kind] * machine.gpus) / machine[kind];
+  const dear = SIZE_KINDS.filter((kind) => gpusFor(kind) > Math.max(1, need.gpus) * NOTICEABLE);
+  const within = dear.map((kind) => {
+    const share = (machine[kind] * Math.max(1, need.gpus)) / machine.gpus;
+    return [kind, whole(kind, share) || Math.floor(share)];
+  });
+  return dear.length === 0
+    ? undefined
+    : { gpus: Math.max(...dear.map(gpusFor)), within: Object.fromEntries(within) };
+}
+
+/**
+ * Asks a node for the largest size, and for smaller ones if it has no room for that or asks too much. So a node that takes the
+ * smallest size always makes an offer. `isTooDear` judges a price.
+ */
+export async function askWithin(
+  range: SizeRange | undefined,
+  ask: (size: GivenSize | undefined) => Promise<AnswerOf<"offer">>,
+  isTooDear: (ratePerHour: bigint) => boolean,
+): Promise<AnswerOf<"offer"> & { readonly fit?: Fit }> {
+  if (range === undefined) return ask(undefined);
+  const { least, most, fitOf } = range;
+  const askFor = async (wanted: GivenSize): Promise<AnswerOf<"offer"> & { readonly fit: Fit }> => {
+    const answer = await ask(wanted);
+    const spare = Math.max(least.storageMiB, whole("storageMiB", answer.spareStorageMiB ?? Infinity));
+    const size = { ...wanted, storageMiB: Math.min(wanted.storageMiB, spare) };
+    return "refused" in answer && size.storageMiB < wanted.storageMiB
+      ? { ...(await ask(size)), fit: fitOf(size) }
+      : { ...answer, fit: fitOf(size) };
+  };
+  const isTooLarge = (answer: AnswerOf<"offer">): boolean =>
+    "refused" in answer ? OF_SIZE.test(answer.refused.reason) : isTooDear(answer.ratePerHour);
+  const isAbove = (size: Size): boolean => SIZE_KINDS.some((kind) => size[kind] > least[kind]);
+  const first = await askFor(most);
+  if (!isTooLarge(first) || !isAbove(most)) return first;
+  const smallest = await askFor(least);
+  const half = { ...most, ...sizeWith((kind) => Math.max(least[kind], whole(kind, most[kind] / 2))) };
+  if ("refused" in smallest || isTooLarge(smallest) || !isAbove(half)) return smallest;
+  const second = await askFor(half);
+  return "refused" in second || isTooLarge(second) ? smallest : second;
+}
+
+/** The refusals that a smaller worker may avoid. */
+const OF_SIZE = /^(busy|vcpus|memory|storage|workers|disk|disk-reserved)$/;
+
+/** Tells whether an offer is only for a task that has no other. */
+export const isLastResort = ({ fit }: { readonly fit?: Fit | undefined }): boolean =>
+  (fit?.cramped ?? fit?.oldCuda) !== undefined;

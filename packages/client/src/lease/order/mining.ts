@@ -1,0 +1,31 @@
+import { poll } from "../../base/polling.ts";
+import type { Market } from "../../chain/market.ts";
+import type { HiredLease } from "../../model/run.ts";
+
+/** Maximum difference between this machine's clock and the chain's, in seconds. */
+const CLOCK_SECONDS = 60;
+
+/** Tells whether an order that is not on the chain may still get there. `now` is this machine's Unix time. */
+export function canBeMined(
+  { orderBefore = Number.POSITIVE_INFINITY }: Partial<Pick<HiredLease, "orderBefore">>,
+  now: number,
+): boolean {
+  return now - CLOCK_SECONDS <= orderBefore;
+}
+
+/** Tells whether an order was mined. Waits until an order that was just sent is either mined or expired. */
+export async function wasOrdered(
+  market: Pick<Market, "task" | "head">,
+  lease: Pick<HiredLease, "taskId" | "orderBefore"> | undefined,
+  signal?: AbortSignal,
+): Promise<boolean> {
+  if (lease === undefined) return false;
+  const look = async () => {
+    // Read the time before the task, so that an order in a later block has expired.
+    const { timestamp } = await market.head();
+    if ((await market.task(lease.taskId)) !== undefined) return "mined";
+    // If the chain is quiet, its head is old, but the next block will have the current time.
+    return (timestamp > lease.orderBefore || !canBeMined(lease, Date.now() / 1000)) && "expired";
+  };
+  return (await poll(look, { everyMs: 1_000, signal })) === "mined";
+}

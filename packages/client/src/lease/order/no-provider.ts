@@ -1,0 +1,44 @@
+import { DekuperError } from "@dekuper/protocol";
+import type { DeclinedOffer } from "../../model/offer.ts";
+import type { PreparedTask } from "../../task/task.ts";
+
+/** Why a node is passed over that the network file does not list. */
+export const UNLISTED = "is not among this market's providers";
+
+/** Says why no provider takes a task. The error is retryable if one of them may take it later. */
+export function noProvider(
+  { choice, budget, rateCap }: Pick<PreparedTask, "choice" | "budget" | "rateCap">,
+  declined: readonly DeclinedOffer[],
+): DekuperError {
+  const busy = declined.find(({ isForNow }) => isForNow);
+  const outdated = declined.find(({ mustUpgrade }) => mustUpgrade);
+  const details = { declined: declined.length, ...(busy && { busy: `${busy.provider}: ${busy.words}` }) };
+  if (outdated !== undefined && busy === undefined)
+    return new DekuperError(
+      "VERSION_UNSUPPORTED",
+      `${outdated.provider}: ${outdated.words.replace(/\.$/, "")}.`,
+      { details },
+    );
+  const message =
+    choice !== undefined && declined.length > 0
+      ? "No provider that you allow can run this task."
+      : declined.length === 0
+        ? "There is no provider on the market now."
+        : declined.length === 1
+          ? "The only provider on the market cannot run this task."
+          : `None of the ${declined.length} providers can run this task.`;
+  const limits = Object.entries({ "`budget`": budget, "`rate`": rateCap }).flatMap(([name, limit]) =>
+    limit === undefined ? [] : name,
+  );
+  const hint =
+    busy !== undefined
+      ? "`dekuper run --wait FILE` starts it as soon as a provider is free."
+      : choice?.only !== undefined && declined.some(({ words }) => words === UNLISTED)
+        ? "If the founder has added it since, run `dekuper market join` with the newest network file."
+        : choice !== undefined
+          ? "Change only, never or region, in the flags or the task file, or lower the task's requirements."
+          : budget === undefined && rateCap === undefined
+            ? "Lower the task's requirements, or wait for other providers."
+            : `Lower the task's requirements${budget === undefined ? "" : " or `duration`"}, or raise ${limits.join(" or ")}.`;
+  return new DekuperError("NO_NODE_FITS", message, { details, hint, retryable: busy !== undefined });
+}

@@ -1,0 +1,213 @@
+import {
+  costOf,
+  DekuperError,
+  type ErrorCode,
+  formatAmount,
+  isDekuperError,
+  taskIdOf,
+} from "@dekuper/protocol";
+import { lacksCoin } from "@dekuper/protocol/internal";
+import type { Hex } from "viem";
+import { systemClock } from "../../base/clock.ts";
+import { retry } from "../../base/polling.ts";
+import { type Commitments, readCommitments, shortfallOf } from "../../chain/balance.ts";
+import type { Market } from "../../chain/market.ts";
+import { withSharedReads } from "../../chain/shared-reads.ts";
+import { type LeaseData, leaseDataOf } from "../../data/restore.ts";
+import { bytesOf } from "../../data/volumes/project.ts";
+import type { HiredLease, Run, RunStore } from "../../model/run.ts";
+import { shapesOf } from "../../model/spread.ts";
+import { isSameSpec, isSameWork, type Work } from "../../task/same-work.ts";
+import type { PreparedTask } from "../../task/task.ts";
+import { inputDigestsOf } from "../resume/changed-inputs.ts";
+import { type Agreed, type AgreeOptions, agree } from "./agree.ts";
+import { handOver } from "./hand-over.ts";
+import { payable, rateOfAll } from "./limits.ts";
+import { wasOrdered } from "./mining.ts";
+import type { StartOptions } from "./start-options.ts";
+
+/** Errors that arise before a transaction is sent. */
+const UNSENT: ReadonlySet<ErrorCode> = new Set(["NOT_ALLOWED", "INSUFFICIENT_GAS", "NETWORK_MISMATCH"]);
+
+/**
+ * Prepares as many providers as the task needs, sends them the spec and the inputs, orders with one transaction,
+ * and hands over the key. If a node fails before the order, the next best one takes its place. It saves the run
+ * before it sends the order: see `findRun`.
+ */
+export async function startRun(options: StartOptions): Promise<Run> {
+  const run = await orderLeases(options, async (task, leases) => {
+    const [{ taskId }] = leases;
+    const { order, spec } = task;
+    const inputs = await recordedInputs(task, leases[0]);
+    const consumer = options.key.account.address;
+    const secrets = task.secrets?.length ? { secrets: task.secrets } : {};
+    const { choice, budget, sizing } = task;
+    const more = {
+      ...(inputs && { inputs }),
+      ...secrets,
+      ...(sizing && { sizing }),
+      ...(choice && { choice }),
+      ...(budget && { budget }),
+    };
+    return { taskId, leases, orders: [taskId], consumer, order, spec, ...more };
+  });
+  await handOver(
+    { ...options, run },
+    run.leases.map(({ index }) => index),
+  );
+  return run;
+}
+
+/** Orders the leases of a task with one transaction. `runWith` makes the record that is saved before. */
+export async function orderLeases(
+  options: Omit<AgreeOptions, "order"> & Pick<StartOptions, "store" | "fund" | "onUnordered">,
+  runWith: (task: PreparedTask, leases: readonly [HiredLease, ...HiredLease[]]) => Promise<Run>,
+): Promise<Run> {
+  const { market, key, task, offers, store, onProgress, signal } = options;
+  const { deployment } = market.network;
+  const { most = 1 } = shapesOf(task.spec).find(({ each }) => each === offers[0]?.workers) ?? {};
+  const hires = payable(task, offers.slice(0, most), await market.token());
+  const commitments = await requireFunds(options, rateOfAll(hires), hires.length);
+  return agree({
+    ...options,
+    order: async (task, agreed) => {
+      const taskId = taskIdOf(deployment, key.account.address, task.order);
+      const leases = await Promise.all(
+        agreed.map(async (each, index) =>
+          leaseOf(task, each, { taskId, index }, await leaseDataOf(task, index)),
+        ),
+      );
+      const run = await runWith(task, leases as [HiredLease, ...HiredLease[]]);
+      const quotes = agreed.map(({ quote }) => quote);
+      market.expectOrder?.(task.order, quotes); // beside the store's own look at the chain
+      await store.save(run);
+      const ratePerHour = rateOfAll(leases);
+      const shortfall = commitments && shortfallOf(commitments, { ...task.order, ratePerHour });
+      onProgress?.({ step: "ordering", leases, ratePerHour, ...(shortfall && { shortfall }) });
+      try {
+        const { hash } = await market.createTask(task.order, quotes);
+        onProgress?.({ step: "ordered", taskId, transaction: hash });
+      } catch (error) {
+        // An RPC may fail after it has sent the transaction. So the client must know that no node was hired before it tries others.
+        const isMined = () => wasOrdered(market, leases[0], signal);
+        if (!isRefused(error) && (await retry(isMined, { everyMs: 1_000, mayPass: isDekuperError, signal })))
+          return run;
+        await options.onUnordered?.();
+        throw error;
+      }
+      return run;
+    },
+  });
+}
+
+/** Returns a task's inputs as a node gets them. */
+function inputsFor(
+  { inputs, project }: PreparedTask,
+  { node, volumes }: Pick<HiredLease, "node" | "volumes">,
+) {
+  return volumes?.isCached ? project?.inputsAt(node)?.tree : inputs;
+}
+
+/** Describes the inputs that a lease has got, for the run's record. */
+export async function recordedInputs(
+  task: PreparedTask,
+  lease: Pick<HiredLease, "node" | "volumes">,
+): Promise<Run["inputs"]> {
+  const sent = inputsFor(task, lease);
+  const tree = await sent?.sealed();
+  return sent && tree && { root: tree.root, content: tree.content, files: await inputDigestsOf(sent) };
+}
+
+async function leaseOf(
+  task: PreparedTask,
+  { offer, quote, volumes }: Agreed,
+  lease: { readonly taskId: Hex; readonly index: number },
+  { checkpoint, output, reached, fallback, parts }: LeaseData,
+): Promise<HiredLease> {
+  const { spec, sealedSpec, project } = task;
+  const { node, provider, workers, features, fit, keptBytes = 0 } = offer;
+  const inputs = project && (await inputsFor(task, { node, volumes })?.sealed())?.root;
+  const moved = project?.named.map(({ newest }) => bytesOf(newest)) ?? [];
+  const restoredBytes = [...parts.map(({ size }) => size), ...moved].reduce(
+    (sum, size) => sum + size,
+    keptBytes,
+  );
+  const { ratePerHour, expiry: orderBefore } = quote;
+  const { duration } = spec;
+  return {
+    ...{ ...lease, node, provider, workers, duration, ratePerHour, orderBefore, sealedSpec: sealedSpec.name },
+    ...(checkpoint && { checkpoint }),
+    ...(output && { output }),
+    ...(fallback && { fallback }),
+    ...((checkpoint ?? output) && reached && { reached }),
+    ...(restoredBytes > 0 && { restoredBytes }),
+    ...(volumes && { volumes }),
+    ...(inputs && { inputs }),
+    ...(features && { features }),
+    ...(fit && { fit }),
+  };
+}
+
+/** Finds a current run of the same work, so that a restarted client can continue with it: see `watchRun`. */
+export async function findRun(from: {
+  readonly market: Pick<Market, "task" | "lease" | "head">;
+  readonly store: RunStore;
+  readonly task: Work;
+  readonly signal?: AbortSignal | undefined;
+}): Promise<Run | undefined> {
+  const { market, store, task, signal } = from;
+  for (const run of await store.all()) {
+    if (!isSameSpec(run, task)) continue;
+    for (const lease of run.leases) {
+      if (!(await wasOrdered(market, lease, signal))) continue;
+      const [state, head] = await Promise.all([market.lease(lease.taskId, lease.index), market.head()]);
+      // A node that has disappeared never ends its lease.
+      const isCurrent = state !== undefined && state.endsAt > Number(head.timestamp);
+      if (isCurrent && (await isSameWork(run, task, signal))) return run;
+    }
+  }
+  return undefined;
+}
+
+/** Tells whether the order certainly failed: the contract refused it, or it was never sent. */
+function isRefused(error: unknown): boolean {
+  if (!isDekuperError(error)) return false;
+  const { code, details } = error;
+  return details.error !== undefined || details.hash !== undefined || UNSENT.has(code);
+}
+
+/**
+ * Checks that the account can pay for the prepaid time, and for the gas of an order and a `stop` even if the fee doubles. Returns
+ * its commitments, if they can be read.
+ */
+async function requireFunds(
+  { market, key, task: { order }, fund }: Pick<StartOptions, "market" | "key" | "task" | "fund">,
+  ratePerHour: bigint,
+  leases: number,
+): Promise<Commitments | undefined> {
+  const account = key.account.address;
+  const read = (seen = withSharedReads(market, systemClock)) =>
+    Promise.all([
+      seen.funds(account),
+      seen.coinFor(leases),
+      seen.token(),
+      readCommitments(seen, account).catch(() => undefined), // a warning must not fail the order
+    ]);
+  const [reclaimed, before] = await Promise.all([
+    market.reclaim().catch(() => undefined), // the next order tries again
+    fund ? undefined : read(),
+  ]);
+  await fund?.({ ...order, ratePerHour });
+  const [{ free, coin }, gas, token, commitments] = (reclaimed ? undefined : before) ?? (await read());
+  const needs = costOf(ratePerHour, Math.min(order.duration, order.prepaid));
+  if (free < needs) {
+    throw new DekuperError(
+      "INSUFFICIENT_FUNDS",
+      `The balance is ${formatAmount(free, token)}, but the prepaid time costs ${formatAmount(needs, token)}.`,
+      { details: { account, has: free, needs } },
+    );
+  }
+  if (coin < gas)
+    throw lacksCoin(market.network, "order a run and stop it", { account, has: coin, needs: gas });
+  return commitments;
+}

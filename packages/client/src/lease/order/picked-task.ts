@@ -1,0 +1,94 @@
+import { DekuperError, type TaskFile } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import { normalPath } from "../../base/paths.ts";
+import type { Market } from "../../chain/market.ts";
+import { locateVolumes } from "../../data/volumes/project.ts";
+import type { SpendingKey } from "../../model/keys.ts";
+import type { RunStore } from "../../model/run.ts";
+import { parseEnvFiles } from "../../task/env/env-files.ts";
+import { variablesOf } from "../../task/env/task-variables.ts";
+import { layOutPicked, notPicked, type PickedFile } from "../../task/inputs/picked.ts";
+import { excludedPathWarnings } from "../../task/project/excluded-paths.ts";
+import { slipsIn } from "../../task/project/mistakes.ts";
+import { earlierRunSource } from "../../task/sources/earlier-run.ts";
+import { hubSource } from "../../task/sources/hub.ts";
+import { pinInputs } from "../../task/sources/pin.ts";
+import { webSource } from "../../task/sources/web.ts";
+import { type PreparedTask, prepareTask } from "../../task/task.ts";
+import type { Links } from "../../transport/links.ts";
+import { resolveImageAtNodes } from "./resolve-image.ts";
+
+/** Names the logins on the user's machine that a task needs, such as `AWS`. A browser has none of them. */
+export function loginsOf({ login, inputs = [], output, checkpoints }: TaskFile): string[] {
+  const has = (scheme: string): boolean => inputs.some(({ from }) => from.startsWith(scheme));
+  const needs = {
+    git: has("git+"),
+    AWS: has("s3:") || checkpoints !== undefined || /^s3:/i.test(output?.to ?? ""),
+    "Hugging Face": /^hf:/i.test(output?.to ?? ""),
+    Docker: login === true,
+  };
+  return Object.entries(needs).flatMap(([name, isNeeded]) => (isNeeded ? [name] : []));
+}
+
+/** Does in a browser what `loadTask` does on a disk. Throws `USAGE` if the task needs a login: see `loginsOf`. */
+export async function loadPickedTask(from: {
+  readonly file: TaskFile;
+  /** The files beside the task file. */
+  readonly files: readonly PickedFile[];
+  /** @internal The paths that `choosePicked` has excluded. */
+  readonly leftOut?: readonly string[] | undefined;
+  /** Values for the names in `env` that have none. */
+  readonly env?: Readonly<Record<string, string>> | undefined;
+  readonly market: Market;
+  readonly links: Links;
+  readonly key: SpendingKey;
+  readonly runs?: Pick<RunStore, "all"> | undefined;
+  /** Default: the task's name. */
+  readonly project?: string | undefined;
+  readonly salt?: Hex | undefined;
+  readonly signal?: AbortSignal | undefined;
+}): Promise<PreparedTask> {
+  const { file, files, env = {}, market, key, project = file.name, salt, signal } = from;
+  const [login] = loginsOf(file);
+  if (login !== undefined)
+    throw new DekuperError("USAGE", `The task needs your login for ${login}.`, {
+      hint: "Order it with `dekuper run`.",
+    });
+  const textOf = (name: string): Promise<string> =>
+    files.find(({ path }) => path === normalPath(name))?.blob.text() ??
+    Promise.reject(notPicked("envFile", name));
+  const envFiles = await parseEnvFiles(file, textOf, env);
+  const whole = { ...file, env: variablesOf(file, env, envFiles) };
+  const [image, token, { remoteInputs, runInputs }] = await Promise.all([
+    resolveImageAtNodes(from),
+    market.token(),
+    pinInputs([hubSource, earlierRunSource, webSource], { file: whole, env, runs: from, signal }),
+  ]);
+  const elsewhere = [...remoteInputs, ...runInputs.inputs].map(({ to }) => to);
+  const { warnings, ...inputs } = await layOutPicked(whole, files, elsewhere);
+  const { network } = market;
+  const task = await prepareTask({
+    file,
+    network,
+    token,
+    key,
+    env,
+    envFiles,
+    image,
+    inputs,
+    remoteInputs,
+    runInputs,
+    project,
+    salt,
+  });
+  const leftOut = from.leftOut?.map((path) => path.replace(/\/$/, "")) ?? [];
+  return {
+    ...(await locateVolumes(task, from)),
+    warnings: [
+      ...(task.warnings ?? []),
+      ...warnings,
+      ...(await slipsIn(file, inputs, (script) => files.some(({ path }) => path === normalPath(script)))),
+      ...(file.inferred ? await excludedPathWarnings(String(file.command), { ...inputs, leftOut }) : []),
+    ],
+  };
+}

@@ -1,0 +1,203 @@
+import {
+  DekuperError,
+  envelopeOf,
+  type InputLinks,
+  isDekuperError,
+  type LeaseRef,
+  lacksFeatures,
+  leaseInputBytes,
+  loadingSeconds,
+  missingFeatures,
+  refusalWords,
+} from "@dekuper/protocol";
+import { pause } from "../../base/clock.ts";
+import { volumesAt } from "../../data/volumes/project.ts";
+import type { SpendingKey } from "../../model/keys.ts";
+import type { FoundOffer } from "../../model/offer.ts";
+import type { LeaseVolumes } from "../../model/volume-keys.ts";
+import type { PreparedTask } from "../../task/task.ts";
+import type { Links } from "../../transport/links.ts";
+import { isCut } from "../../transport/retries.ts";
+import { sendTask } from "../upload/inputs.ts";
+import { type Sending, sendProject } from "../upload/volumes.ts";
+import type { StartProgress } from "./start-options.ts";
+
+/** Intervals between questions to a node that gets ready, in milliseconds. They grow slowly, because most pods are ready within seconds. */
+const FIRST_POLL_MS = 100;
+const POLL_MS = 1_000;
+const ANSWER_MS = 15_000;
+/** Time limit for a node to get ready while no data is sent, in milliseconds. Shorter if it has the image. */
+const READY_MS = { withImage: 3 * 60_000, withoutImage: 15 * 60_000, furtherWorker: 3_000 } as const;
+/** Maximum time without an answer, in milliseconds. */
+const AWAY_MS = 30_000;
+/** Time in which a node's RPC may not show a deposit yet, in milliseconds. */
+const LAG_MS = 15_000;
+
+/** Interval between questions to a node that is ready while others are not, in milliseconds. It deletes the pods if its client is silent. */
+const KEEP_MS = 20_000;
+
+export interface Preparation extends Partial<Pick<Sending, "market" | "otherKeys">> {
+  readonly links: Pick<Links, "ask" | "put"> & Partial<Pick<Links, "get">>;
+  /** Needed for a task with a `project`, as are `market` and `links.get`. */
+  readonly key?: SpendingKey;
+  readonly offer: FoundOffer;
+  readonly lease: LeaseRef;
+  readonly task: Pick<
+    PreparedTask,
+    "order" | "spec" | "sealedSpec" | "inputs" | "borrowed" | "signInputs" | "secrets" | "project"
+  >;
+  /** The order goes out while the node still puts the data into the pods, because another provider is paid meanwhile. */
+  readonly isHurried?: boolean | undefined;
+  readonly onProgress?: ((progress: StartProgress) => void) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Lets a node create the pods while it receives the spec and the inputs. Returns its volumes when both are done. Safe to repeat. */
+export async function prepareNode(from: Preparation): Promise<LeaseVolumes | undefined> {
+  const ended = new AbortController();
+  const signal = from.signal ? AbortSignal.any([from.signal, ended.signal]) : ended.signal;
+  try {
+    const upload = new Upload({ ...from, signal });
+    await waitUntilReady({ ...from, signal }, upload);
+    return upload.volumes;
+  } finally {
+    ended.abort(new DekuperError("TIMED_OUT", "The node is not being prepared any more."));
+  }
+}
+
+/** Keeps a prepared node's pods until `done` fires, which happens when the run's other providers are ready too. */
+export async function keepReady(from: Preparation, done: AbortSignal): Promise<void> {
+  while (!done.aborted) {
+    await pause(KEEP_MS, done).catch(() => undefined);
+    if (!done.aborted)
+      await from.links.ask(from.offer.node, "prepare", requestOf(from), done).catch(() => undefined);
+  }
+}
+
+const requestOf = ({ task, lease }: Preparation) => ({
+  order: task.order,
+  index: lease.index,
+  envelope: envelopeOf(task.spec),
+});
+
+/** Sends a task's data, again if the node has lost it. */
+class Upload {
+  isDone = false;
+  /** Time of the last progress, in milliseconds. */
+  movedAt = Date.now();
+  /** Settles when the current transfer ends. */
+  running: Promise<void> | undefined;
+  volumes: LeaseVolumes | undefined;
+  private failure: { readonly error: unknown } | undefined;
+  private readonly from: Preparation;
+
+  constructor(from: Preparation) {
+    this.from = from;
+  }
+
+  /** Does nothing while a transfer is running. */
+  begin(): void {
+    if (this.running !== undefined) return;
+    this.isDone = false;
+    this.running = this.send()
+      .then(() => {
+        this.isDone = true;
+      })
+      .catch((error: unknown) => {
+        // The node has dropped the order, because it prepares another one of the account. It will ask for the data again.
+        if (!isDekuperError(error, "NOT_FOUND")) this.failure = { error };
+      })
+      .finally(() => {
+        this.running = undefined;
+      });
+  }
+
+  /** Throws the error that ended a transfer. */
+  requireFine(): void {
+    if (this.failure !== undefined) throw this.failure.error;
+  }
+
+  private async send(): Promise<void> {
+    const { links, key, offer, lease, task, onProgress, signal } = this.from;
+    const { node, provider, features } = offer;
+    const options = {
+      signal,
+      onProgress: (sent: number, total: number) => {
+        this.movedAt = Date.now();
+        onProgress?.({ step: "sending", node, provider, sent, total });
+      },
+    };
+    const volumes = volumesAt(task.project, offer);
+    if (volumes === undefined || key === undefined) await sendTask(links, node, lease, task, options);
+    else this.volumes = await sendProject({ ...this.from, node, features, volumes } as Sending, options);
+  }
+}
+
+async function waitUntilReady(from: Preparation, upload: Upload): Promise<void> {
+  const { links, offer, task, onProgress, signal } = from;
+  const { node, provider } = offer;
+  const request = requestOf(from);
+  let inputLinks: InputLinks | undefined;
+  let began = Date.now();
+  const mostMs =
+    (offer.hasImage ? READY_MS.withImage : READY_MS.withoutImage) +
+    READY_MS.furtherWorker * (request.envelope.workers - 1);
+  // Only the node knows the size of its downloads and volumes, but they fit into the task's storage. So do saved files.
+  const { envelope } = request;
+  const isOpenEnded =
+    (envelope.remoteInputs ?? envelope.mounts ?? task.project ?? task.spec.after) !== undefined;
+  const inputBytes = isOpenEnded ? envelope.resources.storageMiB * 2 ** 20 : envelope.inputBytes;
+  const mostBytes = leaseInputBytes({ ...envelope, inputBytes });
+  let said = "";
+  let reachedAt = began;
+  for (let wait = FIRST_POLL_MS; ; wait = Math.min(POLL_MS, wait + wait / 40)) {
+    upload.requireFine();
+    try {
+      const until = AbortSignal.any([AbortSignal.timeout(ANSWER_MS), ...(signal ? [signal] : [])]);
+      const answer = await links.ask(
+        node,
+        "prepare",
+        { ...request, ...(inputLinks && { inputLinks }) },
+        until,
+      );
+      if ("refused" in answer && answer.refused.reason === "balance" && Date.now() - began < LAG_MS) {
+        await pause(POLL_MS, signal);
+        continue;
+      }
+      if ("refused" in answer) throw unready(offer, refusalWords(answer.refused));
+      requireMasking(from, answer.features);
+      reachedAt = Date.now();
+      if (answer.isQueued === true)
+        began = reachedAt; // that is not the node's fault
+      else if (!upload.isDone || answer.lacksData === true) upload.begin(); // a node accepts data only for orders that it knows
+      // While the node downloads inputs, it may take as long as it makes progress.
+      if (answer.doing !== said && request.envelope.remoteInputs !== undefined) began = reachedAt;
+      if (answer.doing !== said) onProgress?.({ step: "preparing", node, provider, doing: answer.doing });
+      said = answer.doing;
+      if ((answer.isReady || (from.isHurried && answer.isLoading)) && upload.isDone) return;
+      inputLinks = answer.wantsLinks && (await task.signInputs?.(answer.wantsLinks));
+      if (inputLinks !== undefined) {
+        began = reachedAt;
+        continue;
+      }
+      const loadingMs = answer.isLoading ? 1000 * loadingSeconds(mostBytes) : 0;
+      if (reachedAt - Math.max(began, upload.movedAt) > mostMs + loadingMs)
+        throw unready(offer, `it was not ready in time: "${answer.doing}"`);
+    } catch (error) {
+      signal?.throwIfAborted();
+      if (!isCut(error) || Date.now() - reachedAt > AWAY_MS) throw error;
+    }
+    await Promise.race([pause(wait, signal), ...(upload.running ? [upload.running] : [])]);
+  }
+}
+
+/** Gives up a node that offered to mask the task's secrets, and whose pods turn out to have an agent that cannot. */
+function requireMasking({ offer, task }: Preparation, features: readonly string[] | undefined): void {
+  const isPromised = Boolean(task.secrets?.length) && offer.features?.includes("mask-secrets") === true;
+  const missing = isPromised && features ? missingFeatures(["mask-secrets"], features) : [];
+  if (missing.length > 0) throw lacksFeatures("pod agent", missing);
+}
+
+/** Makes the error for a node that fails before the order. */
+export const unready = ({ node, provider }: FoundOffer, why: string) =>
+  new DekuperError("NO_NODE_FITS", `${provider}: ${why}.`, { details: { node } });

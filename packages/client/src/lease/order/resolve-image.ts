@@ -1,0 +1,53 @@
+import { DekuperError, isImageByDigest, parseTag, refusalWords, type TaskFile } from "@dekuper/protocol";
+import type { Market } from "../../chain/market.ts";
+import { choiceOf } from "../../model/provider-choice.ts";
+import { requireAvailableImage } from "../../task/light-market.ts";
+import { imageNameOf, imageOf } from "../../task/task.ts";
+import type { Links } from "../../transport/links.ts";
+import { chosenNodes, type NodeSource } from "./chosen-nodes.ts";
+
+/** Nodes to ask at once, and in all. */
+const AT_ONCE = 3;
+const MOST_ASKED = 12;
+const ANSWER_MS = 20_000;
+
+/**
+ * Returns a task's image with its digest. For a tag it asks nodes that the task may hire, because registries do not answer browsers. A
+ * dishonest node can name another version of the same repository. Throws `IMAGE_NOT_FOUND`.
+ */
+export async function resolveImageAtNodes(from: {
+  readonly market: NodeSource & Pick<Market, "network">;
+  readonly links: Pick<Links, "ask" | "isSilent">;
+  readonly file: TaskFile;
+}): Promise<string> {
+  const { market, links, file } = from;
+  const named = imageNameOf(file);
+  requireAvailableImage(named, market.network);
+  if (Object.hasOwn(market.network.images, named) || isImageByDigest(named))
+    return imageOf(file, market.network);
+  const [image = "", pinned] = named.split("@");
+  const { host, name } = parseTag(image);
+  const withDigest = (digest: string): string =>
+    imageOf({ ...file, image: `${host}/${name}@${digest}` }, market.network);
+  if (pinned !== undefined) return withDigest(pinned);
+  const { nodes } = await chosenNodes(market, "container", choiceOf(file));
+  const asked = nodes
+    .flatMap(({ address, offer }) => (offer === undefined ? [] : [address]))
+    .sort((one, other) => Number(links.isSilent(one)) - Number(links.isSilent(other)))
+    .slice(0, MOST_ASKED);
+  let why = "no provider has looked it up";
+  while (asked.length > 0) {
+    const answers = asked.splice(0, AT_ONCE).map(async (node) => {
+      const answer = await links.ask(node, "resolve", { image }, AbortSignal.timeout(ANSWER_MS));
+      if ("digest" in answer) return answer.digest;
+      why = refusalWords(answer.refused);
+      throw new Error(why);
+    });
+    const digest = await Promise.any(answers).catch(() => undefined);
+    if (digest !== undefined) return withDigest(digest);
+  }
+  throw new DekuperError("IMAGE_NOT_FOUND", `image: ${image}: ${why}.`, {
+    details: { field: "image", image },
+    hint: `Check the name, or write it by digest. This market also knows ${Object.keys(market.network.images).join(", ") || "no names"}.`,
+  });
+}

@@ -1,0 +1,167 @@
+import { costOf, DekuperError, MAX_RUN_SECONDS, needsLinks, type TaskSpec } from "@dekuper/protocol";
+import type { Address } from "viem";
+import { mostCostOf, ordersOf, type RunSummary } from "../../chain/runs.ts";
+import { limitOf, timeOf } from "../../chain/time-limit.ts";
+import type { Restoring } from "../../data/restore.ts";
+import { locateVolumes } from "../../data/volumes/project.ts";
+import { sizeWith } from "../../model/default-resources.ts";
+import type { DeclinedOffer } from "../../model/offer.ts";
+import { withChoice } from "../../model/provider-choice.ts";
+import type { HiredLease, Run } from "../../model/run.ts";
+import { reachedBy } from "../../model/steps.ts";
+import { taskOfRun } from "../../task/same-work.ts";
+import type { PreparedTask } from "../../task/task.ts";
+import { withTorchOf } from "../../task/torch-needs.ts";
+import { rateOfAll } from "./limits.ts";
+import type { StartOptions } from "./start-options.ts";
+import { isClockStopped } from "./stop.ts";
+
+/** Minimum time limit of the new lease, in seconds. */
+const LEAST_SECONDS = 60;
+/** Nobody is asked about a successor. Without `rate` and `budget`, it may raise the hourly price by this factor. */
+const MOST_RISE = 2n;
+/** Maximum number of declined offers in an error. */
+const SHOWN = 8;
+
+export interface SuccessorOptions extends Omit<StartOptions, "offers"> {
+  readonly run: Run;
+  /** The site whose provider changes. Default: 0. */
+  readonly site?: number | undefined;
+  /** The run's task. If it is prepared again after a restart, it needs the run's salt: see `prepareTask`. */
+  readonly task: PreparedTask & Restoring;
+}
+
+/** What is left of a run for the next provider of one site. */
+export interface Succession {
+  readonly spec: TaskSpec;
+  readonly limits: Pick<PreparedTask, "budget" | "rateCap" | "choice" | "sizing">;
+  /** The nodes of the other sites, and those of them that go on. */
+  readonly without: readonly Address[];
+  readonly members: readonly Address[];
+  /** True if the old lease has a result, or was never mined. */
+  readonly isBlameless: boolean;
+}
+
+export function leaseOf({ run, site = 0 }: Pick<SuccessorOptions, "run" | "site">): HiredLease {
+  const lease = run.leases[site];
+  if (lease === undefined) throw new RangeError(`The run has no site ${site}.`);
+  return lease;
+}
+
+/** Returns the task with the newest copies of its volumes. Throws `INPUT_CHANGED` if it is not the run's any more. `lost`: see `locateVolumes`. */
+export async function sameTask(options: SuccessorOptions, lost?: Address): Promise<SuccessorOptions["task"]> {
+  const { run, signal } = options;
+  const runs = { all: async () => [run] };
+  const unasked = lost && options.links.isSilent(lost) ? [lost] : [];
+  const search = { ...options, runs, lost, unasked };
+  const task = await locateVolumes(await taskOfRun(run, options.task, signal), search);
+  const tree = await task.inputs?.sealed(signal);
+  const isSame = tree?.content === run.inputs?.content && placesOf(task) === placesOf(run);
+  if (task.spec.salt === run.spec.salt && isSame) return task;
+  throw new DekuperError(
+    "INPUT_CHANGED",
+    "The task's files, `volumes` or `checkpoints` have changed since the run began.",
+    {
+      details: { taskId: run.taskId },
+      hint: "The next provider gets them from this machine. Put them back as they were, or resume with the new ones: `dekuper run --resume`.",
+    },
+  );
+}
+
+/**
+ * `doneAt`: Unix time up to which the old lease's work counts. `paidUntil`: when its clock will stop, if it still runs. Throws
+ * `WRONG_STATE` if a run without a budget has cost as much as its first order could.
+ */
+export async function successionOf(
+  options: SuccessorOptions,
+  doneAt = 0,
+  paidUntil?: number,
+): Promise<Succession> {
+  const { market, run, task, site = 0 } = options;
+  const old = leaseOf(options);
+  const orders = await ordersOf(market, run.orders);
+  const order = orders.find(({ taskId }) => taskId === old.taskId);
+  const own = order?.leases[old.index];
+  const left =
+    order === undefined ? old.duration : Math.min(limitOf(run, old, order) - doneAt, timeOf(run, old, order));
+  const duration = Math.min(MAX_RUN_SECONDS, Math.max(Math.min(LEAST_SECONDS, old.duration), left));
+  const { minProviders: _, ...same } = run.spec;
+  const spread = run.leases.length > 1 ? { ...run.spec, site } : { ...same, workers: task.spec.workers };
+  const firstRate = rateOfAll(orders.slice(0, 1));
+  const extensions = orders.flatMap(({ leases }) =>
+    leases.map((lease) => costOf(lease.ratePerHour, lease.extendedSeconds ?? 0)),
+  );
+  const planned = costOf(firstRate, run.order.duration - 1) + sum(extensions);
+  if (task.budget === undefined && sum(orders.map(({ paid }) => paid)) >= planned)
+    throw new DekuperError(
+      "WRONG_STATE",
+      "The run has cost as much as was planned. With a `budget`, it can continue.",
+    );
+  const rest = run.leases.toSpliced(site, 1);
+  // Others may be lost too. The new provider must reach only those that go on.
+  const ended = await Promise.all(rest.map((lease) => isClockStopped(market, lease)));
+  const going = rest.filter((_, at) => !ended[at]);
+  const mostCost = (order: RunSummary): bigint =>
+    mostCostOf({
+      ...order,
+      leases: order.leases.map((one) => (one === own ? { ...one, endedAt: one.endedAt ?? paidUntil } : one)),
+    });
+  const budget = restOf(largerOf(task.budget, run.budget), sum(orders.map(mostCost)));
+  if (budget === 0n) throw new DekuperError("WRONG_STATE", "The run has used up its `budget`.");
+  const mostRate = task.rateCap ?? (task.budget === undefined ? MOST_RISE * firstRate : undefined);
+  // Downloads are bounded by the first order's sizes.
+  const before = { ...sizeWith((kind) => run.spec.resources[kind]), isOld: old.fit?.oldCuda !== undefined };
+  return {
+    spec: withTorchOf({ ...spread, duration, after: old.taskId }, run.leases),
+    limits: {
+      budget,
+      rateCap: restOf(mostRate, rateOfAll(going)),
+      choice: withChoice(task.choice, run.choice),
+      sizing: run.sizing && { ...run.sizing, volumesMiB: task.sizing?.volumesMiB, before },
+    },
+    without: rest.map(({ node }) => node),
+    members: going.map(({ node }) => node),
+    isBlameless: own === undefined || own.state === "completed",
+  };
+}
+
+/** Returns the record of a run in which another lease has taken a site. */
+export function withSuccessor(run: Run, site: number, lease: HiredLease, isMoved = false): Run {
+  const { taskId, index, node, provider, progress, reached: before } = leaseOf({ run, site });
+  const reached = (lease.checkpoint ?? lease.output) && reachedBy(progress, before);
+  const old = { taskId, index, node, provider, site, isMoved, ...(progress && { progress }) };
+  return {
+    ...run,
+    round: undefined,
+    leases: run.leases.with(site, { ...lease, ...(reached && { reached }) }),
+    orders: [...run.orders, lease.taskId],
+    former: [...(run.former ?? []), old],
+  };
+}
+
+export function noSuccessor({ taskId }: Run, declined: readonly DeclinedOffer[], hint: string): DekuperError {
+  const why = declined
+    .slice(0, SHOWN)
+    .map(({ provider, words }) => `${provider}: ${words}`)
+    .join("; ");
+  return new DekuperError("NO_NODE_FITS", `No other provider can take over the run. ${why}`.trim(), {
+    details: { taskId },
+    hint: declined.some(({ exceedsLimit }) => exceedsLimit)
+      ? `A higher \`rate\` or \`budget\` admits dearer providers, from the next \`dekuper run --resume\` on. Until then, the rest of the first budget counts. ${hint}`
+      : hint,
+    retryable: true,
+  });
+}
+
+/** Returns the versions of a task's inputs in buckets, and the other places that the task and not the spec must reach. */
+const placesOf = ({ spec }: Pick<Run, "spec">): string =>
+  JSON.stringify([
+    (spec.remoteInputs ?? []).filter(needsLinks).map(({ from }) => from),
+    spec.volumes,
+    spec.checkpoints,
+  ]);
+
+const sum = (amounts: readonly bigint[]) => amounts.reduce((all, amount) => all + amount, 0n);
+/** An extension may have raised the run's budget above the task's. */
+const largerOf = (budget: bigint | undefined, raised = 0n) => budget && (raised > budget ? raised : budget);
+const restOf = (limit: bigint | undefined, used: bigint) => limit && (limit > used ? limit - used : 0n);

@@ -1,0 +1,110 @@
+import { isDekuperError, type Measured, refusalWords } from "@dekuper/protocol";
+import type { Address } from "viem";
+import type { TokenInfo } from "../../chain/account.ts";
+import type { DeclineReason, FoundOffer } from "../../model/offer.ts";
+import type { Links } from "../../transport/links.ts";
+import { type Limits, payable, priceRefusal, rateOfAll } from "./limits.ts";
+
+/** The measured connection between two providers of a run. */
+export interface Way extends Measured {
+  readonly between: readonly [Address, Address];
+}
+
+/** Offers of providers that reach each other directly. */
+export interface Connected {
+  readonly chosen: readonly FoundOffer[];
+  /** Between all chosen ones. */
+  readonly ways: readonly Way[];
+  /** Providers that were passed over, with the reason. */
+  readonly apart: readonly { readonly offer: FoundOffer; readonly reason: DeclineReason }[];
+}
+
+/** Time limit for measuring one connection, in milliseconds. */
+const MEASURE_MS = 20_000;
+/** Number of providers from which to begin. If the first one reaches no other, the next one may. */
+const BEGINNINGS = 3;
+
+/**
+ * Chooses the first `most` offers whose nodes reach each other, and the nodes `members` that the run has already.
+ * Returns fewer if there are no more, or if the task cannot pay for more. Nodes remember what they measured for
+ * 10 minutes, so asking again is quick.
+ */
+export async function connect(from: {
+  readonly links: Pick<Links, "ask">;
+  readonly task: Limits;
+  readonly token: TokenInfo;
+  readonly offers: readonly FoundOffer[];
+  readonly most: number;
+  readonly members?: readonly Address[] | undefined;
+  /** Nodes measure only for accounts with a balance. With this, others get offers as if the nodes reached each other, and no `ways`. */
+  readonly isQuote?: boolean | undefined;
+  readonly signal?: AbortSignal | undefined;
+}): Promise<Connected> {
+  const { task, token, offers } = from;
+  const most = Math.min(from.most, payable(task, offers, token).length);
+  let best: Connected = { chosen: [], ways: [], apart: [] };
+  for (let first = 0; first < Math.min(BEGINNINGS, offers.length); first++) {
+    const found = await gather({ ...from, most }, offers.slice(first));
+    if (found.chosen.length > best.chosen.length || first === 0) best = found;
+    if (best.chosen.length === Math.min(most, offers.length - first)) break;
+  }
+  return best;
+}
+
+async function gather(
+  { links, task, token, most, members = [], isQuote = false, signal }: Parameters<typeof connect>[0],
+  offers: readonly FoundOffer[],
+): Promise<Connected> {
+  const chosen: FoundOffer[] = [];
+  const ways: Way[] = [];
+  const apart: { offer: FoundOffer; reason: DeclineReason }[] = [];
+  for (const offer of offers) {
+    if (chosen.length === most) break;
+    const dear = priceRefusal(task, rateOfAll([...chosen, offer]), token, "together with others, ");
+    if (dear !== undefined) {
+      apart.push({ offer, reason: dear });
+      continue;
+    }
+    const others = [...members, ...chosen.map(({ node }) => node)];
+    const found = await Promise.all(
+      others.map((node) => measure(links, [offer.node, node], isQuote, signal)),
+    );
+    const problem = found.find((way) => typeof way === "string");
+    if (problem !== undefined) {
+      apart.push({ offer, reason: { words: problem, isForNow: false } });
+      continue;
+    }
+    chosen.push(offer);
+    ways.push(...found.filter((way) => typeof way === "object"));
+  }
+  return { chosen, ways, apart };
+}
+
+/**
+ * Measures the connection between two nodes. It is enough if one of them can dial the other. Returns the reason if neither can, and
+ * for a quote undefined if one does not try it for this account.
+ */
+async function measure(
+  links: Pick<Links, "ask">,
+  between: readonly [Address, Address],
+  isQuote: boolean,
+  signal: AbortSignal | undefined,
+): Promise<Way | string | undefined> {
+  let words = "";
+  let isUntried = false;
+  for (const [node, other] of [between, between.toReversed() as [Address, Address]]) {
+    const timeout = AbortSignal.timeout(MEASURE_MS);
+    const until = signal ? AbortSignal.any([signal, timeout]) : timeout;
+    try {
+      const answer = await links.ask(node, "measure", { node: other }, until);
+      if (!("refused" in answer)) return { ...answer, between };
+      words ||= refusalWords(answer.refused);
+    } catch (error) {
+      signal?.throwIfAborted();
+      if (!isDekuperError(error)) throw error;
+      words ||= error.message;
+      isUntried ||= error.code === "INSUFFICIENT_FUNDS" || error.code === "NOT_ALLOWED";
+    }
+  }
+  return isQuote && isUntried ? undefined : words;
+}

@@ -1,0 +1,190 @@
+import { type Digest, isDekuperError, type Reached, workersOfSite } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
+import { type Checkpoints, saltOf } from "../../data/checkpoint.ts";
+import { sealCopy } from "../../data/output-copy.ts";
+import type { Restore } from "../../data/restore.ts";
+import { openTrees, type SavedTree, type SavedTrees } from "../../data/saved-tree.ts";
+import type { ResultSink } from "../../data/sink.ts";
+import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
+import type { KnownRun, LeaseAt } from "../../model/run.ts";
+import { reachedBy } from "../../model/steps.ts";
+import type { Links } from "../../transport/links.ts";
+import { type Snapshot, SnapshotList } from "./snapshot-list.ts";
+import { forRestart, pickEarlier } from "./snapshot-picks.ts";
+
+/** The checkpoints and files that a run has saved. */
+export interface SavedWork extends Restore {
+  readonly run: KnownRun;
+  /** A task that goes on from this data must be prepared with this salt. */
+  readonly salt: Hex;
+  /** Files of this machine's copy that are left out, because they were changed or deleted here. */
+  readonly edited: readonly string[];
+  /** When the newest of the checkpoints was taken, Unix time. */
+  readonly checkpointAt?: number | undefined;
+  /** When the newest of the checkpoints and files was saved, Unix time. */
+  readonly savedAt?: number | undefined;
+  /** Nodes that did not answer, and may have newer work. */
+  readonly silent?: readonly LeaseAt["node"][] | undefined;
+}
+
+export interface SavedWorkOptions {
+  /** Without it, only this machine's copies count. */
+  readonly links?: (Pick<Links, "ask" | "get"> & Partial<Pick<Links, "isSilent">>) | undefined;
+  readonly key: SpendingKey;
+  readonly run: KnownRun;
+  /** The checkpoints that `watchRun` copied. */
+  readonly checkpoints?: Checkpoints | undefined;
+  /** The folder of the spec's `checkpoints`. */
+  readonly bucket?: CheckpointBucket | undefined;
+  /** A node that is known to be lost. */
+  readonly unasked?: LeaseAt["node"] | undefined;
+  /** The sink into which `watchRun` or `fetchRun` copied the output. */
+  readonly output?: Pick<ResultSink, "copy"> | undefined;
+  /** Takes the save from before a restart, as `fetchEarlier` does, and not the newest. */
+  readonly earlier?: boolean | undefined;
+  /** Default: all sites. */
+  readonly site?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Finds what a run has saved: at its nodes while they keep it, and otherwise in its bucket and in this machine's copies. It downloads only lists of
+ * files. Returns undefined if there is nothing to go on from.
+ */
+export function findSavedWork(options: SavedWorkOptions): Promise<SavedWork | undefined> {
+  return findWork(options, false);
+}
+
+/** `prefersNewer` takes the output as the commands left it, also if no restart would. */
+export async function findWork(
+  options: SavedWorkOptions,
+  prefersNewer: boolean,
+): Promise<SavedWork | undefined> {
+  const { key, run, signal } = options;
+  const isWanted = (site: number) => site === (options.site ?? site);
+  const sites = await Promise.all(
+    run.leases.map((_, site) => (isWanted(site) ? savedAt(options, site, prefersNewer) : undefined)),
+  );
+  const salt = run.spec?.salt ?? sites.find((site) => site?.salt !== undefined)?.salt;
+  if (salt === undefined) return undefined;
+  const taskKey = taskKeyOf(key, salt);
+  const each = run.spec ? workersOfSite(run.spec) : Math.max(...sites.map((at) => at?.output?.length ?? 0));
+  const lacks = (site: number) => !options.earlier && isWanted(site) && sites[site]?.output === undefined;
+  const found = sites.some((_, site) => lacks(site)) ? await options.output?.copy?.() : undefined;
+  const copy = found?.salt === salt ? found : undefined;
+  const ranks = {
+    workers: run.spec?.workers ?? each * sites.length,
+    isWanted: (rank: number) => lacks(sites.length === 1 ? 0 : Math.floor(rank / each)),
+  };
+  const outputs: (SavedTree | undefined)[] = copy ? [...(await sealCopy(taskKey, copy, ranks, signal))] : [];
+  for (const [site, at] of sites.entries())
+    for (const [place, tree] of at?.output?.entries() ?? []) outputs[site * each + place] = tree;
+  const checkpoints = sites.map((at) => at?.checkpoint ?? []);
+  if (![...outputs, ...checkpoints.flat()].some(Boolean)) return undefined;
+  const checkpointAt = Math.max(...sites.map((at) => at?.takenAt ?? 0));
+  const files = outputs.flatMap((tree) => tree?.index.files ?? []);
+  return {
+    run,
+    salt,
+    checkpointAt,
+    savedAt: files.reduce((newest, { mtime }) => Math.max(newest, Math.floor(mtime / 1000)), checkpointAt),
+    silent: run.leases.flatMap(({ node }, site) => (sites[site]?.isSilent ? node : [])),
+    reached: sites.find((at) => at?.reached !== undefined)?.reached,
+    key: taskKey,
+    checkpoints,
+    outputs: Array.from(outputs),
+    edited: copy?.edited ?? [],
+    ...(sites.some((at) => at?.fallback) && {
+      fallback: {
+        checkpoints: sites.map((at) => (at?.fallback ?? at)?.checkpoint ?? []),
+        outputs: Array.from({ length: ranks.workers }, (_, rank) => {
+          const { fallback } = sites[Math.floor(rank / each)] ?? {};
+          return fallback ? fallback.output?.[rank % each] : outputs[rank];
+        }),
+      },
+    }),
+  };
+}
+
+interface Opened {
+  readonly checkpoint?: SavedTrees | undefined;
+  /** Undefined: the copy in the result folder stands in. */
+  readonly output?: SavedTrees | undefined;
+}
+
+interface SavedAtSite extends Opened {
+  readonly salt: Hex | undefined;
+  readonly takenAt: number;
+  readonly isSilent: boolean;
+  readonly reached: Reached | undefined;
+  readonly fallback?: Opened | undefined;
+}
+
+async function savedAt(options: SavedWorkOptions, site: number, prefersNewer: boolean): Promise<SavedAtSite> {
+  const { key, run, earlier, signal } = options;
+  const list = new SnapshotList(earlier ? { ...options, bucket: undefined } : options, site);
+  let salt = run.spec?.salt;
+  /** Returns undefined if the bundle is deleted, or its node is gone. */
+  const openBundle = async (
+    { read, node, link }: Snapshot,
+    digest?: Digest,
+  ): Promise<SavedTrees | undefined> => {
+    if (digest === undefined) return [];
+    try {
+      salt ??= saltOf(await read(digest));
+      const trees = await openTrees(taskKeyOf(key, salt), digest, read, node);
+      return trees.map((tree) =>
+        tree && link
+          ? { ...tree, parts: tree.parts.map((part) => ({ ...part, link: () => link(part.name) })) }
+          : tree,
+      );
+    } catch (error) {
+      signal?.throwIfAborted();
+      if (!isDekuperError(error) || ["VERSION_UNSUPPORTED", "BUCKET_REFUSED"].includes(error.code))
+        throw error;
+      return undefined;
+    }
+  };
+  const open = async (snapshot: Snapshot): Promise<Opened> => ({
+    checkpoint: await openBundle(snapshot, snapshot.checkpoint),
+    output: await openBundle(snapshot, snapshot.output),
+  });
+  const found = (opened: Opened, takenAt = 0): SavedAtSite => {
+    const { attempts } = list.status ?? {};
+    const reached = attempts && reachedBy({ attempts, at: Math.floor(Date.now() / 1000) });
+    return { ...opened, salt, takenAt, reached, isSilent: list.silence !== undefined };
+  };
+  if (earlier) {
+    const snapshot = options.links && (await pickEarlier(list));
+    const reached = snapshot?.step === undefined ? undefined : { step: snapshot.step, seconds: 0 };
+    return { ...found(snapshot ? await open(snapshot) : {}), reached, isSilent: false };
+  }
+  let output: SavedTrees | undefined;
+  for await (const snapshot of forRestart(list)) {
+    if (await isBehindCopy(snapshot, options)) continue;
+    const { newer } = (prefersNewer && snapshot.place === "provider" && list.status) || {};
+    const opened = await open(newer?.isAtEnd ? { ...snapshot, output: newer.output?.digest } : snapshot);
+    if (snapshot.isWhole) {
+      if (!opened.checkpoint || !opened.output) continue;
+      const fallback = snapshot.fallback && (await open(snapshot.fallback));
+      return {
+        ...found(opened, snapshot.takenAt),
+        fallback: fallback?.checkpoint && fallback.output && fallback,
+      };
+    }
+    if (opened.output?.some(Boolean)) output ??= opened.output;
+    if (snapshot.checkpoint && opened.checkpoint) return found({ ...opened, output }, snapshot.takenAt);
+  }
+  return found({ output });
+}
+
+/** Tells whether the result folder has come further than a snapshot that has only output. */
+async function isBehindCopy(snapshot: Snapshot, { output }: SavedWorkOptions): Promise<boolean> {
+  if (snapshot.place === "provider" || snapshot.checkpoint !== undefined) return false;
+  const copy = await output?.copy?.();
+  return (
+    copy !== undefined &&
+    (!snapshot.isWhole || copy.files.some(({ mtime }) => mtime / 1000 > snapshot.takenAt + 1))
+  );
+}

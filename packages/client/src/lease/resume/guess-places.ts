@@ -1,0 +1,36 @@
+import { restoresFiles } from "../../data/restore.ts";
+import { changeTree, entriesOf, type SavedTrees } from "../../data/saved-tree.ts";
+import type { PreparedTask } from "../../task/task.ts";
+import type { SavedWork } from "./find-saved.ts";
+
+const NAMES_OUTPUT = /(?<![\w.}/-])\/output\b|\bDEKUPER_OUTPUT_DIR\b/;
+/** Inputs that may name a folder: scripts and settings, up to this size in bytes. */
+const SEARCHED = /(^|\/)[^./]+$|\.(py|ipynb|sh|bash|js|mjs|ts|r|jl|ya?ml|json|toml|ini|cfg|conf|gin)$/i;
+const MOST_BYTES = 2 ** 20;
+const MOST_FILES = 2_000;
+
+/**
+ * The agent of release 0.1.0 does not record whether a file was in the working folder or in /output. A task that never names /output
+ * wrote all into its working folder. The files of any other task return to /output, and `isUnsure` says so.
+ */
+export async function guessPlaces(
+  { run, key, outputs }: SavedWork,
+  task: Pick<PreparedTask, "spec" | "inputs">,
+): Promise<{ readonly outputs: SavedTrees; readonly isUnsure: boolean }> {
+  const entries = outputs.flatMap((tree) => (tree ? entriesOf(tree.index) : []));
+  const isRecorded = run.leases.every((lease) => "features" in lease && restoresFiles(lease as object));
+  if (isRecorded || entries.length === 0 || entries.some(({ work }) => work))
+    return { outputs, isUnsure: false };
+  if (await namesOutput(task)) return { outputs, isUnsure: true };
+  const marked = outputs.map((tree) => tree && changeTree(key, tree, (entry) => ({ ...entry, work: true })));
+  return { outputs: await Promise.all(marked), isUnsure: false };
+}
+
+async function namesOutput({ spec, inputs }: Pick<PreparedTask, "spec" | "inputs">): Promise<boolean> {
+  const texts = [...spec.command, spec.setup ?? "", ...Object.values(spec.env)];
+  if (texts.some((text) => NAMES_OUTPUT.test(text))) return true;
+  const scripts = (inputs?.files ?? []).filter(({ path, size }) => size <= MOST_BYTES && SEARCHED.test(path));
+  for (const file of scripts.slice(0, MOST_FILES))
+    if (NAMES_OUTPUT.test(new TextDecoder().decode(await file.read(0, file.size)))) return true;
+  return false;
+}

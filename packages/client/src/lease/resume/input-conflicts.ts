@@ -1,0 +1,55 @@
+/** Decides between a changed input and a saved entry of the working folder that claim the same path. */
+import type { SourceFile, TaskKey } from "@dekuper/protocol";
+import { parentsOf } from "../../base/paths.ts";
+import { changeTree, entriesOf, type SavedTrees, type TreeEntry } from "../../data/saved-tree.ts";
+
+export interface InputChanges {
+  /** The inputs that are new or have changed since the earlier run. */
+  readonly paths: readonly string[];
+  /** The task's local inputs. One without a date, such as bytes from a program, has `mtime` 0. */
+  readonly files: readonly Pick<SourceFile, "path" | "mtime">[];
+  /** When the earlier run was launched, in Unix milliseconds. */
+  readonly launchedAt: number;
+}
+
+export interface ResolvedConflicts {
+  /** The saved trees, without the entries that inputs replace. */
+  readonly outputs: SavedTrees;
+  /** The changed inputs that the command will find. */
+  readonly changedInputs: readonly string[];
+  /** The saved files and links that give way to those. */
+  readonly replacedFiles: readonly string[];
+  /** The changed inputs that give way to saved entries, because they are older than the run. */
+  readonly olderInputs: readonly string[];
+}
+
+export async function resolveConflicts(
+  key: TaskKey,
+  trees: SavedTrees,
+  { paths, files, launchedAt }: InputChanges,
+): Promise<ResolvedConflicts> {
+  const saved = trees.flatMap((tree) => (tree ? entriesOf(tree.index) : [])).filter(({ work }) => work);
+  const savedFiles = [...new Set(saved.filter(hasContent).map(({ path }) => path))];
+  const old = new Set(files.filter(({ mtime }) => mtime > 0 && mtime <= launchedAt).map(({ path }) => path));
+  const hitsSavedFile = collisionsWith(savedFiles);
+  const givesWay = (path: string): boolean => old.has(path) && hitsSavedFile(path);
+  const changedInputs = paths.filter((path) => !givesWay(path));
+  const hitsInput = collisionsWith(changedInputs);
+  const unlessReplaced = <Entry extends TreeEntry>(entry: Entry): Entry | undefined =>
+    entry.work && hitsInput(entry.path, !hasContent(entry)) ? undefined : entry;
+  return {
+    outputs: await Promise.all(trees.map((tree) => tree && changeTree(key, tree, unlessReplaced))),
+    changedInputs,
+    replacedFiles: savedFiles.filter((path) => hitsInput(path)).sort(),
+    olderInputs: paths.filter(givesWay),
+  };
+}
+
+const hasContent = (entry: TreeEntry): boolean => "size" in entry || "target" in entry;
+
+/** Returns a test of whether an entry cannot exist beside these files. */
+function collisionsWith(paths: readonly string[]): (path: string, isFolder?: boolean) => boolean {
+  const [files, folders] = [new Set(paths), new Set(paths.flatMap(parentsOf))];
+  return (path, isFolder = false) =>
+    [path, ...parentsOf(path)].some((one) => files.has(one)) || (!isFolder && folders.has(path));
+}

@@ -1,0 +1,190 @@
+import { DekuperError, formatBytes, formatMiB, type TaskSpec } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import type { Market } from "../../chain/market.ts";
+import {
+  checkpointBytesOf,
+  type Restoring,
+  restoresFiles,
+  savedBytesOf,
+  withRestore,
+} from "../../data/restore.ts";
+import type { SavedTrees } from "../../data/saved-tree.ts";
+import type { SpendingKey } from "../../model/keys.ts";
+import { withChoice } from "../../model/provider-choice.ts";
+import { isStorageOpen, withRoomFor } from "../../model/sizing.ts";
+import { type PreparedTask, sealedWork } from "../../task/task.ts";
+import { withTorchOf } from "../../task/torch-needs.ts";
+import type { Links } from "../../transport/links.ts";
+import { findOffers } from "../order/find.ts";
+import { changedInputs } from "./changed-inputs.ts";
+import type { SavedWork } from "./find-saved.ts";
+import { guessPlaces } from "./guess-places.ts";
+import { resolveConflicts } from "./input-conflicts.ts";
+
+/** What a task gets from an earlier run. */
+export interface ResumeFacts {
+  /** The run that saved it. Null: the task starts from the beginning. */
+  readonly from: Hex | null;
+  /** When it saved the newest of it, Unix time. */
+  readonly savedAt?: number | undefined;
+  /** Number of files for CHECKPOINT_DIR. */
+  readonly checkpointFiles: number;
+  /** Number of files for the working folder and /output. */
+  readonly files: number;
+  /** Of both. */
+  readonly bytes: number;
+  /** Inputs that are new or have changed since. They win over saved files of the same path. */
+  readonly changedInputs: readonly string[];
+  /** The saved files that those inputs replace. An input that is older than the run replaces none. */
+  readonly replacedFiles?: readonly string[] | undefined;
+  /** What does not come back as it was, for people. */
+  readonly notes: readonly string[];
+}
+
+export interface ResumeOptions {
+  readonly market: Pick<Market, "nodes" | "token" | "task" | "head">;
+  readonly links: Pick<Links, "ask" | "isSilent">;
+  readonly key: SpendingKey;
+  /** Prepared with the salt of `saved`. Everything else may differ from the earlier run. */
+  readonly task: PreparedTask;
+  /** From `findSavedWork`. */
+  readonly saved: SavedWork;
+  /** The last run that went on from this data, if there was one. The same task can be ordered only once after a run. */
+  readonly after?: Hex | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Makes a task that goes on from what an earlier run has saved. Order it with `startRun`: its workers then find the checkpoint, and
+ * the files of their working folder and /output. Only providers that restore files accept it. If only others are free and there is a
+ * checkpoint, it goes on from that alone. Throws `TASK_FILE_INVALID` if the saved data does not fit into the task's storage.
+ *
+ * @example
+ * const saved = await findSavedWork({ links, key, run: earlier });
+ * const fresh = await loadTask({ path: "task.yaml", network, token, key, salt: saved?.salt });
+ * const { task } = saved ? await resumeTask({ market, links, key, task: fresh, saved }) : { task: fresh };
+ */
+export async function resumeTask(
+  options: ResumeOptions,
+): Promise<{ readonly task: PreparedTask & Restoring; readonly facts: ResumeFacts }> {
+  const { key, task, saved, after = saved.run.taskId, signal } = options;
+  if (task.spec.salt !== saved.salt)
+    throw new DekuperError("USAGE", "The task was not prepared with the salt of the saved data.", {
+      hint: "Give `salt: saved.salt` to `loadTask` or `prepareTask`.",
+    });
+  const launchedAt = await orderedAt(options);
+  const paths = await changedInputs(task, saved.run, launchedAt, signal);
+  const placed = await guessPlaces(saved, task);
+  const { workers } = task.spec;
+  const changes = { paths, files: task.inputs?.files ?? [], launchedAt };
+  const { outputs, olderInputs, ...winners } = await resolveConflicts(
+    saved.key,
+    placed.outputs.slice(0, workers),
+    changes,
+  );
+  const fallback = saved.fallback && {
+    checkpoints: saved.fallback.checkpoints,
+    outputs: (await resolveConflicts(saved.key, saved.fallback.outputs.slice(0, workers), changes)).outputs,
+  };
+  const checkpoints = saved.checkpoints.flat();
+  const taskWith = async (outputs: SavedTrees) => ({
+    ...withRoomFor(task, savedBytesOf({ ...saved, outputs })),
+    choice: withChoice(options.saved.run.choice, task.choice),
+    ...(await sealedWork(
+      key,
+      withRestore(
+        withTorchOf({ ...task.spec, after }, saved.run.leases),
+        outputs.some(Boolean),
+        checkpointBytesOf(saved),
+      ),
+      task.prepaid,
+    )),
+    restore: { key: saved.key, checkpoints: saved.checkpoints, outputs, reached: saved.reached, fallback },
+  });
+  const [whole, partial] = [await taskWith(outputs), await taskWith([])];
+  const isPartial =
+    // Without the saved files, older inputs would take their places.
+    olderInputs.length === 0 &&
+    outputs.some(Boolean) &&
+    checkpoints.some(Boolean) &&
+    (await isOnlyChoice(options, whole, partial));
+  const sent = isPartial ? [] : outputs;
+  if (!isStorageOpen(task)) requireRoom(task.spec, savedBytesOf({ ...saved, outputs: sent }));
+  const unfinished = checkpoints.flatMap((tree) => tree?.index.skipped ?? []).filter(isUnfinished);
+  const tooLarge = saved.outputs.flatMap((tree) => tree?.index.skipped ?? []).filter(isTooLarge);
+  const silent = saved.run.leases.filter(({ node }) => saved.silent?.includes(node));
+  const names = silent.map((lease) => ("provider" in lease ? lease.provider : lease.node));
+  const notes = [
+    silent.length > 0 && `No answer from ${names.join(", ")}, which may have newer work than this copy.`,
+    fallback !== undefined &&
+      "The snapshot may hold half of a save. If the command fails with it, it starts once more from the snapshot before.",
+    isPartial &&
+      "The providers that fit this task must upgrade to restore files, so only the checkpoint comes back.",
+    !isPartial &&
+      placed.isUnsure &&
+      "The earlier provider did not record which files were in the working folder. All come back in /output.",
+    placed.outputs.slice(workers).some(Boolean) &&
+      `The task has fewer workers now. The files of worker-${workers} and later ones do not come back.`,
+    olderInputs.length > 0 &&
+      `The run's saved files win over these inputs, which are older than the run: ${listedPaths(olderInputs)}. To use an input instead, \`touch\` it.`,
+    saved.edited.length > 0 &&
+      `Left out, because they were changed on this machine: ${listedPaths(saved.edited)}.`,
+    unfinished.length > 0 &&
+      `Left out of the checkpoint, because its save was unfinished: ${listedPaths([...new Set(unfinished.map(({ path }) => path))])}.`,
+    tooLarge.length > 0 &&
+      `Never saved, because of output.maxSize: ${listedPaths(tooLarge.map(({ path }) => path))}.`,
+  ].filter((note) => note !== false);
+  const [kept, files] = [filesOf(checkpoints), filesOf(sent)];
+  const facts = {
+    from: [...checkpoints, ...sent].some(Boolean) ? saved.run.taskId : null,
+    ...(saved.savedAt && { savedAt: saved.savedAt }),
+    checkpointFiles: new Set(kept.map(({ path }) => path)).size,
+    files: files.length,
+    bytes: [...kept, ...files].reduce((sum, { size }) => sum + size, 0),
+    ...winners,
+    notes,
+  };
+  return { task: isPartial ? partial : whole, facts };
+}
+
+/** Tells whether no provider will take the task with its files, but one takes it without them. */
+async function isOnlyChoice(
+  { market, links, signal }: ResumeOptions,
+  whole: PreparedTask,
+  partial: PreparedTask,
+): Promise<boolean> {
+  const { offers, declined } = await findOffers({ market, links, task: whole, signal });
+  if (offers.some(restoresFiles) || declined.some(({ isForNow }) => isForNow)) return false;
+  const others = await findOffers({ market, links, task: partial, signal });
+  return others.offers.length > 0 || others.declined.some(({ isForNow }) => isForNow);
+}
+
+/** Returns when the earlier run was ordered or took over a kept machine, in Unix milliseconds of this machine's clock. */
+async function orderedAt({ market, saved }: ResumeOptions): Promise<number> {
+  const [task, head] = await Promise.all([market.task(saved.run.taskId), market.head()]);
+  const ahead = Math.max(0, Number(head.timestamp) * 1_000 - Date.now());
+  return (saved.run.rerun?.at ?? task?.startedAt ?? 0) * 1_000 - ahead;
+}
+
+function requireRoom({ resources }: TaskSpec, needs: number): void {
+  if (needs <= resources.storageMiB * 2 ** 20) return;
+  const got = formatMiB(resources.storageMiB);
+  throw new DekuperError(
+    "TASK_FILE_INVALID",
+    `resources.storage: got ${got}, but the saved files alone take ${formatBytes(needs)}.`,
+    { details: { field: "resources.storage", got, needs }, hint: "Raise `storage` in the task file." },
+  );
+}
+
+const filesOf = (trees: SavedTrees) => trees.flatMap((tree) => tree?.index.files ?? []);
+const isUnfinished = ({ reason }: { readonly reason: string }) => reason === "unfinished";
+const isTooLarge = ({ reason }: { readonly reason: string }) => reason === "too-large";
+
+/** Names the first few paths, and counts the others. */
+export function listedPaths(paths: readonly string[], most = 5): string {
+  const names = paths
+    .slice(0, most)
+    .join(", ")
+    .replace(/\p{Cc}/gu, "?");
+  return paths.length > most ? `${names} and ${paths.length - most} more` : names;
+}

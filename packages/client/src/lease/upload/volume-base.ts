@@ -1,0 +1,138 @@
+/** Brings what a named volume begins with to a lease's node. */
+import {
+  DekuperError,
+  type Digest,
+  hasStamp,
+  type LeaseRef,
+  MAX_MERGED_KEYS,
+  MAX_REUSED,
+  partOf,
+  sealIndex,
+  stampOf,
+  type TreePart,
+  type UnnamedPart,
+} from "@dekuper/protocol";
+import type { Address, Hex } from "viem";
+import { contentsOf } from "../../data/saved-tree.ts";
+import { conflictsIn } from "../../data/volumes/conflicts.ts";
+import type { History, Save } from "../../data/volumes/history.ts";
+import type { MergedTree } from "../../data/volumes/merge.ts";
+import { indexOf, keyAt, mergeOf, partAt, type Readers, treeOf } from "../../data/volumes/sides.ts";
+import type { VolumeStart } from "../../model/volume-keys.ts";
+import type { Links } from "../../transport/links.ts";
+import { type SendOptions, sendParts } from "./inputs.ts";
+
+export interface Destination {
+  readonly links: Pick<Links, "ask" | "put">;
+  readonly node: Address;
+  readonly lease: LeaseRef;
+  /** The volume's id there. */
+  readonly id: Hex;
+  /** True if the node has the feature `saves`. */
+  readonly hasSaves: boolean;
+}
+
+type Beginning = Destination & Readers & SendOptions;
+
+/**
+ * Gives a node the newest state of a volume. Only what it lacks travels, from node to node. Throws `BLOB_NOT_FOUND` if a save has been
+ * superseded since the history was read.
+ */
+export async function beginVolume(to: Beginning, { sides, saves, parents }: History): Promise<VolumeStart> {
+  const isHere = ({ id }: Save) => id === to.id;
+  const told = to.hasSaves ? { parents } : {};
+  const [only] = sides;
+  if (only === undefined) return told;
+  const older = to.hasSaves && saves.find((save) => isHere(save) && hasStamp(parents, stampOf(save)));
+  if (sides.length === 1 && !only.hasConflicts && (isHere(only) || !older))
+    return { ...told, ...(await beginWithSave(to, only)) };
+  const merge = await mergeOf(to, sides);
+  const same = merge.equals.find(isHere) ?? (older ? undefined : merge.equals[0]);
+  if (older && !same) merge.borrow(older, await indexOf(to, older));
+  const tree = merge.tree();
+  const start = await (same ? beginWithSave(to, same) : beginWithMerge(to, tree));
+  return { ...told, ...start, ...(conflictsIn(tree.index).length > 0 && { hasConflicts: true }) };
+}
+
+const keyName = ({ id, owner }: Save) => ({ id, ...(owner && { owner }) });
+
+async function beginWithSave(to: Beginning, save: Save): Promise<VolumeStart> {
+  const { links, node, lease, id, hasSaves, signal } = to;
+  const { root } = save;
+  if (root === undefined) return {};
+  if (save.id !== id) await send(to, (await treeOf(to, save))?.parts ?? []);
+  else {
+    const request = { ...lease, id, ...(hasSaves && { root, isStart: true }) };
+    const { has } = await links.ask(node, "reuse", request, signal);
+    if (!hasSaves) return {};
+    if (has !== "1")
+      throw new DekuperError("BLOB_NOT_FOUND", "The volume was saved again while it was read.");
+  }
+  return { from: { root, ...keyName(save), by: stampOf(save) } };
+}
+
+/** The parts keep their keys. A node of release 0.2.0 takes only one, so this machine encrypts the others' parts again for it. */
+async function beginWithMerge(to: Beginning, { index, sources }: MergedTree): Promise<VolumeStart> {
+  const byKey = [...Map.groupBy(sources, ({ id }) => id).values()].sort(
+    (one, other) => other.length - one.length,
+  );
+  const keys = byKey.slice(0, to.hasSaves ? MAX_MERGED_KEYS : 1).map(([save]) => keyName(save as Save));
+  const [main = { id: to.id }, ...others] = keys;
+  const key = keyAt(to, { ...main, node: to.node });
+  const numbers = new Map(index.parts.map((name, number) => [name, number]));
+  const sourceOf = (name: Digest) => sources[numbers.get(name) as number] as Save;
+  const names = [...index.parts];
+  const contents = contentsOf(index, (name) => partAt(to, sourceOf(name), name)).map(
+    (part): TreePart | UnnamedPart => {
+      const source = sourceOf(part.name);
+      if (keys.some(({ id }) => id === source.id))
+        return { ...part, at: { node: source.node, tree: source.root as Digest } };
+      const named = async () => {
+        const sealed = await key.seal(await keyAt(to, source).open(await part.seal()));
+        names[numbers.get(part.name) as number] = sealed.name;
+        return partOf(sealed);
+      };
+      return { size: part.size, named };
+    },
+  );
+  await send(to, contents);
+  const { root, parts } = await sealIndex(key, { ...index, parts: names });
+  await send({ ...to, onProgress: undefined }, parts.map(partOf));
+  return { from: { root, ...main, keys: others } };
+}
+
+async function send(to: Beginning, parts: readonly (TreePart | UnnamedPart)[]): Promise<void> {
+  const claim = (some: typeof parts) =>
+    reuseParts(to, to.hasSaves ? some.flatMap((part) => ("name" in part ? part.name : [])) : [], true);
+  const there = await claim(parts);
+  const lacking = parts.filter((part) => !("name" in part && there.has(part.name)));
+  await sendParts(to.links, to.node, to.lease, lacking, to);
+  await claim(lacking);
+}
+
+/** Tells a node which parts belong to a volume, or with `isStart` to what it begins with. Returns those that it has. */
+export async function reuseParts(
+  {
+    links,
+    node,
+    lease,
+    id,
+    rank,
+    signal,
+  }: Omit<Destination, "hasSaves"> & SendOptions & Pick<TreePart, "rank">,
+  names: readonly Digest[],
+  isStart = false,
+): Promise<Set<Digest>> {
+  const there = new Set<Digest>();
+  for (let at = 0; at < names.length; at += MAX_REUSED) {
+    const parts = names.slice(at, at + MAX_REUSED);
+    const { has } = await links.ask(
+      node,
+      "reuse",
+      { ...lease, id, parts, ...(isStart && { isStart }), ...(rank !== undefined && { rank }) },
+      signal,
+    );
+    for (const [number, name] of parts.entries()) if (has[number] === "1") there.add(name);
+  }
+  return there;
+}

@@ -1,0 +1,100 @@
+import { type Digest, isDekuperError, type LeaseRef, type UnnamedPart } from "@dekuper/protocol";
+import type { Address } from "viem";
+import { historyIn, surveyVolumes, type VolumeSearch } from "../../data/volumes/list.ts";
+import { namesOf, type Project, silentVolume } from "../../data/volumes/project.ts";
+import type { SpendingKey } from "../../model/keys.ts";
+import { foldersOf, type LeaseVolumes, volumeKeyOf } from "../../model/volume-keys.ts";
+import type { PreparedTask } from "../../task/task.ts";
+import type { Links } from "../../transport/links.ts";
+import type { Signer } from "../../transport/signer.ts";
+import { contentsAt, type SendOptions, sendParts, sendTask } from "./inputs.ts";
+import { beginVolume, reuseParts } from "./volume-base.ts";
+
+export interface Sending {
+  readonly market: VolumeSearch["market"];
+  readonly links: Pick<Links, "ask" | "put" | "get">;
+  readonly key: SpendingKey;
+  readonly otherKeys?: readonly Signer[] | undefined;
+  readonly node: Address;
+  /** Of the node. */
+  readonly features?: readonly string[] | undefined;
+  readonly lease: LeaseRef;
+  readonly task: Pick<PreparedTask, "spec" | "sealedSpec" | "inputs" | "borrowed" | "project">;
+  readonly volumes: LeaseVolumes;
+  /** True if the pods have had their volumes and caches. */
+  readonly isRerun?: boolean;
+}
+
+/** How often a volume is looked up, while other runs keep superseding its saves. */
+const MOST_LOOKS = 4;
+
+/** `sendTask` for a node that keeps volumes: it sends only what the node lacks. Returns the volumes with what they begin with. */
+export async function sendProject(sending: Sending, options: SendOptions = {}): Promise<LeaseVolumes> {
+  const { links, key, node, lease, task, volumes, features, isRerun } = sending;
+  const { signal } = options;
+  const own = volumes.isCached ? task.project?.inputsAt(node) : undefined;
+  const contents = contentsAt(own?.tree, task.spec, lease.index);
+  const there = own ? await reuseInputs({ ...sending, id: own.id, signal }, contents) : new Set<Digest>();
+  const changed = contents.filter(({ knownName }) => knownName === undefined || !there.has(knownName));
+  const rest = { ...task, inputs: own ? undefined : task.inputs };
+  await sendTask(links, node, lease, rest, { ...options, more: changed });
+  if (own !== undefined) {
+    const { ends } = await own.tree.sealed(signal);
+    await sendParts(links, node, lease, ends, { signal });
+    await reuseInputs({ ...sending, id: own.id, signal }, [
+      ...changed,
+      ...ends.map(({ name }) => ({ knownName: name })),
+    ]);
+  }
+  // The node puts these into the pods before the hire.
+  const caches = isRerun ? [] : foldersOf(volumes).filter(({ kind }) => kind === "cache");
+  await Promise.all(
+    caches.map((one) => links.ask(node, "reuse", { ...lease, id: volumeKeyOf(key, node, one).salt }, signal)),
+  );
+  if (!task.project?.named.length || (isRerun && !features?.includes("saves"))) return volumes;
+  for (let look = 1; ; look++) {
+    try {
+      return { ...volumes, named: await sendNamed(sending, task.project, options) };
+    } catch (error) {
+      if (look === MOST_LOOKS || !isDekuperError(error, "BLOB_NOT_FOUND")) throw error;
+    }
+  }
+}
+
+/** `reuseParts` for the parts whose names are known, each for the workers that need it. */
+async function reuseInputs(
+  reusing: Parameters<typeof reuseParts>[0],
+  parts: readonly Pick<UnnamedPart, "knownName" | "rank">[],
+): Promise<Set<Digest>> {
+  const there = new Set<Digest>();
+  for (const [rank, share] of Map.groupBy(parts, (part) => part.rank)) {
+    const names = [...new Set(share.flatMap(({ knownName }) => knownName ?? []))];
+    for (const name of await reuseParts({ ...reusing, rank }, names)) there.add(name);
+  }
+  return there;
+}
+
+/** Looks the volumes up only now: the run that this one replaces or moves has saved since the plan. */
+async function sendNamed(
+  sending: Sending,
+  project: Project,
+  options: SendOptions,
+): Promise<LeaseVolumes["named"]> {
+  const { key, node, features } = sending;
+  const only = namesOf(project);
+  const unasked = project.silent?.filter((silent) => silent !== node);
+  const survey = await surveyVolumes({ ...sending, only, unasked, signal: options.signal });
+  const named: LeaseVolumes["named"][number][] = [];
+  for (const [at, volume] of only.entries()) {
+    const { holders = [], missed } = project.named[at] ?? {};
+    const gone = holders.find((holder) => survey.silent.includes(holder));
+    if (gone !== undefined) throw silentVolume(volume.name, { node: gone, provider: gone });
+    const history = historyIn(survey, volume);
+    const id = volumeKeyOf(key, node, volume).salt;
+    const hasSaves = features?.includes("saves") === true;
+    const start = await beginVolume({ ...sending, ...options, id, hasSaves }, history);
+    const { savedAt } = history.sides[0] ?? {};
+    named.push({ name: volume.name, ...start, ...(savedAt && { savedAt }), ...(missed && { missed }) });
+  }
+  return named;
+}

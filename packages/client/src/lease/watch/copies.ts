@@ -1,0 +1,277 @@
+import {
+  type BundleInfo,
+  type Digest,
+  isDekuperError,
+  type RunStatus,
+  type TreeIndex,
+  workersOfSite,
+} from "@dekuper/protocol";
+import { isFallbackBetter, restartOutputOf } from "@dekuper/protocol/internal";
+import { type Checkpoints, stageCheckpoint } from "../../data/checkpoint.ts";
+import { download, type SiteBundle } from "../../data/download.ts";
+import { isOwnDiskFull } from "../../data/own-disk.ts";
+import type { NewStart, ResultSink } from "../../data/sink.ts";
+import type { SpendingKey } from "../../model/keys.ts";
+import type { LeaseAt, Run, RunRef } from "../../model/run.ts";
+import { lastStepOf } from "../../model/steps.ts";
+import type { Links } from "../../transport/links.ts";
+import { isFinal } from "./plan-sites.ts";
+import { largeCheckpointWords, ownDiskWords } from "./warnings.ts";
+
+/** Minimum time between two copies of the output, in milliseconds. */
+const OUTPUT_MS = 3_000;
+/** Number of tries to copy the last state of a site. */
+const LAST_TRIES = 3;
+/** Errors that trying again does not mend. */
+const OWN_ERRORS: ReadonlySet<string> = new Set(["PATH_INVALID", "STATE_DAMAGED", "VERSION_UNSUPPORTED"]);
+/** Time after which a copy that found the disk full is tried again, in milliseconds. */
+const ROOM_MS = 10_000;
+const MIB = 2 ** 20;
+/** From this size on, the user hears that checkpoints come to this machine. */
+const LARGE_BYTES = 10 * 2 ** 30;
+
+export interface CopyOptions {
+  readonly links: Pick<Links, "ask" | "get">;
+  readonly key: SpendingKey;
+  readonly run: RunRef & Partial<Pick<Run, "spec">>;
+  /** Receives copies of /output while the workers write it. */
+  readonly output?: ResultSink | undefined;
+  /** Keep the newest checkpoint of each site, so that it can continue at another provider. */
+  readonly checkpoints?: Checkpoints | undefined;
+}
+
+type Kind = "output" | "checkpoint";
+/** Makes a downloaded checkpoint the newest. Returns false if this client keeps none. */
+type Commit = () => Promise<boolean>;
+type Notify = (
+  notice: "not-copied" | "disk-full" | "copied" | "large-checkpoint",
+  words: string,
+) => Promise<void>;
+
+/**
+ * Copies output and checkpoints of a current run: one copy of the output of all sites at a time, and one of the
+ * checkpoint of each. After a failure it tries again with the next status.
+ */
+export class Copies {
+  private readonly options: CopyOptions;
+  private readonly signal: AbortSignal;
+  private readonly stopped = new AbortController();
+  private readonly onCopied: (kind: Kind) => Promise<void>;
+  private readonly notify: Notify;
+  private readonly busy = new Map<string, Promise<void>>();
+  private readonly have = new Map<string, string>();
+  private readonly indexes = new Map<Digest, TreeIndex>();
+  /** The newest output of each site. */
+  private readonly outputs = new Map<number, SiteBundle>();
+  /** Those that the sink has. */
+  private shown = new Map<number, SiteBundle>();
+  /** The checkpoints that come with the next copy of the output, so that this machine has one instant of each site. */
+  private readonly paired = new Map<number, { readonly digest: Digest; stage(): Promise<Commit> }>();
+  private readonly unpaired = new Set<number>();
+  private outputAt = 0;
+  /** When each copy that waits for room has last found the disk full. */
+  private readonly fullAt = new Map<string, number>();
+  private hasFailed = false;
+  private isLarge = false;
+
+  /** `notify` hears once that this machine cannot write the copies. After a node's errors, it just tries again. */
+  constructor(
+    options: CopyOptions,
+    signal: AbortSignal,
+    onCopied: (kind: Kind) => Promise<void>,
+    notify: Notify,
+  ) {
+    this.options = options;
+    this.signal = AbortSignal.any([signal, this.stopped.signal]);
+    this.onCopied = onCopied;
+    this.notify = notify;
+  }
+
+  /** Starts copying new data of one site. */
+  follow(site: number, lease: LeaseAt, status: RunStatus): void {
+    const { snapshot, fallback, checkpoint, result, pause, ended, bucket, attempts } = status;
+    if (pause !== undefined || ended?.reason === "moved") return; // that state goes from node to node
+    if (result === undefined && isFallbackBetter(snapshot, fallback)) return; // a copy has no fallback
+    const isUploaded = bucket !== undefined && bucket.problem === undefined;
+    const bundle = isFinal(result) ? undefined : restartOutputOf(status);
+    this.paired.delete(site);
+    // A later run may go on from the last checkpoint, when the node has deleted it.
+    if (checkpoint !== undefined && !isUploaded && result?.statement.outcome !== "Success") {
+      const { digest } = checkpoint;
+      const stage = (): Promise<Commit> =>
+        this.stageCheckpoint(site, lease, checkpoint, snapshot?.step ?? lastStepOf(attempts));
+      const isPaired = snapshot && bundle && this.options.output && !this.unpaired.has(site);
+      if (isPaired && this.have.get(`checkpoint ${site}`) !== digest)
+        this.paired.set(site, { digest, stage });
+      else this.begin("checkpoint", `checkpoint ${site}`, digest, async () => (await stage())());
+    }
+    if (isFinal(result)) return;
+    if (bundle !== undefined && this.outputs.get(site)?.bundle !== bundle)
+      this.outputs.set(site, outputOf(this.options.links, lease, bundle, this.signal));
+    const newest = [...this.outputs.values()].map(({ bundle }) => bundle).join();
+    if (this.paired.size > 0) this.have.delete("output");
+    if (newest !== "" && Date.now() - this.outputAt > OUTPUT_MS)
+      this.begin("output", "output", newest, () => this.copyOutput());
+  }
+
+  /** Copies the last state of a site that may have to go on elsewhere. */
+  async finish(site: number, lease: LeaseAt, last: RunStatus | undefined): Promise<void> {
+    if (last === undefined || last.result?.statement.outcome === "Success") return;
+    // `fetchRun` gets the output of a result faster than a copy does.
+    const settled = () => (isFinal(last.result) ? this.busy.get(`checkpoint ${site}`) : this.settled());
+    for (let tries = 0; tries < LAST_TRIES; tries++) {
+      await settled();
+      this.outputAt = 0;
+      for (const what of this.fullAt.keys()) this.fullAt.set(what, 0);
+      this.follow(site, lease, last);
+    }
+    await settled();
+  }
+
+  /** Keeps the output so far, because new pods may begin without it. */
+  async preserve(start?: NewStart): Promise<void> {
+    while (this.busy.has("output")) await this.busy.get("output");
+    const preserving = Promise.resolve(this.options.output?.preserve?.(start))
+      .catch((error: unknown) => this.fail("output", error))
+      .finally(() => this.busy.delete("output"));
+    this.busy.set("output", preserving);
+    await preserving;
+  }
+
+  /** Ends all copies. `fetchRun` replaces them by the result. */
+  async stop(): Promise<void> {
+    this.stopped.abort();
+    await this.settled();
+  }
+
+  /** Resolves when no copy is in progress. */
+  async settled(): Promise<void> {
+    await Promise.all(this.busy.values());
+  }
+
+  private begin(kind: Kind, what: string, state: string, copy: () => Promise<boolean>): void {
+    if (this.busy.has(what) || this.have.get(what) === state) return;
+    if (Date.now() - (this.fullAt.get(what) ?? 0) < ROOM_MS) return;
+    const copying = copy()
+      .then(async (isCopied) => {
+        this.have.set(what, state);
+        if (this.fullAt.delete(what) && this.fullAt.size === 0)
+          await this.notify("copied", "The disk has room again, and this machine's copies are up to date.");
+        if (isCopied) await this.onCopied(kind);
+      })
+      .catch((error: unknown) => this.fail(what, error))
+      .finally(() => this.busy.delete(what));
+    this.busy.set(what, copying);
+  }
+
+  private async fail(what: string, error: unknown): Promise<void> {
+    if (isOwnDiskFull(error) && !this.signal.aborted) {
+      const isNews = !this.fullAt.has(what);
+      this.fullAt.set(what, Date.now());
+      if (what === "output") await this.options.output?.abort().catch(() => undefined); // it frees what has come
+      return isNews ? this.notify("disk-full", ownDiskWords(error.message)) : undefined;
+    }
+    const isNodes = isDekuperError(error) && !OWN_ERRORS.has(error.code);
+    if (isNodes || this.signal.aborted || this.hasFailed) return;
+    this.hasFailed = true;
+    const why = error instanceof Error ? error.message : String(error);
+    await this.notify("not-copied", `The run's output cannot be copied to this machine: ${why}`);
+  }
+
+  private async copyOutput(): Promise<boolean> {
+    const { key, run, output: sink } = this.options;
+    if (sink === undefined) return false;
+    const [bundles, paired] = [new Map(this.outputs), new Map(this.paired)];
+    const names = [...paired.keys()].map((site) => `checkpoint ${site}`);
+    const done = Promise.withResolvers<void>();
+    await Promise.all(names.map((name) => this.busy.get(name)));
+    for (const name of names) this.busy.set(name, done.promise);
+    try {
+      await download({ key, bundles, sink, spec: run.spec, indexes: this.indexes });
+      const commits = new Map<number, Commit | undefined>();
+      for (const [site, { stage }] of paired)
+        commits.set(site, await stage().catch((error: unknown) => this.unpair(site, error)));
+      this.signal.throwIfAborted();
+      await sink.commit();
+      [this.outputAt, this.shown] = [Date.now(), bundles];
+      for (const [site, { digest }] of paired) {
+        if (this.paired.get(site)?.digest === digest) this.paired.delete(site);
+        const isCopied = await commits.get(site)?.();
+        if (isCopied !== undefined) this.have.set(`checkpoint ${site}`, digest);
+        if (isCopied) await this.onCopied("checkpoint");
+      }
+      return true;
+    } finally {
+      for (const name of names) this.busy.delete(name);
+      done.resolve();
+    }
+  }
+
+  /** If this machine cannot take a checkpoint, the output comes alone. After a node's error, both stay as they were. */
+  private unpair(site: number, error: unknown): undefined {
+    this.paired.delete(site);
+    if (isOwnDiskFull(error) || !isDekuperError(error) || error.code === "WRONG_STATE")
+      return void this.unpaired.add(site);
+    const before = this.shown.get(site);
+    if (before === undefined) this.outputs.delete(site);
+    else this.outputs.set(site, before);
+    throw error;
+  }
+
+  private async stageCheckpoint(
+    site: number,
+    lease: LeaseAt,
+    checkpoint: BundleInfo,
+    step: number | undefined,
+  ): Promise<Commit> {
+    const { links, key, run, checkpoints } = this.options;
+    const store = checkpoints?.(site);
+    if (store === undefined) return async () => false;
+    const { taskId, index, node } = lease;
+    const { spec } = run;
+    if (checkpoint.size >= LARGE_BYTES && store.expect !== undefined && !this.isLarge) {
+      this.isLarge = true;
+      if (spec?.checkpoints === undefined)
+        await this.notify("large-checkpoint", largeCheckpointWords(checkpoint.size));
+    }
+    // Refuse more than the task can have written, so that no node fills this client's disk.
+    const mostBytes = spec
+      ? 2 * spec.resources.storageMiB * MIB * workersOfSite(spec)
+      : Number.POSITIVE_INFINITY;
+    const commit = await stageCheckpoint({
+      links,
+      key,
+      node,
+      checkpoint,
+      store,
+      mostBytes,
+      step,
+      signal: this.signal,
+    });
+    return async () => {
+      await commit();
+      this.unpaired.delete(site);
+      await links.ask(node, "kept", { taskId, index, checkpoint: checkpoint.digest }, this.signal);
+      return true;
+    };
+  }
+}
+
+/** Reads the output of one site. Keeps the list of its files, because the site may end long before the others. */
+function outputOf(
+  links: CopyOptions["links"],
+  { node }: LeaseAt,
+  bundle: Digest,
+  signal: AbortSignal,
+): SiteBundle {
+  let list: Promise<Uint8Array> | undefined;
+  const read: SiteBundle["read"] = (name) => {
+    if (name !== bundle) return links.get(node, name, signal);
+    list ??= links.get(node, name, signal).catch((error) => {
+      list = undefined;
+      throw error;
+    });
+    return list;
+  };
+  return { bundle, read };
+}

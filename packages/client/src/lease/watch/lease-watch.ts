@@ -1,0 +1,374 @@
+import {
+  type DekuperError,
+  type EndReason,
+  formatSeconds,
+  MIN_SECONDS,
+  type RunStatus,
+} from "@dekuper/protocol";
+import { Alarm } from "../../base/clock.ts";
+import { restoresFiles } from "../../data/restore.ts";
+import { drainWords, endWords, isHandedOn, wordsOf } from "../../model/end-messages.ts";
+import { ENDS, type EndKind, endKindOf } from "../../model/ends.ts";
+import type { HiredLease, LeaseAt } from "../../model/run.ts";
+import { setbackOf } from "../../model/steps.ts";
+import { isAnswer } from "../../transport/answers.ts";
+import { askStatus } from "../../transport/status.ts";
+import { canBeMined } from "../order/mining.ts";
+import { endClock, isClockStopped, stopRun } from "../order/stop.ts";
+import { BucketWatch } from "./bucket-watch.ts";
+import type { Copies } from "./copies.ts";
+import * as rules from "./lease-health.ts";
+import { Logs } from "./logs.ts";
+import type { LeaseEnd } from "./plan-sites.ts";
+import { restartWords } from "./restart-words.ts";
+import { beganAgainWords, providerDiskWords } from "./warnings.ts";
+import type { Notice, RunEvent, Watching } from "./watch-options.ts";
+import { Witnesses } from "./witnesses.ts";
+
+/** Time after which to retry a failed stop, in milliseconds. */
+const STOP_AGAIN_MS = 30_000;
+/** If the order is younger than this, its command cannot have run before the watch began. In seconds. */
+const NEW_SECONDS = 600;
+/** Time limit for the rest of the log after the end of a run, in milliseconds. */
+const LOG_MS = 15_000;
+/** Time between two warnings of a provider's full disk, which may have room for moments. In milliseconds. */
+const DISK_MS = 3_600_000;
+
+/** The watch of a whole run, as that of one lease needs it. */
+export interface Sites {
+  readonly options: Watching;
+  readonly run: Watching["run"];
+  readonly copies: Copies;
+  readonly signal: AbortSignal;
+  emit(event: RunEvent): Promise<void>;
+  /** Called after each question for the status. `isNew`: the status has changed. */
+  onAsked(site: number, isNew: boolean): Promise<void>;
+  /** Called when the node can need the task's key, or news of the run's other nodes: at first, and after it was away. */
+  onPresent(site: number, status: RunStatus | undefined): void;
+  /** When any worker of the run last wrote to its log, Unix time. */
+  lastLogAt(): number;
+  /** Tells whether a provider is ready and waits for another one. */
+  isHeldUp(site: number): boolean;
+  /** The nodes of the other sites. Undefined while one of them has a link to this site's workers. */
+  partnersOf(site: number): readonly LeaseAt["node"][] | undefined;
+}
+
+/** Follows one lease until it is over: gathers the facts for the rules in `lease-health.ts`, and does what they say. */
+export class LeaseWatch {
+  readonly lease: LeaseAt & Partial<HiredLease>;
+  health: rules.LeaseHealth;
+  /** Set when the lease is over and no longer costs anything. */
+  end: LeaseEnd | undefined;
+  /** Why this watch has stopped the lease, or tries to. */
+  why: EndReason | undefined;
+  readonly #sites: Sites;
+  readonly #site: number;
+  readonly #logs: Logs;
+  readonly #bucket: BucketWatch;
+  readonly #witnesses: Witnesses;
+  readonly #toldProblems = new Set<string>();
+  #isNew: Promise<boolean> | undefined;
+  #stopping: Promise<unknown> | undefined;
+  #isGivingUp = false;
+  #warnedAttempt: number | undefined;
+  #diskWarnedAt = Number.NEGATIVE_INFINITY;
+
+  constructor(sites: Sites, site: number, lease: LeaseWatch["lease"]) {
+    const { options, signal } = sites;
+    const { links, clock } = options;
+    [this.#sites, this.#site, this.lease] = [sites, site, lease];
+    this.health = rules.unseen(clock.now());
+    this.#logs = new Logs({ links, lease, site, signal, onEvent: (event) => sites.emit(event) });
+    this.#bucket = new BucketWatch({ ...options, run: sites.run }, (words) =>
+      this.#notify("not-copied", words),
+    );
+    this.#witnesses = new Witnesses(links, lease.node);
+  }
+
+  get isStopping(): boolean {
+    return this.#isGivingUp || this.#stopping !== undefined;
+  }
+
+  async follow(): Promise<void> {
+    const { options, copies, signal, run } = this.#sites;
+    const { clock } = options;
+    const alarm = new Alarm(clock);
+    // When the logs end, the run has usually ended too.
+    this.#logs.onEnded = () => void clock.sleep(rules.POLL_MS / 5, signal).then(alarm.ring, alarm.ring);
+    if (this.#site === 0) this.#logs.follow(1); // the others follow once the node has said how many there are
+    while (!(await this.#ask())) {
+      if (options.mayStop) await this.#requireMotion();
+      const pollMs = this.isStopping ? rules.POLL_MS : rules.pollMsOf(this.health, clock.now());
+      await alarm.sleep(this.#logs.hasEnded ? rules.POLL_MS / 5 : pollMs, signal);
+    }
+    this.#logs.end();
+    const { status, problem, isAway } = this.health;
+    if (problem === undefined && !isAway) {
+      this.#logs.onEnded = alarm.ring;
+      for (const until = clock.now() + LOG_MS; this.#logs.isOpen && clock.now() < until; )
+        await alarm.sleep(until - clock.now(), signal);
+      if (!this.#mayMove) await copies.finish(this.#site, this.lease, status);
+      const isWarm =
+        status?.keepsUntil !== undefined && (run.spec === undefined || run.spec.keep !== undefined);
+      if (!isWarm) await this.#requireEnd();
+    }
+    const kind = this.#kind;
+    if (kind === "cut-off" && run.leases.length > 1) await this.#notify("lost", endWords(status));
+    this.end = { kind, problem, needsProvider: this.#needsProvider(kind) };
+  }
+
+  /** Ends the provider's part of the run, in the background. The status shows when it has ended. */
+  stop(reason: string, now = false): void {
+    const { options, signal } = this.#sites;
+    const why = { reason, by: "follower" };
+    this.why ??= why;
+    const stop = async (): Promise<void> => {
+      await options.onStop?.(this.lease, why);
+      await stopRun({
+        ...options,
+        run: { leases: [this.lease], spec: this.#sites.run.spec },
+        now,
+        why,
+        signal,
+      });
+    };
+    this.#stopping ??= stop().catch(async () => {
+      await options.clock.sleep(STOP_AGAIN_MS, signal).catch(() => undefined);
+      this.#stopping = undefined;
+    });
+  }
+
+  get #kind(): EndKind {
+    const { status, problem } = this.health;
+    const facts = problem === undefined ? status : undefined;
+    const isOwnReason = facts?.ended === undefined || (facts.result === undefined && this.why !== undefined);
+    return endKindOf({ ...facts, ended: isOwnReason ? this.why : facts.ended });
+  }
+
+  #needsProvider(kind: EndKind): boolean {
+    const hasOthers = this.#sites.run.leases.length > 1;
+    if (kind === "cut-off") return hasOthers && this.why === undefined;
+    // It has waited for another provider in vain, and so would its replacement.
+    if (hasOthers && this.health.status?.left?.reason === "not-started" && this.why === undefined)
+      return false;
+    return ENDS[kind].next === "replace" || this.#mayMove;
+  }
+
+  /** Tells whether the lease's state goes to its next provider from node to node. */
+  get #mayMove(): boolean {
+    return this.#sites.options.canMove && this.why === undefined && isHandedOn(this.health.status);
+  }
+
+  /** Asks the node for the status. Returns true if the lease is over. */
+  async #ask(): Promise<boolean> {
+    const { options, signal } = this.#sites;
+    const before = this.health;
+    const answer = await this.#statusUnlessMissed().then(
+      (status) => ({ status: rules.statusOfRound(status, this.#sites.run.round) }),
+      (error: unknown) => ({ error }),
+    );
+    signal.throwIfAborted();
+    const now = options.clock.now();
+    if ("status" in answer) this.health = rules.withStatus(before, answer.status, now);
+    else if (isAnswer(answer.error)) this.health = rules.withProblem(before, answer.error, now);
+    else this.health = rules.withSilence(before, now);
+    const { isAway, unanswered } = this.health;
+    if (unanswered === 0) this.#witnesses.reset();
+    if (isAway && !before.isAway)
+      await this.#notify("unreachable", "The node does not answer. The run may still be active.");
+    if (before.isAway && !isAway) await this.#notify("reachable", "The node answers again.");
+    if ("status" in answer) return this.#onStatus(answer.status, before);
+    await this.#sites.onAsked(this.#site, false);
+    return isAnswer(answer.error) ? this.#onProblem(answer.error, before) : this.#onSilence();
+  }
+
+  /** A machine without power refuses nothing, so each question takes its full time. Its witnesses are asked meanwhile. */
+  async #statusUnlessMissed(): Promise<RunStatus> {
+    const { options, signal } = this.#sites;
+    const { links, clock } = options;
+    const over = new AbortController();
+    const until = AbortSignal.any([signal, over.signal]);
+    const missed = async (): Promise<never> => {
+      do await clock.sleep(rules.POLL_MS, until);
+      while (!(await this.#isMissed()));
+      throw new DOMException("Its witnesses miss the node.", "TimeoutError");
+    };
+    return Promise.race([askStatus(links, this.lease, until), missed()]).finally(() => over.abort());
+  }
+
+  async #onStatus(status: RunStatus, { status: last, isAway, problem }: rules.LeaseHealth): Promise<boolean> {
+    const { options, copies, run } = this.#sites;
+    const { lease } = this;
+    if (isAway || last === undefined || problem !== undefined) this.#sites.onPresent(this.#site, status);
+    const isRestarted = status.attempt > Math.max(1, last?.attempt ?? 1);
+    if (last !== undefined && isRestarted) await this.#notify("restarted", restartWords(lease, last, status));
+    if (status.drainAt !== last?.drainAt && status.phase !== "over")
+      await this.#notify("draining", drainWords(status.drainAt, options.canMove));
+    if (status.pause !== undefined && last?.pause === undefined)
+      await this.#notify(
+        "moving",
+        "The command saves its work, to move to another provider. A report of SIGTERM in its log is no failure.",
+      );
+    // The commands may have begun without the files that this machine has copied.
+    if (last === undefined && (lease.taskId !== run.taskId || run.spec?.after !== undefined))
+      await copies.preserve({ id: lease.taskId, isRestored: lease.output !== undefined });
+    if (isRestarted && !restoresFiles(lease))
+      await copies.preserve({ id: `${lease.taskId} ${lease.index} ${status.attempt}`, isRestored: false });
+    await this.#guardSavedWork(status);
+    await this.#sites.onAsked(this.#site, JSON.stringify(status) !== JSON.stringify(last));
+    this.#logs.follow(status.workers.length);
+    if (!this.#mayMove) copies.follow(this.#site, lease, status);
+    await this.#bucket.follow(lease, status);
+    // A node waits for an order that it has prepared, also if that was never sent.
+    const isExpired = status.phase === "waiting" && !canBeMined(lease, options.clock.now() / 1000);
+    // A node with a full disk waits for room, also after a stop at once. If it gets some, `fetchRun` brings the result.
+    const isStuck = status.isDiskFull === true && status.ended !== undefined;
+    return status.phase === "unknown" || isExpired || isStuck
+      ? this.#isOverOnChain()
+      : status.phase === "over";
+  }
+
+  /** Comes before the copies, which may overwrite what the script has not loaded. */
+  async #guardSavedWork(status: RunStatus): Promise<void> {
+    const { options, copies, run } = this.#sites;
+    const disk = providerDiskWords(run, status);
+    if (disk !== undefined && options.clock.now() - this.#diskWarnedAt >= DISK_MS) {
+      this.#diskWarnedAt = options.clock.now();
+      await this.#notify("provider-disk-full", disk);
+    }
+    // After a move, the run has the next lease before this one has ended.
+    if (this.#warnedAttempt === status.attempt || run.leases[this.#site]?.taskId !== this.lease.taskId)
+      return;
+    const setback = setbackOf(run, this.#site, status);
+    if (setback === undefined) return;
+    this.#warnedAttempt = status.attempt;
+    const words = beganAgainWords(run, this.#site, status);
+    if (words !== undefined) await this.#notify("began-again", words);
+    await copies.preserve({ id: `before step ${setback.reached}`, isRestored: false });
+  }
+
+  /** Only the chain tells the end then. The exception is a node that keeps saying that it has no such lease. */
+  async #onProblem(error: DekuperError, before: rules.LeaseHealth): Promise<boolean> {
+    const { clock, lostAfter = rules.LOST_SECONDS } = this.#sites.options;
+    if ((before.problem ?? before.status) === undefined) this.#sites.onPresent(this.#site, undefined);
+    if (await this.#isOverOnChain()) return true;
+    if (!this.#toldProblems.has(error.code))
+      await this.#notify(
+        "unreadable",
+        `The run's status cannot be read, but the run is not stopped. ${error.message}`,
+      );
+    this.#toldProblems.add(error.code);
+    const words = `The provider has not known the run for ${formatSeconds(lostAfter)}`;
+    return rules.isDenied(this.health, clock.now(), lostAfter) && this.#giveUp(words);
+  }
+
+  async #onSilence(): Promise<boolean> {
+    const { market, links, clock, lostAfter } = this.#sites.options;
+    const { node, taskId, index } = this.lease;
+    const isMissed = await this.#isMissed();
+    if (!this.health.isAway) return false;
+    if (await this.#isOverOnChain()) return true;
+    const terms = await market.lease(taskId, index).catch(() => null);
+    if (terms === null) this.health = { ...this.health, offlineAt: clock.now() };
+    if (terms === null) return false;
+    const heard = links.presence();
+    const heartbeatAt = heard.has(node) ? (heard.get(node)?.receivedAt ?? 0) : undefined;
+    const evidence = { paidUntil: terms?.paidUntil, heartbeatAt, isAnyoneHeard: heard.size > 0, isMissed };
+    const { health, isAlive, isLost } = rules.judgeSilence(this.health, evidence, clock.now(), lostAfter);
+    this.health = health;
+    if (isAlive) this.#witnesses.reset();
+    const words = isMissed
+      ? "The provider answers neither this machine nor other nodes"
+      : `The provider has not answered for ${formatSeconds(lostAfter ?? rules.LOST_SECONDS)}`;
+    return isLost && this.#giveUp(words);
+  }
+
+  /** Tells whether nobody else hears the node either. Haste helps only a run that can go on elsewhere. */
+  async #isMissed(): Promise<boolean> {
+    const { market, clock, canReplace, lostAfter } = this.#sites.options;
+    if (!canReplace || lostAfter !== undefined) return false;
+    const partners = () => this.#sites.partnersOf(this.#site);
+    const isGone = await this.#witnesses.isGone(this.health.status?.witnesses ?? [], partners() ?? []);
+    if (!isGone || partners() === undefined || !rules.mayBeGone(this.health, clock.now())) return false;
+    // The clock of a lease that its consumer has stopped runs to the end of the first minute.
+    return !(await isClockStopped(market, this.lease, MIN_SECONDS).catch(() => true));
+  }
+
+  async #isOverOnChain(): Promise<boolean> {
+    const { market } = this.#sites.options;
+    try {
+      if (!(await isClockStopped(market, this.lease))) return false;
+      // The client was stopped before it sent the order for this provider.
+      if ((await market.task(this.lease.taskId)) === undefined) this.why ??= LOST;
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /** Stops the clock of a lost node. Returns true if it did. */
+  async #giveUp(words: string): Promise<boolean> {
+    const { market, mayStop, onStop } = this.#sites.options;
+    if (!mayStop) return false;
+    this.#isGivingUp = true;
+    try {
+      await onStop?.(this.lease, LOST);
+      await market.stopLeases(this.lease.taskId, [this.lease.index]);
+    } catch {
+      this.#isGivingUp = false;
+      return false; // this client's own connection may be down
+    }
+    this.why = LOST;
+    await this.#notify("lost", `${words}, so its lease was stopped.`);
+    return true;
+  }
+
+  /** Stops the clock of a node that reported the end but is still paid. */
+  async #requireEnd(): Promise<void> {
+    const { options, signal } = this.#sites;
+    const why = "The node reported the end of the run, but was still paid";
+    const words = await endClock(options.market, this.lease, signal).then(
+      (wasStopped) => (wasStopped ? `${why}. Its billing was stopped.` : undefined),
+      (error: unknown) => {
+        signal.throwIfAborted();
+        return `${why}. Stop the run: ${wordsOf(error)}`;
+      },
+    );
+    if (words !== undefined) await this.#notify("stands-still", words);
+  }
+
+  /** Stops the lease if the node makes no progress. */
+  async #requireMotion(): Promise<void> {
+    const { options, run } = this.#sites;
+    if (this.#sites.isHeldUp(this.#site)) this.health = { ...this.health, ranAt: options.clock.now() };
+    if (rules.isUnclear(this.health) || this.#stopping !== undefined) return;
+    // If the node never answered, its command may have started before this watch.
+    if (this.health.status === undefined && !(await this.#wasJustOrdered())) return;
+    const load = { restoredBytes: this.lease.restoredBytes, lastLogAt: this.#sites.lastLogAt() };
+    const stall = rules.stallOf(this.health, run, load, options.clock.now());
+    if (stall === undefined) return;
+    const isLate = stall === "never-started";
+    this.stop(isLate ? stall : "idle", isLate);
+    const why = isLate
+      ? "The command did not start in time"
+      : `The log has been silent for ${formatSeconds(run.spec?.idle ?? 0)}`;
+    await this.#notify(stall, `${why}. The run was stopped.`);
+  }
+
+  #wasJustOrdered(): Promise<boolean> {
+    const { market } = this.#sites.options;
+    this.#isNew ??= Promise.all([market.task(this.lease.taskId), market.head()]).then(
+      ([task, head]) => task !== undefined && Number(head.timestamp) - task.startedAt < NEW_SECONDS,
+      () => false,
+    );
+    return this.#isNew;
+  }
+
+  #notify(notice: Notice, words: string): Promise<void> {
+    const { provider } = this.lease;
+    const name = provider !== undefined && this.#sites.run.leases.length > 1 ? `${provider}: ` : "";
+    return this.#sites.emit({ kind: "notice", notice, words: name + words });
+  }
+}
+
+const LOST: EndReason = { reason: "lost", by: "follower" };

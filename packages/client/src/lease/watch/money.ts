@@ -1,0 +1,58 @@
+import { formatSeconds, HAND_OVER_SECONDS } from "@dekuper/protocol";
+import { readCommitments, shortfallOf } from "../../chain/balance.ts";
+import type { Market } from "../../chain/market.ts";
+import type { RunRef } from "../../model/run.ts";
+import { rateOfAll } from "../order/limits.ts";
+
+/** Interval between checks of the balance, in milliseconds. */
+const MONEY_MS = 60_000;
+/** Warn an hour before the command is stopped, which a node does early enough to save the result. In seconds. */
+const SHORT_SECONDS = 3_600 + HAND_OVER_SECONDS + MONEY_MS / 1_000;
+
+/** Checks whether the consumer's balance lasts for a run, next to the account's other runs. */
+export class Money {
+  private readonly market: Pick<Market, "lease" | "task" | "head" | "funds" | "runs">;
+  private lookedAt = 0;
+  private isShort = false;
+
+  constructor(market: Money["market"]) {
+    this.market = market;
+  }
+
+  /** Returns a warning if the balance has become short. Looks at most once a minute. */
+  async look({ leases }: Pick<RunRef, "leases">): Promise<string | undefined> {
+    if (Date.now() - this.lookedAt < MONEY_MS) return undefined;
+    this.lookedAt = Date.now();
+    const { market } = this;
+    const [states, task, head] = await Promise.all([
+      Promise.all(leases.map(({ taskId, index }) => market.lease(taskId, index))),
+      market.task(leases[0]?.taskId ?? "0x"),
+      market.head(),
+    ]);
+    const live = states.filter((state) => state !== undefined);
+    if (live.length === 0 || task === undefined) return undefined;
+    // If the other runs cannot be read, the run's own needs still give a warning.
+    const account = await readCommitments(market, task.consumer).catch(async () => ({
+      free: (await market.funds(task.consumer)).free,
+      leases: [],
+    }));
+    const others = account.leases.filter(
+      (other) => !leases.some(({ taskId, index }) => taskId === other.taskId && index === other.index),
+    );
+    const now = Number(head.timestamp);
+    const { lastsSeconds: left = Number.POSITIVE_INFINITY } =
+      shortfallOf(
+        { free: account.free, leases: others },
+        {
+          ratePerHour: rateOfAll(live),
+          funded: Math.min(...live.map(({ fundedUntil }) => fundedUntil)) - now,
+          duration: Math.max(...live.map(({ endsAt }) => endsAt)) - now,
+          prepaid: task.prepaid,
+        },
+      ) ?? {};
+    const wasShort = this.isShort;
+    this.isShort = left <= SHORT_SECONDS;
+    if (!this.isShort || wasShort) return undefined;
+    return `Your balance lasts for ${formatSeconds(left)}. Add money to keep the run going.`;
+  }
+}

@@ -1,0 +1,86 @@
+import type { DekuperError, RunStatus } from "@dekuper/protocol";
+import { isHandedOn } from "../../model/end-messages.ts";
+import { ENDS, type EndKind } from "../../model/ends.ts";
+import type { KnownRun } from "../../model/run.ts";
+import { isMoveDue } from "./drain.ts";
+
+/** How a lease ended. */
+export interface LeaseEnd {
+  readonly kind: EndKind;
+  /** True if another provider can go on with its work. */
+  readonly needsProvider: boolean;
+  /** Set if the node's last answer could not be used. */
+  readonly problem?: DekuperError | undefined;
+}
+
+/** What a watch knows of the lease that a site has now. */
+export interface SiteFacts {
+  readonly status: RunStatus | undefined;
+  /** False until its node has answered, or has failed to. */
+  readonly wasAsked: boolean;
+  /** True once it was seen before its end. */
+  readonly wasLive: boolean;
+  readonly isStopping: boolean;
+  readonly end: LeaseEnd | undefined;
+}
+
+/** A change of provider. `drain` moves a lease that still runs, and `move` one that has ended. */
+export interface SiteChange {
+  readonly kind: "replace" | "move" | "drain";
+  readonly site: number;
+}
+
+export type SitesStep =
+  | SiteChange
+  /** Too few sites are left for the others to succeed. */
+  | { readonly kind: "stop-sites"; readonly sites: readonly number[] }
+  | { readonly kind: "over" }
+  | { readonly kind: "wait" };
+
+/** Tells whether a site's work is over, so that it needs no checkpoint. */
+export const isFinal = (result: RunStatus["result"]): boolean =>
+  result !== undefined && result.statement.outcome !== "CutOff";
+
+/**
+ * Decides what the sites of a run need next. `may` says whether a change can be tried `now`, `later` or `never`.
+ * `now` is Unix time.
+ */
+export function planSites(
+  { leases, spec }: KnownRun,
+  sites: readonly SiteFacts[],
+  may: (change: SiteChange) => "now" | "later" | "never",
+  now: number,
+): SitesStep {
+  const wanted = sites.map(({ end, status }, site): SiteChange | undefined => {
+    if (end === undefined) {
+      const { duration } = leases[site] as { readonly duration?: number };
+      return duration !== undefined && isMoveDue({ duration }, status, now)
+        ? { kind: "drain", site }
+        : undefined;
+    }
+    return end.needsProvider
+      ? { kind: ENDS[end.kind].next === "move" ? "move" : "replace", site }
+      : undefined;
+  });
+  const isPossible = (change: SiteChange | undefined) => change !== undefined && may(change) !== "never";
+  const isEnding = sites.some(({ end, status }, site) =>
+    end === undefined ? isFinal(status?.result) && !isHandedOn(status) : !isPossible(wanted[site]),
+  );
+  // The old provider of a half-done move has given up a lease that could have gone on.
+  const changes = wanted.map((change, site) =>
+    isPossible(change) && (!isEnding || sites[site]?.end?.kind === "moved") ? change : undefined,
+  );
+  const isDone = sites.map(({ end }, site) => end !== undefined && changes[site] === undefined);
+  if (isDone.every(Boolean)) return { kind: "over" };
+  // A site whose end cannot be read may have succeeded.
+  const fine = sites.filter(
+    ({ end }, site) => !isDone[site] || end?.kind === "succeeded" || (end?.problem && !end.needsProvider),
+  );
+  if (fine.length < Math.min(leases.length, spec?.minProviders ?? leases.length)) {
+    const running = sites.flatMap(({ end, isStopping }, site) => (end || isStopping ? [] : site));
+    if (running.length > 0) return { kind: "stop-sites", sites: running };
+  }
+  // Another site may have ended the run, without this client knowing yet.
+  if (!sites.every(({ wasAsked }) => wasAsked)) return { kind: "wait" };
+  return changes.find((change) => change !== undefined && may(change) === "now") ?? { kind: "wait" };
+}

@@ -1,0 +1,186 @@
+import type { RunStatus } from "@dekuper/protocol";
+import { Alarm } from "../../base/clock.ts";
+import { endWords } from "../../model/end-messages.ts";
+import { ENDS } from "../../model/ends.ts";
+import { isOwn, type LeaseAt, leaseKey, type Run, withProgress } from "../../model/run.ts";
+import { wholeStatus } from "../../model/whole-status.ts";
+import { giveKey } from "../order/hand-over.ts";
+import { Copies } from "./copies.ts";
+import { isHeldUp } from "./held-up.ts";
+import { isUnclear, wasAsked } from "./lease-health.ts";
+import { LeaseWatch, type Sites } from "./lease-watch.ts";
+import { Money } from "./money.ts";
+import type { SiteFacts } from "./plan-sites.ts";
+import type { RunEvent, Watching } from "./watch-options.ts";
+
+/** A partner's word on its links counts for this long, in milliseconds. */
+const FRESH_MS = 20_000;
+
+/** Observes all sites of a run, and copies what they save. It hires nobody: its owner does, by `planSites`. */
+export class RunWatch implements Sites {
+  readonly options: Watching;
+  readonly copies: Copies;
+  readonly signal: AbortSignal;
+  run: Watching["run"];
+  readonly #closed = new AbortController();
+  readonly #alarm: Alarm;
+  readonly #money: Money;
+  readonly #watches: LeaseWatch[];
+  #failure: { readonly error: unknown } | undefined;
+
+  constructor(options: Watching) {
+    this.options = options;
+    this.run = options.run;
+    this.signal = AbortSignal.any([this.#closed.signal, ...(options.signal ? [options.signal] : [])]);
+    this.#alarm = new Alarm(options.clock);
+    this.#money = new Money(options.market);
+    this.copies = new Copies(
+      options,
+      this.signal,
+      (kind) => this.emit({ kind }),
+      (notice, words) => this.emit({ kind: "notice", notice, words }),
+    );
+    this.#watches = options.run.leases.map((lease, site) => this.#watch(lease, site));
+  }
+
+  /** A site that still says farewell to its former lease counts as not asked. */
+  get sites(): SiteFacts[] {
+    return this.#watches.map(({ health, end, isStopping }, site) => {
+      const isCurrent = this.#isCurrent(site);
+      return {
+        status: isCurrent ? health.status : undefined,
+        wasAsked: isCurrent && wasAsked(health),
+        wasLive: health.wasLive,
+        isStopping,
+        end: isCurrent ? end : undefined,
+      };
+    });
+  }
+
+  /** Waits for news, or for this time. Throws what has ended the watch. */
+  async changed(ms: number): Promise<void> {
+    await this.#alarm.sleep(ms, this.signal);
+    if (this.#failure !== undefined) throw this.#failure.error;
+  }
+
+  /** Takes the run's newest leases. A site turns to its next lease when the log of the former one has ended. */
+  async update(run: Watching["run"]): Promise<void> {
+    this.run = run;
+    for (const [site, { end }] of this.#watches.entries()) {
+      if (end === undefined || this.#isCurrent(site) || !isOwn(run)) continue;
+      const isMoved = run.former?.findLast((lease) => lease.site === site)?.isMoved === true;
+      await this.emit({ kind: "replaced", run, site, ...(isMoved && { isMoved }) });
+      this.#watches[site] = this.#watch(run.leases[site] as LeaseAt, site);
+      for (const other of run.leases.keys()) if (other !== site) this.#giveKey(other); // they must know the new one
+    }
+  }
+
+  /** Notes a site's attempts in the run, because its node may never answer again. */
+  withProgress(run: Run, site: number): Run {
+    const { status, statusAt } = this.#isCurrent(site) ? (this.#watches[site]?.health ?? {}) : {};
+    return withProgress(run, site, status, statusAt);
+  }
+
+  /** Copies the last state of a site that could not move. */
+  async copyLast(site: number): Promise<void> {
+    const watch = this.#watches[site];
+    if (watch !== undefined) await this.copies.finish(site, watch.lease, watch.health.status);
+  }
+
+  stopSites(sites: readonly number[], reason = "other-provider-ended"): void {
+    for (const site of sites) this.#watches[site]?.stop(reason, reason === "lost");
+  }
+
+  /** Ends the copies, and returns the last event. Call it when all sites have ended. */
+  async conclude(): Promise<RunEvent & { readonly kind: "over" }> {
+    const ends = this.#watches.map(({ end }) => end);
+    for (const [site, end] of ends.entries())
+      if (end && ENDS[end.kind].next === "move") await this.copyLast(site);
+    await this.copies.stop();
+    const whole = wholeStatus(this.#statuses, true);
+    // Only a node that was told, and is new enough, repeats why it was stopped.
+    const isStopped = (whole?.result?.statement.outcome ?? "Stopped") === "Stopped";
+    const why = isStopped ? this.#watches.find((watch) => watch.why !== undefined)?.why : undefined;
+    const status = whole && why ? { ended: why, ...whole } : whole;
+    const unread = ends.find((end) => end?.problem !== undefined)?.problem;
+    const words =
+      unread !== undefined && status?.result === undefined
+        ? `The lease is over, but its status cannot be read. ${unread.message}`
+        : endWords(status);
+    const isLost = ends.some((end) => end?.needsProvider && ENDS[end.kind].next === "replace");
+    return { kind: "over", status, words, isLost };
+  }
+
+  /** Returns when nothing writes to the sink and the stores any more, so that the next watch can use them. */
+  async close(): Promise<void> {
+    this.#closed.abort();
+    await this.copies.settled();
+  }
+
+  emit(event: RunEvent): Promise<void> {
+    return this.options.onEvent(event);
+  }
+
+  async onAsked(_site: number, isNew: boolean): Promise<void> {
+    const sites = this.#statuses;
+    const status = wholeStatus(sites);
+    if (isNew && status !== undefined) await this.emit({ kind: "status", status, sites });
+    this.#alarm.ring();
+    if (sites.every((one) => one?.phase === "ending" || one?.phase === "over")) return;
+    // Keep watching if the RPC does not answer.
+    const words = await this.#money.look(this.run).catch(() => undefined);
+    if (words !== undefined) await this.emit({ kind: "notice", notice: "money-short", words });
+  }
+
+  onPresent(site: number, status: RunStatus | undefined): void {
+    // The client was closed before the node had the key, or the node was away while another one was replaced.
+    const { phase = "waiting" } = status ?? {};
+    if (phase === "waiting" || (this.run.orders?.length ?? 0) > 1) this.#giveKey(site);
+  }
+
+  lastLogAt(): number {
+    // The log of a provider whose status is unclear may be growing.
+    return this.#watches.some(({ health, end }) => isUnclear(health) && end === undefined)
+      ? this.options.clock.now() / 1000
+      : Math.max(0, ...this.#statuses.map((status) => status?.lastLogAt ?? 0));
+  }
+
+  isHeldUp(site: number): boolean {
+    return isHeldUp(this.#statuses, site);
+  }
+
+  partnersOf(site: number): readonly LeaseAt["node"][] | undefined {
+    // The last status of a partner that is lost too says nothing.
+    const isLinked = this.#watches.some(
+      ({ health: { status, statusAt } }) =>
+        statusAt > this.options.clock.now() - FRESH_MS &&
+        status?.links?.some((link) => link.site === site && link.isUp),
+    );
+    return isLinked ? undefined : this.run.leases.toSpliced(site, 1).map(({ node }) => node);
+  }
+
+  get #statuses(): (RunStatus | undefined)[] {
+    return this.#watches.map(({ health }) => health.status);
+  }
+
+  #isCurrent(site: number): boolean {
+    const [watched, current] = [this.#watches[site]?.lease, this.run.leases[site]];
+    return watched !== undefined && current !== undefined && leaseKey(watched) === leaseKey(current);
+  }
+
+  #watch(lease: LeaseAt, site: number): LeaseWatch {
+    const watch = new LeaseWatch(this, site, lease);
+    watch
+      .follow()
+      .catch((error: unknown) => {
+        this.#failure ??= { error };
+      })
+      .finally(this.#alarm.ring);
+    return watch;
+  }
+
+  #giveKey(site: number): void {
+    const { run, signal } = this;
+    if (isOwn(run)) void giveKey({ ...this.options, run, signal }, site).catch(() => undefined);
+  }
+}

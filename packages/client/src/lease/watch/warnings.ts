@@ -1,0 +1,58 @@
+/** What a provider's status says about dangers to a run's saved work. */
+
+import { formatBytes, type RunStatus } from "@dekuper/protocol";
+import { overdueWarning } from "@dekuper/protocol/internal";
+import type { HiredLease, KnownRun } from "../../model/run.ts";
+import { setbackOf } from "../../model/steps.ts";
+
+/** A name may mean a newer run by the time that the user types it. */
+const typed = ({ taskId }: KnownRun): string => taskId.slice(0, 10);
+
+/** Warns if a site's script has begun again although it had saved. */
+export function beganAgainWords(run: KnownRun, site: number, status: RunStatus): string | undefined {
+  const { checkpoint, output }: Partial<HiredLease> = run.leases[site] ?? {};
+  const setback = (status.earlier ?? checkpoint ?? output) && setbackOf(run, site, status);
+  if (setback === undefined) return undefined;
+  const mend =
+    run.spec?.restartCommand === undefined
+      ? "If the script loads only on request, name its arguments in the task file, as in `onRestart: --resume last.pt`."
+      : "Check that the task file's `onRestart` makes the script load it.";
+  return (
+    `The steps began again at ${setback.first}, but the run had reached step ${setback.reached}. ` +
+    `What it had saved by then is kept: \`dekuper fetch ${typed(run)} --earlier\` gets it. ${mend} ` +
+    `After a stop, \`dekuper run TASK --resume ${typed(run)} --earlier\` resumes from that save.`
+  );
+}
+
+/** A move passes the provider's disk too, so it cannot be the first thing to do. */
+export function providerDiskWords(run: KnownRun, { isDiskFull }: RunStatus): string | undefined {
+  if (!isDiskFull) return undefined;
+  return (
+    "The provider's disk is full, so it takes no copy of what the run saves. The pods keep their files, and " +
+    `\`dekuper cp ${typed(run)}:PATH .\` gets them from there. Once there is room, \`dekuper move ${typed(run)}\` leaves this provider. ` +
+    `To leave it now and go back to the last copy: \`dekuper stop ${typed(run)} --now\`, and run the task with --resume.`
+  );
+}
+
+/** Returns the warnings that hold for a run now, each with the name of its notice. `statuses` are by site. */
+export function warningsOfSites(
+  run: KnownRun,
+  statuses: readonly (RunStatus | undefined)[],
+): { readonly kind: string; readonly message: string }[] {
+  const kinds = new Map<string | undefined, string>();
+  for (const [site, status] of statuses.entries()) {
+    if (status === undefined) continue;
+    kinds.set(beganAgainWords(run, site, status), "began-again");
+    kinds.set(providerDiskWords(run, status), "provider-disk-full");
+    kinds.set(overdueWarning(status, Date.now() / 1000), "snapshot-overdue");
+  }
+  return [...kinds].flatMap(([message, kind]) => (message === undefined ? [] : { kind, message }));
+}
+
+export const largeCheckpointWords = (bytes: number): string =>
+  `This machine copies each checkpoint of ${formatBytes(bytes)}, so that the run can outlive its provider, and keeps the last two. ` +
+  "With `checkpoints: s3://…` in the task file, they go to your bucket instead.";
+
+export const ownDiskWords = (problem: string): string =>
+  `${problem} The run continues, but until there is room, a lost provider would cost all work since the last copy. ` +
+  "Free some space: `dekuper copies` shows and clears what this machine keeps of other runs.";

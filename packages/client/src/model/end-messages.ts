@@ -1,0 +1,63 @@
+import { type EndReason, refusalWords } from "@dekuper/protocol";
+import { ENDS, type EndFacts, endKindOf, entryOf, kindOfReason } from "./ends.ts";
+
+/** Who stopped a run, by `EndReason.by`. */
+const ACTORS: Readonly<Record<string, string>> = {
+  command: "by you with the command",
+  app: "by you in the app",
+  program: "by your program",
+  follower: "by the client that followed it",
+  node: "by its provider",
+};
+
+/** By `EndReason.reason`. */
+const NO_GPU: Readonly<Record<string, string>> = {
+  "no-gpu-cpu-build":
+    "The command was ended because its torch is a build for the CPU, which sees no GPU. Install one for CUDA.",
+  "no-gpu-old-driver":
+    "The command was ended because the provider's driver is too old for its torch, which sees no GPU. Set `cuda` below `resources`.",
+};
+
+const MORE_STORAGE = "Raise `storage` below `resources` in the task file.";
+
+/** Says who stopped a run and why, as far as that is known. Values of a newer release appear as text. */
+export function stopWords(ended: EndReason | undefined): string {
+  if (ended === undefined) return "The run was stopped.";
+  const kind = kindOfReason(ended);
+  const { words, cause = refusalWords(ended) } = kind === undefined ? {} : ENDS[kind];
+  const actor = ended.by === undefined ? "" : ` ${entryOf(ACTORS, ended.by) ?? `by ${ended.by}`}`;
+  return words ?? `The run was stopped${actor}${cause && `: ${cause}`}.`;
+}
+
+/** Tells a consumer when the provider will end the run, at a Unix time, or that it no longer will. */
+export function drainWords(at: number | undefined, canMove = false): string {
+  if (at === undefined) return "The provider has called off its maintenance. The run continues.";
+  const time = new Date(at * 1000).toISOString().slice(0, 16).replace("T", " ");
+  if (canMove)
+    return `The provider drains its machines at ${time} UTC. The run moves before then if another provider is free, and at once if it has a checkpoint. Otherwise it saves its work and stops.`;
+  return `The provider drains its machines at ${time} UTC. If the run has not ended by then, it saves its work and stops.`;
+}
+
+/** Describes how a run ended. */
+export function endWords(status: EndFacts | undefined): string {
+  const { result, left, ended } = status ?? {};
+  if (result !== undefined) {
+    const { outcome, exitCode } = result.statement;
+    if (outcome === "Stopped") return stopWords(ended);
+    const { words = `The run ended with the outcome ${outcome}, exit code {exitCode}.` } =
+      ENDS[endKindOf(status)];
+    return entryOf(NO_GPU, ended?.reason) ?? words.replace("{exitCode}", `${exitCode}`);
+  }
+  if (left !== undefined) {
+    const sentence = `The node ended the run without a result: ${refusalWords(left)}.`;
+    if (endKindOf({ left }) === "disk-full") return `${sentence} ${MORE_STORAGE}`;
+    return ended?.by === undefined ? sentence : `${stopWords(ended)} ${sentence}`;
+  }
+  return [ended && stopWords(ended), ENDS.silent.words].filter(Boolean).join(" ");
+}
+
+/** Tells whether a lease was ended in the middle of its work, so that another provider can go on with it. */
+export const isHandedOn = (status: EndFacts | undefined): boolean =>
+  status?.left === undefined && ENDS[kindOfReason(status?.ended) ?? "stopped"].next === "move";
+
+export const wordsOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

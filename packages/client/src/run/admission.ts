@@ -1,0 +1,365 @@
+/** From a submitted task to its record: finds the run that it means, or proposes a new one and writes that down. */
+import { DekuperError, taskIdOf } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import { closedProblem } from "../account/allowance-return.ts";
+import { providersOf } from "../model/run.ts";
+import type { PreparedTask } from "../task/task.ts";
+import { addressOf } from "../transport/signer.ts";
+import type { Account } from "./account.ts";
+import { type Decision, decide, type Entry } from "./decision.ts";
+import { revive, runsFor, settleOrphans, tidy } from "./earlier-run.ts";
+import type { Release } from "./host.ts";
+import { delegate } from "./managed/delegate.ts";
+import { proposeManaged, requireDistinctLabels } from "./managed/proposal.ts";
+import { namesakesOf } from "./namesakes.ts";
+import type { RunOverview } from "./overview.ts";
+import { type Proposal, proposeOrder } from "./proposal.ts";
+import { readAhead } from "./read-ahead.ts";
+import { newRecord, type RunRecord } from "./record.ts";
+import { RunHandle, recordOf } from "./run-handle.ts";
+import { onSavedWork, onWarmMachine, type Start, untilClosed, unusedWork } from "./starting-point.ts";
+import { adoptTask, storedTaskOf } from "./stored-task.ts";
+import { busyWith, type RunOptions, type Submission, say, shortIdOf } from "./submission.ts";
+
+/** How long to wait for a name, whose holder may have a question open on a terminal that nobody looks at. In milliseconds. */
+const NAME_MS = 120_000;
+/** Time that a provider gets to become free after the replaced run has ended, in seconds. */
+const FREEING_SECONDS = 300;
+
+/** Returns what one task would get. It stores and orders nothing. */
+export async function propose(
+  account: Account,
+  submission: Submission,
+  options: RunOptions,
+  trials = 1,
+): Promise<Proposal> {
+  const task = await submission.load(account.access(), undefined);
+  const entry = { submission, task };
+  const runs = await runsFor(account, [entry], options, false);
+  const warm = options.resume || trials > 1 ? undefined : await onWarmMachine(account, runs, entry, options);
+  const { proposal } = warm ?? (await proposeNew(account, runs, entry, options, { stopped: [], trials }));
+  return { ...proposal, namesakes: namesakesOf(runs, task.spec.name).map(({ run }) => run) };
+}
+
+/** Admits one task, or the trials of a sweep. When it returns, each has a record, and no other process has passed the same guard. */
+export async function admit(
+  account: Account,
+  submissions: readonly Submission[],
+  options: RunOptions,
+): Promise<RunHandle[]> {
+  const readRecords = () =>
+    account.recent(
+      (heads) =>
+        submissions.flatMap(({ origin }) => heads.find((head) => head.origin.file === origin.file) ?? []),
+      true,
+    );
+  const records = await readRecords();
+  const entries: Entry[] = [];
+  await busyWith(options, "reading the task and its inputs");
+  for (const submission of submissions) {
+    const salt = unusedRecord(records, submission)?.task?.spec.salt;
+    entries.push({ submission, task: await submission.load(account.access(), salt) });
+  }
+  const releases: Release[] = [];
+  try {
+    if (options.ifRunning !== "both")
+      for (const { task } of entries) releases.push(await lockName(account, task.spec.name, options));
+    // Two runs with one salt would send the same order, and the chain takes it only once.
+    for (const [at, { submission, task }] of entries.entries()) {
+      const unused = unusedRecord(records, submission);
+      if (unused === undefined) continue;
+      const release = await lockSalt(account, task.spec.salt);
+      if (release !== undefined) releases.push(release);
+      const isTaken =
+        release === undefined ||
+        unusedRecord(await readRecords(), submission)?.id !== unused.id ||
+        (!unused.isClosed && (await account.host.locks.supervisorOf(unused)) !== undefined);
+      if (isTaken) entries[at] = { submission, task: await submission.load(account.access(), undefined) };
+    }
+    const isCalled = ({ name }: RunOverview) => entries.some(({ task }) => task.spec.name === name);
+    const [first] = entries as [Entry];
+    let seen = readAhead(account, first.task, records);
+    let runs = await runsFor(seen, entries, options, true);
+    if (await settleOrphans(account, runs.filter(isCalled), options.signal))
+      [seen, runs] = [account, await runsFor(account, entries, options, true)];
+    await tidy(account, runs);
+    const mayReuse = !first.submission.trial && !options.resume && options.ifRunning !== "both";
+    const warm = mayReuse ? await onWarmMachine(account, runs, first, options) : undefined;
+    if (warm !== undefined) {
+      await requireFolder(account, first.submission, warm.task);
+      await options.confirm?.(warm.proposal);
+      return [await create(account, first.submission, warm, warm.proposal, {}, options)];
+    }
+    return await admitAll(
+      account,
+      { runs, seen },
+      entries,
+      await decide(account, runs, entries, options),
+      options,
+    );
+  } finally {
+    for (const release of releases) release();
+  }
+}
+
+/** Finds the run that never used its salt. The same data with that salt gives the same chunks, so an interrupted upload goes on. */
+function unusedRecord(records: readonly RunRecord[], { origin, trial }: Submission): RunRecord | undefined {
+  const last =
+    origin.file === undefined || trial
+      ? undefined
+      : records.find((record) => record.origin.file === origin.file);
+  const isUnused = last !== undefined && (last.run ?? last.resumes ?? last.trial) === undefined;
+  return isUnused && (last.isClosed || !last.terms?.waits) ? last : undefined;
+}
+
+/** Returns undefined if another submission is about to use this salt. */
+function lockSalt({ host }: Account, salt: Hex): Promise<Release | undefined> {
+  const held = new AbortController();
+  return host.locks
+    .take(`salt ${salt}`, { signal: held.signal, onHeld: () => held.abort() })
+    .catch((error) => {
+      if (held.signal.aborted) return undefined;
+      throw error;
+    });
+}
+
+function lockName(account: Account, name: string, options: RunOptions): Promise<Release> {
+  const { locks, clock } = account.host;
+  const until = clock.now() + NAME_MS;
+  return locks.take(`${addressOf(account.signers[0])} ${name}`, {
+    signal: options.signal,
+    onHeld: ({ pid }) => {
+      const holder = pid === undefined ? "tab" : `process ${pid}`;
+      if (clock.now() < until)
+        return void busyWith(options, `waiting for ${holder}, which has the name ${name} open`);
+      throw new DekuperError("RUN_EXISTS", `Another ${holder} is about to order a run called ${name}.`, {
+        details: { run: name, pid },
+        hint: "It waits for your answer. Let it finish or end it; --new pays for both.",
+      });
+    },
+  });
+}
+
+async function admitAll(
+  account: Account,
+  listed: { readonly runs: readonly RunOverview[]; readonly seen: Account },
+  entries: readonly Entry[],
+  decisions: readonly Decision[],
+  options: RunOptions,
+): Promise<RunHandle[]> {
+  let { runs } = listed;
+  const fresh = entries.filter((_, at) => decisions[at]?.follows === undefined);
+  const stopped = decisions.flatMap((decision) => (decision.follows ? [] : (decision.replaces ?? [])));
+  const [first] = fresh;
+  if (options.managed) requireDistinctLabels(fresh.map(({ task }) => task.spec.name));
+  const proposing = async (seen: Account) =>
+    first && proposeNew(seen, runs, first, options, { stopped, trials: fresh.length });
+  // The search for saved work may wait for a run's end.
+  let proposed = await proposing(options.resume ? account : listed.seen);
+  // Money may be locked for a provider that has vanished.
+  const isShort = proposed?.proposal.problem?.code === "INSUFFICIENT_FUNDS";
+  if (
+    isShort &&
+    (await account
+      .access()
+      .market.reclaim()
+      .catch(() => undefined))
+  )
+    proposed = await proposing(account);
+  // Nothing is stopped or paid before all results can be stored.
+  for (const [at, entry] of entries.entries()) {
+    const { follows } = decisions[at] as Decision;
+    const salt = follows
+      ? (follows.record?.run ?? follows.record?.task)
+      : entry === first
+        ? proposed?.task
+        : entry.task;
+    await requireFolder(account, entry.submission, salt);
+  }
+  if (proposed !== undefined) await options.confirm?.(proposed.proposal);
+  if (proposed?.proposal.problem) throw proposed.proposal.problem;
+  await stopReplaced(account, stopped, options);
+  // What a resumed task begins with is final only once the old run has ended.
+  const isStale = first !== undefined && stopped.length > 0 && Boolean(options.resume);
+  if (isStale) runs = await account.list();
+  const start = isStale ? await onSavedWork(account, runs, first, options) : proposed;
+  const shared = { sweepId: crypto.randomUUID(), inputs: undefined as Hex | undefined };
+  const handles: RunHandle[] = [];
+  const proposal = proposed?.proposal as Proposal;
+  const together = { runs: fresh.length, resumes: start?.resumes?.record };
+  const delegation =
+    proposal?.controller && (await delegate(account, proposal.controller, together, options));
+  try {
+    for (const [at, entry] of entries.entries()) {
+      const decision = decisions[at] as Decision;
+      const own = entry === first && start ? start : { access: account.access(), task: entry.task };
+      if (decision.follows) handles.push(await follow(account, entry, decision, options));
+      else {
+        const begun = (await delegation?.startOf(own)) ?? own;
+        handles.push(
+          await create(account, entry.submission, begun, proposal, { ...decision, shared }, options),
+        );
+      }
+    }
+    const ids = handles.flatMap(({ id, admission }) => (admission.isNew ? id : []));
+    await delegation?.hire(ids, (start as Start).task);
+  } finally {
+    delegation?.release();
+  }
+  return handles;
+}
+
+async function proposeNew(
+  account: Account,
+  runs: readonly RunOverview[],
+  entry: Entry,
+  options: RunOptions,
+  { stopped, trials }: Pick<Proposal, "stopped" | "trials">,
+): Promise<Start & { readonly proposal: Proposal }> {
+  const { submission, task } = entry;
+  const start: Start = options.resume
+    ? await onSavedWork(account, runs, entry, options)
+    : { access: account.access(), task };
+  const waits = mayWait(submission, options);
+  await busyWith(options, "asking providers");
+  const proposing = (own: PreparedTask) =>
+    proposeOrder(account, start.access, own, { stopped, trials, waits, signal: options.signal });
+  const [proposal, unused] = await Promise.all([
+    options.managed
+      ? proposeManaged(account.access(), start.task, options, proposing)
+      : proposing(start.task),
+    options.resume || submission.trial ? undefined : unusedWork(account, runs, task.spec.name, submission),
+  ]);
+  const isShort = proposal.problem?.code === "INSUFFICIENT_FUNDS";
+  const problem = (isShort ? await closedProblem(account.access()) : undefined) ?? proposal.problem;
+  return { ...start, task: proposal.task, proposal: { ...proposal, problem, resume: start.resume, unused } };
+}
+
+const mayWait = ({ trial }: Pick<Submission, "trial">, { wait, managed }: RunOptions): boolean =>
+  wait === true || managed === true || trial !== undefined;
+
+async function requireFolder(
+  account: Account,
+  { to }: Submission,
+  task: Pick<PreparedTask, "spec"> | undefined,
+): Promise<void> {
+  if (to !== undefined) await account.host.files.requireFree?.(to, task?.spec.salt);
+}
+
+/** Stops the runs that new ones replace, and waits until their output is saved. */
+async function stopReplaced(
+  account: Account,
+  runs: readonly RunOverview[],
+  options: RunOptions,
+): Promise<void> {
+  if (runs.length === 0) return;
+  await busyWith(options, `ending ${runs.map(shortIdOf).join(", ")} and saving the output`);
+  const { by, signal } = options;
+  await Promise.all(
+    runs.map(async (run) => (await RunHandle.of(account, run, { by, signal })).stop({ reason: "replaced" })),
+  );
+  for (const run of runs) {
+    const id = shortIdOf(run);
+    const fetching = run.tasks.length > 0 ? ` \`dekuper fetch ${id}\` brings its output.` : "";
+    await say(
+      options,
+      run.phase === "warm" ? `Released the machine of run ${id}.` : `Stopped run ${id}.${fetching}`,
+      true,
+    );
+    if (options.resume) await untilClosed(account, run, signal);
+  }
+}
+
+async function follow(
+  account: Account,
+  { submission, task }: Entry,
+  decision: Decision & { follows: RunOverview },
+  options: RunOptions,
+): Promise<RunHandle> {
+  const { follows: run, isSame, isLost, isDone } = decision;
+  let record = await recordOf(account, run);
+  const { to } = submission;
+  if (isLost) {
+    await options.confirmRevival?.(run);
+    await revive(account, run, task);
+  } else if (isSame && record.task === undefined && !record.isClosed && !record.controller)
+    record = await adoptTask(account, record, task);
+  if (to !== undefined && to !== record.folder && run.supervisor === undefined)
+    await account.update(record.id, (now) => ({ ...now, folder: to }));
+  const where = record.run ? ` at ${providersOf(record.run)}` : "";
+  const words = run.supervisor
+    ? `Following run ${shortIdOf(run)} beside ${run.supervisor.isController ? "its controller" : "another process"}.`
+    : `Reattaching to run ${shortIdOf(run)}${where}.`;
+  if (!submission.trial) await say(options, `${words} --new starts another.`);
+  return new RunHandle(account, record.id, options, {
+    isNew: false,
+    isDone,
+    task: isSame ? task : undefined,
+    to,
+  });
+}
+
+async function create(
+  account: Account,
+  { origin, to, trial }: Submission,
+  { access, task, resumes, managed }: Start & { readonly managed?: Partial<RunRecord> },
+  proposal: Proposal,
+  how: {
+    readonly isAdded?: boolean;
+    readonly shared?: { readonly sweepId: string; inputs: Hex | undefined };
+  },
+  options: RunOptions,
+): Promise<RunHandle> {
+  const { clock, files } = account.host;
+  const { shared, isAdded } = how;
+  const { warm, stopped, price, isWaiting } = proposal;
+  const id = taskIdOf(access.market.network.deployment, addressOf(access), task.order);
+  const inputs = shared?.inputs ?? id;
+  const waits = !warm && mayWait({ trial }, options);
+  const record = await account.create(
+    newRecord({
+      id,
+      consumer: addressOf(access),
+      name: task.spec.name,
+      createdAt: clock.now(),
+      origin,
+      trial: trial && shared && { ...trial, sweepId: shared.sweepId },
+      task: storedTaskOf(task, inputs),
+      terms: {
+        waits,
+        isAdded,
+        isEarlier: resumes && options.earlier,
+        ratePerHour: managed ? undefined : price?.ratePerHour.toString(), // the user has agreed to its whole budget
+        atMost: warm && price?.atMost.toString(),
+        ...(stopped.length > 0 && { waitsUntil: account.now() + FREEING_SECONDS }),
+      },
+      resumes: resumes && (resumes.record?.id ?? resumes.taskId),
+      reuses: warm?.run.record?.id,
+      round: warm && (warm.run.record?.round ?? 1) + 1,
+      folder: to,
+      parent: resumes?.record?.parent,
+      ...managed,
+    }),
+  );
+  const source = task.inputs?.folder;
+  // A run can do without the copy until it needs another provider. One that waits needs it for its first.
+  const copying =
+    source && inputs === id ? files.dropInputs(id).then(() => files.saveInputs(id, source)) : undefined;
+  if (shared) shared.inputs = inputs;
+  const isAtOnce = !isWaiting && stopped.length === 0 && !trial && !managed;
+  const submitted = waits && !isAtOnce ? undefined : { task, offers: isAtOnce ? proposal.offers : undefined };
+  const handle = new RunHandle(account, record.id, options, {
+    isNew: true,
+    task,
+    proposal,
+    submitted,
+    copying: copying?.catch(() => undefined),
+  });
+  await handle.claim(); // first, because another supervisor would find no inputs yet
+  if (waits)
+    await copying?.catch(async (error: unknown) => {
+      await handle.release();
+      throw error;
+    });
+  return handle;
+}

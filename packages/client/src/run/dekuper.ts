@@ -1,0 +1,135 @@
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import type { AllowanceAccess, Allowances } from "../account/allowances.ts";
+import { addressOf, type Signer } from "../transport/signer.ts";
+import { Account } from "./account.ts";
+import { admit, propose } from "./admission.ts";
+import { findIn } from "./find-run.ts";
+import type { Host } from "./host.ts";
+import { overviewOf, type RunOverview } from "./overview.ts";
+import type { Proposal } from "./proposal.ts";
+import { RunHandle } from "./run-handle.ts";
+import { isMachineGone } from "./starting-point.ts";
+import { type RunOptions, type Submission, say } from "./submission.ts";
+
+/** An account's runs on one market. The command, the app and programs all work through it. */
+export class Dekuper {
+  /** @internal */
+  readonly account: Account;
+  readonly #handles = new Set<RunHandle>();
+
+  /** `signers`: the account's keys, the current one first. */
+  constructor(host: Host, signers: readonly [Signer, ...Signer[]], allowances?: AllowanceAccess) {
+    this.account = new Account(host, signers, allowances);
+  }
+
+  /** Keys with balances of their own, which this account gives to people and programs. */
+  get allowances(): Allowances {
+    const { allowances } = this.account;
+    if (allowances !== undefined) return allowances;
+    throw new DekuperError("INTERNAL", "This host cannot act for allowances.");
+  }
+
+  /** Returns what a task would get and cost. It orders nothing. */
+  async propose(submission: Submission, options: RunOptions = {}, trials = 1): Promise<Proposal> {
+    await this.account.check();
+    return propose(this.account, submission, options, trials);
+  }
+
+  /** Records one task or the trials of a sweep, and returns before any is ordered. Their supervisors do that. */
+  async submit(submissions: readonly Submission[], options: RunOptions = {}): Promise<RunHandle[]> {
+    this.expectTask();
+    await this.account.check();
+    return (await admit(this.account, submissions, options)).map((run) => this.#own(run));
+  }
+
+  /** Submits one task, and returns when it has a provider, with `wait` when it waits for one, and with `managed` when its controller works. */
+  async start(
+    submission: Submission,
+    options: RunOptions & { onSubmitted?(run: RunHandle): void } = {},
+  ): Promise<RunHandle> {
+    const [run] = (await this.submit([submission], options)) as [RunHandle];
+    options.onSubmitted?.(run);
+    const machine = run.admission.proposal?.warm?.run.record;
+    try {
+      if (run.admission.isNew) await run.start();
+      return run;
+    } catch (error) {
+      if (machine === undefined || !isMachineGone(error)) throw error;
+      await this.account.update(machine.id, (record) => ({ ...record, warmUntil: undefined }));
+      await say(options, "The machine is no longer kept.");
+      return this.start(submission, options);
+    }
+  }
+
+  /** Returns the runs of all the account's keys, machines and allowances, the newest first. */
+  async list(): Promise<RunOverview[]> {
+    await this.account.check();
+    return (await this.account.listAll()).filter(({ isListed }) => isListed);
+  }
+
+  /** Finds a run by its name, or by the beginning of its id. A whole id finds the run of any account. */
+  async find(
+    text: string,
+    { among, runs }: { among?: Parameters<typeof findIn>[2]; runs?: readonly RunOverview[] | undefined } = {},
+  ): Promise<RunOverview> {
+    const { account } = this;
+    await account.check();
+    try {
+      return findIn(runs ?? (await account.listAll()), text, among);
+    } catch (error) {
+      if (!isDekuperError(error, "NOT_FOUND") || !/^0x[0-9a-f]{64}$/i.test(text)) throw error;
+      const { key, market } = account.access();
+      return overviewOf({ key, tasks: [await market.run(text.toLowerCase() as Hex)] }, account.now());
+    }
+  }
+
+  /** Returns a run that is there, also one of another program or machine. The `id` of a handle needs no answer from the chain. */
+  async attach(run: string | RunOverview, options: RunOptions = {}): Promise<RunHandle> {
+    const { account } = this;
+    const record =
+      typeof run === "string" && /^0x[0-9a-f]{64}$/.test(run)
+        ? await account.host.store.load(run as Hex)
+        : undefined;
+    if (record !== undefined && record.run?.spec.keep === undefined) return this.open(record.id, options);
+    return this.#own(
+      await RunHandle.of(account, typeof run === "string" ? await this.find(run) : run, options),
+    );
+  }
+
+  /** @internal Lets the search for a task's providers begin in the round trip of the market's check. */
+  expectTask(): void {
+    this.account.signers[0].market.expectSearch?.();
+  }
+
+  /** @internal Returns the run of exactly this record. */
+  handle(id: Hex, options: RunOptions = {}): RunHandle {
+    return this.#own(new RunHandle(this.account, id, options));
+  }
+
+  /** @internal `handle` for a record that may be an allowance's. Only that needs an answer from the chain. */
+  async open(id: Hex, options: RunOptions = {}): Promise<RunHandle> {
+    const { account } = this;
+    const { consumer } = await account.load(id);
+    const isOwn = account.signers.some((signer) => addressOf(signer) === consumer);
+    if (!isOwn && account.of(consumer) === account) await account.allowances?.list();
+    return this.#own(new RunHandle(account.of(consumer), id, options));
+  }
+
+  /** Ends this program's work on all runs, and its connections. The runs go on, and `attach` takes them up again. */
+  async close(): Promise<void> {
+    await this.release();
+    await Promise.all(this.account.signers.map(({ links }) => links.stop()));
+  }
+
+  /** @internal Does the same as `close`, but leaves the connections of the account's own keys open. */
+  async release(): Promise<void> {
+    await Promise.all([...this.#handles].map((run) => run.release()));
+    await this.account.allowances?.stop();
+  }
+
+  #own(run: RunHandle): RunHandle {
+    this.#handles.add(run);
+    return run;
+  }
+}

@@ -1,0 +1,27 @@
+/** What a supervisor does while it cannot write a run's record. No step counts before it is recorded, so it can wait and repeat it. */
+import { DekuperError } from "@dekuper/protocol";
+import type { SupervisorEvent } from "./events.ts";
+import { runOf, type StopWish } from "./record.ts";
+import type { Doing } from "./steps/context.ts";
+import { stop } from "./steps/requests.ts";
+
+export const waitingForRoom = ({ message, hint }: DekuperError): SupervisorEvent => ({
+  kind: "message",
+  words: `${message} The run is not harmed, but its supervisor can do nothing more until there is room. ${hint}`,
+  isWarning: true,
+});
+
+/** Ends the pay of a run whose wish to stop cannot be recorded. Throws all the same, because nothing keeps it from hiring again. */
+export async function stopUnrecorded(doing: Doing, wish: StopWish, full: DekuperError): Promise<never> {
+  if (runOf(doing.record) === undefined) throw full;
+  await stop({ ...doing, update: async () => doing.record }, wish);
+  throw new DekuperError(
+    "DISK_FULL",
+    `The run's leases are stopped, but that is not recorded. ${full.message}`,
+    {
+      details: full.details,
+      hint: `${full.hint} Then stop the run again, so that it orders no other provider.`,
+      cause: full,
+    },
+  );
+}

@@ -1,0 +1,201 @@
+/** Brings a record up to the chain, after a controller has ordered more than the record knows. */
+import { DekuperError, leaseSeconds, type TaskSpec } from "@dekuper/protocol";
+import { type Hex, zeroHash } from "viem";
+import { within } from "../../base/clock.ts";
+import { type LeaseSummary, ordersOf, type RunSummary } from "../../chain/runs.ts";
+import { fetchSpec } from "../../data/results/fetch-spec.ts";
+import { withSuccessor } from "../../lease/order/successor.ts";
+import { runName } from "../../model/keys.ts";
+import { type HiredLease, leaseKey, type Run } from "../../model/run.ts";
+import { spreadOver } from "../../model/spread.ts";
+import { addressOf, type Signer } from "../../transport/signer.ts";
+import { ANSWER_MS, askStatus } from "../../transport/status.ts";
+import { labelOf, ordersIn, type RunRecord, runOf, type Vacancy } from "../record.ts";
+import { QUIET_SECONDS } from "./control.ts";
+
+/** What adoption needs of an account. */
+export interface Records {
+  /** Unix time, seconds. */
+  now(): number;
+  access(consumer: Hex): Signer;
+  update(id: Hex, change: (record: RunRecord) => RunRecord): Promise<RunRecord>;
+}
+
+/** An order that a record lacks, with what its nodes say. */
+interface Unknown {
+  readonly order: RunSummary;
+  readonly spec: TaskSpec | undefined;
+  readonly leases: readonly (LeaseSummary & {
+    readonly provider: string;
+    readonly sealedSpec: Hex;
+    /** True if its node still waits for the key, which only the forgotten record could give. */
+    readonly isWaiting: boolean;
+  })[];
+}
+
+/** Returns the orders that a controller may have sent with an allowance, the oldest first. An allowance has one controller at a time. */
+export function ordersBetween(orders: readonly RunSummary[], from: number, goneAt = Infinity): RunSummary[] {
+  return orders.filter(({ orderedAt }) => orderedAt >= from && orderedAt <= goneAt + QUIET_SECONDS).reverse();
+}
+
+/** Returns a managed run's orders on the chain, the oldest first. Its name tells them from those of other trials. */
+async function minedFor({ market, key }: Signer, record: RunRecord): Promise<RunSummary[]> {
+  const { lease, goneAt } = record.controller ?? {};
+  const [orders, first] = await Promise.all([
+    market.runs(addressOf({ key })),
+    lease && market.task(lease.taskId),
+  ]);
+  const own = ordersBetween(orders, first?.startedAt ?? 0, goneAt);
+  return own.filter(({ order }) => runName(key, order) === labelOf(record.name));
+}
+
+/** A later try may have sent the same order to another node, so the id alone proves nothing. */
+function withoutUnmined(record: RunRecord, mined: readonly RunSummary[]): RunRecord {
+  const { lease, before } = record.pending ?? {};
+  const isMined = mined.some(
+    ({ taskId, leases }) => taskId === lease?.taskId && leases[lease.index]?.node === lease.node,
+  );
+  return lease === undefined || isMined ? record : { ...record, run: before, pending: undefined };
+}
+
+function unknownTo(record: RunRecord, mined: readonly RunSummary[]): RunSummary[] {
+  const known = ordersIn(withoutUnmined(record, mined));
+  return mined.filter(({ taskId }) => !known.includes(taskId));
+}
+
+/** Adds the orders that a record lacks. Only a machine with the task gets a run for which it can hire. */
+export async function adoptOrders(records: Records, stale: RunRecord): Promise<RunRecord> {
+  const signer = records.access(stale.consumer);
+  const mined = await minedFor(signer, stale);
+  const unknown = await Promise.all(unknownTo(stale, mined).map((order) => describe(signer, order)));
+  return records.update(stale.id, (record) => {
+    const lacking = unknownTo(record, mined);
+    const news = unknown.filter(({ order }) => lacking.includes(order));
+    // Only a move leaves work for `settle` once it is mined.
+    const isSettled =
+      record.pending?.kind !== "move" && record.pending && withoutUnmined(record, mined).pending;
+    if ((news.length === 0 && !isSettled) || record.isClosed) return record;
+    const base = { ...withoutUnmined(record, mined), pending: undefined, isPreparing: undefined };
+    return news.reduce<RunRecord>((next, one) => withOrder(next, one, mined, records.now()), base);
+  });
+}
+
+async function describe(signer: Signer, order: RunSummary): Promise<Unknown> {
+  const { market, links } = signer;
+  const unlessSilent = <Value>(asked: Promise<Value>) => asked.catch(() => undefined);
+  const leases = order.leases.map(async (lease) => {
+    const { node, taskId, index } = lease;
+    const [{ offer }, status, specs] = await Promise.all([
+      market.node(node),
+      unlessSilent(askStatus(links, lease)),
+      unlessSilent(links.ask(node, "spec", { taskId, index }, within(ANSWER_MS))),
+    ]);
+    const isWaiting = status?.phase === "waiting" || (status?.phase === "over" && status.attempt === 0);
+    const sealedSpec = (isWaiting ? undefined : specs?.digests[0]) ?? zeroHash;
+    return { ...lease, provider: offer?.name ?? node, sealedSpec, isWaiting };
+  });
+  const lease = order.leases[0] as LeaseSummary;
+  const spec = unlessSilent(fetchSpec({ ...signer, lease, order: order.order, signal: within(ANSWER_MS) }));
+  return { order, spec: await spec, leases: await Promise.all(leases) };
+}
+
+function withOrder(
+  record: RunRecord,
+  unknown: Unknown,
+  mined: readonly RunSummary[],
+  now: number,
+): RunRecord {
+  const { order, spec, leases } = unknown;
+  const { run, foreign, task } = record;
+  const before = runOf(record);
+  const [lease] = leases as [Unknown["leases"][number]];
+  const stateOf = (own: { taskId: Hex; index: number }) =>
+    mined.find(({ taskId }) => taskId === own.taskId)?.leases[own.index];
+  const ended = before?.leases.findIndex((own) => stateOf(own)?.state !== "running") ?? 0;
+  const site = before?.leases.length === 1 ? 0 : (spec?.site ?? Math.max(0, ended));
+  const old = before?.leases[site] && stateOf(before.leases[site]);
+  const oldEnd = old?.endedAt ?? Infinity;
+  // A move that was called off, or that never got to its end, leaves the run where it is.
+  const isCalledOff =
+    old !== undefined &&
+    lease.state !== "completed" &&
+    (lease.isWaiting ? oldEnd > order.orderedAt : (lease.endedAt ?? Infinity) < oldEnd);
+  const unstarted = isCalledOff ? [] : leases.filter(({ isWaiting }) => isWaiting);
+  const vacancy: Vacancy = { kind: "lost", until: now + order.order.duration };
+  const next = {
+    ...record,
+    end: isCalledOff ? record.end : undefined,
+    vacancies: {
+      ...record.vacancies,
+      ...Object.fromEntries(unstarted.map((one) => [leaseKey(one), vacancy])),
+    },
+  };
+  if (task === undefined) {
+    const own = leases.map(({ taskId, index, node }) => ({ taskId, index, node }));
+    const kept = before?.leases.map(({ taskId, index, node }) => ({ taskId, index, node }));
+    const { taskId } = before ?? order;
+    const later = [...ordersIn(record), order.taskId].filter((one) => one !== taskId);
+    const present = kept === undefined ? own : isCalledOff ? kept : kept.toSpliced(site, 1, ...own);
+    return { ...next, run: undefined, foreign: { taskId, leases: present, later } };
+  }
+  // Its node's spec has the size that was ordered.
+  const sent =
+    run?.spec ?? spec ?? spreadOver(task.spec, leases.length, task.spec.workers / (task.spec.providers ?? 1));
+  const hired = leases.map(({ taskId, index, node, provider, ratePerHour, sealedSpec }): HiredLease => {
+    const workers = run?.leases[site]?.workers ?? sent.workers / leases.length;
+    const duration = order.order.duration - (leaseSeconds(sent) - sent.duration);
+    const terms = { workers, duration, ratePerHour, orderBefore: order.orderedAt };
+    return { taskId, index, node, provider, sealedSpec, ...terms };
+  });
+  if (run === undefined || foreign !== undefined) {
+    const { secrets, choice, sizing, budget } = task;
+    const first: Run = {
+      ...{ taskId: order.taskId, leases: hired, orders: [order.taskId], consumer: record.consumer },
+      ...{ order: order.order, spec: sent, secrets, choice, sizing },
+      budget: budget === undefined ? undefined : BigInt(budget),
+    };
+    return { ...next, run: first, foreign: undefined };
+  }
+  if (isCalledOff) return { ...next, run: { ...run, orders: [...run.orders, order.taskId] } };
+  const isMoved = old?.state === "completed" || old?.state === "running";
+  return { ...next, run: withSuccessor(run, site, hired[0] as HiredLease, isMoved) };
+}
+
+/** The last look, once no order can be on its way. It stops the leases that the run has left, and lets the record hire again. */
+export async function catchUp(records: Records, stale: RunRecord): Promise<RunRecord> {
+  const record = await adoptOrders(records, stale);
+  const { market } = records.access(record.consumer);
+  const present = new Set(runOf(record)?.leases.map(leaseKey));
+  // `settle` knows what a pending move leaves.
+  for (const { taskId, leases } of record.pending ? [] : await ordersOf(market, ordersIn(record))) {
+    const left = leases.filter((lease) => lease.state === "running" && !present.has(leaseKey(lease)));
+    if (left.length > 0)
+      await market.stopLeases(
+        taskId,
+        left.map(({ index }) => index),
+      );
+  }
+  return records.update(record.id, (now) =>
+    now.unsureUntil === stale.unsureUntil ? { ...now, unsureUntil: undefined } : now,
+  );
+}
+
+/** Throws if a controller is no longer paid: then a machine of its user may have taken its runs over. */
+export async function requirePaid({ market }: Signer, taskId: Hex, now: number): Promise<void> {
+  const [lease, head] = await Promise.all([market.lease(taskId, 0), market.head()]);
+  if ((lease?.endsAt ?? 0) <= Math.max(now, Number(head.timestamp)))
+    throw new DekuperError("WRONG_STATE", "The controller's own lease is over.", { retryable: true });
+}
+
+/** Comes last before each order of a managed run. Throws if another supervisor may hire for it, or has. */
+export async function requireSole(records: Records, record: RunRecord): Promise<void> {
+  const { isHere, lease } = record.controller ?? {};
+  const signer = records.access(record.consumer);
+  const [mined] = await Promise.all([
+    minedFor(signer, record),
+    isHere && lease && requirePaid(signer, lease.taskId, records.now()),
+  ]);
+  if (unknownTo(record, mined).length === 0) return;
+  await records.update(record.id, (now) => ({ ...now, unsureUntil: now.unsureUntil ?? records.now() }));
+  throw new DekuperError("WRONG_STATE", "The chain has an order that the record lacks.", { retryable: true });
+}

@@ -1,0 +1,145 @@
+/** What a controller does in its pod: it supervises its runs as any process does, and answers their user. */
+import { isDekuperError, tryParseJson } from "@dekuper/protocol";
+import type { Address, Hex } from "viem";
+import { poll, retry } from "../../base/polling.ts";
+import { isOver } from "../../chain/runs.ts";
+import type { Signer } from "../../transport/signer.ts";
+import type { Account } from "../account.ts";
+import type { SupervisorEvent } from "../events.ts";
+import type { RunRecord } from "../record.ts";
+import { recordText } from "../record-format.ts";
+import { Supervisor } from "../supervisor.ts";
+import type { Brief } from "./brief.ts";
+import { adoptOrders, requirePaid } from "./catch-up.ts";
+import { QUIET_SECONDS } from "./control.ts";
+import { areFinished } from "./money.ts";
+import { decodeReport, encodeReport, type Wishes, withReport, withWishes } from "./report.ts";
+
+const SAVE_MS = 1_000;
+const AGAIN_MS = 5_000;
+/** Time for the last lease to free its money, and for that to go back, in milliseconds. After that, the user's machine fetches it. */
+const SETTLE_MS = 90_000;
+
+/** What Node or a test supplies to a controller. */
+export interface ControllerPod {
+  /** Of its own lease. */
+  readonly taskId: Hex;
+  /** True if the command has run before in this lease. */
+  readonly isRestart: boolean;
+  /** The last report that was saved, or one that is up to half a minute older. */
+  readonly report: string | undefined;
+  save(report: string): Promise<void>;
+  /** Calls `answer` for each request of the user, until the signal fires. */
+  serve(answer: (request: string) => Promise<string>, signal: AbortSignal): Promise<void>;
+  /** Returns where a run's result goes. */
+  folderOf(id: Hex): string;
+  /** Moves the allowance's money to its parent. `isFinal`: closes it too. */
+  giveBack(holder: Signer, parent: Address, isFinal: boolean): Promise<unknown>;
+  onEvent(name: string, event: SupervisorEvent): void;
+}
+
+/** Supervises the runs of a brief until all are closed, and returns the money. `account` has the allowance's key. Throws the signal's reason. */
+export async function control(
+  account: Account,
+  brief: Brief,
+  pod: ControllerPod,
+  signal: AbortSignal,
+): Promise<void> {
+  const { clock } = account.host;
+  const patiently = <Value>(work: () => Promise<Value>, forMs?: number) =>
+    retry(work, { everyMs: AGAIN_MS, forMs, mayPass: isPassing, signal, clock });
+  const ids = await patiently(() => takeUp(account, brief, pod));
+  const load = () => Promise.all(ids.map((id) => account.load(id)));
+  let saved = { revisions: "", text: "" };
+  let saving: Promise<unknown> = Promise.resolve();
+  const report = (): Promise<string> => {
+    const next = saving.then(async () => {
+      const records = await load();
+      const revisions = records.map(({ revision }) => revision).join();
+      if (revisions === saved.revisions) return saved.text;
+      const text = encodeReport({ at: clock.now(), records });
+      await pod.save(text);
+      saved = { revisions, text };
+      return text;
+    });
+    saving = next.catch(() => undefined);
+    return next;
+  };
+  const over = new AbortController();
+  const until = AbortSignal.any([signal, over.signal]);
+  const answer = async (request: string): Promise<string> => {
+    const wishes = tryParseJson<Wishes>(request) ?? {};
+    for (const id of ids) await account.update(id, (record) => withWishes(record, wishes[id]));
+    return report();
+  };
+  const follow = async ({ id, name }: RunRecord): Promise<void> => {
+    const onEvent = async (event: SupervisorEvent) => pod.onEvent(name, event);
+    await new Supervisor(account, id, { onEvent }).follow(until);
+  };
+  let following: Promise<void>[] = [];
+  try {
+    await report();
+    await pod.serve(answer, until);
+    const keeping = poll(() => report().then(() => false), { everyMs: SAVE_MS, signal: until, clock });
+    following = (await load()).map(follow);
+    await Promise.race([keeping, Promise.all(following)]);
+    await report();
+    const holder = account.access();
+    const isSettled = async () => {
+      const orders = await holder.market.runs(holder.key.account.address).catch(() => undefined);
+      // A lost provider never ends its lease.
+      return orders?.every(
+        (order) => isOver(order) || order.leases.every(({ node }) => holder.links.isSilent(node)),
+      );
+    };
+    await poll(isSettled, { everyMs: SAVE_MS, forMs: SETTLE_MS, signal, clock });
+    const giveBack = async (): Promise<void> => {
+      await requirePaid(holder, pod.taskId, account.now());
+      await pod.giveBack(holder, brief.parent, areFinished(await load()));
+    };
+    await patiently(giveBack, SETTLE_MS).catch((error: Error) => {
+      signal.throwIfAborted();
+      const words = `The money stays for the user's next command. ${error.message}`;
+      pod.onEvent(brief.allowance, { kind: "message", words, isWarning: true });
+    });
+  } finally {
+    over.abort(new DOMException("The controller ends.", "AbortError"));
+    await Promise.allSettled(following);
+    await report();
+  }
+}
+
+const isPassing = (error: unknown): boolean => isDekuperError(error) && error.retryable;
+
+/** Writes the records of a brief, with all that the last report and the chain add to them. Returns their ids. */
+async function takeUp(account: Account, brief: Brief, pod: ControllerPod): Promise<Hex[]> {
+  const { store } = account.host;
+  const { taskId, isRestart } = pod;
+  await account.check();
+  const { orderedAt, leases } = await account.access().market.run(taskId);
+  const lease = { taskId, index: 0, node: leases[0]?.node as Address };
+  const { allowance, waitSeconds, records, earlier } = brief;
+  const controller = {
+    allowance,
+    runs: records.length,
+    lease,
+    waitsUntil: orderedAt + waitSeconds,
+    isHere: true,
+  };
+  const reported = pod.report === undefined ? [] : decodeReport(pod.report).records;
+  if (earlier !== undefined) await store.save(recordText.decode(earlier));
+  const ids: Hex[] = [];
+  for (const text of records) {
+    const given = { ...recordText.decode(text), controller };
+    const { id } = given;
+    const last = reported.find((record) => record.id === id);
+    // In the same pod, the records themselves are still there.
+    if ((await store.load(id)) === undefined)
+      await store.save({ ...(last ? withReport(given, last) : given), folder: pod.folderOf(id) });
+    const unsureUntil = isRestart ? account.now() + QUIET_SECONDS : undefined;
+    const record = await account.update(id, (now) => (now.isClosed ? now : { ...now, unsureUntil }));
+    if (isRestart && !record.isClosed) await adoptOrders(account, record);
+    ids.push(id);
+  }
+  return ids;
+}

@@ -1,0 +1,327 @@
+import { isDekuperError, KEPT_SECONDS } from "@dekuper/protocol";
+import type { Address, Hex } from "viem";
+import type { Allowance } from "../../account/allowance-reader.ts";
+import { within } from "../../base/clock.ts";
+import { ordersOf, type RunSummary } from "../../chain/runs.ts";
+import { canBeMined } from "../../lease/order/mining.ts";
+import { ENDS } from "../../model/ends.ts";
+import { runName } from "../../model/keys.ts";
+import type { LeaseAt } from "../../model/run.ts";
+import { addressOf } from "../../transport/signer.ts";
+import { ANSWER_MS, askStatus } from "../../transport/status.ts";
+import { harmless } from "../overview.ts";
+import { isOpen, labelOf, newRecord, type RunRecord, stopOf, vacanciesOf, type Wish } from "../record.ts";
+import { adoptOrders, ordersBetween } from "./catch-up.ts";
+import { hiringLockOf, isControlled, isManagedName, QUIET_SECONDS } from "./control.ts";
+import { isControllerLost } from "./lost.ts";
+import { ManagedAllowances, mayHaveRest, type Owner } from "./money.ts";
+import { askController, copiedReport, type Report, withReport } from "./report.ts";
+
+/** Least time between two questions to a controller, in milliseconds. */
+const LOOK_MS = 1_000;
+/** A stop waits this long for a controller that does not answer, and then does without it. In milliseconds. */
+const DEAF_MS = 20_000;
+/** Time for a stop to reach a controller, or to do without it. In milliseconds. */
+const STOP_MS = 60_000;
+
+/** One controller, or the wish for one: `lease` is missing until its order is signed. */
+interface Post {
+  readonly allowance: string;
+  readonly consumer: Address;
+  /** The key that has ordered the controller. */
+  readonly parent: Address;
+  readonly lease?: (LeaseAt & { readonly orderBefore?: number }) | undefined;
+}
+
+/** The controllers of an account's managed runs, as one of its machines sees them. It copies their records, and takes over from lost ones. */
+export class Controllers {
+  readonly allowances: ManagedAllowances;
+  readonly #owner: Owner;
+  /** By the controller's order, or else by its allowance. */
+  readonly #looks = new Map<string, { readonly done: Promise<void>; againAt: number }>();
+  readonly #deafSince = new Map<Hex, number>();
+
+  constructor(owner: Owner) {
+    this.#owner = owner;
+    this.allowances = new ManagedAllowances(owner);
+  }
+
+  /**
+   * Brings the records of managed runs up to date, for a list. `orders` and `records` are the account's own. Returns the allowances of
+   * these runs. It reads nothing if there are none.
+   */
+  async look(
+    orders: readonly RunSummary[],
+    records: readonly RunRecord[],
+    listing?: Promise<readonly Allowance[]>,
+  ): Promise<readonly Allowance[]> {
+    const owner = this.#owner;
+    const nameOf = ({ consumer, order }: RunSummary) => runName(owner.access(consumer).key, order);
+    const named = Map.groupBy(orders, nameOf);
+    const controllers = [...named].filter(([name]) => isManagedName(name));
+    if (controllers.length === 0 && !records.some(({ parent }) => parent !== undefined)) return [];
+    const allowances = await this.allowances.list(listing);
+    const known = new Set(records.map(({ controller }) => controller?.lease?.taskId));
+    const posts = records.filter(isControlled).map(postOf);
+    for (const { name, address } of allowances)
+      for (const { taskId, consumer, leases, endedAt = owner.now() } of named.get(name) ?? [])
+        if (!known.has(taskId) && owner.now() < endedAt + KEPT_SECONDS)
+          posts.push({ allowance: name, consumer: address, parent: consumer, lease: leases[0] });
+    await Promise.all(posts.map((post) => this.#look(post)));
+    const isDue = (one: Allowance) =>
+      mayHaveRest(one, owner.now()) && !named.get(one.name)?.some(({ state }) => state === "running");
+    // One at a time, because each may need coin of the account.
+    for (const one of allowances.filter(isDue)) await this.allowances.collect(one.address);
+    // A report may name an order that is newer than the list.
+    const withNewest = async (one: Allowance): Promise<Allowance> =>
+      posts.some(({ consumer }) => consumer === one.address)
+        ? { ...one, runs: await owner.access(one.address).market.runs(one.address) }
+        : one;
+    return Promise.all(allowances.map(withNewest));
+  }
+
+  /** Returns a record with the last word of its controller. Without an answer, it stays as it is. */
+  async refresh(record: RunRecord, isUrgent = false): Promise<RunRecord> {
+    if (!isControlled(record)) return record;
+    await this.#look(postOf(record), isUrgent);
+    return this.#owner.load(record.id);
+  }
+
+  /**
+   * Hands a recorded wish to the run's controller. Returns the record when the wish is settled or the run has no controller, and also
+   * after `until` (Unix time, milliseconds) unless the controller is working on it.
+   */
+  async forward(id: Hex, wishId: string, until: number, signal: AbortSignal): Promise<RunRecord> {
+    const { clock } = this.#owner.host;
+    for (const startedAt = clock.now(); ; await clock.sleep(LOOK_MS, signal)) {
+      const record = await this.refresh(await this.#owner.load(id), true);
+      const wish = record.wishes.find((one) => one.id === wishId);
+      if (!isControlled(record) || wish === undefined || !isOpen(wish)) return record;
+      const isHeard = record.controller?.lease && !this.#deafSince.has(record.controller.lease.taskId);
+      const isBusy = isHeard && !record.retries[`wish ${wishId}`];
+      const isAwaited =
+        wish.kind === "stop"
+          ? isBusy || clock.now() < startedAt + STOP_MS
+          : isBusy && !vacanciesOf(record).some(Boolean);
+      if (!isAwaited && clock.now() >= until) return record;
+    }
+  }
+
+  /** Callers share one question. A controller that takes long not to answer is asked less often, unless a wish waits. */
+  #look(post: Post, isUrgent = false): Promise<void> {
+    const { clock } = this.#owner.host;
+    const key = post.lease?.taskId ?? post.allowance;
+    const last = this.#looks.get(key);
+    if (last && (last.againAt === Infinity || (clock.now() < last.againAt && !isUrgent))) return last.done;
+    const startedAt = clock.now();
+    const done = this.#copy(post)
+      .catch((error: unknown) => {
+        if (!isDekuperError(error)) throw error;
+      })
+      .finally(() => {
+        look.againAt = clock.now() + Math.max(LOOK_MS / 2, 3 * (clock.now() - startedAt));
+      });
+    const look = { done, againAt: Infinity };
+    this.#looks.set(key, look);
+    return done;
+  }
+
+  async #copy(post: Post): Promise<void> {
+    const owner = this.#owner;
+    const { lease } = post;
+    const parent = owner.access(post.parent);
+    const { market, links } = parent;
+    if (await owner.host.locks.holderOf(hiringLockOf(post.allowance))) return;
+    if (lease === undefined) return this.#abandon(post);
+    const records = await this.#recordsOf(post);
+    const wishes = Object.fromEntries(records.map(({ id, wishes }) => [id, wishes]));
+    const copied = () => copiedReport(parent, lease, within(ANSWER_MS)).catch(unlessOurs);
+    const told = await askController(parent, lease, wishes, within(ANSWER_MS)).catch(unlessOurs);
+    if (told !== undefined) {
+      this.#deafSince.delete(lease.taskId);
+      const isStopping = records.some(({ wishes }) => wishes.some(isOpenStop));
+      const isNew = records.every(({ controller }) => controller?.witnesses === undefined);
+      const status = isNew ? await askStatus(links, lease).catch(unlessOurs) : undefined;
+      return this.#take(post, told, isStopping ? await copied() : told, status && (status.witnesses ?? []));
+    }
+    const { clock } = owner.host;
+    const since = this.#deafSince.get(lease.taskId) ?? clock.now();
+    this.#deafSince.set(lease.taskId, since);
+    const [order] = await ordersOf(market, [lease.taskId]);
+    if (order === undefined) return canBeMined(lease, owner.now()) ? undefined : this.#abandon(post);
+    const last = await copied();
+    const isKnown = ({ controller, wishes }: RunRecord) =>
+      (controller?.toldAt ?? 0) >= (last?.at ?? 0) && !wishes.some(isOpenStop);
+    if (last !== undefined && !(records.length > 0 && records.every(isKnown)))
+      await this.#take(post, last, last);
+    const open = (await this.#recordsOf(post)).filter(isControlled);
+    if (open.length === 0 && (records.length > 0 || last !== undefined)) return;
+    if (order.state === "running") {
+      const isWanted = clock.now() >= since + DEAF_MS && open.some(stopOf);
+      const { witnesses } = open[0]?.controller ?? {};
+      const isLost = isWanted || (await isControllerLost({ ...parent, clock }, order, witnesses));
+      // Until it answers again, the chain says where its runs are.
+      for (const record of isLost ? [] : open) await adoptOrders(owner, record);
+      if (!isLost) return;
+      await market.stopLeases(lease.taskId, [lease.index]);
+    }
+    // A lease that is stopped in its first minute lasts to the end of that, and so may its controller.
+    const goneAt = (await market.lease(lease.taskId, lease.index))?.endsAt ?? order.endedAt ?? owner.now();
+    await this.#inherit(post, order, goneAt);
+  }
+
+  async #recordsOf({ consumer, lease }: Post): Promise<RunRecord[]> {
+    const own = await this.#owner.recent((heads) => heads.filter((head) => head.consumer === consumer));
+    return own.filter(
+      ({ consumer: other, controller }) =>
+        other === consumer && controller !== undefined && controller.lease?.taskId === lease?.taskId,
+    );
+  }
+
+  /** `copied` is what a new pod would begin with. A stop counts only once that has it, or the pod could hire again. */
+  async #take(
+    post: Post,
+    told: Report,
+    copied: Report | undefined,
+    witnesses?: readonly Address[],
+  ): Promise<void> {
+    const owner = this.#owner;
+    const durable = new Set(copied?.records.flatMap(({ wishes }) => wishes.map(({ id }) => id)));
+    for (const reported of told.records) {
+      const stored = await this.#recordFor(post, reported, told.records.length);
+      if (stored.consumer !== post.consumer || stored.controller?.lease?.taskId !== post.lease?.taskId)
+        continue;
+      const next = await owner.update(stored.id, (record) => {
+        const { controller } = record;
+        if (!isControlled(record) || controller === undefined || told.at < (controller.toldAt ?? 0))
+          return record;
+        const held = record.wishes.filter((wish) => isOpenStop(wish) && !durable.has(wish.id));
+        const merged = withReport(record, reported);
+        const wishes = merged.wishes.map((wish) => held.find(({ id }) => id === wish.id) ?? wish);
+        const changed = { ...merged, wishes, isClosed: held.length > 0 ? undefined : merged.isClosed };
+        if (controller.toldAt !== undefined && witnesses === undefined && isSame(changed, record))
+          return record;
+        return {
+          ...changed,
+          controller: { ...controller, toldAt: told.at, ...(witnesses && { witnesses }) },
+        };
+      });
+      if (next.isClosed && !stored.isClosed) await this.#dropInputs(post, next);
+    }
+  }
+
+  /** Returns a run's record. A machine that has none gets one without the task. */
+  async #recordFor(post: Post, run: Pick<RunRecord, "id" | "name" | "createdAt" | "trial">, runs: number) {
+    const owner = this.#owner;
+    const { id, createdAt } = run;
+    const [name, trial] = [
+      harmless(run.name),
+      run.trial && { ...run.trial, sweep: harmless(`${run.trial.sweep}`) },
+    ];
+    const { allowance, consumer, parent, lease } = post;
+    const at = lease && { taskId: lease.taskId, index: lease.index, node: lease.node };
+    const managed = {
+      name,
+      trial,
+      parent,
+      controller: { allowance, runs, lease: at },
+      terms: { waits: true },
+    };
+    const stored = await owner.host.store.load(id);
+    if (stored === undefined) return owner.create(newRecord({ id, consumer, createdAt, ...managed }));
+    // This machine has seen the run's first order before it has heard of its controller.
+    const isPlain = stored.consumer === consumer && stored.foreign && !stored.controller && !stored.isClosed;
+    return isPlain ? owner.update(id, (record) => ({ ...record, ...managed })) : stored;
+  }
+
+  /** The controller's lease is over or stopped, so it sends no more orders. One may still be on its way. */
+  async #inherit(post: Post, controller: RunSummary, goneAt: number): Promise<void> {
+    const owner = this.#owner;
+    const { key, market } = owner.access(post.consumer);
+    const orders = ordersBetween(await market.runs(addressOf({ key })), controller.orderedAt, goneAt);
+    const known = (await this.#recordsOf(post)).map(({ name }) => labelOf(name));
+    const byName = Map.groupBy(orders, ({ order }) => runName(key, order));
+    for (const [name, [first]] of byName)
+      if (first !== undefined && !known.includes(name))
+        await this.#recordFor(
+          post,
+          { id: first.taskId, name, createdAt: first.orderedAt * 1000 },
+          byName.size,
+        );
+    const taken: RunRecord[] = [];
+    for (const { id } of (await this.#recordsOf(post)).filter(isControlled)) {
+      let isNews = false;
+      const inherited = await owner.update(id, (record) => {
+        isNews = isControlled(record);
+        return isNews ? withoutController(record, goneAt) : record;
+      });
+      const record = await adoptOrders(owner, inherited).catch(() => inherited); // its supervisor tries again
+      const isActive = controller.state === "running" || orders.some(({ state }) => state === "running");
+      if (isNews && record.end === undefined && (isActive || record.task)) taken.push(record);
+    }
+    if (taken.length > 0) owner.host.onTakeover?.(taken);
+  }
+
+  /** The process that has submitted the runs has died before it ordered their controller. */
+  async #abandon(post: Post): Promise<void> {
+    const owner = this.#owner;
+    const end = { kind: "cancelled", words: ENDS.cancelled.words ?? "", at: owner.now() } as const;
+    for (const { id } of (await this.#recordsOf(post)).filter(isControlled)) {
+      const closed = await owner.update(id, (record) => {
+        if (record.controller?.lease?.taskId !== post.lease?.taskId) return record;
+        const wishes = record.wishes.map((wish) => ({ settledAt: end.at, ...wish }));
+        return { ...record, end, wishes, isClosed: true };
+      });
+      if (closed.isClosed) await this.#dropInputs(post, closed);
+    }
+    await this.allowances.collect(post.consumer);
+  }
+
+  async #dropInputs(post: Post, { task }: RunRecord): Promise<void> {
+    const isNeeded = (await this.#recordsOf(post)).some(({ isClosed }) => !isClosed);
+    if (task?.inputs !== undefined && !isNeeded) await this.#owner.host.files.dropInputs(task.inputs);
+  }
+}
+
+/** Only the machine that has the task may hire. So on another one, the run becomes a foreign one. */
+function withoutController(record: RunRecord, goneAt: number): RunRecord {
+  const { controller, task, pending } = record;
+  const taken = {
+    ...record,
+    controller: controller && { ...controller, goneAt },
+    unsureUntil: goneAt + QUIET_SECONDS,
+    isPreparing: undefined,
+    diskProblem: undefined,
+  };
+  if (task !== undefined) return taken;
+  const run = pending === undefined ? record.run : pending.before;
+  const leases = run?.leases.map(({ taskId, index, node }) => ({ taskId, index, node })) ?? [];
+  const foreign = run ? { taskId: run.taskId, leases, later: run.orders.slice(1) } : record.foreign;
+  return { ...taken, run: undefined, pending: undefined, foreign };
+}
+
+function postOf({ controller, consumer, parent }: RunRecord): Post {
+  return {
+    allowance: controller?.allowance ?? "",
+    consumer,
+    parent: parent as Address,
+    lease: controller?.lease,
+  };
+}
+
+const isOpenStop = (wish: Wish): boolean => wish.kind === "stop" && isOpen(wish);
+
+const textOf = (record: RunRecord): string =>
+  JSON.stringify(
+    Object.entries(record)
+      .filter(([, value]) => value !== undefined)
+      .sort(),
+    (_, value) => (typeof value === "bigint" ? `${value}` : value),
+  );
+
+const isSame = (one: RunRecord, other: RunRecord): boolean => textOf(one) === textOf(other);
+
+/** No answer is an answer. Only a fault of this program is thrown. */
+function unlessOurs(error: unknown): undefined {
+  if (!isDekuperError(error) && !(error instanceof DOMException)) throw error;
+}

@@ -1,0 +1,135 @@
+/** Gives new runs an allowance, and hires their controller. */
+import { DekuperError } from "@dekuper/protocol";
+import { bytesToHex, type Hex } from "viem";
+import { startRun } from "../../lease/order/order.ts";
+import type { HiredLease, Run } from "../../model/run.ts";
+import { type PreparedTask, prepareTask, sealedWork } from "../../task/task.ts";
+import { addressOf } from "../../transport/signer.ts";
+import type { Account } from "../account.ts";
+import type { Release } from "../host.ts";
+import type { RunRecord } from "../record.ts";
+import { recordText } from "../record-format.ts";
+import type { Start } from "../starting-point.ts";
+import { storedError } from "../stored-error.ts";
+import { busyWith, type RunOptions } from "../submission.ts";
+import { controllerFile, filesOf } from "./brief.ts";
+import { hiringLockOf, newManagedName } from "./control.ts";
+import type { ControllerProposal } from "./proposal.ts";
+
+/** The runs of one submission on their way to a controller. */
+export interface Delegation {
+  /** Returns how a task starts with the allowance's key, and what its record needs. */
+  startOf(start: Start): Promise<Start & { readonly managed: Partial<RunRecord> }>;
+  /** Funds the allowance and hires the controller, for the records that exist now. After a failure, the money is back. */
+  hire(ids: readonly Hex[], task: PreparedTask): Promise<void>;
+  readonly release: Release;
+}
+
+/** Opens the allowance, without money yet. A resumed run keeps that of the earlier one, whose key has encrypted its work. */
+export async function delegate(
+  account: Account,
+  proposal: ControllerProposal,
+  { runs, resumes }: { readonly runs: number; readonly resumes: RunRecord | undefined },
+  options: RunOptions,
+): Promise<Delegation> {
+  const { allowances, controllers, host } = account;
+  if (allowances === undefined) throw new DekuperError("INTERNAL", "This host cannot act for allowances.");
+  const name = (resumes && controllers.allowances.at(resumes.consumer)?.name) ?? newManagedName();
+  const release = await host.locks.take(hiringLockOf(name), { signal: options.signal });
+  const open = async () => {
+    await busyWith(options, "making the run's allowance");
+    const { address } = await allowances.give(name, 0n);
+    await controllers.allowances.list();
+    return account.access(address);
+  };
+  const access = await open().catch((error: unknown) => Promise.reject(error).finally(release));
+  const parent = addressOf(account.signers[0]);
+  return {
+    release,
+    startOf: async ({ task, ...start }) => ({
+      ...start,
+      access,
+      // No later run has this key, so nodes need to keep nothing.
+      task: {
+        ...task,
+        ...(await sealedWork(access.key, task.spec, task.prepaid)),
+        project: task.project && { ...task.project, isCached: false },
+        choice: { ...task.choice, never: [...new Set([...(task.choice?.never ?? []), proposal.node])] },
+      },
+      managed: { parent, controller: { allowance: name, runs } },
+    }),
+    hire: async (ids, task) => {
+      try {
+        await busyWith(options, "funding the run's allowance");
+        await allowances.give(name, proposal.allowance);
+        await hire(account, { name, proposal, ids, task, resumes }, options);
+      } catch (thrown) {
+        const error = storedError(thrown);
+        const end = { kind: "not-ordered", words: error.message, error, at: account.now() } as const;
+        for (const id of ids) await account.update(id, (record) => ({ ...record, end, isClosed: true }));
+        await host.files.dropInputs(ids[0] as Hex);
+        release();
+        await controllers.allowances.collect(addressOf(access));
+        throw thrown;
+      }
+    },
+  };
+}
+
+interface Hiring {
+  readonly name: string;
+  readonly proposal: ControllerProposal;
+  readonly ids: readonly Hex[];
+  /** One of the trials. They share their inputs. */
+  readonly task: PreparedTask;
+  readonly resumes: RunRecord | undefined;
+}
+
+/** If it throws, the controller has never had its key. */
+async function hire(account: Account, hiring: Hiring, { onEvent, signal }: RunOptions): Promise<void> {
+  const { name, proposal, ids, task: own, resumes } = hiring;
+  const { waitSeconds, roomBytes, offer, node, ratePerHour } = proposal;
+  const access = account.access();
+  const { key, market } = access;
+  const { network } = market;
+  const records = await Promise.all(ids.map((id) => account.load(id)));
+  const textOf = (record: RunRecord) => recordText.encode({ ...record, origin: {}, folder: undefined });
+  const brief = {
+    ...{ allowance: name, parent: addressOf(access), waitSeconds, roomBytes },
+    key: bytesToHex(account.access(records[0]?.consumer).key.reveal()),
+    records: records.map(textOf),
+    earlier: resumes && textOf({ ...resumes, controller: undefined, isClosed: true }),
+  };
+  const prepared = await prepareTask({
+    ...{ network, key, token: await market.token(), sealer: account.host.files.sealer },
+    file: controllerFile(network, name, proposal),
+    inputs: filesOf(brief, own.inputs?.folder),
+  });
+  // Once the order may be on its way, nothing interrupts the hand-over.
+  const interrupted = new AbortController();
+  const interrupt = (): void => interrupted.abort(signal?.reason);
+  const save = async ({ leases }: Run): Promise<void> => {
+    signal?.removeEventListener("abort", interrupt);
+    const { taskId, index, orderBefore } = leases[0] as HiredLease;
+    const ordered = { lease: { taskId, index, node, orderBefore }, waitsUntil: account.now() + waitSeconds };
+    for (const id of ids)
+      await account.update(id, (now) => ({
+        ...now,
+        controller: now.controller && { ...now.controller, ...ordered },
+      }));
+  };
+  signal?.throwIfAborted();
+  signal?.addEventListener("abort", interrupt);
+  await busyWith({ onEvent }, `launching the controller on ${offer.provider}`);
+  await startRun({
+    ...access,
+    task: { ...prepared, rateCap: ratePerHour, choice: { only: [node] } },
+    offers: [offer],
+    store: { save, load: async () => undefined, all: async () => [] },
+    signal: interrupted.signal,
+    onProgress: (progress) => {
+      if (progress.step === "sending" || progress.step === "preparing")
+        void onEvent?.({ kind: "progress", progress });
+    },
+  }).finally(() => signal?.removeEventListener("abort", interrupt));
+}

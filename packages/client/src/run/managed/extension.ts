@@ -1,0 +1,36 @@
+import { costOf, HAND_OVER_SECONDS, MAX_RUN_SECONDS } from "@dekuper/protocol";
+import { extendRun } from "../../lease/order/extend.ts";
+import { payInto } from "../../transport/signer.ts";
+import type { Account } from "../account.ts";
+import type { RunOverview } from "../overview.ts";
+import { isControlled } from "./control.ts";
+import { spareSeconds } from "./proposal.ts";
+
+/** What a managed run needs beside its own time, if that is extended. */
+export interface Provision {
+  /** What its controller costs more at most, in token base units. */
+  readonly more: bigint;
+  /** Lengthens the controller's lease, and adds to the allowance what the budget has been raised by. */
+  provide(raise: bigint, signal: AbortSignal): Promise<void>;
+}
+
+export async function provisionFor(account: Account, run: RunOverview, seconds: number): Promise<Provision> {
+  const { record, consumer, timeLimitAt } = run;
+  const now = account.now();
+  const access = account.access(record?.parent);
+  const own = record && isControlled(record) ? record.controller?.lease : undefined;
+  const lease = own && (await access.market.lease(own.taskId, own.index));
+  const left = Math.max(0, (timeLimitAt ?? now) - now) + seconds;
+  // Nodes sell no time beyond 30 days from now.
+  const wanted =
+    now + Math.min(left + spareSeconds(left), MAX_RUN_SECONDS - 2 * HAND_OVER_SECONDS) + HAND_OVER_SECONDS;
+  const lacking = Math.max(0, wanted - (lease?.endsAt ?? wanted));
+  return {
+    more: costOf(lease?.ratePerHour ?? 0n, lacking),
+    provide: async (raise, signal) => {
+      if (own !== undefined && lacking > 0)
+        await extendRun({ ...access, run: { taskId: own.taskId, leases: [own] }, seconds: lacking, signal });
+      await payInto(account.signers[0].market, consumer, raise, 0n);
+    },
+  };
+}

@@ -1,0 +1,80 @@
+import { HAND_OVER_SECONDS, isDekuperError } from "@dekuper/protocol";
+import { poll } from "../../base/polling.ts";
+import { fetchRun } from "../../data/results/fetch.ts";
+import { OUTPUT, type ResultSink } from "../../data/sink.ts";
+import { isClockStopped } from "../../lease/order/stop.ts";
+import type { Account } from "../account.ts";
+import { type RunRecord, stopOf } from "../record.ts";
+import { PLACES } from "./brief.ts";
+import { isControlled } from "./control.ts";
+
+/** Waits for the end of a run's controller. Returns false at once if that still has a run to supervise. */
+export async function untilControllerEnds(
+  account: Account,
+  { controller }: RunRecord,
+  signal?: AbortSignal,
+): Promise<boolean> {
+  const { lease } = controller ?? {};
+  if (lease === undefined) return true;
+  const runs = (await account.recent()).filter((other) => other.controller?.lease?.taskId === lease.taskId);
+  if (runs.some((run) => isControlled(run) && run.end === undefined && !stopOf(run))) return false;
+  const hasEnded = () => isClockStopped(account.access().market, lease);
+  return (
+    (await poll(hasEnded, {
+      everyMs: 1_000,
+      forMs: HAND_OVER_SECONDS * 1_000,
+      signal,
+      clock: account.host.clock,
+    })) === true
+  );
+}
+
+/**
+ * Makes what a controller has held of a run at its end this machine's own copies: the result, and the checkpoint that no provider may have
+ * any more. Returns false if there is nothing new. They may be large, so call it only if the run's providers have failed.
+ */
+export async function inheritCopies(
+  account: Account,
+  record: RunRecord | undefined,
+  signal?: AbortSignal,
+): Promise<boolean> {
+  const { files, locks } = account.host;
+  const { lease, isHere, isInherited } = record?.controller ?? {};
+  if (record === undefined || lease === undefined || isHere || isInherited || !files.inherit) return false;
+  if (!(await untilControllerEnds(account, record, signal))) return false;
+  const access = account.access(record.parent);
+  const prefix = `${OUTPUT}${PLACES.held(record.id)}/`;
+  const isOwn = (path: string) => path.startsWith(prefix);
+  const run = { taskId: lease.taskId, leases: [lease] };
+  const fetch = async (sink: ResultSink): Promise<string> => {
+    const own: ResultSink = {
+      begin: (salt) => sink.begin(salt),
+      has: async (file) => !isOwn(file.path) || sink.has(file),
+      expect: (bytes) => sink.expect?.(bytes),
+      file: (file) => sink.file(file),
+      link: (path, ...rest) => (isOwn(path) ? sink.link(path, ...rest) : undefined),
+      makeFolder: (path, ...rest) => (isOwn(path) ? sink.makeFolder(path, ...rest) : undefined),
+      commit: () => sink.commit(),
+      abort: () => sink.abort(),
+    };
+    await fetchRun({ ...access, run, sink: own, isPreview: true, signal });
+    return prefix;
+  };
+  const release = await locks.take(`held ${record.id}`, { signal });
+  try {
+    const folder = await files.inherit(record, fetch);
+    await account.update(record.id, ({ controller, ...now }) => ({
+      ...now,
+      folder: now.folder ?? folder,
+      controller: controller && { ...controller, isInherited: true },
+    }));
+    return true;
+  } catch (error) {
+    signal?.throwIfAborted();
+    // The controller is lost too, or its node has deleted all.
+    if (isDekuperError(error) && error.code !== "DISK_FULL" && error.code !== "PATH_INVALID") return false;
+    throw error;
+  } finally {
+    release();
+  }
+}

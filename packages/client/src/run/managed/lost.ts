@@ -1,0 +1,44 @@
+import { MAX_WITNESSES } from "@dekuper/protocol";
+import type { Address } from "viem";
+import { type Clock, secondsOf } from "../../base/clock.ts";
+import { poll } from "../../base/polling.ts";
+import type { LeaseSummary, RunSummary } from "../../chain/runs.ts";
+import { Witnesses } from "../../lease/watch/witnesses.ts";
+import { isAnswer } from "../../transport/answers.ts";
+import type { Signer } from "../../transport/signer.ts";
+import { askStatus } from "../../transport/status.ts";
+
+/** A controller that lacks its key after this time never gets it, in seconds. */
+const KEY_SECONDS = 240;
+/** Witnesses agree on a node that has just died within this time, in milliseconds. */
+const VERDICT_MS = 35_000;
+const ASK_MS = 3_000;
+
+/**
+ * Tells whether a controller that is paid and does not answer will never do so. A silent node counts as lost only if other nodes
+ * miss it too, because a laptop is often the one that is cut off. `neighbours`: the witnesses that the node has named.
+ */
+export async function isControllerLost(
+  { market, links, clock }: Pick<Signer, "market" | "links"> & { readonly clock: Clock },
+  { leases, orderedAt }: RunSummary,
+  neighbours: readonly Address[] = [],
+): Promise<boolean> {
+  const lease = leases[0] as LeaseSummary;
+  const witnesses = new Witnesses(links, lease.node);
+  let asked = neighbours;
+  const look = async (): Promise<"lost" | "there" | undefined> => {
+    try {
+      const { phase } = await askStatus(links, lease, undefined, ASK_MS);
+      const isStuck = phase === "waiting" && secondsOf(clock) > orderedAt + KEY_SECONDS;
+      return phase === "over" || isStuck ? "lost" : "there";
+    } catch (error) {
+      if (isAnswer(error)) return error.code === "NOT_FOUND" ? "lost" : "there";
+    }
+    if (asked.length === 0)
+      asked = (await market.nodes())
+        .flatMap(({ address }) => (address === lease.node ? [] : address))
+        .slice(0, MAX_WITNESSES);
+    return (await witnesses.isGone(asked, [])) ? "lost" : undefined;
+  };
+  return (await poll(look, { everyMs: 1_000, forMs: VERDICT_MS, clock })) === "lost";
+}

@@ -1,0 +1,120 @@
+import { CLAIM_SECONDS, isDekuperError } from "@dekuper/protocol";
+import type { Address, Hex } from "viem";
+import type { Allowance } from "../../account/allowance-reader.ts";
+import type { Allowances } from "../../account/allowances.ts";
+import { moveBalance } from "../../account/move-balance.ts";
+import type { RunSummary } from "../../chain/runs.ts";
+import { runName } from "../../model/keys.ts";
+import { addressOf, type Signer } from "../../transport/signer.ts";
+import type { Host } from "../host.ts";
+import { type RunRecord, stopOf } from "../record.ts";
+import type { Choose } from "../record-heads.ts";
+import type { Records } from "./catch-up.ts";
+import { hiringLockOf, isManagedName } from "./control.ts";
+
+/** An unfinished run can go on only with its allowance's key, so that stays open for as long as copies do. In seconds. */
+const OPEN_SECONDS = 30 * 86_400;
+
+/** What managed runs need of the account. */
+export interface Owner extends Records {
+  readonly host: Host;
+  readonly signers: readonly [Signer, ...Signer[]];
+  readonly allowances: Allowances | undefined;
+  load(id: Hex): Promise<RunRecord>;
+  create(record: RunRecord): Promise<RunRecord>;
+  recent(choose?: Choose): Promise<RunRecord[]>;
+}
+
+/** Tells whether nothing can go on from these runs, so that their allowance can be closed. */
+export const areFinished = (records: readonly RunRecord[]): boolean =>
+  records.every(
+    ({ end, run, foreign, resumes }) => end?.kind === "succeeded" || !(run ?? foreign ?? resumes),
+  );
+
+const areOld = (orders: readonly RunSummary[], now: number): boolean =>
+  orders.length > 0 && orders.every(({ endedAt = now }) => now > endedAt + OPEN_SECONDS);
+
+/** Tells whether a provider has let its day to claim pass. */
+const isUnclaimed = (orders: readonly RunSummary[], now: number): boolean =>
+  orders.some(({ leases }) => leases.some(({ fundedUntil = now }) => now > fundedUntil + CLAIM_SECONDS));
+
+/** Tells without a request whether `collect` may have work. */
+export const mayHaveRest = ({ left, runs, isClosed }: Allowance, now: number): boolean =>
+  left > 0n || isUnclaimed(runs, now) || (!isClosed && areOld(runs, now));
+
+/** The allowances of an account's managed runs. Unlike others, they count as keys of the account itself. */
+export class ManagedAllowances {
+  readonly #owner: Owner;
+  readonly #found = new Map<Address, Allowance>();
+
+  constructor(owner: Owner) {
+    this.#owner = owner;
+  }
+
+  /** `listing`: all the account's allowances, if the caller reads them anyway. */
+  async list(listing?: Promise<readonly Allowance[]>): Promise<Allowance[]> {
+    const managed = ((await (listing ?? this.#owner.allowances?.list())) ?? []).filter(({ name }) =>
+      isManagedName(name),
+    );
+    for (const one of managed) this.#found.set(one.address, one);
+    return managed;
+  }
+
+  /** Returns an allowance as `list` or `find` has last seen it. */
+  at(address: Address): Allowance | undefined {
+    return this.#found.get(address);
+  }
+
+  /** Makes sure that `at` knows the allowance of a record. */
+  async find({ consumer, parent }: RunRecord): Promise<void> {
+    const isOwn = this.#owner.signers.some((signer) => addressOf(signer) === consumer);
+    if (parent !== undefined && !isOwn && !this.#found.has(consumer)) await this.list();
+  }
+
+  /** Takes back what an allowance has left, if nobody can need it any more. After a failure, the next list tries again. */
+  async collect(address: Address): Promise<void> {
+    const allowance = this.#found.get(address);
+    const { locks } = this.#owner.host;
+    if (allowance === undefined || (await locks.holderOf(hiringLockOf(allowance.name)))) return;
+    const release = await locks.take(`money of ${address}`);
+    try {
+      await this.#collect(allowance);
+    } catch (error) {
+      if (!isDekuperError(error)) throw error;
+    } finally {
+      release();
+    }
+  }
+
+  async #collect({ address, name, isClosed }: Allowance): Promise<void> {
+    const owner = this.#owner;
+    const [current] = owner.signers;
+    const { market } = owner.access(address);
+    const recent = await owner.recent((heads) => heads.filter(({ consumer }) => consumer === address));
+    const records = recent.filter(({ consumer }) => consumer === address);
+    const [orders, ...own] = await Promise.all([
+      market.runs(address),
+      ...owner.signers.map(async (signer) =>
+        (await signer.market.runs(addressOf(signer))).filter(
+          ({ order }) => runName(signer.key, order) === name,
+        ),
+      ),
+    ]);
+    const all = [...orders, ...own.flat()];
+    const isPaid = own.flat().some(({ state }) => state === "running");
+    if (isPaid || orders.some(({ state }) => state === "running")) return;
+    const isOld = areOld(all, owner.now());
+    // A machine without the task cannot tell whether the one that has it still looks for a provider.
+    const isDone = (record: RunRecord) =>
+      record.isClosed && (record.task || !record.controller?.goneAt || stopOf(record) || record.end?.outcome);
+    if (!isOld && !isClosed && (records.length === 0 || !records.every(isDone))) return;
+    const isWhole = own
+      .flat()
+      .every(({ taskId }) => records.some((one) => one.controller?.lease?.taskId === taskId));
+    const { free, tokens } = await market.funds(address);
+    const hasRest = free + tokens > 0n || isUnclaimed(orders, owner.now());
+    if (isClosed ? hasRest : isOld || (isWhole && areFinished(records)))
+      await owner.allowances?.close(address);
+    else if (hasRest) await moveBalance(market, addressOf(current));
+  }
+}

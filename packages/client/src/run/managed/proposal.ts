@@ -1,0 +1,244 @@
+/** What a managed run may be, which controller it gets, and what that adds to its price. */
+import {
+  costOf,
+  DekuperError,
+  formatAmount,
+  formatBytes,
+  formatSeconds,
+  MAX_RUN_SECONDS,
+  type Network,
+} from "@dekuper/protocol";
+import type { Address } from "viem";
+import { type FoundOffers, findOffers } from "../../lease/order/find.ts";
+import type { FoundOffer } from "../../model/offer.ts";
+import { withChoice } from "../../model/provider-choice.ts";
+import { type PreparedTask, prepareTask } from "../../task/task.ts";
+import type { Signer } from "../../transport/signer.ts";
+import { labelOf } from "../record.ts";
+import { type ControllerSize, controllerFile } from "./brief.ts";
+
+const [MIB, HOUR] = [2 ** 20, 3_600];
+/** For so long a managed run waits for its first provider, and for so long at least. In seconds. */
+const WAIT_SECONDS = 24 * HOUR;
+const LEAST_WAIT_SECONDS = 600;
+/** Of a controller's disk, this is for its records and its lists of files, and this at least for copies. */
+const OWN_MIB = 512;
+const LEAST_ROOM_MIB = 512;
+const MEMORY_MIB = 1_024;
+/** For each input file: the supervisor's list, and that of the pod's agent. */
+const FILE_BYTES = 2_560;
+
+/** The task that supervises a managed run. Amounts in token base units. */
+export interface ControllerProposal extends ControllerSize {
+  readonly node: Address;
+  readonly provider: string;
+  readonly ratePerHour: bigint;
+  /** What it costs if it runs for all its `seconds`. It ends with the run. */
+  readonly atMost: bigint;
+  /** The budgets of all trials. Its provider could take this. */
+  readonly allowance: bigint;
+  /** The most that the balance can fall: `allowance` and `atMost`. */
+  readonly total: bigint;
+  /** For how long the run waits for its first provider. */
+  readonly waitSeconds: number;
+  /** Its disk for the copies of checkpoints and files. A copy needs room beside the last one. */
+  readonly roomBytes: number;
+  /** For people. */
+  readonly warnings: readonly string[];
+  /** @internal */
+  readonly offer: FoundOffer;
+}
+
+/** Throws `USAGE` for a task that needs the user's machine while it runs, or that no allowance limits. */
+export function requireManageable({ spec, budget, copyTo, sources = [] }: PreparedTask): void {
+  const source = sources[0]?.from;
+  const refuse = (field: string, why: string, hint: string): never => {
+    throw new DekuperError("USAGE", `A managed run ${why}.`, { details: { field }, hint });
+  };
+  const own = "The controller gets none of your logins and keys.";
+  if (budget === undefined)
+    refuse(
+      "budget",
+      "needs a `budget`",
+      "Give --budget, or write it into the task file. The controller gets only that.",
+    );
+  if (spec.keep !== undefined)
+    refuse(
+      "keep",
+      "cannot `keep` its machine",
+      "It has a key of its own, so no next run could use that. Give --keep 0.",
+    );
+  if (spec.volumes !== undefined)
+    refuse("volumes", "cannot have `volumes`", "Only your own key opens them. Upload the files as `inputs`.");
+  if (spec.checkpoints !== undefined)
+    refuse(
+      "checkpoints",
+      "cannot put `checkpoints` into a bucket",
+      `${own} It holds the checkpoints itself.`,
+    );
+  if (copyTo !== undefined)
+    refuse("output.to", "cannot have `output.to`", `${own} Copy the result after \`dekuper fetch\`.`);
+  if (source !== undefined)
+    refuse(
+      "inputs",
+      `cannot read ${source.replace(/[?@].*/s, "")}`,
+      `${own} Download the files, and name their folder.`,
+    );
+}
+
+/** An order on the chain has only the beginning of a name, and by that a controller finds the orders of each trial. */
+export function requireDistinctLabels(names: readonly string[]): void {
+  if (new Set(names.map(labelOf)).size === names.length) return;
+  throw new DekuperError(
+    "USAGE",
+    "The trials of a managed sweep must differ in the first 32 characters of their names.",
+    {
+      details: { field: "name" },
+      hint: "Give the task a shorter `name`.",
+    },
+  );
+}
+
+/** Returns the nodes that may get the budget and the data. Throws `USAGE` if the user has trusted none. */
+export function trustedNodes(
+  network: Network,
+  task: PreparedTask,
+  named?: readonly Address[],
+): readonly Address[] {
+  const trusted = (named?.length ? named : undefined) ?? task.choice?.only ?? network.providers;
+  if (trusted !== undefined) return trusted;
+  throw new DekuperError(
+    "USAGE",
+    "A managed run needs a provider that you trust: the controller's provider could take the budget, and read the data.",
+    {
+      details: { field: "controller" },
+      hint: "Name its node with --controller ADDRESS. `dekuper plan --verbose` shows the addresses.",
+    },
+  );
+}
+
+/** Returns how long a controller is hired for, and for how much of that its runs may wait. Trials may have to run one after the other. */
+export function controllerTime(
+  leaseSeconds: number,
+  trials: number,
+): Pick<ControllerProposal, "seconds" | "waitSeconds"> {
+  const running = leaseSeconds + spareSeconds(leaseSeconds);
+  const seconds = Math.min(MAX_RUN_SECONDS, WAIT_SECONDS + (trials - 1) * leaseSeconds + running);
+  return { seconds, waitSeconds: Math.max(LEAST_WAIT_SECONDS, seconds - running) };
+}
+
+/** A controller outlasts a run by this much, for the work that replacements repeat. */
+export const spareSeconds = (seconds: number): number => Math.max(HOUR, Math.ceil(seconds / 4));
+
+/** What the proposal of a run has that its controller depends on. */
+interface Proposed extends FoundOffers {
+  readonly task: PreparedTask;
+  readonly token: Parameters<typeof formatAmount>[1];
+  readonly account: { readonly free: bigint };
+  readonly trials: number;
+  readonly problem?: DekuperError | undefined;
+}
+
+/**
+ * Proposes a run together with its controller. They never share a provider: one loss would end both, and a pod cannot reach its own node.
+ * `propose` asks the market for the run.
+ */
+export async function proposeManaged<Proposal extends Proposed>(
+  signer: Signer,
+  task: PreparedTask,
+  {
+    controller: named,
+    signal,
+  }: { readonly controller?: readonly Address[] | undefined; readonly signal?: AbortSignal | undefined },
+  propose: (task: PreparedTask) => Promise<Proposal>,
+): Promise<Proposal & { readonly controller?: ControllerProposal }> {
+  const { network } = signer.market;
+  requireManageable(task);
+  const only = trustedNodes(network, task, named);
+  await signer.market.requireRevision(2, "have managed runs");
+  const without = (nodes: readonly Address[]) => ({
+    ...task,
+    choice: withChoice(task.choice, { never: nodes }),
+  });
+  const first = await propose(only.length === 1 ? without(only) : task);
+  if (first.offers.length === 0) return first;
+  const { trials, token } = first;
+  const time = controllerTime(first.task.order.duration, trials);
+  // A node that the user has named for this need not lie in the run's region.
+  const choice = named?.length ? { only } : withChoice(task.choice, { only });
+  const { wantedMiB, ...found } = await findController(signer, first, time.seconds, { choice, signal });
+  const hired = first.offers.slice(0, first.hires).map(({ node }) => node);
+  const offer = found.offers.find(({ node }) => !hired.includes(node)) ?? found.offers[0];
+  if (offer === undefined) return { ...first, problem: noController(found) };
+  const apart = without([offer.node]);
+  const run = first.offers.some(({ node }) => node === offer.node)
+    ? await propose(apart)
+    : { ...first, task: { ...first.task, choice: apart.choice } };
+  const { node, provider, ratePerHour } = offer;
+  const atMost = costOf(ratePerHour, found.orderSeconds);
+  const allowance = (task.budget ?? 0n) * BigInt(trials);
+  const { roomMiB, memoryMiB, storageMiB } = found;
+  const warnings = [
+    roomMiB < wantedMiB &&
+      `The controller has room for checkpoints and files of about ${formatBytes(Math.floor((roomMiB * MIB) / trials / 2))}${trials > 1 ? " from each trial" : ""}. If they grow larger, a lost provider takes the work with it.`,
+    time.seconds < first.task.order.duration + HOUR &&
+      `The controller ends after ${formatSeconds(time.seconds)}, perhaps before the run. Your next command then takes the run over.`,
+  ].filter((words) => words !== false);
+  const controller = {
+    ...{ ...time, memoryMiB, storageMiB, roomBytes: roomMiB * MIB, node, provider, ratePerHour, offer },
+    ...{ atMost, allowance, total: allowance + atMost, warnings },
+  };
+  const { free } = run.account;
+  const isShort = run.offers.length > 0 && free < controller.total;
+  return { ...run, controller, problem: isShort ? tooPoor(controller.total, free, token) : run.problem };
+}
+
+/** Asks for room for two copies of all that the workers can save, and halves that until a provider has it. */
+async function findController(
+  signer: Signer,
+  { task: { spec, inputs }, trials, token }: Proposed,
+  seconds: number,
+  { choice, signal }: Pick<PreparedTask, "choice"> & { readonly signal: AbortSignal | undefined },
+) {
+  const { key, market } = signer;
+  const { network } = market;
+  const files = inputs?.folder.files ?? [];
+  const inputMiB = Math.ceil(files.reduce((sum, { size, room = size }) => sum + room + 2 * 4_096, 0) / MIB);
+  const memoryMiB = MEMORY_MIB + Math.floor((files.length * FILE_BYTES) / MIB);
+  const savedMiB = spec.workers * (spec.resources.storageMiB - Math.floor(spec.inputBytes / MIB));
+  const wantedMiB = Math.max(LEAST_ROOM_MIB, 2 * trials * savedMiB);
+  for (let roomMiB = wantedMiB; ; roomMiB = Math.max(LEAST_ROOM_MIB, Math.floor(roomMiB / 2))) {
+    const size = { seconds, memoryMiB, storageMiB: inputMiB + OWN_MIB + roomMiB };
+    const task = await prepareTask({
+      file: controllerFile(network, "controller", size),
+      network,
+      token,
+      key,
+    });
+    // The node needs room for the inputs on its own disk too.
+    const asked = { ...task, choice, spec: { ...task.spec, inputBytes: inputMiB * MIB } };
+    const found = await findOffers({ ...signer, task: asked, signal });
+    if (found.offers.length > 0 || roomMiB === LEAST_ROOM_MIB)
+      return { ...found, ...size, roomMiB, wantedMiB, orderSeconds: task.order.duration };
+  }
+}
+
+function noController({ declined }: FoundOffers): DekuperError {
+  const why = declined.slice(0, 4).map(({ provider, words }) => ` ${provider}: ${words}.`);
+  return new DekuperError("NO_NODE_FITS", `No provider that you trust takes the controller.${why.join("")}`, {
+    details: { field: "controller" },
+    hint: "Name another one with --controller. It needs one vCPU, and must let tasks reach all hosts.",
+  });
+}
+
+function tooPoor(needs: bigint, free: bigint, token: Proposed["token"]): DekuperError {
+  const money = (amount: bigint) => formatAmount(amount, token);
+  return new DekuperError(
+    "INSUFFICIENT_FUNDS",
+    `A managed run needs its budget and its controller's pay in advance, ${money(needs)}; your balance is ${money(free)}.`,
+    {
+      details: { needs, free },
+      hint: `\`dekuper account deposit ${money(needs - free).split(" ")[0]}\` adds what is missing. Or lower the budget.`,
+    },
+  );
+}

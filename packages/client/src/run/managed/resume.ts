@@ -1,0 +1,41 @@
+import { DekuperError } from "@dekuper/protocol";
+import { findSavedWork, type SavedWork } from "../../lease/resume/find-saved.ts";
+import type { Account } from "../account.ts";
+import type { RunOverview } from "../overview.ts";
+import { type RunOptions, shortIdOf } from "../submission.ts";
+import { untilControllerEnds } from "./held.ts";
+
+/** Throws if a run cannot go on from this work. Only the key that has encrypted it can, and a controller finds only what providers have. */
+export async function requireResumable(
+  account: Account,
+  from: RunOverview,
+  saved: SavedWork,
+  { managed, earlier, signal }: RunOptions,
+): Promise<void> {
+  const id = shortIdOf(from);
+  const allowance = account.controllers.allowances.at(from.consumer);
+  if (allowance?.isClosed)
+    throw new DekuperError(
+      "WRONG_STATE",
+      `Run ${id} was managed, and its allowance is closed, so nothing can resume with its key.`,
+      {
+        hint: `\`dekuper fetch ${id}\` and \`dekuper fetch ${id} --checkpoint\` bring its files. Upload them as inputs.`,
+      },
+    );
+  // A controller returns all that its allowance has, so nothing may be paid in before its end.
+  if (from.record?.controller && !from.isActive && !(await untilControllerEnds(account, from.record, signal)))
+    throw new DekuperError("WRONG_STATE", `Run ${id} has a controller that has not ended yet.`, {
+      hint: "Resume when all its trials have ended.",
+    });
+  if (!managed) return;
+  const hint = "Resume without --managed.";
+  if (allowance === undefined)
+    throw new DekuperError(
+      "USAGE",
+      `Your own key has encrypted the work of run ${id}, and no controller gets that key.`,
+      { hint },
+    );
+  const far = await findSavedWork({ ...account.access(from.consumer), run: saved.run, earlier, signal });
+  if (far === undefined || (far.checkpointAt ?? 0) < (saved.checkpointAt ?? 0))
+    throw new DekuperError("INPUT_MISSING", `Only this machine has the newest work of run ${id}.`, { hint });
+}

@@ -1,0 +1,154 @@
+/** A run's settings and origin, for each machine that has the key: see `runNoteSchema`. */
+import { isDekuperError, tryParseJson } from "@dekuper/protocol";
+import { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "@dekuper/protocol/internal";
+import { base64 } from "@scure/base";
+import { bytesToString, concat, sha256, stringToBytes, toHex } from "viem";
+import { fetchSpec } from "../data/results/fetch-spec.ts";
+import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
+import type { LeaseAt, Run } from "../model/run.ts";
+import { hasSecretName, isSecret } from "../task/env/is-secret.ts";
+import { commandWords, setupWords } from "../task/preview.ts";
+import type { Access, Account } from "./account.ts";
+import type { RunOverview } from "./overview.ts";
+import { ordersIn, type RunRecord, type Trial } from "./record.ts";
+import { isSecretOf, withTokensMasked } from "./secrets.ts";
+
+const MASK = "***";
+/** `--api-key VALUE` and `API_KEY=VALUE`, in a command. */
+const ARGUMENT = /(?<![\w-])(--[\w-]{1,64}[ =]|[\w.]{1,64}=)(["']?)([^\s"'$-][^\s"']{5,})/g;
+/** Values that are no secret, whatever their variable is for. */
+const HARMLESS = /^(.{0,5}|-?\d*\.\d+|-?[\d.]+e[-+]?\d{1,3})$/is;
+/** What a note has room for: characters of a script and of a value, and orders from each end of a run. */
+const ROOM = { script: 1_500, value: 200, orders: 24 } as const;
+
+const shortened = (text: string, most: number): string =>
+  text.length > most ? `${text.slice(0, most).toWellFormed()}…` : text;
+
+/** Describes a task without its secrets, which may be revealed or concealed. */
+function settingsOf(task: Pick<Run, "spec" | "secrets">): RunNote {
+  const { image, env, workers, resources, network } = task.spec;
+  const secrets = Object.keys(env).filter((name) => isSecretOf(task, name, env[name] ?? ""));
+  const values = secrets.map((name) => env[name] ?? "").filter(({ length }) => length > 5);
+  const withoutValues = (text: string): string =>
+    values.reduce((rest, value) => rest.replaceAll(value, MASK), text);
+  const masked = (text: string): string =>
+    withTokensMasked(withoutValues(text), MASK).replace(
+      ARGUMENT,
+      (whole, flag: string, quote: string, value: string) => {
+        const name = flag.replace(/^-+|[ =]$/g, "").replace(/[-.]/g, "_");
+        return hasSecretName(name) && isSecret(name, value) ? flag + quote + MASK : whole;
+      },
+    );
+  const setup = setupWords({ spec: task.spec, secrets });
+  return {
+    ...{ workers, resources, ...(network && { network: [...network] }) },
+    image: image.replace(/@.*/, ""),
+    command: masked(commandWords({ spec: task.spec, secrets })),
+    ...(setup !== undefined && { setup: masked(setup) }),
+    env: Object.entries(env).map(([name, value]) => [name, secrets.includes(name) ? null : masked(value)]),
+  };
+}
+
+function trialOf({ sweepId, sweep, values }: Trial, { secrets }: Pick<Run, "secrets">): RunNote["trial"] {
+  const shown = Object.entries(values).map(([name, value]) => {
+    const isHidden =
+      secrets?.includes(name.toUpperCase()) || secrets?.includes(name) || isSecret(name, value);
+    return [name, isHidden ? MASK : shortened(value, ROOM.value)];
+  });
+  return { sweepId, sweep, values: Object.fromEntries(shown) };
+}
+
+/** Makes the note of a run's present lease at a site. */
+async function noteOf(
+  { host }: Account,
+  { trial, resumes }: RunRecord,
+  run: Run,
+  site: number,
+): Promise<RunNote> {
+  const before = resumes && (await host.store.load(resumes).catch(() => undefined));
+  const parent = (before && (before.run?.leases[0]?.taskId ?? ordersIn(before).at(-1))) ?? resumes;
+  const former = (run.former ?? []).flatMap((lease) => (site === 0 && lease.site === 0 ? lease.taskId : []));
+  return {
+    ...settingsOf(run),
+    ...(trial && { trial: trialOf(trial, run) }),
+    ...(parent && { resumes: parent }),
+    ...(run.leases[site]?.taskId !== run.taskId && { first: run.taskId }),
+    ...(former.length > 0 && { former }),
+  };
+}
+
+const bytesOf = (note: RunNote): Uint8Array => stringToBytes(JSON.stringify(note));
+
+/** Cuts long texts, and then leaves out the longest variables. */
+function fitted(whole: RunNote): RunNote {
+  const isSmall = (note: RunNote): boolean => bytesOf(note).length <= MAX_NOTE_BYTES;
+  if (isSmall(whole)) return whole;
+  const { command, setup, env, former } = whole;
+  const short: RunNote = {
+    ...whole,
+    command: shortened(command, ROOM.script),
+    setup: setup && shortened(setup, ROOM.script),
+    former: former?.filter((_, at) => at < ROOM.orders || at >= former.length - ROOM.orders),
+  };
+  const bySize = env
+    .map(([name, value]): RunNote["env"][0] => [name, value && shortened(value, ROOM.value)])
+    .sort((one, other) => one.join().length - other.join().length);
+  for (let count = bySize.length; count > 0; count = Math.floor(0.9 * count)) {
+    const note = { ...short, env: bySize.slice(0, count), moreEnv: env.length - count || undefined };
+    if (isSmall(note)) return note;
+  }
+  const { image, workers, resources, resumes, first } = whole;
+  return { image, workers, resources, resumes, first, command: "…", env: [], moreEnv: env.length };
+}
+
+/** No node gets this key, and it opens the notes of one order only. */
+const noteKeyOf = (key: SpendingKey, { taskId }: LeaseAt) =>
+  taskKeyOf(key, sha256(concat([toHex("note"), taskId])));
+
+/** Returns the note that the node of a site gets with the task's key. */
+export async function sealNote(account: Account, record: RunRecord, run: Run, site: number): Promise<string> {
+  const key = noteKeyOf(account.access(record.consumer).key, run.leases[site] as LeaseAt);
+  const { bytes } = await key.seal(bytesOf(fitted(await noteOf(account, record, run, site))));
+  return base64.encode(bytes);
+}
+
+/**
+ * Returns a run's note: from this machine's record, from its provider, or else what its spec says. Undefined if none of them has it.
+ * Throws if the provider does not answer.
+ */
+export async function readNote(
+  account: Account,
+  { record, consumer, leases: [lease], order }: RunOverview,
+  signal?: AbortSignal,
+): Promise<RunNote | undefined> {
+  if (record?.run !== undefined) return noteOf(account, record, record.run, 0);
+  if (lease === undefined) return undefined;
+  const access = account.access(consumer);
+  const note = await fetchNote(access, lease, signal);
+  if (note !== undefined) return note;
+  const spec = await fetchSpec({ ...access, lease, order, signal });
+  if (spec === undefined) return undefined;
+  // A spec does not say which of its variables the user has called secret.
+  const secrets = Object.keys(spec.env).filter((name) => !HARMLESS.test(spec.env[name] ?? ""));
+  return { ...settingsOf({ spec, secrets }), ...(spec.after && { resumes: spec.after }) };
+}
+
+const ABSENT: readonly string[] = ["NOT_FOUND", "BLOB_CORRUPT", "VERSION_UNSUPPORTED"];
+
+async function fetchNote(
+  { links, key }: Access,
+  lease: LeaseAt,
+  signal?: AbortSignal,
+): Promise<RunNote | undefined> {
+  const { node, taskId, index } = lease;
+  try {
+    const { note } = await links.ask(node, "note", { taskId, index }, signal);
+    if (note === undefined) return undefined;
+    const text = bytesToString(await noteKeyOf(key, lease).open(base64.decode(note)));
+    // The holder of an allowance can seal anything.
+    return runNoteSchema.safeParse(tryParseJson(text)).data;
+  } catch (error) {
+    if (isDekuperError(error) && ABSENT.includes(error.code)) return undefined;
+    throw error;
+  }
+}

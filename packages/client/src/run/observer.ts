@@ -1,0 +1,206 @@
+import type { RunStatus } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import { RunWatch } from "../lease/watch/run-watch.ts";
+import type { RunEvent, Watching } from "../lease/watch/watch-options.ts";
+import { ENDS, kindOfReason } from "../model/ends.ts";
+import { type KnownRun, leaseKey } from "../model/run.ts";
+import type { Account } from "./account.ts";
+import type { SupervisorEvent } from "./events.ts";
+import { isControlled } from "./managed/control.ts";
+import { sealNote } from "./note.ts";
+import { type Phase, type RunRecord, runOf, stopOf } from "./record.ts";
+import { copiesOf } from "./saved-work.ts";
+import { vacate } from "./steps/relocate.ts";
+import { dropResumed } from "./superseded.ts";
+
+/** How soon a supervisor sees what another process has written into the record, in milliseconds. */
+export const LOOK_MS = 1_000;
+
+/** A supervisor's eyes: keeps a watch in step with a run's record, and passes its events on. Each byte of a log passes once. */
+export class Observer {
+  watch: RunWatch | undefined;
+  readonly #account: Account;
+  readonly #id: Hex;
+  readonly #onEvent: (event: SupervisorEvent) => Promise<void>;
+  /** By rank: where the log of the present lease has got to. */
+  readonly #logEnds = new Map<number, number>();
+  #phase: Phase | undefined;
+  #saved: RunRecord["saved"];
+  #hasDroppedResumed = false;
+  /** True if this program knew the run before its end, and has not seen that end at the providers. */
+  #owesLog: boolean;
+
+  /** `isNew`: this program has submitted the run. */
+  constructor(account: Account, id: Hex, onEvent: (event: SupervisorEvent) => Promise<void>, isNew = false) {
+    [this.#account, this.#id, this.#onEvent, this.#owesLog] = [account, id, onEvent, isNew];
+  }
+
+  async tellPhase({ phase }: RunRecord): Promise<void> {
+    if (phase === this.#phase) return;
+    this.#phase = phase;
+    await this.#onEvent({ kind: "phase", phase });
+  }
+
+  /** Watches for the run's supervisor: it copies what is saved, and gives up providers. */
+  async supervise(
+    record: RunRecord,
+    signal: AbortSignal,
+    onWatched: (event: RunEvent) => Promise<void>,
+  ): Promise<void> {
+    const account = this.#account;
+    const onStop: Watching["onStop"] = async (lease, why) => {
+      const kind = kindOfReason(why) ?? "stopped";
+      const now = await account.load(this.#id);
+      const own = now.run?.leases.filter((one) => leaseKey(one) === leaseKey(lease)) ?? [];
+      if (
+        now.run === undefined ||
+        ENDS[kind].next !== "replace" ||
+        stopOf(now) ||
+        now.vacancies[leaseKey(lease)]
+      )
+        return;
+      const update = (change: (record: RunRecord) => RunRecord) => account.update(this.#id, change);
+      await vacate({ account, access: account.access(now.consumer), update }, now.run, own, {
+        kind,
+        isNews: true,
+      });
+    };
+    while (this.#hasMissed(record) && !(await this.lookOn(record, signal))) await this.wait(LOOK_MS, signal);
+    [this.#saved, this.#owesLog] = [record.saved, false];
+    if (this.watch === undefined && record.diskProblem !== undefined) await this.#noteDisk(undefined);
+    await this.#sync(record, signal, { mayStop: record.run !== undefined, onStop }, true, async (event) => {
+      if (event.kind === "status") await this.#noteSaved(event.sites);
+      if (event.kind === "notice" && (event.notice === "disk-full" || event.notice === "copied"))
+        await this.#noteDisk(event.notice === "copied" ? undefined : event.words);
+      if (event.kind === "checkpoint") this.#hasDroppedResumed ||= await dropResumed(account, record);
+      await onWatched(event);
+    });
+  }
+
+  /** Watches beside the run's supervisor. Returns true when there is nothing more to see. */
+  async lookOn(record: RunRecord, signal: AbortSignal): Promise<boolean> {
+    await this.tellPhase(record);
+    this.#owesLog ||= record.end === undefined;
+    await this.#sync(record, signal, { mayStop: false }, this.#account.host.files.arePrivate === true);
+    const { watch } = this;
+    if (record.end === undefined || watch === undefined) return record.end !== undefined;
+    const isTakenOver = watch.sites.some(
+      ({ status }) => status !== undefined && status.round !== watch.run.round,
+    );
+    if (!isTakenOver && !watch.sites.every(({ end }) => end !== undefined)) return false;
+    this.#owesLog = false;
+    await this.#onEvent({ ...(await watch.conclude()), words: record.end.words });
+    await this.close();
+    return true;
+  }
+
+  /** Waits for news from the watch, or for this time. */
+  wait(ms: number, signal: AbortSignal): Promise<void> {
+    return this.watch?.changed(ms) ?? this.#account.host.clock.sleep(ms, signal);
+  }
+
+  async close(): Promise<void> {
+    const { watch } = this;
+    this.watch = undefined;
+    await watch?.close();
+  }
+
+  /** Tells whether the run has ended between two looks, and left a log. That of a kept machine may be the next run's by now. */
+  #hasMissed({ end, run }: RunRecord): boolean {
+    return this.#owesLog && end?.outcome !== undefined && run?.spec.keep === undefined;
+  }
+
+  async #sync(
+    record: RunRecord,
+    signal: AbortSignal,
+    rights: Pick<Watching, "mayStop" | "onStop">,
+    isCopying: boolean,
+    onWatched?: (event: RunEvent) => Promise<void>,
+  ): Promise<void> {
+    // The new lease of a pending order may never exist.
+    const run: KnownRun | undefined = record.pending === undefined ? runOf(record) : record.pending.before;
+    if (run === undefined) return;
+    if (this.watch !== undefined) return record.pending === undefined ? this.watch.update(run) : undefined;
+    if (record.end !== undefined && !this.#hasMissed(record)) return;
+    const account = this.#account;
+    const { files, clock } = account.host;
+    const placed = isCopying ? await placeResult(account, record) : record;
+    const { checkpoints, bucket } = isCopying ? copiesOf(account, placed) : {};
+    const canHire = record.run !== undefined;
+    this.watch = new RunWatch({
+      ...account.access(record.consumer),
+      ...rights,
+      run,
+      clock,
+      signal,
+      checkpoints,
+      bucket,
+      output: isCopying
+        ? await files.output(placed).catch((error: unknown) => this.#withoutOutput(error))
+        : undefined,
+      noteFor: (own, site) => sealNote(account, record, own, site),
+      canReplace: canHire,
+      canMove: canHire,
+      onEvent: async (event) => {
+        await onWatched?.(event);
+        if (event.kind === "replaced" && !event.isMoved && isControlled(record) && !rights.mayStop)
+          await this.#onEvent({ kind: "message", words: replacedWords(event), isWarning: false });
+        const news = this.#newsIn(event);
+        if (news !== undefined) await this.#onEvent(news);
+      },
+    });
+  }
+
+  /** A run whose folder cannot be used is supervised all the same. */
+  async #withoutOutput(error: unknown): Promise<undefined> {
+    const words = `The run's output cannot be copied to this machine: ${(error as Error).message}`;
+    await this.#onEvent({ kind: "notice", notice: "not-copied", words });
+  }
+
+  /** A new watch reads the logs from their beginning. */
+  #newsIn(event: RunEvent): RunEvent | undefined {
+    if (event.kind === "replaced") {
+      const each = event.run.leases[event.site]?.workers ?? 0;
+      for (let rank = event.site * each; rank < (event.site + 1) * each; rank++) this.#logEnds.delete(rank);
+    }
+    if (event.kind !== "log") return event;
+    const { rank, offset, bytes } = event;
+    const known = Math.max(0, (this.#logEnds.get(rank) ?? 0) - offset);
+    if (known >= bytes.length) return undefined;
+    this.#logEnds.set(rank, offset + bytes.length);
+    return { ...event, offset: offset + known, bytes: bytes.subarray(known) };
+  }
+
+  /** Nobody reads what a supervisor in the background prints. */
+  async #noteDisk(diskProblem: string | undefined): Promise<void> {
+    await this.#account.update(this.#id, (record) => ({ ...record, diskProblem })).catch(() => undefined);
+  }
+
+  async #noteSaved(sites: readonly (RunStatus | undefined)[]): Promise<void> {
+    const before = this.#saved;
+    const hasCheckpoint = before?.hasCheckpoint || sites.some((status) => status?.checkpoint !== undefined);
+    const hasFiles = before?.hasFiles || sites.some((status) => status?.output !== undefined);
+    if (hasCheckpoint === (before?.hasCheckpoint ?? false) && hasFiles === (before?.hasFiles ?? false))
+      return;
+    this.#saved = { hasCheckpoint, hasFiles };
+    await this.#account
+      .update(this.#id, (record) => ({ ...record, saved: this.#saved }))
+      .catch(() => undefined);
+  }
+}
+
+/** What the controller has said goes only into its own log. */
+function replacedWords({
+  run: { former = [], leases },
+  site,
+}: RunEvent & { readonly kind: "replaced" }): string {
+  return `${former.findLast((lease) => lease.site === site)?.provider} was lost. The controller has replaced it by ${leases[site]?.provider}.`;
+}
+
+/** Fixes the folder of a run's result, unless the user has. */
+export function placeResult(account: Account, record: RunRecord): Promise<RunRecord> | RunRecord {
+  const folder = record.folder ?? account.host.files.defaultFolder?.(record);
+  return folder === record.folder
+    ? record
+    : account.update(record.id, (now) => ({ ...now, folder: now.folder ?? folder }));
+}

@@ -1,0 +1,296 @@
+import { HAND_OVER_SECONDS, MIN_SECONDS, worth } from "@dekuper/protocol";
+import { type Address, type Hex, zeroHash } from "viem";
+import { joinedOrders, type NamedRun } from "../chain/list-runs.ts";
+import { costSoFarOf, mostCostOf, type RunState, type RunSummary } from "../chain/runs.ts";
+import { extensionOf, limitOf } from "../chain/time-limit.ts";
+import { canBeMined } from "../lease/order/mining.ts";
+import { ruleOf } from "../model/ends.ts";
+import { runName, type SpendingKey } from "../model/keys.ts";
+import type { Holder } from "./host.ts";
+import {
+  isOpen,
+  ordersIn,
+  type Phase,
+  type RunEnd,
+  type RunRecord,
+  runOf,
+  stopOf,
+  vacanciesOf,
+} from "./record.ts";
+
+/** The task that supervises a managed run, or did. Amounts in token base units. */
+export interface ControllerOverview {
+  readonly taskId: Hex;
+  readonly node: Address;
+  /** The name of the allowance that pays for the run. */
+  readonly allowance: string;
+  readonly ratePerHour: bigint;
+  /** This run's share of what it has cost so far. */
+  readonly cost: bigint;
+  /** True if it has ended before the run. */
+  readonly isGone: boolean;
+}
+
+/** One run over all its leases, as the chain and this machine's record show it. Amounts in token base units, times are Unix times. */
+export interface RunOverview extends Omit<NamedRun, "state"> {
+  /** Names this run alone: its `taskId`, and on a kept machine its number there, as in `0x12…34-2`. */
+  readonly id: string;
+  /** The chain's. Before the order it is `waiting`, and the run has no leases. */
+  readonly state: RunState | "waiting";
+  readonly phase: Phase;
+  /** True while it is paid, or may still hire. */
+  readonly isActive: boolean;
+  /** Its own start, which on a kept machine is later than `orderedAt`. */
+  readonly startedAt: number;
+  /** What it has cost so far. `paid` has only what providers have claimed, and on a kept machine that of all its runs. */
+  readonly cost: bigint;
+  /** The most that its present orders can cost. */
+  readonly atMost: bigint;
+  /** When its command reaches its time limit. Set while it runs. */
+  readonly timeLimitAt?: number | undefined;
+  /** What extensions have added, at all its providers. */
+  readonly extendedSeconds: number;
+  readonly end?: (RunEnd & { readonly isFailure: boolean; readonly label: string }) | undefined;
+  /** Until when its machine waits for the next run. */
+  readonly warmUntil?: number | undefined;
+  /** True if a later run has taken its machine. */
+  readonly isSuperseded: boolean;
+  /** The name of the sweep that it is a trial of. */
+  readonly sweep?: string | undefined;
+  readonly supervisor?: Holder | undefined;
+  /** Set for a managed run. Its `cost` and `paid` include the controller's, and its other amounts do not. */
+  readonly controller?: ControllerOverview | undefined;
+  /** The name of the account's allowance that has ordered it. */
+  readonly allowance?: string | undefined;
+  /** @internal False for a run that is being ordered in the foreground, or has failed there before its order. */
+  readonly isListed: boolean;
+  /** @internal Its orders, the oldest first. */
+  readonly tasks: readonly RunSummary[];
+  /** @internal */
+  readonly record?: RunRecord | undefined;
+}
+
+interface Known {
+  readonly key: SpendingKey;
+  /** The run's orders that were mined, the oldest first. */
+  readonly tasks: readonly RunSummary[];
+  readonly record?: RunRecord | undefined;
+  readonly supervisor?: Holder | undefined;
+  /** Records among which are the other runs of its machine. */
+  readonly others?: readonly RunRecord[];
+  /** The order of its controller. */
+  readonly controller?: RunSummary | undefined;
+}
+
+/** The orders of a key, the newest first. */
+export interface Ordered {
+  readonly key: SpendingKey;
+  readonly consumer: Address;
+  readonly allowance?: string | undefined;
+  readonly tasks: readonly RunSummary[];
+}
+
+/** Joins the orders of an account's keys with its records. Returns the newest run first. */
+export function overviewsOf(
+  ordered: readonly Ordered[],
+  records: readonly RunRecord[],
+  supervisors: ReadonlyMap<Hex, Holder | undefined>,
+  now: number,
+): RunOverview[] {
+  const byMachine = Map.groupBy(records, (record) => runOf(record)?.taskId);
+  const byConsumer = Map.groupBy(records, ({ consumer }) => consumer);
+  const wanted = new Set(records.map(({ controller }) => controller?.lease?.taskId));
+  const controllers = new Map(
+    ordered.flatMap(({ tasks }) =>
+      tasks.flatMap((task) => (wanted.has(task.taskId) ? [[task.taskId, task] as const] : [])),
+    ),
+  );
+  const runs = ordered.flatMap(({ key, consumer, allowance, tasks }) => {
+    const byId = new Map(tasks.map((task) => [task.taskId, task]));
+    const own = (byConsumer.get(consumer) ?? []).filter(({ id }) => !controllers.has(id));
+    const recorded = own.map((record) => {
+      const others = byMachine.get(runOf(record)?.taskId ?? "0x") ?? [];
+      const mined = ordersIn(record).flatMap((id) => byId.get(id) ?? []);
+      const [supervisor, controller] = [
+        supervisors.get(record.id),
+        controllers.get(record.controller?.lease?.taskId ?? "0x"),
+      ];
+      return overviewOf({ key, tasks: mined, record, supervisor, others, controller }, now);
+    });
+    const known = new Set(own.flatMap(ordersIn));
+    const rest = tasks
+      .filter(({ taskId }) => !known.has(taskId) && !controllers.has(taskId))
+      .map((task) => overviewOf({ key, tasks: [task] }, now));
+    // Orders of one second keep the chain's sequence.
+    const places = new Map(tasks.map(({ taskId }, at) => [taskId, at]));
+    const placeOf = ({ taskId }: RunOverview) => places.get(taskId) ?? -1;
+    const all = [...recorded, ...rest].sort((one, other) => placeOf(one) - placeOf(other));
+    return allowance === undefined
+      ? all
+      : all.map((run) => ({ ...run, allowance, name: harmless(run.name) }));
+  });
+  return runs.sort((one, other) => other.startedAt - one.startedAt);
+}
+
+/** The holder of an allowance can put any bytes into a label, and the parent prints the name and makes a folder of it. */
+export const harmless = (name: string): string => name.replaceAll(/[^a-z0-9-]/g, "_");
+
+export function overviewOf(known: Known, now: number): RunOverview {
+  const { key, tasks, record, supervisor, others = [] } = known;
+  const { run, round = 1, end, trial } = record ?? {};
+  const [first] = tasks;
+  const joined =
+    first === undefined
+      ? unordered(record as RunRecord)
+      : joinedOrders([first, ...tasks.slice(1)], record && runOf(record));
+  let next: RunRecord | undefined;
+  for (const other of others) {
+    const isLater = run && other.run?.taskId === run.taskId && (other.round ?? 1) > round;
+    if (isLater && (next === undefined || (other.round ?? 1) < (next.round ?? 1))) next = other;
+  }
+  const startedAt = run?.rerun?.at ?? joined.orderedAt;
+  const endedAt = next && (next.run?.rerun?.at ?? startedAt);
+  const chain = next ? { ...joined, state: "completed" as const, endedAt, paid: 0n } : joined;
+  const before = run?.rerun ? costUntil(tasks, startedAt) : 0n;
+  const total =
+    endedAt === undefined ? sum(tasks.map((task) => costSoFarOf(task, now))) : costUntil(tasks, endedAt);
+  const stoppedAt = record?.wishes.find((wish) => wish.kind === "stop" && !isOpen(wish))?.settledAt;
+  // A stopped run is paid for its first minute. After that, only the chain counts.
+  const isPaid = chain.state === "running" && !(stoppedAt !== undefined && now < stoppedAt + 2 * MIN_SECONDS);
+  // A stop is not done while an order is on its way.
+  const { pending } = record ?? {};
+  const isStopping =
+    record?.phase === "stopping" &&
+    stoppedAt === undefined &&
+    pending !== undefined &&
+    canBeMined(pending.lease, now) &&
+    !tasks.some(({ taskId }) => taskId === pending.lease.taskId);
+  const phase = next ? "ended" : isStopping ? "stopping" : phaseOf(known, chain.state, isPaid, now);
+  // A controller's RPC may know an order sooner than this machine's.
+  const isAhead = supervisor?.isController === true && phase === "running";
+  const { isFailure, label } = ruleOf(end?.kind ?? "");
+  const { controller, paid = 0n } = controllerOf(known, now) ?? {};
+  return {
+    ...chain,
+    paid: chain.paid + paid,
+    id:
+      record?.round === undefined && run?.spec.keep === undefined ? chain.taskId : `${chain.taskId}-${round}`,
+    name: record?.name ?? runName(key, joined.order),
+    phase,
+    isActive: isPaid || isStopping || isAhead || HIRING.includes(phase),
+    startedAt,
+    cost: (total > before ? total - before : 0n) + (controller?.cost ?? 0n),
+    atMost: sum(tasks.map(mostCostOf)),
+    timeLimitAt: isPaid && end === undefined ? timeLimitOf(known) : undefined,
+    extendedSeconds: extendedSecondsOf(known),
+    end: end && { ...end, isFailure, label },
+    warmUntil: phase === "warm" ? record?.warmUntil : undefined,
+    isSuperseded: next !== undefined,
+    sweep: trial?.sweep,
+    supervisor,
+    ...(controller && { controller }),
+    isListed: first !== undefined || record?.terms?.waits === true,
+    tasks,
+    record,
+  };
+}
+
+function controllerOf({ record, controller: order }: Known, now: number) {
+  const { allowance, runs, lease, goneAt } = record?.controller ?? {};
+  if (order === undefined || lease === undefined || allowance === undefined) return undefined;
+  const [cost, paid] = [costSoFarOf(order, now), order.paid].map((amount) => amount / BigInt(runs || 1)) as [
+    bigint,
+    bigint,
+  ];
+  const { taskId, node } = lease;
+  const controller = {
+    taskId,
+    node,
+    allowance,
+    ratePerHour: order.ratePerHour,
+    cost,
+    isGone: goneAt !== undefined,
+  };
+  return { controller, paid };
+}
+
+const HIRING: readonly Phase[] = ["waiting", "hiring", "moving", "replacing"];
+
+/** A record's phase holds while a supervisor tends it. Otherwise the chain may know better. */
+function phaseOf(
+  { record, tasks, supervisor }: Known,
+  state: RunOverview["state"],
+  isPaid: boolean,
+  now: number,
+): Phase {
+  if (record === undefined) return isPaid ? "running" : "ended";
+  const { phase, pending, terms, warmUntil = 0, end } = record;
+  const isStopped = stopOf(record) !== undefined;
+  const isOrdering = pending !== undefined && canBeMined(pending.lease, now);
+  if (phase === "warm") return isPaid && warmUntil > now ? phase : "ended";
+  if (phase === "ended") {
+    if (!isPaid || now < (end?.at ?? 0) + 2 * MIN_SECONDS) return phase;
+    return isStopped ? "stopping" : "running";
+  }
+  if (tasks.length === 0) return supervisor || isOrdering || (terms?.waits && !isStopped) ? phase : "ended";
+  if (isPaid) return phase === "hiring" && supervisor === undefined ? "running" : phase;
+  const isSearching =
+    pending !== undefined || vacanciesOf(record).some((one) => one !== undefined && one.until > now);
+  if (isSearching && !isStopped && end === undefined && pending?.kind !== "first") return phase;
+  if (supervisor === undefined) return "ended";
+  return isStopped || state === "completed" ? "delivering" : phase;
+}
+
+function unordered({
+  id,
+  consumer,
+  createdAt,
+  run,
+  end,
+}: RunRecord): Omit<NamedRun, "name" | "state"> & Pick<RunOverview, "state"> {
+  const order = run?.order ?? { specDigest: zeroHash, label: zeroHash, duration: 0, prepaid: 0 };
+  const times = { orderedAt: Math.floor(createdAt / 1000), ...(end && { endedAt: end.at }) };
+  const state = end === undefined ? "waiting" : "left";
+  return { taskId: id, consumer, order, leases: [], state, ratePerHour: 0n, paid: 0n, ...times };
+}
+
+function timeLimitOf({ record, tasks }: Known): number | undefined {
+  const limits = tasks.flatMap((order) =>
+    order.leases.flatMap(({ index, state }) => {
+      const own = record?.run?.leases.find((lease) => lease.taskId === order.taskId && lease.index === index);
+      if (state !== "running" || (record?.run !== undefined && own === undefined)) return [];
+      return limitOf(
+        record?.run ?? {},
+        own ?? { index, duration: order.order.duration - HAND_OVER_SECONDS },
+        order,
+      );
+    }),
+  );
+  return limits.length === 0 ? undefined : Math.min(...limits);
+}
+
+function extendedSecondsOf({ record, tasks }: Known): number {
+  const { run } = record ?? {};
+  const leases = run
+    ? [...(run.former ?? []).filter(({ site }) => site === 0), ...run.leases.slice(0, 1)]
+    : tasks.flatMap((order) => order.leases.slice(0, 1));
+  const since =
+    run?.rerun === undefined ? 0 : (leases?.findIndex(({ taskId }) => taskId === run.rerun?.taskId) ?? 0);
+  return (leases ?? []).slice(since).reduce((seconds, lease) => {
+    const order = tasks.find(({ taskId }) => taskId === lease.taskId);
+    return seconds + (order === undefined ? 0 : extensionOf(run ?? {}, lease, order));
+  }, 0);
+}
+
+/** Returns what the time up to a moment has cost. */
+export function costUntil(tasks: readonly RunSummary[], time: number): bigint {
+  return sum(
+    tasks.flatMap(({ orderedAt, leases }) =>
+      leases.map(({ ratePerHour, endedAt = time }) =>
+        worth(ratePerHour, orderedAt, Math.max(orderedAt, Math.min(time, endedAt))),
+      ),
+    ),
+  );
+}
+
+const sum = (amounts: readonly bigint[]): bigint => amounts.reduce((all, amount) => all + amount, 0n);

@@ -1,0 +1,222 @@
+/** What to do next for a run. It is a function of the record, of what the providers say, and of the time. */
+import { KEPT_SECONDS } from "@dekuper/protocol";
+import { backoff } from "../base/polling.ts";
+import { planSites, type SiteChange, type SiteFacts } from "../lease/watch/plan-sites.ts";
+import { type LeaseAt, leaseKey } from "../model/run.ts";
+import { isControlled } from "./managed/control.ts";
+import {
+  type ExtendWish,
+  isOpen,
+  type MoveWish,
+  type Retry,
+  type RunRecord,
+  runOf,
+  type StopWish,
+  stopOf,
+  vacanciesOf,
+  type Wish,
+} from "./record.ts";
+import type { StoredError } from "./stored-error.ts";
+
+/** Each step is safe to repeat, and leaves its effect in the record. */
+export type Step =
+  /** Sends the first order, or starts the run on a kept machine. */
+  | { readonly kind: "hire" }
+  /** Finds out what has become of the pending order, and stops the leases that the run has left. */
+  | { readonly kind: "settle" }
+  /** Adds the orders that a controller has sent since the record was saved. */
+  | { readonly kind: "catch-up" }
+  /** Records that a site needs another provider, and for how long the search lasts. */
+  | { readonly kind: "vacate"; readonly site: number }
+  | (SiteChange & { readonly wish?: MoveWish })
+  | {
+      readonly kind: "stop-sites";
+      readonly sites: readonly number[];
+      readonly reason: "lost" | "other-provider-ended";
+    }
+  | { readonly kind: "stop"; readonly wish: StopWish }
+  | { readonly kind: "extend"; readonly wish: ExtendWish }
+  /** Settles a wish without an effect: it has come true already, or is refused. */
+  | { readonly kind: "answer"; readonly wish: Wish; readonly refusal?: StoredError | undefined }
+  /** Records how the run has ended. */
+  | { readonly kind: "conclude" }
+  | { readonly kind: "deliver" }
+  /** Calls the webhook, and deletes secrets and inputs. */
+  | { readonly kind: "close" }
+  | { readonly kind: "wait" }
+  | { readonly kind: "done" };
+
+export interface Facts {
+  /** Undefined if this process does not watch the run. */
+  readonly sites?: readonly SiteFacts[] | undefined;
+  /** The wishes that other processes are fulfilling, by id. */
+  readonly taken: ReadonlySet<string>;
+  readonly canDeliver: boolean;
+}
+
+const WAIT: Step = { kind: "wait" };
+
+/** Decides a supervisor's next step. `now` is Unix time. */
+export function planRun(record: RunRecord, facts: Facts, now: number): Step {
+  if (isControlled(record)) return WAIT;
+  // A stop comes first, and the one that stops the clock at once before the others.
+  const rank = (wish: Wish) => (wish.kind !== "stop" ? 2 : wish.now ? 0 : 1);
+  const wishes = record.wishes.filter(isOpen).toSorted((one, other) => rank(one) - rank(other));
+  for (const wish of wishes) {
+    const step = facts.taken.has(wish.id) ? WAIT : planWish(record, wish, now);
+    if (step.kind !== "wait") return step;
+  }
+  const first = planDoubts(record, now);
+  if (first !== undefined) return first;
+  const isStopping = wishes.some(({ kind }) => kind === "stop");
+  if (record.isClosed) return isStopping ? WAIT : { kind: "done" };
+  if (record.end !== undefined) {
+    const { outcome, askUntil } = record.end;
+    const isOwed = facts.canDeliver && (outcome ?? askUntil) !== undefined && !record.isDelivered;
+    if (isOwed && !isGivenUp(record.retries.deliver)) return whenDue(record, { kind: "deliver" }, now);
+    return { kind: "close" };
+  }
+  if (runOf(record) === undefined)
+    return stopOf(record) || isGivenUp(record.retries.hire) || now > (record.controller?.waitsUntil ?? now)
+      ? { kind: "conclude" }
+      : whenDue(record, { kind: "hire" }, now);
+  // Nobody watches, so the result stays at the provider.
+  if (facts.sites === undefined) return stopOf(record) && !isStopping ? { kind: "conclude" } : WAIT;
+  return planWatched(record, facts.sites, now);
+}
+
+/** Decides the next step towards one wish. */
+export function planWish(record: RunRecord, wish: Wish, now: number): Step {
+  const answer = (refusal?: StoredError): Step => ({ kind: "answer", wish, refusal });
+  const refuse = (message: string) =>
+    answer({ code: "WRONG_STATE", message, hint: "", details: {}, retryable: false });
+  if (wish.kind === "stop") return whenDue(record, { kind: "stop", wish }, now);
+  const first = planDoubts(record, now);
+  if (first !== undefined) return first;
+  const lease = runOf(record)?.leases[wish.kind === "move" ? wish.site : 0];
+  if (wish.kind === "move" && lease !== undefined && leaseKey(lease) !== wish.from) return answer();
+  const retry = record.retries[`wish ${wish.id}`];
+  if (isGivenUp(retry)) return answer(retry?.error);
+  if (stopOf(record)) return refuse("The run was stopped.");
+  // A kept machine can be extended after its run.
+  if (record.end !== undefined && (wish.kind === "move" || record.warmUntil === undefined))
+    return refuse("The run has ended.");
+  if (lease === undefined) return refuse("The run has no provider yet.");
+  // The successor of a vacant site gets the extension, and ends the wish to move.
+  const vacancies = vacanciesOf(record);
+  if (wish.kind === "extend" ? vacancies.some(Boolean) : vacancies[wish.site]) return WAIT;
+  // An extension that may be on its way comes first. It would take the time of a later one for its own.
+  const sent = record.wishes.find((other) => other.kind === "extend" && isOpen(other) && other.ends);
+  if (sent !== undefined && sent.id !== wish.id) return planWish(record, sent, now);
+  if (wish.kind === "extend") return whenDue(record, { kind: "extend", wish }, now);
+  return whenDue(record, { kind: "drain", site: wish.site, wish }, now);
+}
+
+/** Nothing is ordered or concluded while the chain may have, or may still get, an order whose fate the record lacks. */
+function planDoubts(record: RunRecord, now: number): Step | undefined {
+  const { unsureUntil, isClosed, pending } = record;
+  if (unsureUntil !== undefined && !isClosed)
+    return now < unsureUntil ? WAIT : whenDue(record, { kind: "catch-up" }, now);
+  return pending && whenDue(record, { kind: "settle" }, now);
+}
+
+function planWatched(record: RunRecord, seen: readonly SiteFacts[], now: number): Step {
+  const vacancies = vacanciesOf(record);
+  const sites = seen.map((site, at) => (vacancies[at] ? asVacant(site) : site));
+  // A supervisor has decided to give these up, and may have died before it did.
+  const doomed = sites.flatMap(({ end, status, isStopping }, at) =>
+    vacancies[at] && end === undefined && !isStopping && status?.phase !== "over" && sites[at]?.wasAsked
+      ? at
+      : [],
+  );
+  if (doomed.length > 0) return { kind: "stop-sites", sites: doomed, reason: "lost" };
+  const extension = record.wishes.reduce(
+    (sum, wish) => sum + (wish.kind === "extend" && isOpen(wish) ? wish.seconds : 0),
+    0,
+  );
+  const may = (change: SiteChange) => {
+    const retry = record.retries[keyOf(record, change)];
+    const isLate = now > (vacancies[change.site]?.until ?? now) + extension;
+    if (record.run === undefined || stopOf(record) || isGivenUp(retry) || isLate) return "never";
+    return (retry?.againAt ?? 0) > now ? "later" : "now";
+  };
+  const step = planSites(runOf(record) as NonNullable<ReturnType<typeof runOf>>, sites, may, now);
+  if (step.kind === "over") return whenDue(record, { kind: "conclude" }, now);
+  if (step.kind === "stop-sites") return { ...step, reason: "other-provider-ended" };
+  if (step.kind === "wait" || step.kind === "drain" || vacancies[step.site]) return step;
+  return whenDue(record, { kind: "vacate", site: step.site }, now);
+}
+
+/** Only the record knows why a lease was stopped, if its node was not told or does not answer. */
+function asVacant(site: SiteFacts): SiteFacts {
+  const { end, status } = site;
+  const isUnexplained = end?.kind === "silent" || (status?.ended === undefined && UNTOLD.includes(end?.kind));
+  return isUnexplained ? { ...site, end: { kind: "lost", needsProvider: true } } : site;
+}
+
+const UNTOLD: readonly (string | undefined)[] = ["stopped", "abandoned"];
+
+const isGivenUp = (retry: Retry | undefined): boolean => retry !== undefined && retry.againAt === undefined;
+
+function whenDue(record: RunRecord, step: Step, now: number): Step {
+  return (record.retries[keyOf(record, step)]?.againAt ?? 0) > now ? WAIT : step;
+}
+
+/** Names what a step tries to reach, so that its failures add up. */
+export function keyOf(record: RunRecord, step: Step): string {
+  if ("wish" in step && step.wish !== undefined) return `wish ${step.wish.id}`;
+  if (!("site" in step)) return step.kind;
+  const kind = step.kind === "move" ? "replace" : step.kind;
+  return `${kind} ${leaseKey(runOf(record)?.leases[step.site] as LeaseAt)}`;
+}
+
+/** Seconds between two searches for a provider. */
+const searchWait = backoff(5, 60);
+/** Seconds between two tries of anything else. */
+const otherWait = backoff(2, 15);
+
+/** Decides whether a step that has failed is tried again, and when. */
+export function planRetry(
+  record: RunRecord,
+  key: string,
+  step: Step,
+  error: StoredError,
+  now: number,
+): Retry {
+  const tries = (record.retries[key]?.tries ?? 0) + 1;
+  const wait = "site" in step && !("wish" in step) ? searchWait : otherWait;
+  return { tries, error, ...(mayPass(record, step, error, now) && { againAt: now + wait(tries) }) };
+}
+
+function mayPass(
+  { terms, end }: RunRecord,
+  step: Step,
+  { code, retryable, details }: StoredError,
+  now: number,
+): boolean {
+  const isMarkets = code === "NO_NODE_FITS" || code === "TRANSACTION_REVERTED";
+  switch (step.kind) {
+    case "hire":
+      // `declined`: no provider could ever take it.
+      return (
+        (terms?.waits || now < (terms?.waitsUntil ?? 0)) &&
+        (retryable || (isMarkets && !("declined" in details)))
+      );
+    case "replace":
+    case "move":
+      return retryable || isMarkets || code === "INSUFFICIENT_FUNDS";
+    case "drain":
+      // After a pause, each further try would restart the commands.
+      if (details.wasPaused === true) return false;
+      return step.wish === undefined || (retryable && !isMarkets && code !== "INPUT_CHANGED");
+    case "extend":
+      return retryable;
+    case "deliver": {
+      const until = end?.askUntil ?? (end?.at ?? 0) + KEPT_SECONDS;
+      // A relay's allowance returns only over a day, and may never hold the result: the user must hear what to do.
+      return retryable && !/^(BLOB_NOT|BLOB_CORRUPT|BLOB_QUOTA|DISK)/.test(code) && now < until;
+    }
+    default:
+      return true;
+  }
+}

@@ -1,0 +1,59 @@
+import { closedTo, type TaskSpec } from "@dekuper/protocol";
+import { setOf } from "../../task/command/network-signs.ts";
+import { distributionOf } from "../../task/project/packages/import-names.ts";
+
+/** What a failed command has lacked, by its log. */
+export type Lack =
+  | { readonly kind: "gpu-memory" }
+  | { readonly kind: "gpu" }
+  | { readonly kind: "module"; readonly module: string; readonly package: string }
+  /** `host`: a host, a set, or `*` for packages and if the log names none. */
+  | { readonly kind: "host"; readonly host: string }
+  /** `words`: those of the error, any of which may be the path. */
+  | { readonly kind: "file"; readonly words: readonly string[] }
+  | { readonly kind: "setup" };
+
+const SETUP_FAILED = "setup failed, so the command did not start";
+const NO_CONNECTION =
+  /name resolution|not resolve host|Name or service not known|bad address|Network is unreachable|tunnel (connection )?failed|ProxyError|dns error|(?<!^dekuper: .*)is not in the task's network|couldn't connect to|tunnel error|\b403\b/i;
+const REFUSED = /^.{0,40}dekuper: network: ([\w.-]+) is not in the task's network/gm;
+const HOST = /(?:https?:\/\/|host='|resolve host: |bad address ')((?:[a-z0-9-]+\.)+[a-z]{2,})/g;
+const NO_FILE = /No such file|FileNotFoundError|does not exist|not found|can(no|')t (open|find)/i;
+/** Any other error ends the search: what came before it was survived. */
+const OTHER_ERROR =
+  /^(\S+ )?(\[\w+\]: )?(Name|Type|Key|Index|Attribute|Syntax|ZeroDivision|Assertion)Error\b/;
+const MOST_LINES = 200;
+const LINE_LENGTH = 1_000;
+
+/** Reads the end of a failed run's log. The last error decides. */
+export function lackOf(log: string, { network = [] }: Pick<TaskSpec, "network">): Lack | undefined {
+  const lines = log.split("\n").slice(-MOST_LINES);
+  const isClosed = (host: string): boolean => closedTo([host], network) !== undefined;
+  const setup = log.includes(SETUP_FAILED) ? ({ kind: "setup" } as const) : undefined;
+  for (const line of lines.toReversed().map((whole) => whole.slice(0, LINE_LENGTH))) {
+    if (/CUDA (error: )?out of memory/.test(line)) return { kind: "gpu-memory" };
+    if (/Torch not compiled with CUDA|Found no NVIDIA driver|No CUDA GPUs are/.test(line))
+      return { kind: "gpu" };
+    const [, module] = /No module named '?([A-Za-z]\w{0,40})(?![\w.])/.exec(line) ?? [];
+    if (module !== undefined)
+      return setup ?? { kind: "module", module, package: distributionOf(module) ?? module };
+    if (NO_CONNECTION.test(line) && !network.includes("*")) {
+      const refused = [...log.matchAll(REFUSED)].at(-1)?.[1];
+      // A task with a network is told of each refusal, so any other failure has another cause.
+      if (refused === undefined && (network.length > 0 || /\b403\b/.test(line))) continue;
+      const named = [line, log].map((text) => [...text.matchAll(HOST)].at(-1)?.[1]).find(Boolean);
+      const isPackage = /\bpip\b|\/simple\//.test(log) && refused === undefined;
+      const host = isPackage ? "*" : setOf(refused ?? named ?? "*");
+      if (isClosed(host)) return { kind: "host", host };
+    }
+    if (NO_FILE.test(line)) return setup ?? { kind: "file", words: wordsOf(line) };
+    if (OTHER_ERROR.test(line)) break;
+  }
+  return setup;
+}
+
+/** Quoted ones come first. */
+const wordsOf = (line: string): string[] => [
+  ...[...line.matchAll(/(?<!\w)['"`]([^'"`]+)['"`]/g)].map(([, word = ""]) => word),
+  ...line.split(/[\s:,'"`]+/).map((word) => word.replace(/\.$/, "")),
+];

@@ -1,0 +1,158 @@
+import { type AttemptTime, formatSeconds, MIN_SECONDS, type RunStatus } from "@dekuper/protocol";
+import type { RunSummary } from "../../chain/runs.ts";
+import { type LeaseProgress, leasesAt, type Run, type RunRef } from "../../model/run.ts";
+
+/** What paid time went to, with the words for it. */
+const USES = {
+  steps: "new steps",
+  starting: "starting",
+  restarts: "restarts",
+  repeated: "repeated steps",
+  moving: "moving",
+  stalled: "waiting between steps",
+  ending: "ending",
+  minimum: "left of the minimum minute",
+  silent: "no word from the provider",
+} as const;
+type Use = keyof typeof USES;
+
+/** How much of a run's paid time made new steps. */
+export interface Goodput {
+  /** From 0 to 1. */
+  readonly share: number;
+  /** The paid seconds of all providers, by their use. */
+  readonly seconds: Readonly<Record<Use, number>>;
+  /** False if the log names no rising steps. Then `steps` is all the time in which the command ran. */
+  readonly hasSteps: boolean;
+}
+
+/** A lease's paid time, in Unix seconds. */
+interface Tenure {
+  readonly from: number;
+  readonly to: number;
+  readonly isMoved: boolean;
+  readonly progress: LeaseProgress | undefined;
+}
+
+/** A running command counts as stalled once its log has named no new step for this long, in seconds. */
+const STALLED_SECONDS = 120;
+
+/**
+ * Splits a run's paid time by what its providers report, which nobody checks. `tasks`: the run's orders on the chain. `statuses`:
+ * by site. `now` is Unix time. Returns undefined if no provider has reported an attempt, if nothing is known of a present
+ * one, and for later runs on a kept machine.
+ */
+export function goodputOf(from: {
+  readonly run: RunRef & Pick<Run, "former" | "rerun">;
+  readonly tasks: readonly RunSummary[];
+  readonly statuses: readonly (RunStatus | undefined)[];
+  readonly now: number;
+}): Goodput | undefined {
+  const { run, tasks, statuses, now } = from;
+  const unplaced = new Map(
+    tasks.flatMap(({ orderedAt, leases }) =>
+      leases.map(
+        ({ taskId, index, endedAt = now }) =>
+          [`${taskId}/${index}`, { from: orderedAt, to: Math.max(orderedAt, endedAt) }] as const,
+      ),
+    ),
+  );
+  const sites = run.leases.map((current, site) =>
+    leasesAt(run, site).flatMap((lease): Tenure[] => {
+      const name = `${lease.taskId}/${lease.index}` as const;
+      const paid = unplaced.get(name);
+      unplaced.delete(name);
+      const attempts = lease === current ? statuses[site]?.attempts : undefined;
+      const isStarting = lease === current && statuses[site]?.attempt === 0;
+      const progress =
+        attempts || isStarting ? { attempts: attempts ?? [], at: Number.POSITIVE_INFINITY } : lease.progress;
+      return paid === undefined ? [] : [{ ...paid, isMoved: lease.isMoved === true, progress }];
+    }),
+  );
+  if (sites.some((tenures, site) => (statuses[site] ?? tenures.at(-1)?.progress) === undefined))
+    return undefined;
+  const attempts = sites.flat().flatMap(attemptsOf);
+  if (attempts.length === 0 || run.rerun || statuses.some((status) => status?.round !== undefined))
+    return undefined;
+  const seconds = Object.fromEntries(Object.keys(USES).map((use) => [use, 0])) as Record<Use, number>;
+  for (const tenures of sites) for (const [use, time] of usesOf(tenures)) seconds[use] += time;
+  for (const { from, to } of unplaced.values()) seconds.moving += to - from; // a move that was called off
+  const paid = Object.values(seconds).reduce((sum, time) => sum + time);
+  return {
+    share: paid === 0 ? 0 : seconds.steps / paid,
+    seconds,
+    hasSteps: attempts.some(({ steps }) => steps !== undefined),
+  };
+}
+
+const attemptsOf = ({ progress }: Tenure): readonly AttemptTime[] => progress?.attempts ?? [];
+
+/** Gives each paid second of one site exactly one use, whatever the providers' clocks say. */
+function* usesOf(tenures: readonly Tenure[]): Generator<readonly [Use, number]> {
+  const all = tenures.flatMap(attemptsOf);
+  const hasSteps = all.some(({ steps }) => steps !== undefined);
+  for (const [number, tenure] of tenures.entries()) {
+    let at = tenure.from;
+    const until = (time: number): number => {
+      const seconds = Math.max(0, Math.min(time, tenure.to) - at);
+      at += seconds;
+      return seconds;
+    };
+    const knownAt = tenure.progress?.at ?? 0;
+    let waiting: Use = number === 0 ? "starting" : tenures[number - 1]?.isMoved ? "moving" : "restarts";
+    const [oldest] = attemptsOf(tenure);
+    if (oldest !== undefined && oldest.attempt > 1) yield ["silent", until(oldest.from)];
+    for (const attempt of attemptsOf(tenure)) {
+      const { steps, to = Math.min(knownAt, tenure.to) } = attempt;
+      if (hasSteps && steps === undefined) continue;
+      const isOpen = attempt.to === undefined && knownAt >= tenure.to;
+      const { firstAt = attempt.from, lastAt = to, stalled: stalls = 0 } = steps ?? {};
+      yield [waiting, until(firstAt)];
+      const span = until(isOpen && to < lastAt + STALLED_SECONDS ? to : lastAt);
+      const stalled = Math.min(span, stalls);
+      const repeated = Math.round(
+        (span - stalled) * repeatedShare(attempt, all.slice(all.indexOf(attempt) + 1)),
+      );
+      yield* [
+        ["steps", span - stalled - repeated],
+        ["repeated", repeated],
+        ["stalled", stalled + (isOpen ? until(to) : 0)],
+      ];
+      waiting = attempt === all.at(-1) && tenure === tenures.at(-1) ? "ending" : "restarts";
+    }
+    // A lease that is paid for its first minute only has ended within it.
+    const commandsEnd = attemptsOf(tenure).at(-1)?.to;
+    if (waiting === "ending" && commandsEnd !== undefined && tenure.to === tenure.from + MIN_SECONDS)
+      yield* [
+        ["ending", until(commandsEnd)],
+        ["minimum", until(tenure.to)],
+      ];
+    if (tenure.isMoved) yield ["moving", until(tenure.to)];
+    yield* [
+      [waiting, until(knownAt)],
+      ["silent", until(tenure.to)],
+    ];
+  }
+}
+
+/** Returns the share of an attempt's steps that later ones made again. */
+function repeatedShare({ steps }: AttemptTime, later: readonly AttemptTime[]): number {
+  if (steps === undefined || steps.last <= steps.first) return 0;
+  const again = Math.min(...later.flatMap((attempt) => attempt.steps?.first ?? []));
+  return Math.min(1, Math.max(0, (steps.last - again) / (steps.last - steps.first)));
+}
+
+/** Says the share, and where the rest went, the largest first. */
+export function goodputWords({ share, seconds, hasSteps }: Goodput): {
+  readonly share: string;
+  readonly rest: readonly (readonly [use: string, time: string])[];
+} {
+  const percent = `${Math.floor(100 * share)} % of the paid time`;
+  const uses = (Object.keys(USES) as Use[]).filter((use) => use !== "steps" && seconds[use] >= 1);
+  return {
+    share: hasSteps ? `${percent} made new steps` : `${percent} ran the command; its log names no steps`,
+    rest: uses
+      .sort((one, other) => seconds[other] - seconds[one])
+      .map((use) => [USES[use], formatSeconds(Math.round(seconds[use]))]),
+  };
+}

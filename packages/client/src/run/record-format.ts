@@ -1,0 +1,65 @@
+import { damagedRecord, decodeRecord, encodeRecord, type RecordFormat } from "../model/record-format.ts";
+import { recordOf, runOf, type StoredRun } from "../model/stored-run.ts";
+import type { PendingOrder, RunRecord } from "./record.ts";
+
+export interface StoredRecord extends Omit<RunRecord, "run" | "pending"> {
+  readonly run?: StoredRun | undefined;
+  readonly pending?: (Omit<PendingOrder, "before"> & { readonly before?: StoredRun | undefined }) | undefined;
+}
+
+export const RECORD: RecordFormat<StoredRecord> = {
+  name: "run record",
+  version: 1,
+  fields: {
+    id: "string",
+    revision: "number",
+    phase: "string",
+    consumer: "string",
+    parent: "string?",
+    controller: "object?",
+    unsureUntil: "number?",
+    name: "string",
+    createdAt: "number",
+    origin: "object",
+    trial: "object?",
+    task: "object?",
+    secrets: "string?",
+    terms: "object?",
+    resumes: "string?",
+    reuses: "string?",
+    round: "number?",
+    run: "object?",
+    foreign: "object?",
+    pending: "object?",
+    isPreparing: "boolean?",
+    vacancies: "object",
+    wishes: "array",
+    retries: "object",
+    saved: "object?",
+    diskProblem: "string?",
+    folder: "string?",
+    end: "object?",
+    isDelivered: "boolean?",
+    warmUntil: "number?",
+    isClosed: "boolean?",
+  },
+};
+
+export function toStored({ run, pending, ...record }: RunRecord): StoredRecord {
+  const before = pending?.before && recordOf(pending.before);
+  return { ...record, run: run && recordOf(run), pending: pending && { ...pending, before } };
+}
+
+/** @throws `VERSION_UNSUPPORTED`, `STATE_DAMAGED` */
+export function fromStored({ run, pending, ...record }: StoredRecord, path?: string): RunRecord {
+  if (run !== undefined && !(Array.isArray(run.leases) && Array.isArray(run.orders)))
+    throw damagedRecord(RECORD, path, "run is not valid");
+  const before = pending?.before && runOf(pending.before, path);
+  return { ...record, run: run && runOf(run, path), pending: pending && { ...pending, before } };
+}
+
+/** A run's record as text, for a store that has no files. `decode` throws as `fromStored` does. */
+export const recordText = {
+  encode: (record: RunRecord): string => encodeRecord(RECORD, toStored(record)).text,
+  decode: (text: string): RunRecord => fromStored(decodeRecord(RECORD, text)),
+};

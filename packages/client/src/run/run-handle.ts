@@ -1,0 +1,355 @@
+import { DekuperError } from "@dekuper/protocol";
+import type { Address, Hex } from "viem";
+import { EventQueue } from "../base/event-queue.ts";
+import { poll } from "../base/polling.ts";
+import type { Delivered } from "../data/download.ts";
+import { fetchLastOutput } from "../data/results/fetch-last-output.ts";
+import type { ExtendedRun } from "../lease/order/extend.ts";
+import { type KnownRun, type LeaseAt, leaseKey, type Run } from "../model/run.ts";
+import type { PreparedTask } from "../task/task.ts";
+import type { Account } from "./account.ts";
+import type { SupervisorEvent } from "./events.ts";
+import { agreeToExtend, type ExtensionProposal } from "./extension.ts";
+import type { Delivery } from "./host.ts";
+import { isControlled } from "./managed/control.ts";
+import { inheritCopies } from "./managed/held.ts";
+import { placeResult } from "./observer.ts";
+import type { RunOverview } from "./overview.ts";
+import type { Proposal } from "./proposal.ts";
+import { foreignRecord, isOpen, type RunRecord, runOf, vacanciesOf, type Wish } from "./record.ts";
+import { heirsOf } from "./record-heads.ts";
+import { copiesOf, hasSavedWork } from "./saved-work.ts";
+import type { Questions, Submitted } from "./steps/context.ts";
+import { answered } from "./steps/requests.ts";
+import { busyWith, type RunOptions } from "./submission.ts";
+import { Supervisor, type SupervisorOptions } from "./supervisor.ts";
+
+/** How a run has ended, and what has arrived. */
+export interface RunResult {
+  readonly run: RunOverview;
+  readonly end: NonNullable<RunOverview["end"]>;
+  /** Missing if no provider has signed a result. */
+  readonly delivery?: Delivery | undefined;
+  /** True if the work is unfinished, and has left something to go on from. */
+  readonly canResume: boolean;
+}
+
+interface Wishing {
+  /**
+   * For how long to repeat the wish while provider or chain do not answer, in milliseconds. After that, the call throws an error
+   * with `details.isRecorded`, and the run's supervisor repeats the wish. Default: no limit.
+   */
+  readonly patienceMs?: number | undefined;
+}
+
+/** @internal How a handle came about. */
+export interface Admission {
+  /** False if the task has led to a run that was there. */
+  readonly isNew: boolean;
+  /** True for a trial whose result is in its folder already. */
+  readonly isDone?: boolean | undefined;
+  /** Missing if the run does other work than the task that was submitted. */
+  readonly task?: PreparedTask | undefined;
+  readonly proposal?: Proposal | undefined;
+  readonly submitted?: Submitted | undefined;
+  readonly copying?: Promise<void> | undefined;
+  readonly to?: string | undefined;
+}
+
+/** Returns a run's record. It makes one for a run of another machine. */
+export async function recordOf(account: Account, run: RunOverview): Promise<RunRecord> {
+  const { record = foreignRecord(run) } = run;
+  return record.foreign !== undefined && record.revision === 0 ? account.create(record) : record;
+}
+
+/** One run. Reading its events or awaiting its result makes this program its supervisor, unless it has one. */
+export class RunHandle {
+  /** Finds the run again, in `attach` and in the command. */
+  readonly id: Hex;
+  /** @internal */
+  readonly admission: Admission;
+  readonly #account: Account;
+  readonly #options: RunOptions;
+  readonly #supervisor: Supervisor;
+  readonly #released = new AbortController();
+  readonly #signal: AbortSignal;
+  readonly #readers = new Set<EventQueue<SupervisorEvent>>();
+  #following: Promise<RunRecord> | undefined;
+
+  /** @internal */
+  constructor(account: Account, id: Hex, options: RunOptions, admission: Admission = { isNew: false }) {
+    [this.#account, this.id, this.#options, this.admission] = [account, id, options, admission];
+    this.#signal = AbortSignal.any([this.#released.signal, ...(options.signal ? [options.signal] : [])]);
+    const { isNew, submitted } = admission;
+    this.#supervisor = this.#supervisorWith({ ...options, isNew, submitted });
+  }
+
+  /** @internal */
+  static async of(account: Account, run: RunOverview, options: RunOptions): Promise<RunHandle> {
+    return new RunHandle(account.of(run.consumer), (await recordOf(account, run)).id, options);
+  }
+
+  /** @internal */
+  claim(): Promise<boolean> {
+    return this.#supervisor.claim();
+  }
+
+  /** @internal Returns once the run has a provider, waits for one, or has a controller that answers. Throws why it was not ordered. */
+  async start(): Promise<void> {
+    const account = this.#account;
+    if (this.admission.proposal?.controller) return this.#untilControlled();
+    try {
+      const record = await this.#supervisor.advance(this.#signal);
+      if (record.end !== undefined && runOf(record) === undefined) throw this.#notOrdered(record);
+      await placeResult(account, record);
+    } catch (error) {
+      await this.admission.copying;
+      // Somebody who interrupts an upload does not want the run.
+      const { run, terms, isClosed } = await this.record();
+      if (run === undefined && !terms?.waits && !isClosed) await this.#stop({}, new AbortController().signal);
+      await this.release();
+      throw error;
+    }
+  }
+
+  /** @internal */
+  record(): Promise<RunRecord> {
+    return this.#account.load(this.id);
+  }
+
+  /** @internal */
+  async hasSavedWork(): Promise<boolean> {
+    return hasSavedWork(this.#account, await this.record());
+  }
+
+  /** Returns its phase, its time limit and its cost so far. */
+  async overview(): Promise<RunOverview> {
+    return this.#account.overview(await this.record());
+  }
+
+  /** Yields what happens from now on, and the logs from their beginning, until the run has ended and its result is delivered. */
+  async *events(): AsyncGenerator<SupervisorEvent, void, undefined> {
+    const queue = new EventQueue<SupervisorEvent>();
+    this.#readers.add(queue);
+    this.#follow().then(
+      () => queue.end(),
+      (error: unknown) => queue.end({ error }),
+    );
+    try {
+      yield* queue.read();
+    } finally {
+      queue.end();
+      this.#readers.delete(queue);
+    }
+  }
+
+  /** Waits for the end. A run that fails has a result too. Throws if it was never ordered, or its result cannot be delivered. */
+  async result(): Promise<RunResult> {
+    const { end, retries, isDelivered } = await this.#follow();
+    const record = await this.record();
+    if (runOf(record) === undefined) throw this.#notOrdered(record);
+    const failure = isDelivered ? undefined : retries.deliver?.error;
+    if (failure !== undefined && this.#supervisor.hasFailedWith(failure))
+      throw this.#supervisor.errorOf(failure);
+    const isOwed = end?.outcome !== undefined && !this.admission.isDone;
+    const delivery = this.#supervisor.delivery ?? (isOwed ? await this.fetch(this.admission.to) : undefined);
+    const run = await this.overview();
+    const canResume = end?.kind !== "succeeded" && (await this.hasSavedWork());
+    return { run, end: run.end as RunResult["end"], delivery, canResume };
+  }
+
+  /** Downloads the result and checks it, and copies it to the task's `output.to` unless that is done. Throws as `fetchRun` does. */
+  async fetch(to?: string): Promise<Delivery | undefined> {
+    const delivery = await this.#supervisor.fetch(to, this.#signal);
+    if ((await this.record()).isDelivered) await this.#close(this.#signal);
+    return delivery;
+  }
+
+  /** @internal Downloads the last copy of the output of a run that has no result. Returns it with its folder. */
+  async fetchLastOutput(
+    to?: string,
+  ): Promise<(Delivered & { readonly folder?: string | undefined }) | undefined> {
+    const account = this.#account;
+    const { files, locks } = account.host;
+    const fetchLast = async (record: RunRecord) => {
+      const folder = to ?? record.folder ?? files.defaultFolder?.(record);
+      const { output } = copiesOf(account, record);
+      const from = { ...account.access(record.consumer), output, signal: this.#signal };
+      const sink = await files.output(record, folder);
+      return {
+        record,
+        folder,
+        copy: await fetchLastOutput({ ...from, run: runOf(record) as KnownRun, sink }),
+      };
+    };
+    let last = await fetchLast(await this.record());
+    if (last.copy === undefined && (await this.inherit(to))) last = await fetchLast(await this.record());
+    const { record, folder, copy } = last;
+    if (copy !== undefined && !(await locks.supervisorOf(record)))
+      await account.update(this.id, (now) => ({ ...now, folder }));
+    return copy && { ...copy, folder };
+  }
+
+  /** @internal Fetches the copies that the run's controller has held: see `inheritCopies`. `to`: the place for the result, if it has none. */
+  async inherit(to?: string): Promise<boolean> {
+    const record = await this.record();
+    return inheritCopies(this.#account, { ...record, folder: record.folder ?? to }, this.#signal);
+  }
+
+  /** Ends the run, and returns when it costs nothing more. With `now`, the pay stops at once, and the last output is lost. */
+  stop(how: Wishing & { readonly now?: boolean | undefined; readonly reason?: string } = {}): Promise<void> {
+    return this.#stop(how, this.#signal);
+  }
+
+  /**
+   * Adds time at the same price. It holds through a move, and waits for a provider that is being replaced. `confirm` throws to
+   * call it off; by default, it must fit the run's budget. Returns undefined if another process has sent the transaction.
+   */
+  async extend(
+    seconds: number,
+    how: Wishing & { confirm?(proposal: ExtensionProposal): Promise<void> } = {},
+  ): Promise<ExtendedRun | undefined> {
+    const run = await this.overview();
+    const record = run.record as RunRecord;
+    await this.#account.access().market.requireRevision(2, "extend a run");
+    if (!run.isActive || run.leases.length === 0)
+      throw new DekuperError(
+        "WRONG_STATE",
+        run.isActive ? "The run has no provider yet." : "The run has ended.",
+        {
+          hint: run.isActive
+            ? "Stop it, and submit it with a longer `duration`."
+            : "`dekuper run --resume` continues from any work that it has saved.",
+        },
+      );
+    // Whoever asks again because there was no answer wants the time once.
+    const open = record.wishes.find(
+      (wish) => wish.kind === "extend" && isOpen(wish) && wish.seconds === seconds,
+    );
+    const wish = open ?? (await agreeToExtend(this.#account, run, seconds, { ...how, signal: this.#signal }));
+    const supervisor = this.#supervisorWith({});
+    await this.#fulfil(supervisor, wish, how, this.#signal);
+    return supervisor.extension;
+  }
+
+  /** Moves the run, or one `site` of it, to another provider: see `moveRun`. If the signal fires, the run stays where it is. */
+  async move(
+    how: Wishing &
+      Pick<Questions, "confirmProvider"> & { readonly site?: number; readonly to?: Address | undefined } = {},
+  ): Promise<Run> {
+    const account = this.#account;
+    const { site = 0, to, confirmProvider } = how;
+    const record = await this.#supervisor.adopt(this.#signal);
+    const { run, pending } = record;
+    if (run === undefined)
+      throw new DekuperError("NOT_FOUND", "This machine has not ordered the run, so it lacks its task.", {
+        hint: "Move it on the machine that started it. Or stop it, and resume with `dekuper run TASK --resume`.",
+      });
+    // A move that is on its way may be called off.
+    const from = leaseKey(((pending?.kind === "move" && pending.before) || run).leases[site] as LeaseAt);
+    const wish: Wish = {
+      id: crypto.randomUUID(),
+      kind: "move",
+      site,
+      from,
+      to,
+      needsConsent: confirmProvider !== undefined && !isControlled(record), // a controller asks nobody
+    };
+    try {
+      await this.#fulfil(this.#supervisorWith({ confirmProvider }), wish, how, this.#signal);
+    } catch (error) {
+      if (this.#signal.aborted && !isControlled(record))
+        await account.update(this.id, (now) => answered(now, wish, account.now()));
+      throw error;
+    }
+    return (await this.record()).run as Run;
+  }
+
+  /** Ends this program's work on the run, which goes on. Another supervisor can take it over then. */
+  async release(): Promise<void> {
+    this.#released.abort(new DOMException("The run was released.", "AbortError"));
+    await Promise.allSettled([this.#following, this.admission.copying]);
+    await this.#supervisor.release();
+  }
+
+  /** Then the user may close the laptop. */
+  async #untilControlled(): Promise<void> {
+    const account = this.#account;
+    await busyWith(this.#options, "waiting for the controller to start");
+    const isStarted = async (): Promise<boolean> => {
+      const record = await account.current(this.id);
+      return !isControlled(record) || record.controller?.toldAt !== undefined;
+    };
+    await poll(isStarted, { everyMs: 500, signal: this.#signal, clock: account.host.clock });
+  }
+
+  #follow(): Promise<RunRecord> {
+    this.#following ??= this.#supervisor.follow(this.#signal, this.admission.copying);
+    return this.#following;
+  }
+
+  async #stop(
+    { now = false, reason = "requested", ...how }: NonNullable<Parameters<RunHandle["stop"]>[0]>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const account = this.#account;
+    const record = await this.record();
+    const others = record.run?.spec.keep === undefined ? [] : await account.recent(heirsOf(this.id));
+    if (others.some(({ reuses, run }) => reuses === this.id && run !== undefined)) return; // its machine has gone on
+    const why = { reason, by: this.#options.by ?? "program" };
+    await this.#fulfil(
+      this.#supervisorWith({}),
+      { id: crypto.randomUUID(), kind: "stop", why, now },
+      how,
+      signal,
+    );
+    const { end } = await this.record();
+    if (end === undefined || end.kind === "cancelled" || end.kind === "not-ordered")
+      await this.#close(signal);
+  }
+
+  /** Closes the record of a run that is over, unless a supervisor is there to do that. */
+  async #close(signal: AbortSignal): Promise<void> {
+    const supervisor = this.#following === undefined ? this.#supervisor : this.#supervisorWith({});
+    if (await supervisor.claim()) await supervisor.advance(signal).finally(() => supervisor.release());
+  }
+
+  async #fulfil(
+    supervisor: Supervisor,
+    wish: Wish,
+    { patienceMs = Number.POSITIVE_INFINITY }: Wishing,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { settledAt, refusal } = await supervisor.fulfil(wish, patienceMs, signal);
+    if (refusal !== undefined) throw supervisor.errorOf(refusal);
+    if (settledAt !== undefined) return;
+    const record = await this.record();
+    const { retries, controller } = record;
+    const {
+      code = "TIMED_OUT",
+      message = controller && !vacanciesOf(record).some(Boolean)
+        ? "The run's controller has not answered."
+        : "The run is waiting for another provider.",
+    } = (retries[`wish ${wish.id}`] ?? retries.settle)?.error ?? {};
+    throw new DekuperError(code, message, {
+      details: { isRecorded: true },
+      hint: `The request to ${wish.kind} the run is recorded. Its supervisor repeats it until it is confirmed.`,
+    });
+  }
+
+  #supervisorWith(options: Omit<SupervisorOptions, "onEvent">): Supervisor {
+    const onEvent = async (event: SupervisorEvent): Promise<void> => {
+      await Promise.all([
+        this.#options.onEvent?.(event),
+        ...[...this.#readers].map((queue) => queue.push(event)),
+      ]);
+    };
+    return new Supervisor(this.#account, this.id, { ...options, onEvent });
+  }
+
+  #notOrdered({ end }: RunRecord): unknown {
+    return end?.error
+      ? this.#supervisor.errorOf(end.error)
+      : new DekuperError("WRONG_STATE", end?.words ?? "", { hint: "Nothing was paid." });
+  }
+}

@@ -1,0 +1,112 @@
+import type { Hex } from "viem";
+import { findSavedWork, type SavedWork, type SavedWorkOptions } from "../lease/resume/find-saved.ts";
+import type { KnownRun } from "../model/run.ts";
+import type { Account } from "./account.ts";
+import { inheritCopies } from "./managed/held.ts";
+import type { RunOverview } from "./overview.ts";
+import type { Origin, RunRecord } from "./record.ts";
+
+type Wanted = Pick<SavedWorkOptions, "earlier" | "signal">;
+
+/** Number of runs whose providers `--resume` asks. */
+export const MOST_RUNS = 20;
+
+/** Returns this machine's copies of what a run has saved, and its bucket. */
+export function copiesOf(
+  { host: { files } }: Account,
+  record: RunRecord | undefined,
+): Pick<SavedWorkOptions, "checkpoints" | "output" | "bucket"> {
+  if (record === undefined) return {};
+  const address = record.run?.spec.checkpoints;
+  return {
+    checkpoints: record.run && files.checkpoints(record),
+    output: { copy: () => files.outputCopy(record) },
+    bucket: address === undefined ? undefined : files.bucket?.(address),
+  };
+}
+
+/** Finds what one run has saved. */
+export async function savedBy(
+  account: Account,
+  { record, ...run }: Pick<RunOverview, "taskId" | "leases" | "consumer" | "record">,
+  { earlier, signal }: Wanted,
+): Promise<SavedWork | undefined> {
+  const { links, key } = account.access(run.consumer);
+  const known: KnownRun = record?.run ?? { taskId: run.taskId, leases: run.leases };
+  const find = (own: RunRecord | undefined) =>
+    findSavedWork({ links, key, run: known, ...copiesOf(account, own), earlier, signal });
+  let saved = await find(record);
+  if (
+    record?.controller &&
+    (saved?.silent?.length ?? 1) > 0 &&
+    (await inheritCopies(account, record, signal))
+  )
+    saved = await find(await account.load(record.id));
+  return saved && { ...saved, reached: saved.reached ?? (earlier ? undefined : record?.end?.reached) };
+}
+
+/** `savedBy` for the id in a record's `resumes`. */
+export async function savedById(account: Account, id: Hex, wanted: Wanted): Promise<SavedWork | undefined> {
+  const record = await account.host.store.load(id);
+  const run = record?.run ?? (await account.access().market.run(id));
+  return savedBy(account, { ...run, leases: run.leases as RunOverview["leases"], record }, wanted);
+}
+
+/** Tells whether a run belongs to the project of a task. Release 0.1.0 stored only where its user was. */
+export function isOfProject({ origin }: Pick<RunRecord, "origin">, own: Origin): boolean {
+  if (origin.project !== undefined || origin.startedIn === undefined) return origin.project === own.project;
+  return origin.startedIn === own.project || origin.startedIn === own.startedIn;
+}
+
+/** Returns the runs of a name that this machine has ordered for a project, the newest first. */
+export const runsCalled = (runs: readonly RunOverview[], name: string, origin: Origin): RunOverview[] =>
+  runs.filter(
+    ({ record, tasks }) =>
+      tasks.length > 0 && record?.run && record.name === name && isOfProject(record, origin),
+  );
+
+export interface FoundWork {
+  readonly from: RunOverview;
+  readonly saved: SavedWork;
+  /** A newer run that has saved files, but no checkpoint. */
+  readonly passed?: RunOverview | undefined;
+}
+
+/**
+ * Finds the newest saved work among runs, which come the newest first. A run that wrote files but no checkpoint has not got
+ * far, if the same script has written a checkpoint before. Then that checkpoint counts.
+ */
+export async function newestWork(
+  account: Account,
+  runs: readonly RunOverview[],
+  signal?: AbortSignal,
+): Promise<FoundWork | undefined> {
+  let files: FoundWork | undefined;
+  for (const from of runs.slice(0, MOST_RUNS)) {
+    if (files !== undefined && !isSameScript(from, files.from)) continue;
+    const saved = await savedBy(account, from, { signal });
+    if (saved?.checkpoints.flat().some(Boolean)) return { from, saved, passed: files?.from };
+    if (saved?.outputs.some((tree) => tree !== undefined && tree.index.files.length > 0))
+      files ??= { from, saved };
+    if (files?.from === from && from.end?.kind === "succeeded") break;
+  }
+  return files;
+}
+
+function isSameScript({ record: one }: RunOverview, { record: other }: RunOverview): boolean {
+  const scriptOf = (record?: RunRecord) =>
+    JSON.stringify([record?.run?.spec.command, record?.run?.inputs?.content]);
+  return scriptOf(one) === scriptOf(other);
+}
+
+/** Tells whether a run has anything to go on from, without asking its providers. */
+export async function hasSavedWork(account: Account, record: RunRecord): Promise<boolean> {
+  const { run, saved } = record;
+  if (run === undefined) return false;
+  if (saved?.hasCheckpoint || saved?.hasFiles) return true;
+  if ((run.spec.after ?? run.spec.checkpoints) !== undefined) return true;
+  if (run.leases.some(({ checkpoint, output }) => checkpoint ?? output)) return true;
+  const { checkpoints, output } = copiesOf(account, record);
+  for (const site of run.leases.keys()) if ((await checkpoints?.(site).newest()) !== undefined) return true;
+  return Boolean((await output?.copy?.())?.files.length);
+}

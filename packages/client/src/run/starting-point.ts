@@ -1,0 +1,183 @@
+/** What a new run can start from: a machine that its project keeps, or the saved work of an earlier run. */
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { poll } from "../base/polling.ts";
+import { whyNotKept } from "../lease/order/rerun.ts";
+import { type ResumeFacts, resumeTask } from "../lease/resume/resume-task.ts";
+import { noEarlierSave } from "../lease/resume/snapshot-picks.ts";
+import { withChoice } from "../model/provider-choice.ts";
+import type { HiredLease, Run } from "../model/run.ts";
+import type { PreparedTask } from "../task/task.ts";
+import { addressOf } from "../transport/signer.ts";
+import { askStatus } from "../transport/status.ts";
+import type { Access, Account } from "./account.ts";
+import { findIn } from "./find-run.ts";
+import { requireResumable } from "./managed/resume.ts";
+import type { RunOverview } from "./overview.ts";
+import { type Proposal, proposeRerun } from "./proposal.ts";
+import type { RunRecord } from "./record.ts";
+import { type FoundWork, hasSavedWork, isOfProject, newestWork, runsCalled, savedBy } from "./saved-work.ts";
+import { revealLike } from "./secrets.ts";
+import { busyWith, type RunOptions, type Submission, say, shortIdOf } from "./submission.ts";
+
+const LOOK_MS = 100;
+
+/** A task, read for the key that will order it. */
+export interface Start {
+  readonly access: Access;
+  readonly task: PreparedTask;
+  readonly resume?: ResumeFacts | undefined;
+  readonly resumes?: RunOverview | undefined;
+}
+
+/** Waits until a run's supervisor has delivered its result, and has left its folders. */
+export async function untilClosed(
+  account: Account,
+  { record }: RunOverview,
+  signal?: AbortSignal,
+): Promise<void> {
+  const { locks, clock } = account.host;
+  const isClosed = async () =>
+    !record || (await account.load(record.id)).isClosed || !(await locks.supervisorOf(record));
+  await poll(isClosed, { everyMs: LOOK_MS, signal, clock });
+}
+
+/** Proposes a machine that the task's project keeps. Returns undefined if none can take it, and tells the user why. */
+export async function onWarmMachine(
+  account: Account,
+  runs: readonly RunOverview[],
+  { submission, task: read }: { readonly submission: Submission; readonly task: PreparedTask },
+  options: RunOptions,
+): Promise<(Start & { readonly proposal: Proposal }) | undefined> {
+  for (const listed of runs) {
+    const { record: stale, isActive, consumer } = listed;
+    if (options.managed) break;
+    if (!isActive || stale?.run?.spec.keep === undefined) continue;
+    const { root } = submission.origin;
+    if (!isOfProject(stale, submission.origin) && (root === undefined || stale.origin.root !== root))
+      continue;
+    const run = await onceWarm(account, listed, options.signal);
+    if (run === undefined) continue;
+    const access = account.access(consumer);
+    const task = consumer === addressOf(account.signers[0]) ? read : await submission.load(access, undefined);
+    const problem = whyNotKept(revealLike(run.record?.run as Run, task, access.key), task);
+    if (problem !== undefined) {
+      const fate =
+        run.name === task.spec.name
+          ? ""
+          : ` You keep paying for that one, until \`dekuper stop ${run.taskId.slice(0, 10)}\`.`;
+      await say(options, `The kept machine does not fit: the task differs in its ${problem}.${fate}`, true);
+      continue;
+    }
+    try {
+      const proposal = await proposeRerun(account, access, task, run);
+      return { access, task: proposal.task, proposal };
+    } catch (error) {
+      if (!isMachineGone(error)) throw error;
+    }
+  }
+  return undefined;
+}
+
+export const isMachineGone = (error: unknown): boolean =>
+  isDekuperError(error, "NOT_FOUND") || (isDekuperError(error) && error.details.reason === "not-kept");
+
+/** Returns a run whose machine waits for the next one. It waits for a supervisor that is about to fetch the result. */
+async function onceWarm(
+  account: Account,
+  run: RunOverview,
+  signal?: AbortSignal,
+): Promise<RunOverview | undefined> {
+  if (run.phase === "warm") return run.record?.isDelivered ? run : undefined;
+  if (run.supervisor === undefined) return undefined;
+  const { id, run: ordered } = run.record as RunRecord;
+  const status = await askStatus(
+    account.access(run.consumer).links,
+    ordered?.leases[0] as HiredLease,
+    signal,
+  ).catch(() => undefined);
+  if (status?.phase !== "ending" && status?.keepsUntil === undefined) return undefined;
+  await untilClosed(account, run, signal);
+  const now = await account.overview(await account.load(id));
+  return now.phase === "warm" && now.record?.isDelivered ? now : undefined;
+}
+
+/** Reads a task that goes on from saved work, or from the beginning if there is none. It writes and orders nothing. */
+export async function onSavedWork(
+  account: Account,
+  runs: readonly RunOverview[],
+  { submission, task: read }: { readonly submission: Submission; readonly task: PreparedTask },
+  options: RunOptions,
+): Promise<Start> {
+  const { resume: named, signal } = options;
+  await busyWith(options, "looking for saved files");
+  const earlier = runsCalled(runs, typeof named === "string" ? named : read.spec.name, submission.origin);
+  const one =
+    typeof named === "string" && earlier.length === 0 ? findIn(runs, named) : options.earlier && earlier[0];
+  if (options.earlier && !one) throw noEarlierSave();
+  const found = one ? await workOfOne(account, one, options) : await newestWork(account, earlier, signal);
+  if (found === undefined) {
+    const [last] = earlier;
+    const why = last === undefined ? "This project has no earlier run of this name." : nothingSaved(last);
+    if (typeof named === "string")
+      throw new DekuperError("INPUT_MISSING", why, {
+        hint: "Without --resume, the task starts from the beginning.",
+      });
+    const resume = { from: null, checkpointFiles: 0, files: 0, bytes: 0, changedInputs: [], notes: [why] };
+    return {
+      access: account.access(),
+      task: { ...read, choice: withChoice(last?.record?.run?.choice, read.choice) },
+      resume,
+    };
+  }
+  const { from, saved, passed } = found;
+  await requireResumable(account, from, saved, options);
+  // Only the key that has encrypted the work can go on with it.
+  const access = account.access(from.consumer);
+  // The same task can follow an order only once, and a move or a replacement is such a task.
+  const [last = from] = runs.filter(
+    ({ record, tasks }) => tasks.length > 0 && record?.run?.spec.salt === saved.salt,
+  );
+  const fresh = await submission.load(access, saved.salt);
+  const after = last.tasks.at(-1)?.taskId;
+  const { task, facts } = await resumeTask({ ...access, task: fresh, saved, after, signal });
+  const skipped = earlier.slice(0, Math.max(0, earlier.indexOf(from))).find((run) => run !== passed);
+  const { step } = saved.reached ?? {};
+  const notes = [
+    options.earlier
+      ? `This is its save from before a restart${step === undefined ? "" : `, when its log had reached step ${step}`}.`
+      : undefined,
+    passed &&
+      `Run ${shortIdOf(passed)} is newer, but has no checkpoint. --resume ${shortIdOf(passed)} takes its files.`,
+    skipped && `Run ${shortIdOf(skipped)} is newer, but ${NOTHING}.`,
+    access.fund && from.record?.parent === undefined
+      ? "Your former key has encrypted this work, so it orders the run. Your current key pays."
+      : undefined,
+  ].filter((note) => note !== undefined);
+  return { access, task, resumes: from, resume: { ...facts, notes: [...facts.notes, ...notes] } };
+}
+
+const NOTHING = "saved nothing, or neither its provider nor this machine has it any more";
+const nothingSaved = (run: RunOverview): string => `Run ${shortIdOf(run)} ${NOTHING}.`;
+
+async function workOfOne(account: Account, from: RunOverview, options: RunOptions): Promise<FoundWork> {
+  const saved = from.tasks.length > 0 ? await savedBy(account, from, options) : undefined;
+  if (saved !== undefined) return { from, saved };
+  if (options.earlier) throw noEarlierSave();
+  throw new DekuperError("INPUT_MISSING", nothingSaved(from), {
+    hint: "`dekuper list` shows your other runs.",
+  });
+}
+
+/** Returns the run whose unfinished work a task would leave unused, as far as this machine knows. */
+export async function unusedWork(
+  account: Account,
+  runs: readonly RunOverview[],
+  name: string,
+  { origin }: Submission,
+): Promise<RunOverview | undefined> {
+  for (const run of runsCalled(runs, name, origin)) {
+    if (run.isActive || run.end === undefined || run.end.kind === "succeeded") return undefined;
+    if (await hasSavedWork(account, run.record as RunRecord)) return run;
+  }
+  return undefined;
+}

@@ -1,0 +1,105 @@
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import type { Restoring } from "../../data/restore.ts";
+import type { StartOptions } from "../../lease/order/start-options.ts";
+import type { RunWatch } from "../../lease/watch/run-watch.ts";
+import type { FoundOffer } from "../../model/offer.ts";
+import { type HiredLease, leaseKey, type Run, type RunStore } from "../../model/run.ts";
+import type { PreparedTask } from "../../task/task.ts";
+import type { Access, Account } from "../account.ts";
+import type { SupervisorEvent } from "../events.ts";
+import { requireSole } from "../managed/catch-up.ts";
+import { sealNote } from "../note.ts";
+import { type PendingOrder, type RunRecord, stopOf } from "../record.ts";
+
+/** The questions that a person can be asked while a run hires. */
+export interface Questions extends Pick<StartOptions, "confirmRate"> {
+  /** Called before a provider gets any data of a task. An error ends the try. */
+  readonly confirmProvider?: ((offer: FoundOffer, task: PreparedTask) => Promise<void>) | undefined;
+}
+
+/** The task as the user has just submitted it, and the offers that the user has seen. */
+export interface Submitted {
+  readonly task: PreparedTask & Restoring;
+  readonly offers?: readonly FoundOffer[] | undefined;
+}
+
+/** What a step works with. */
+export interface Doing extends Questions {
+  readonly account: Account;
+  readonly access: Access;
+  /** As it was when the step was planned. */
+  readonly record: RunRecord;
+  readonly watch?: RunWatch | undefined;
+  /** It fires when the run is stopped, too. */
+  readonly signal: AbortSignal;
+  update(change: (record: RunRecord) => RunRecord): Promise<RunRecord>;
+  emit(event: SupervisorEvent): void;
+}
+
+export const say = ({ emit }: Pick<Doing, "emit">, words: string, isWarning = false): void =>
+  emit({ kind: "message", words, isWarning });
+
+/** Undoes a pending order that will never be mined. */
+export function withoutOrder(record: RunRecord): RunRecord {
+  return record.pending === undefined
+    ? record
+    : { ...record, run: record.pending.before, pending: undefined };
+}
+
+/**
+ * Returns the options with which the SDK's functions order for a run. Their store writes each order into the record before it is
+ * sent, and refuses it once the run is stopped. `guard` may refuse it too.
+ */
+export function ordering(
+  doing: Doing,
+  kind: PendingOrder["kind"],
+  task: PreparedTask,
+  guard?: () => Promise<void>,
+) {
+  const { access, record: planned, signal } = doing;
+  const known = new Set(planned.run?.leases.map(leaseKey));
+  const save = async (run: Run): Promise<void> => {
+    const lease = run.leases.find((one) => !known.has(leaseKey(one)));
+    const isOwn = run.spec.salt === task.spec.salt; // `rerun` puts the run before back after a refusal
+    if (lease !== undefined && isOwn) await guard?.();
+    if (lease !== undefined && planned.controller) await requireSole(doing.account, planned);
+    // A move that could not write its order must be able to go back on a full disk too.
+    if (lease === undefined && isOwn && (await doing.account.load(planned.id)).pending === undefined) return;
+    await doing.update((record) => {
+      if (!isOwn) return withoutOrder(record);
+      // A move is called off. Its order stays pending, so that its lease is stopped whenever it is mined.
+      if (lease === undefined) return record.pending === undefined ? record : { ...record, run };
+      if (stopOf(record)) throw new DekuperError("WRONG_STATE", "The run was stopped.");
+      const { taskId, index, node, orderBefore } = lease satisfies HiredLease;
+      return {
+        ...record,
+        run,
+        isPreparing: undefined,
+        pending: { kind, lease: { taskId, index, node, orderBefore }, before: planned.run },
+      };
+    });
+  };
+  const store: RunStore = { save, load: async () => planned.run, all: access.runs.all };
+  return {
+    ...access,
+    store,
+    task,
+    signal,
+    noteFor: (run, site) => sealNote(doing.account, planned, run, site),
+    confirmRate: doing.confirmRate,
+    confirmProvider: async (offer: FoundOffer): Promise<void> => {
+      await doing.confirmProvider?.(offer, task);
+      // A first order is prepared for anyway, and says so only if it has waited.
+      if (kind === "move" || planned.phase === "waiting")
+        await doing.update((record) => (record.isPreparing ? record : { ...record, isPreparing: true }));
+    },
+    onUnordered: async (): Promise<void> => void (await doing.update(withoutOrder)),
+    onProgress: (progress) => doing.emit({ kind: "progress", progress }),
+  } satisfies Omit<StartOptions, "offers">;
+}
+
+/** Tells whether an error says that a provider was hired, did not take the task's key, and was stopped again. */
+export const isKeyRefused = (error: unknown, { pending }: RunRecord): boolean =>
+  isDekuperError(error, "PEER_UNREACHABLE") &&
+  pending !== undefined &&
+  error.details.taskId === pending.lease.taskId;

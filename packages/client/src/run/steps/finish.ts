@@ -1,0 +1,210 @@
+import { DekuperError, formatBytes, isDekuperError, KEPT_SECONDS } from "@dekuper/protocol";
+import { within } from "../../base/clock.ts";
+import { ordersOf } from "../../chain/runs.ts";
+import { isOwnDiskFull } from "../../data/own-disk.ts";
+import { fetchRun } from "../../data/results/fetch.ts";
+import { conflictsAfter } from "../../data/volumes/warnings.ts";
+import type { RunEvent } from "../../lease/watch/watch-options.ts";
+import { endWords, stopWords } from "../../model/end-messages.ts";
+import { ENDS, endKindOf, kindOfReason, ruleOf } from "../../model/ends.ts";
+import { type KnownRun, leaseKey } from "../../model/run.ts";
+import { reachedBy } from "../../model/steps.ts";
+import { callWebhook, type RunNews } from "../../task/webhook.ts";
+import type { Delivery } from "../host.ts";
+import { type RunEnd, type RunRecord, runOf, stopOf, vacanciesOf } from "../record.ts";
+import { dropAtEnd } from "../superseded.ts";
+import { type Doing, say } from "./context.ts";
+
+type Over = RunEvent & { readonly kind: "over" };
+
+/** How long to wait for a silent provider that has recorded a result on the chain, in seconds. */
+const SILENT_SECONDS = 600;
+/** Time for a look at the volumes of a run that has ended, in milliseconds. */
+const CONFLICTS_MS = 10_000;
+
+/** Records how a run has ended. */
+export async function conclude(doing: Doing): Promise<void> {
+  const over = await doing.watch?.conclude();
+  const at = doing.account.now();
+  const isUnseen =
+    over !== undefined && (over.status?.result ?? over.status?.left) === undefined && !stopOf(doing.record);
+  const isAwaited = isUnseen && (await isCompleted(doing));
+  const { attempts } = doing.watch?.sites[0]?.status ?? {};
+  const { end } = await doing.update((record) => {
+    if (record.end !== undefined) return record;
+    const reached = reachedBy(attempts && { attempts, at }, record.run?.leases[0]?.reached);
+    const end = {
+      ...endOf(record, over, at),
+      ...(reached && { reached }),
+      ...(isAwaited && { askUntil: at + SILENT_SECONDS }),
+    };
+    return { ...record, end, warmUntil: over?.status?.keepsUntil };
+  });
+  if (over !== undefined) doing.emit({ ...over, words: end?.words ?? over.words });
+}
+
+/** Tells whether the chain has a result of one of the run's present leases. */
+async function isCompleted({ access, record }: Doing): Promise<boolean> {
+  const { leases } = runOf(record) as KnownRun;
+  const orders = await ordersOf(
+    access.market,
+    leases.map(({ taskId }) => taskId),
+  );
+  const own = new Set(leases.map(leaseKey));
+  return orders
+    .flatMap((order) => order.leases)
+    .some((one) => one.state === "completed" && own.has(leaseKey(one)));
+}
+
+/** `over` is undefined if nobody has watched the run. */
+function endOf(record: RunRecord, over: Over | undefined, at: number): RunEnd {
+  const wish = stopOf(record);
+  const run = runOf(record);
+  if (run === undefined) {
+    const error = wish ? undefined : record.retries.hire?.error;
+    if (error === undefined) return { kind: "cancelled", words: ENDS.cancelled.words ?? "", at };
+    return { kind: "not-ordered", words: error.message, error, at };
+  }
+  const { status } = over ?? {};
+  const outcome = status?.result?.statement.outcome;
+  const isCut = outcome === undefined || outcome === "Stopped" || outcome === "CutOff";
+  if (wish !== undefined && isCut) {
+    const ended = wish.why;
+    return { kind: kindOfReason(ended) ?? "stopped", words: stopWords(ended), outcome, ended, at };
+  }
+  const [site = -1, vacancy] = [...vacanciesOf(record).entries()].find(([, one]) => one !== undefined) ?? [];
+  const lease = run.leases[site];
+  const { error } = (lease && record.retries[`replace ${leaseKey(lease)}`]) ?? {};
+  const kind = (isCut && vacancy?.kind) || endKindOf(status);
+  const cause = kind === "drained" ? `${stopWords(status?.ended)} ` : "";
+  return {
+    kind,
+    words: (isCut && error && cause + error.message) || (over?.words ?? endWords(status)),
+    outcome,
+    ended: status?.ended,
+    at,
+  };
+}
+
+/** Downloads the result and checks it, and copies it to the task's `output.to` unless that is done. */
+export async function deliver(doing: Doing, folder?: string): Promise<Delivery | undefined> {
+  const { account, access, record, signal } = doing;
+  const onProgress = (what: string, done: number, total: number) =>
+    doing.emit({ kind: "activity", doing: what, detail: `${formatBytes(done)} of ${formatBytes(total)}` });
+  doing.emit({ kind: "activity", doing: FETCHING });
+  const run = runOf(record) as KnownRun;
+  const delivery = await account.host.files
+    .deliver?.(record, {
+      signer: access,
+      folder,
+      fetch: (sink) =>
+        fetchRun({
+          ...access,
+          run,
+          sink,
+          signal,
+          isPreview: record.controller?.isHere, // so the provider keeps it for the user
+          onProgress: (done, total) => onProgress(FETCHING, done, total),
+        }).catch((error: unknown) => unlessOfOtherRun(error, record)),
+      onProgress,
+      signal,
+    })
+    .catch((error: unknown) => Promise.reject(withWayOn(error, run)));
+  if (delivery === undefined) return undefined;
+  const { statement, ended, keepsUntil } = delivery;
+  const status = { result: { statement }, ended };
+  await doing.update((now) => {
+    // A lease that has ended for a move or a drain has a result too, but its run may still go on.
+    const goesOn =
+      now.end === undefined &&
+      !stopOf(now) &&
+      (now.pending || vacanciesOf(now).some(Boolean) || ruleOf(endKindOf(status)).next === "move");
+    if (goesOn) return { ...now, folder: delivery.folder };
+    const end = now.end?.outcome
+      ? now.end
+      : {
+          ...(now.end?.reached && { reached: now.end.reached }),
+          ...endOf(now, { kind: "over", status, words: endWords(status) } as Over, account.now()),
+        };
+    // A provider also copies an output that has only empty folders, from which nothing can resume.
+    const saved = { hasCheckpoint: now.saved?.hasCheckpoint ?? false, hasFiles: delivery.files.length > 0 };
+    return { ...now, end, saved, folder: delivery.folder, isDelivered: true, warmUntil: keepsUntil };
+  });
+  return delivery;
+}
+
+const FETCHING = "fetching the result";
+
+/** A download that found the disk full has confirmed nothing, so the provider keeps the result for the full time. */
+function withWayOn(error: unknown, { taskId }: KnownRun): unknown {
+  if (!isOwnDiskFull(error)) return error;
+  const fetch = `dekuper fetch ${taskId.slice(0, 10)}`;
+  return new DekuperError("DISK_FULL", error.message, {
+    details: error.details,
+    hint:
+      `The provider keeps the result for ${KEPT_SECONDS / 86_400} days after the end. Free some space and type \`${fetch}\`, ` +
+      "or add `--to FOLDER` for another disk. `dekuper copies` shows and clears what this machine keeps of other runs.",
+    cause: error,
+  });
+}
+
+function unlessOfOtherRun(cause: unknown, { end }: RunRecord): never {
+  const { what, got, expected } = isDekuperError(cause, "RESULT_INVALID") ? cause.details : {};
+  const isEarlier = Number(got) < Number(expected);
+  if (what !== "round" || (isEarlier && end?.askUntil === undefined)) throw cause;
+  if (isEarlier) throw new DekuperError("NOT_FOUND", "The kept machine has never got this run.", { cause });
+  throw new DekuperError(
+    "NOT_FOUND",
+    "The provider has only the result of a later run on the kept machine.",
+    {
+      hint: "`dekuper show` names the folder in which this one has arrived.",
+      cause,
+    },
+  );
+}
+
+/** Tells the task's webhook. One that fails gives a warning, and changes nothing else. */
+export async function notify(
+  doing: Pick<Doing, "account" | "record" | "emit">,
+  news: Pick<RunNews, "event" | "words">,
+): Promise<void> {
+  const { account, record } = doing;
+  const whole = { ...news, name: record.name, taskId: runOf(record)?.taskId ?? record.id };
+  doing.emit({ kind: "news", news: whole });
+  const url = record.task?.notify && (await account.reveal(record)).task?.notify;
+  const failure = url && (await callWebhook(url, whole));
+  if (failure) say(doing, `The webhook was not told: ${failure}.`, true);
+}
+
+/** The next run and the list of volumes tell of them too, so this may fail. */
+async function tellConflicts(doing: Doing): Promise<void> {
+  const { access, record, signal } = doing;
+  const [lease] = record.run?.leases ?? [];
+  if (!record.run || !lease?.volumes?.named.length) return;
+  const search = { ...access, signal: within(CONFLICTS_MS, signal) };
+  for (const words of await conflictsAfter(search, lease, record.run.spec).catch(() => []))
+    say(doing, words, true);
+}
+
+/** Tells of the end, and deletes what only another provider would have needed. */
+export async function close(doing: Doing): Promise<void> {
+  const { account, record } = doing;
+  const { kind, words } = record.end as RunEnd;
+  const problem = record.isDelivered ? undefined : record.retries.deliver?.error.message;
+  await tellConflicts(doing);
+  // The user has just seen a run fail that had no order yet, unless it has waited.
+  if (runOf(record) !== undefined || (kind === "not-ordered" && record.terms?.waits))
+    await notify(doing, {
+      event: problem !== undefined || ruleOf(kind).isFailure ? "failed" : "ended",
+      words: problem === undefined ? words : `${words} Its result was not delivered: ${problem}`,
+    });
+  await doing.update((now) => ({ ...now, isClosed: true, isPreparing: undefined, diskProblem: undefined }));
+  if (record.parent !== undefined) await account.controllers.allowances.collect(record.consumer);
+  if (account.host.files.dropCheckpoints !== undefined) await dropAtEnd(account, record);
+  const inputs = record.task === undefined ? record.run?.taskId : record.task.inputs;
+  if (inputs === undefined) return;
+  const isShared =
+    record.trial &&
+    (await account.recent()).some((other) => !other.isClosed && other.task?.inputs === inputs);
+  if (!isShared) await account.host.files.dropInputs(inputs);
+}

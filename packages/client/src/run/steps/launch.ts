@@ -1,0 +1,143 @@
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { ordersOf } from "../../chain/runs.ts";
+import type { Restoring } from "../../data/restore.ts";
+import { locateVolumes } from "../../data/volumes/project.ts";
+import { findOffers } from "../../lease/order/find.ts";
+import { rateOfAll } from "../../lease/order/limits.ts";
+import { wasOrdered } from "../../lease/order/mining.ts";
+import { noProvider } from "../../lease/order/no-provider.ts";
+import { startRun } from "../../lease/order/order.ts";
+import { rerun, rerunCostOf } from "../../lease/order/rerun.ts";
+import { isClockStopped, stopRun } from "../../lease/order/stop.ts";
+import { resumeTask } from "../../lease/resume/resume-task.ts";
+import type { FoundOffer } from "../../model/offer.ts";
+import { type HiredLease, leaseKey, type Run } from "../../model/run.ts";
+import type { PreparedTask } from "../../task/task.ts";
+import { askStatus } from "../../transport/status.ts";
+import { namesakesOf, RunExists } from "../namesakes.ts";
+import { type PendingOrder, type RunRecord, stopOf } from "../record.ts";
+import { heirsOf } from "../record-heads.ts";
+import { savedById } from "../saved-work.ts";
+import { revealLike } from "../secrets.ts";
+import { restoreTask } from "../stored-task.ts";
+import { type Doing, ordering, type Submitted, withoutOrder } from "./context.ts";
+
+/** Sends a run's first order, or starts it on a kept machine. `isHeir`: another process has shown the price. */
+export async function hire(doing: Doing, submitted: Submitted | undefined, isHeir: boolean): Promise<void> {
+  const { account, access, record, signal } = doing;
+  let task =
+    submitted?.task ??
+    (await resumed(doing, await restoreTask(account, await account.reveal(record), signal)));
+  // A run that has just been replaced, or one that ran meanwhile, may have saved a volume.
+  if (submitted?.offers === undefined) task = await locateVolumes(task, { ...access, signal });
+  if (record.reuses !== undefined) return reuse(doing, task, await account.load(record.reuses), isHeir);
+  // Nobody can be asked when a run has waited, or has gone to the background, so the price that was shown is its limit.
+  if (record.terms?.waits || (isHeir && doing.confirmRate === undefined)) task = withAgreedRate(task, record);
+  const offers = submitted?.offers ?? (await offersFor(doing, task));
+  const guard = async (): Promise<void> => {
+    const active = record.terms?.isAdded ? [] : namesakesOf(await account.listRecent(), record.name);
+    // This machine's later runs have passed the same guard. An earlier one may have ordered while this one was admitted.
+    const others = active.filter(({ run: { record: other, state } }) =>
+      other?.terms === undefined
+        ? other?.id !== record.id
+        : other.createdAt < record.createdAt && (state === "running" || other.pending),
+    );
+    if (others.length > 0) throw new RunExists(others, true);
+  };
+  await startRun({ ...ordering(doing, "first", task, guard), offers });
+  await doing.update((now) => ({ ...now, pending: undefined }));
+}
+
+/** Gives the task of a resumed run the saved work that it begins with. Throws `INPUT_MISSING` if that is gone. */
+export async function resumed(doing: Doing, task: PreparedTask): Promise<PreparedTask & Restoring> {
+  const { account, access, record, signal } = doing;
+  if (record.resumes === undefined) return task;
+  const saved = await savedById(account, record.resumes, { earlier: record.terms?.isEarlier, signal });
+  if (saved?.salt === task.spec.salt)
+    return (await resumeTask({ ...access, task, saved, after: task.spec.after, signal })).task;
+  throw new DekuperError("INPUT_MISSING", "The saved work from which the run resumes cannot be found.", {
+    hint: "Its provider does not answer, or has deleted it.",
+    retryable: true,
+  });
+}
+
+function withAgreedRate<Task extends PreparedTask>(task: Task, { terms }: RunRecord): Task {
+  if (terms?.ratePerHour === undefined) return task;
+  const agreed = BigInt(terms.ratePerHour);
+  return task.rateCap !== undefined && task.rateCap < agreed ? task : { ...task, rateCap: agreed };
+}
+
+async function offersFor(doing: Doing, task: PreparedTask): Promise<readonly FoundOffer[]> {
+  const { access, record, signal } = doing;
+  const found = await findOffers({ ...access, task, signal });
+  const [first] = found.offers;
+  if (first === undefined) throw noProvider(task, found.declined);
+  const rate = rateOfAll(found.offers.slice(0, found.hires));
+  const isDearer = rate > BigInt(record.terms?.ratePerHour ?? rate);
+  if (isDearer && (await doing.confirmRate?.(first, rate)) === false)
+    throw new DekuperError(
+      "NOT_ALLOWED",
+      `${first.provider} asks more than you agreed to, so nothing was ordered.`,
+    );
+  return found.offers;
+}
+
+async function reuse(doing: Doing, task: PreparedTask, before: RunRecord, isHeir: boolean): Promise<void> {
+  const { account, access, record } = doing;
+  const others = (await account.recent(heirsOf(before.id))).filter(
+    ({ id, reuses, run }) => id !== record.id && reuses === before.id && run,
+  );
+  if (before.run === undefined || stopOf(before) || others.length > 0)
+    throw new DekuperError("WRONG_STATE", "The machine is no longer kept.", {
+      details: { reason: "not-kept" },
+    });
+  // The later the run starts, the more time its lease needs.
+  const cost = isHeir && (await rerunCostOf(access.market, before.run.leases[0] as HiredLease, task));
+  if (cost && cost.seconds > 0 && cost.atMost > BigInt(record.terms?.atMost ?? cost.atMost))
+    throw new DekuperError("NOT_ALLOWED", "By now the kept machine may cost more than you agreed to.", {
+      hint: "Submit the task again.",
+    });
+  await rerun({
+    ...ordering(doing, "rerun", task),
+    run: revealLike({ ...before.run, specDigest: undefined }, task, access.key),
+  });
+  await doing.update((now) => ({ ...now, pending: undefined }));
+}
+
+/** Finds out what has become of the pending order. Then it stops the lease that a move has left, or has called off. */
+export async function settle(doing: Doing): Promise<void> {
+  const { access, record, signal } = doing;
+  const { market } = access;
+  const [pending, run] = [record.pending as PendingOrder, record.run as Run];
+  const isMined = await (pending.kind === "rerun"
+    ? hasRerun(doing, run)
+    : wasOrdered(market, pending.lease, signal));
+  if (isMined && pending.kind === "move") {
+    const current = new Set(run.leases.map(leaseKey));
+    const isMoved = current.has(leaseKey(pending.lease));
+    const leases = (await ordersOf(market, run.orders))
+      .flatMap((order) => order.leases)
+      .filter((lease) => lease.state === "running" && !current.has(leaseKey(lease)));
+    const why = isMoved ? { reason: "moved" } : undefined;
+    if (leases.length > 0) await stopRun({ ...access, run: { leases }, now: !isMoved, why, signal });
+  }
+  await doing.update((now) => {
+    if (now.pending?.lease.taskId !== pending.lease.taskId) return now;
+    return isMined ? { ...now, pending: undefined } : withoutOrder(now);
+  });
+}
+
+/** Tells whether a kept machine has taken a run. */
+async function hasRerun(
+  { access: { market, links }, record, signal }: Doing,
+  { round }: Run,
+): Promise<boolean> {
+  const { lease } = record.pending as PendingOrder;
+  try {
+    return (await askStatus(links, lease, signal)).round === round;
+  } catch (error) {
+    // The watch gives a silent provider up, and hires another one.
+    signal.throwIfAborted();
+    return !isDekuperError(error, "NOT_FOUND") && !(await isClockStopped(market, lease));
+  }
+}

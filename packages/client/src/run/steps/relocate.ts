@@ -1,0 +1,176 @@
+import { DekuperError, isDekuperError, ranksOfSite } from "@dekuper/protocol";
+import { ordersOf } from "../../chain/runs.ts";
+import { timeOf } from "../../chain/time-limit.ts";
+import { missedWords } from "../../data/volumes/warnings.ts";
+import { moveRun } from "../../lease/move/move.ts";
+import { recordedInputs } from "../../lease/order/order.ts";
+import { replaceRun } from "../../lease/order/replace.ts";
+import { listedPaths } from "../../lease/resume/resume-task.ts";
+import type { EndKind } from "../../model/ends.ts";
+import { type HiredLease, leaseKey, type Run } from "../../model/run.ts";
+import type { PreparedTask } from "../../task/task.ts";
+import { inheritCopies } from "../managed/held.ts";
+import { budgetOf, type MoveWish, type RunRecord, withWish } from "../record.ts";
+import { copiesOf } from "../saved-work.ts";
+import { restoreTask } from "../stored-task.ts";
+import { type Doing, ordering, say } from "./context.ts";
+import { resumed } from "./launch.ts";
+
+/** A search for another provider lasts as long as the run had left, and at least this many seconds. */
+const LEAST_SEARCH_SECONDS = 600;
+
+/**
+ * Records that leases need successors. The search counts from now if the loss is news, and otherwise from the lease's end, so
+ * that a run which was lost long ago hires nobody.
+ */
+export async function vacate(
+  { account, access, update }: Pick<Doing, "account" | "access" | "update">,
+  run: Run,
+  leases: readonly HiredLease[],
+  { kind, isNews }: { readonly kind: EndKind; readonly isNews: boolean },
+): Promise<void> {
+  const now = account.now();
+  const orders = await ordersOf(
+    access.market,
+    leases.map(({ taskId }) => taskId),
+  );
+  const vacancies = leases.map((lease) => {
+    const order = orders.find(({ taskId }) => taskId === lease.taskId);
+    const endedAt = Math.min(now, order?.leases[lease.index]?.endedAt ?? now);
+    const startedAt = run.rerun?.taskId === lease.taskId ? run.rerun.at : (order?.orderedAt ?? now);
+    const left = (order ? timeOf(run, lease, order) : lease.duration) - (endedAt - startedAt);
+    const until = (isNews ? now : endedAt) + Math.max(LEAST_SEARCH_SECONDS, left);
+    return [leaseKey(lease), { kind, until }] as const;
+  });
+  await update((record) => ({
+    ...record,
+    vacancies: { ...record.vacancies, ...Object.fromEntries(vacancies) },
+  }));
+}
+
+/** Returns the run and its task as a successor needs them: with their secrets, the raised budget, and the site's last progress. */
+async function prepare(doing: Doing, site: number): Promise<{ run: Run; task: PreparedTask }> {
+  const { account, watch, signal } = doing;
+  const record = await account.reveal(doing.record);
+  const task = await restoreTask(account, record, signal);
+  const own = record.run as Run;
+  // The chain does not name the inputs of an order that was adopted.
+  const inputs =
+    own.inputs ?? (record.controller && (await recordedInputs(task, own.leases[site] as HiredLease)));
+  const run = { ...own, ...(inputs && { inputs }), budget: budgetOf(record) };
+  return { run: watch?.withProgress(run, site) ?? run, task };
+}
+
+/** Refuses a successor if the user has started the name anew, while this run counted as ended. */
+async function requireNewest({ account, record }: Doing): Promise<void> {
+  const isNewer = ({ name, createdAt, terms, reuses }: RunRecord) =>
+    name === record.name && createdAt > record.createdAt && terms && !terms.isAdded && reuses === undefined;
+  for (const other of (await account.records()).filter(isNewer)) {
+    const { isActive, tasks } = await account.overview(other);
+    if (isActive || tasks.length > 0)
+      throw new DekuperError(
+        "RUN_EXISTS",
+        `Its provider is gone, and a newer run called ${record.name} has taken its place.`,
+      );
+  }
+}
+
+/** Hires another provider for a lost one. `isFirstTry`: the user has not heard of the loss yet. */
+export async function replace(doing: Doing, site: number, isFirstTry: boolean): Promise<void> {
+  const { account, record, watch } = doing;
+  account.host.files.requireCopies?.(record);
+  if (record.controller?.goneAt !== undefined) await inheritCopies(account, record, doing.signal);
+  await watch?.copies.preserve();
+  const { run, task: fresh } = await prepare(doing, site);
+  const { checkpoints, output } = copiesOf(account, record);
+  const hasOwnCheckpoint = (await checkpoints?.(site).newest()) !== undefined;
+  // What a resumed run began with counts until it has saved for itself, and may be gone by then.
+  const task = await resumed(doing, fresh).catch((error: unknown) => {
+    if (!isDekuperError(error) || (error.retryable && error.code !== "INPUT_MISSING")) throw error;
+    return { ...fresh, restore: undefined };
+  });
+  const { files = [], edited = [] } = (await output?.copy?.()) ?? {};
+  const isOwn = (rank = 0) => run.leases.length === 1 || ranksOfSite(run.spec, site).includes(rank);
+  const hasFiles =
+    files.some(({ origin }) => isOwn(origin?.rank)) || task.restore?.outputs.some(Boolean) === true;
+  if (isFirstTry) {
+    const hasCheckpoint = hasOwnCheckpoint || task.restore?.checkpoints.flat().some(Boolean);
+    // Whether the files come back depends on the next provider.
+    const from = hasCheckpoint
+      ? " from the last checkpoint"
+      : hasFiles || task.bucket
+        ? ""
+        : " from the beginning";
+    say(doing, `${run.leases[site]?.provider} is lost. The run continues${from} at another provider.`);
+    if (edited.length > 0)
+      say(doing, `Left out, because they were changed on this machine: ${listedPaths(edited)}.`);
+  }
+  const options = ordering(doing, "replace", task, () => requireNewest(doing));
+  const replaced = await replaceRun({ ...options, run, site, checkpoints, output });
+  await doing.update((now) => ({ ...now, pending: undefined }));
+  const lease = replaced.leases[site] as HiredLease;
+  if (hasFiles) say(doing, filesWords(lease));
+  for (const { name, missed, savedAt } of lease.volumes?.named ?? [])
+    if (missed !== undefined) say(doing, missedWords(name, missed, savedAt !== undefined), true);
+  if (task.bucket)
+    say(
+      doing,
+      `${lease.provider} ${lease.checkpoint ? "has the last checkpoint" : "has found no checkpoint"}.`,
+    );
+}
+
+function filesWords({ provider, checkpoint, output }: HiredLease): string {
+  if (output !== undefined) return `${provider} restores the saved files of the working folder and /output.`;
+  const from = checkpoint === undefined ? "from the beginning" : "with the checkpoint alone";
+  return (
+    `${provider} cannot restore the working folder and /output, so the command starts ${from}. ` +
+    "Files that it writes again are kept in the result folder, below earlier-*."
+  );
+}
+
+/** Moves a site with its state, from node to node. The order stays pending until `settle` has seen the old lease end. */
+export async function move(doing: Doing, site: number, wish?: MoveWish): Promise<void> {
+  const { account, access, signal } = doing;
+  const { run, task } = await prepare(doing, site);
+  const options = ordering(doing, "move", task, () => requireNewest(doing));
+  const { provider } = run.leases[site] as HiredLease;
+  await moveRun({
+    ...options,
+    run,
+    site,
+    to: wish?.to,
+    confirmProvider: async (offer) => {
+      await options.confirmProvider(offer);
+      if (wish?.needsConsent)
+        await doing.update((record) => withWish(record, wish.id, { to: offer.node, needsConsent: false }));
+    },
+    onStage: (stage) =>
+      doing.emit({
+        kind: "activity",
+        doing: stage === "saving" ? `saving the run at ${provider}` : `ending the lease of ${provider}`,
+      }),
+  });
+  await account.host.files.onMoved?.(await account.load(doing.record.id), access, signal);
+}
+
+/** Moves a site whose lease has ended. Its provider may be gone for its maintenance by now, and then this machine's copies count. */
+export async function moveEnded(doing: Doing, site: number, isFirstTry: boolean): Promise<void> {
+  try {
+    await move(doing, site);
+  } catch (error) {
+    doing.signal.throwIfAborted();
+    if (isFirstTry) await doing.watch?.copyLast(site);
+    const isOrdered = (await doing.account.load(doing.record.id)).pending !== undefined;
+    if (isOrdered || !isDekuperError(error) || !OF_OLD_PROVIDER.includes(error.code)) throw error;
+    await replace(doing, site, isFirstTry);
+  }
+}
+
+const OF_OLD_PROVIDER: readonly string[] = [
+  "PEER_UNREACHABLE",
+  "TIMED_OUT",
+  "NOT_FOUND",
+  "BLOB_NOT_FOUND",
+  "VERSION_UNSUPPORTED",
+  "OUTPUT_UNREADABLE",
+];

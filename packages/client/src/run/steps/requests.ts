@@ -1,0 +1,123 @@
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { ordersOf } from "../../chain/runs.ts";
+import { type ExtendedRun, extendRun } from "../../lease/order/extend.ts";
+import { wasOrdered } from "../../lease/order/mining.ts";
+import { isClockStopped, stopRun } from "../../lease/order/stop.ts";
+import { type KnownRun, leaseKey } from "../../model/run.ts";
+import { catchUp } from "../managed/catch-up.ts";
+import {
+  budgetOf,
+  type ExtendWish,
+  isOpen,
+  type RunRecord,
+  runOf,
+  type StopWish,
+  type Wish,
+  withWish,
+} from "../record.ts";
+import type { StoredError } from "../stored-error.ts";
+import type { Doing } from "./context.ts";
+
+/** Ends every lease of a run, also one whose order is still on its way. It waits for no other step. */
+export async function stop(doing: Doing, wish: StopWish): Promise<void> {
+  const { account, record, signal } = doing;
+  await stopLeases(doing, wish);
+  if (record.unsureUntil !== undefined) {
+    doing.emit({ kind: "activity", doing: "making sure that no order of the controller is on its way" });
+    await account.host.clock.sleep(Math.max(0, record.unsureUntil - account.now()) * 1_000, signal);
+    await stopLeases({ ...doing, record: await catchUp(account, record) }, wish);
+  }
+  const settled = (one: Wish) =>
+    one.kind === "stop" && isOpen(one) ? { ...one, settledAt: account.now() } : one;
+  await doing.update((latest) => ({ ...latest, wishes: latest.wishes.map(settled) }));
+}
+
+async function stopLeases({ access, record, signal }: Doing, { why, now }: StopWish): Promise<void> {
+  const { market } = access;
+  const { pending } = record;
+  const run = runOf(record);
+  const current = [
+    ...(run?.leases ?? []),
+    ...(pending?.before?.leases ?? []),
+    ...(pending ? [pending.lease] : []),
+  ];
+  const leases = [...new Map(current.map((lease) => [leaseKey(lease), lease])).values()];
+  const stopAll = async (some: typeof leases): Promise<void> => {
+    const isOver = await Promise.all(some.map((lease) => isClockStopped(market, lease)));
+    const running = some.filter((_, at) => !isOver[at]);
+    if (running.length > 0)
+      await stopRun({ ...access, run: { leases: running, spec: run?.spec }, now, why, signal });
+  };
+  const isNew = (lease: (typeof leases)[number]) => lease.taskId === pending?.lease.taskId;
+  await Promise.all([
+    stopAll(leases.filter((lease) => !isNew(lease))),
+    pending &&
+      wasOrdered(market, pending.lease, signal).then((isMined) =>
+        isMined ? stopAll(leases.filter(isNew)) : undefined,
+      ),
+  ]);
+}
+
+/** Adds time at all providers, once. Returns undefined if an earlier try has done so. */
+export async function extend(doing: Doing, wish: ExtendWish): Promise<ExtendedRun | undefined> {
+  const { access, record, signal } = doing;
+  let { ends } = wish;
+  const isMined = async (): Promise<boolean> => {
+    if (wish.upTo !== undefined && (await doing.account.overview(record)).extendedSeconds >= wish.upTo)
+      return true;
+    const [first] = ends ?? [];
+    const [order] = first ? await ordersOf(access.market, [first.taskId]) : [];
+    const { extendedSeconds = 0 } = order?.leases[first?.index ?? 0] ?? {};
+    return (
+      first !== undefined &&
+      order !== undefined &&
+      order.orderedAt + order.order.duration + extendedSeconds >= first.endsAt
+    );
+  };
+  const onSigned = async (signed: NonNullable<ExtendWish["ends"]>): Promise<void> => {
+    // The transaction of an earlier try may have been mined while the nodes signed.
+    if (await isMined()) throw new DekuperError("WRONG_STATE", "The run has been extended already.");
+    ends = signed;
+    await doing.update((now) => withWish(now, wish.id, { ends }));
+  };
+  const run = { ...(runOf(record) as KnownRun), budget: budgetOf(record) };
+  const extending = {
+    ...access,
+    run,
+    seconds: wish.seconds,
+    isKept: record.end !== undefined,
+    onSigned,
+    signal,
+  };
+  const extended = (await isMined())
+    ? undefined
+    : await extendRun(extending).catch(async (error: unknown) => {
+        const isTooLate = isDekuperError(error) && error.details.isTooLate === true;
+        if (signal.aborted || isTooLate || !(await isMined())) throw error;
+        return undefined;
+      });
+  await doing.update((now) => answered(now, wish, doing.account.now()));
+  return extended;
+}
+
+export const UNANSWERED: StoredError = {
+  code: "NOT_ALLOWED",
+  message: "You did not confirm the move.",
+  hint: "",
+  details: {},
+  retryable: false,
+};
+
+/** Settles a wish. Of those before it, the record keeps the last few. */
+export function answered(record: RunRecord, wish: Wish, settledAt: number, refusal?: StoredError): RunRecord {
+  const next = withWish(record, wish.id, { settledAt, refusal });
+  const isRecent = (one: Wish, at: number) =>
+    isOpen(one) || one.kind === "stop" || at >= next.wishes.length - 16;
+  // The budget of an extension that is still open counts through `budgetOf` alone, because it may be refused.
+  const budget = budgetOf({ ...next, wishes: next.wishes.filter((one) => !isOpen(one)) });
+  const { [`wish ${wish.id}`]: _, ...retries } = next.retries;
+  // A move that was interrupted has left its mark.
+  const isPreparing = wish.kind === "move" ? undefined : next.isPreparing;
+  const run = next.run && { ...next.run, budget };
+  return { ...next, run, wishes: next.wishes.filter(isRecent), retries, isPreparing };
+}

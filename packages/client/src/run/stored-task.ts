@@ -1,0 +1,154 @@
+import { DekuperError, needsLinks, PREPAID_SECONDS, type TaskFile } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import type { Run } from "../model/run.ts";
+import { inputsOf } from "../task/input-trees.ts";
+import { taskOfRun } from "../task/same-work.ts";
+import { type PreparedTask, sealedWork } from "../task/task.ts";
+import type { Account } from "./account.ts";
+import type { RunRecord, StoredTask } from "./record.ts";
+import { isConcealed } from "./secrets.ts";
+
+const STORED_PATHS = 100;
+
+/** `inputs` names the host's copy of the task's files. */
+export function storedTaskOf(task: PreparedTask, inputs: Hex): StoredTask {
+  const { spec, sizing, prepaid, choice, secrets, sources, notify, copyTo, publicLog, project } = task;
+  return {
+    spec,
+    sizing,
+    prepaid,
+    choice,
+    secrets,
+    sources,
+    notify,
+    copyTo,
+    publicLog,
+    rateCap: task.rateCap?.toString(),
+    budget: task.budget?.toString(),
+    project: project && { name: project.name, isCached: project.isCached },
+    leftOut: task.inputFacts?.leftOut.slice(0, STORED_PATHS),
+    inputs: task.inputs && inputs,
+  };
+}
+
+/** Gives a record the task of its run: after an earlier release has ordered it, or when it goes on without its secrets. */
+export async function adoptTask(
+  account: Account,
+  record: RunRecord,
+  given: PreparedTask,
+): Promise<RunRecord> {
+  const { id, run } = record;
+  if (run === undefined) return record;
+  const task = await taskOfRun(run, given);
+  if (task.inputs !== undefined)
+    await account.host.files.saveInputs(id, task.inputs.folder).catch(() => undefined);
+  const stored = storedTaskOf({ ...task, spec: { ...task.spec, salt: run.spec.salt } }, id);
+  const values = Object.fromEntries(blankSecretsOf(run).map((name) => [name, task.spec.env[name] ?? ""]));
+  return account.update(id, (now) => ({
+    ...now,
+    task: stored,
+    run: now.run && { ...now.run, spec: { ...now.run.spec, env: { ...now.run.spec.env, ...values } } },
+  }));
+}
+
+/** The app of release 0.2.0 stored its runs with empty values for their secrets. */
+const blankSecretsOf = ({ spec, secrets = [] }: Pick<StoredTask, "spec" | "secrets">): string[] =>
+  secrets.filter((name) => spec.env[name] === "");
+
+/** Completes the record of a run that an earlier release has ordered, if the host can still make its task. */
+export async function withFormerTask(
+  account: Account,
+  record: RunRecord,
+  signal?: AbortSignal,
+): Promise<RunRecord> {
+  if (record.task !== undefined || record.foreign !== undefined || record.isClosed) return record;
+  const loading = account.host.files.formerTask?.(
+    await account.reveal(record),
+    account.access(record.consumer),
+    signal,
+  );
+  const task = await loading?.catch(() => undefined);
+  if (task === undefined) return record;
+  if (record.run !== undefined) return adoptTask(account, record, task);
+  return account.update(record.id, (now) => ({ ...now, task: storedTaskOf(task, record.id) }));
+}
+
+/** What a run alone says of its task. */
+function taskOfRecord({ taskId, spec, choice, secrets, budget, inputs, leases: [lease] }: Run): StoredTask {
+  const project = lease?.volumes && { name: lease.volumes.project, isCached: lease.volumes.isCached };
+  return {
+    spec,
+    choice,
+    secrets,
+    project,
+    prepaid: PREPAID_SECONDS,
+    budget: budget?.toString(),
+    inputs: inputs && taskId,
+  };
+}
+
+/** Makes a run's task again from its record, whose secrets must be revealed. Throws `INPUT_MISSING` or `INPUT_CHANGED`. */
+export async function restoreTask(
+  account: Account,
+  record: RunRecord,
+  signal?: AbortSignal,
+): Promise<PreparedTask> {
+  const { files } = account.host;
+  const access = account.access(record.consumer);
+  const stored = record.task ?? (record.run && taskOfRecord(record.run));
+  if (stored === undefined || isConcealed(stored.spec)) throw lacks("its task");
+  if (record.task === undefined && blankSecretsOf(stored).length > 0) throw lacks("its secrets");
+  const {
+    spec,
+    sources = [],
+    project: shared,
+    rateCap,
+    budget,
+    inputs: copy,
+    leftOut: _,
+    ...settings
+  } = stored;
+  const folder = copy && (await files.loadInputs({ ...record, task: stored }));
+  if (copy !== undefined && folder === undefined) throw lacks("the files of its inputs");
+  const volumes = Object.fromEntries((spec.volumes ?? []).map((name, at) => [name, spec.mounts?.[at] ?? ""]));
+  const { inputs, project } = inputsOf(
+    {
+      sealer: files.sealer,
+      memoOf: files.memoOf,
+      key: access.key,
+      salt: spec.salt,
+      inputs: folder,
+      project: shared?.name,
+    },
+    { cache: shared?.isCached, volumes },
+  );
+  const fetched = await files.pinInputs({ file: { inputs: sources } as TaskFile, runs: access, signal });
+  const versions = new Set([
+    ...fetched.remoteInputs.map(({ from }) => from),
+    ...fetched.runInputs.inputs.map(({ tree }) => tree),
+  ]);
+  const changed =
+    spec.remoteInputs?.find((input) => needsLinks(input) && !versions.has(input.from)) ??
+    spec.runInputs?.find(({ tree }) => !versions.has(tree));
+  if (changed !== undefined)
+    throw new DekuperError("INPUT_CHANGED", `The input ${changed.to} has changed since the run began.`, {
+      hint: "Put it back as it was, or resume with the new one: `dekuper run --resume`.",
+    });
+  return {
+    ...settings,
+    ...(await sealedWork(access.key, spec, stored.prepaid)),
+    inputs,
+    project,
+    sources,
+    borrowed: fetched.runInputs.parts,
+    signInputs: fetched.signInputs,
+    bucket: spec.checkpoints === undefined ? undefined : files.bucket?.(spec.checkpoints),
+    rateCap: rateCap === undefined ? undefined : BigInt(rateCap),
+    budget: budget === undefined ? undefined : BigInt(budget),
+  };
+}
+
+const lacks = (what: string): DekuperError =>
+  new DekuperError("INPUT_MISSING", `The run cannot go to another provider: this machine lacks ${what}.`, {
+    hint: "Do it on the machine that started the run. Or stop the run, and resume with `dekuper run TASK --resume`.",
+  });

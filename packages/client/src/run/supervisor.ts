@@ -1,0 +1,391 @@
+import { isDekuperError } from "@dekuper/protocol";
+import type { Hex } from "viem";
+import { poll, retry } from "../base/polling.ts";
+import { isOwnDiskFull } from "../data/own-disk.ts";
+import type { ExtendedRun } from "../lease/order/extend.ts";
+import type { HiredLease, Run } from "../model/run.ts";
+import type { Account } from "./account.ts";
+import type { SupervisorEvent } from "./events.ts";
+import { stopUnrecorded, waitingForRoom } from "./full-disk.ts";
+import type { Delivery, Release } from "./host.ts";
+import { catchUp } from "./managed/catch-up.ts";
+import { isControlled, takeoverWords } from "./managed/control.ts";
+import { LOOK_MS, Observer } from "./observer.ts";
+import { keyOf, planRetry, planRun, planWish, type Step } from "./plan.ts";
+import { isOpen, type RunRecord, runOf, stopOf, type Wish } from "./record.ts";
+import { type Doing, isKeyRefused, type Questions, type Submitted, say } from "./steps/context.ts";
+import { close, conclude, deliver, notify } from "./steps/finish.ts";
+import { hire, settle } from "./steps/launch.ts";
+import { move, moveEnded, replace, vacate } from "./steps/relocate.ts";
+import { answered, extend, stop, UNANSWERED } from "./steps/requests.ts";
+import { errorOf, type StoredError, storedError } from "./stored-error.ts";
+import { withFormerTask } from "./stored-task.ts";
+
+/** These steps change a run's leases, so one process at a time takes them. A stop ends them. */
+const CHANGES: readonly Step["kind"][] = ["hire", "settle", "catch-up", "replace", "move", "drain", "extend"];
+
+export interface SupervisorOptions extends Questions {
+  /** True if this program has submitted the run. */
+  readonly isNew?: boolean | undefined;
+  readonly submitted?: Submitted | undefined;
+  readonly onEvent: (event: SupervisorEvent) => Promise<void>;
+}
+
+/**
+ * Takes a run from its record to its delivered result: it observes, asks `planRun` for the next step, takes that, and saves. It
+ * holds nothing that the next supervisor could not find in the record, on the chain, or at the providers.
+ */
+export class Supervisor {
+  /** What this process's steps have brought. */
+  delivery: Delivery | undefined;
+  extension: ExtendedRun | undefined;
+  readonly #account: Account;
+  readonly #id: Hex;
+  readonly #options: SupervisorOptions;
+  readonly #observer: Observer;
+  #submitted: Submitted | undefined;
+  #lock: Release | undefined;
+  /** The trials of a sweep take turns, because a node prepares only a few orders of an account at a time. */
+  #turn: Release | undefined;
+  #lastError: unknown;
+
+  constructor(account: Account, id: Hex, options: SupervisorOptions) {
+    [this.#account, this.#id, this.#options] = [account, id, options];
+    this.#submitted = options.submitted;
+    this.#observer = new Observer(account, id, options.onEvent, options.isNew);
+  }
+
+  /** Becomes the run's supervisor, unless it has one. */
+  async claim(): Promise<boolean> {
+    this.#lock ??= await this.#account.host.locks.supervise(await this.#account.load(this.#id));
+    return this.#lock !== undefined;
+  }
+
+  /** Leaves the run to the next supervisor. No step may be in progress. */
+  async release(): Promise<void> {
+    await this.#observer.close();
+    for (const release of [this.#turn, this.#lock]) release?.();
+    [this.#turn, this.#lock] = [undefined, undefined];
+  }
+
+  /** Takes steps without watching the run, until it has a provider, has to wait for one, or is closed. */
+  advance(signal: AbortSignal): Promise<RunRecord> {
+    const isReached = (record: RunRecord, step: Step) =>
+      step.kind === "done" ||
+      (step.kind === "wait" &&
+        (runOf(record) === undefined ? record.terms?.waits === true : !record.pending));
+    return this.#drive((record, now) => this.#plan(record, now), isReached, signal);
+  }
+
+  /** Follows the run until it is closed. While another process supervises it, this one looks on, and takes over if that ends. */
+  async follow(signal: AbortSignal, copying?: Promise<void>): Promise<RunRecord> {
+    const account = this.#account;
+    const { clock } = account.host;
+    try {
+      const begin = () => this.claim().then(() => account.check());
+      await retry(begin, { everyMs: 5_000, mayPass: isPassing, signal, clock });
+      for (let wasControlled = false; this.#lock === undefined; ) {
+        const record = await account.current(this.#id);
+        if (wasControlled && record.controller?.goneAt !== undefined && !account.host.onTakeover)
+          say({ emit: (event) => this.#emit(event) }, takeoverWords(record), true);
+        wasControlled = isControlled(record);
+        const isOver = await this.#observer.lookOn(record, signal);
+        if (isOver && record.isClosed) return record;
+        if ((record.end === undefined || isOver) && (await this.claim())) await this.#observer.close();
+        else await this.#observer.wait(LOOK_MS, signal);
+      }
+      await this.adopt(signal);
+      await this.#update((record) => (record.isPreparing ? { ...record, isPreparing: undefined } : record));
+      const plan = async (record: RunRecord, now: number): Promise<Step> => {
+        await this.#observer.supervise(record, signal, (event) => this.#onWatched(event));
+        if (record.end !== undefined) await copying; // it must not outlive the run
+        return this.#plan(record, now);
+      };
+      return await this.#drive(plan, (_, step) => step.kind === "done", signal);
+    } finally {
+      await this.release();
+    }
+  }
+
+  /**
+   * Records a wish, and takes the steps towards it, beside the run's supervisor if it has one. Returns the wish, which is still
+   * open if it could not come true within `patienceMs`. Then, and after a crash, the supervisor goes on with it.
+   */
+  async fulfil<Kind extends Wish>(wish: Kind, patienceMs: number, signal: AbortSignal): Promise<Kind> {
+    const account = this.#account;
+    const { clock, locks } = account.host;
+    let release: Release | undefined;
+    // A run that has ended without an order leaves its id to the same task, which must not inherit the wish.
+    const wishIn = ({ wishes }: RunRecord) =>
+      (wishes.find(({ id }) => id === wish.id) ?? { ...wish, settledAt: account.now() }) as Kind;
+    try {
+      release = await locks.take(lockOf(wish), { signal });
+      const recorded = await this.#update((record) =>
+        record.wishes.some(({ id }) => id === wish.id)
+          ? record
+          : { ...record, wishes: [...record.wishes, wish] },
+      );
+      const until = clock.now() + patienceMs;
+      const forwarded =
+        isControlled(recorded) && (await account.controllers.forward(this.#id, wish.id, until, signal));
+      if (forwarded && isControlled(forwarded)) return wishIn(forwarded);
+      const plan = async (record: RunRecord, now: number): Promise<Step> =>
+        isOpen(wishIn(record)) ? planWish(record, wishIn(record), now) : { kind: "done" };
+      const isReached = (_: RunRecord, { kind }: Step) =>
+        kind === "done" || (kind === "wait" && clock.now() >= until);
+      return wishIn(await this.#drive(plan, isReached, signal));
+    } catch (error) {
+      if (wish.kind !== "stop" || !isOwnDiskFull(error)) throw error;
+      return await stopUnrecorded(this.#doing(await account.load(this.#id), signal), wish, error);
+    } finally {
+      release?.();
+    }
+  }
+
+  /** Fetches the result on the user's request, whatever has been tried before. */
+  async fetch(folder: string | undefined, signal: AbortSignal): Promise<Delivery | undefined> {
+    const account = this.#account;
+    const release = await account.host.locks.take(`result ${this.#id}`, { signal });
+    try {
+      return await deliver(this.#doing(await this.adopt(signal), signal), folder);
+    } finally {
+      release();
+    }
+  }
+
+  /** Returns the record, with its task also if an earlier release has ordered the run. */
+  async adopt(signal: AbortSignal): Promise<RunRecord> {
+    return withFormerTask(this.#account, await this.#account.load(this.#id), signal);
+  }
+
+  /** Tells whether a stored error has arisen in this process. */
+  hasFailedWith({ message }: StoredError): boolean {
+    return this.#lastError instanceof Error && this.#lastError.message === message;
+  }
+
+  /** Returns a stored error, with its cause if that is known. */
+  errorOf(stored: StoredError): unknown {
+    return this.hasFailedWith(stored) ? this.#lastError : errorOf(stored);
+  }
+
+  async #drive(
+    plan: (record: RunRecord, now: number) => Promise<Step>,
+    isReached: (record: RunRecord, step: Step) => boolean,
+    signal: AbortSignal,
+  ): Promise<RunRecord> {
+    for (let isFull = false; ; ) {
+      signal.throwIfAborted();
+      const record = await this.#account.load(this.#id);
+      await this.#observer.tellPhase(record);
+      if (runOf(record) !== undefined || record.end !== undefined) this.#turn = void this.#turn?.();
+      try {
+        const step = await plan(record, this.#account.now());
+        if (isReached(record, step)) return record;
+        if (step.kind === "wait") await this.#observer.wait(LOOK_MS, signal);
+        else await this.#take(step, record, signal);
+        isFull &&= step.kind === "wait";
+      } catch (error) {
+        // Only the run's supervisor waits for room, and only if there is a run to look after.
+        if (!isOwnDiskFull(error) || this.#lock === undefined || !(runOf(record) ?? record.terms?.waits))
+          throw error;
+        if (!isFull) this.#emit(waitingForRoom(error));
+        isFull = true;
+        await this.#account.host.clock.sleep(5 * LOOK_MS, signal);
+      }
+    }
+  }
+
+  async #plan(record: RunRecord, now: number): Promise<Step> {
+    const { locks, files } = this.#account.host;
+    const taken = new Set<string>();
+    for (const wish of record.wishes.filter(isOpen)) {
+      if ((await locks.holderOf(lockOf(wish))) !== undefined) taken.add(wish.id);
+      else if (wish.kind === "move" && wish.needsConsent)
+        return { kind: "answer", wish, refusal: UNANSWERED };
+    }
+    return planRun(
+      record,
+      { sites: this.#observer.watch?.sites, taken, canDeliver: files.deliver !== undefined },
+      now,
+    );
+  }
+
+  /** Takes one step. Its failure goes into the record, where the plan finds it. */
+  async #take(step: Step, record: RunRecord, outer: AbortSignal): Promise<void> {
+    const key = keyOf(record, step);
+    const over = new AbortController();
+    const signal = AbortSignal.any([outer, over.signal]);
+    const releases: Release[] = [];
+    try {
+      this.#endIfOvertaken(step, record, over, signal);
+      if (!(await this.#enter(step, record, releases, signal))) return;
+      await this.#act(step, this.#doing(record, signal), record.retries[key] === undefined);
+      await this.#update((now) => {
+        const { [key]: failed, ...retries } = now.retries;
+        return failed || (now.isPreparing && CHANGES.includes(step.kind))
+          ? { ...now, retries, isPreparing: undefined }
+          : now;
+      });
+    } catch (error) {
+      outer.throwIfAborted();
+      if (!over.signal.aborted) await this.#fail(step, key, error);
+    } finally {
+      over.abort(null);
+      for (const release of releases) release();
+    }
+  }
+
+  /** Takes a step's locks. Returns false if the record has changed meanwhile, so that the step must be planned again. */
+  async #enter(step: Step, record: RunRecord, releases: Release[], signal: AbortSignal): Promise<boolean> {
+    const account = this.#account;
+    const { locks } = account.host;
+    if (step.kind === "hire" && record.trial)
+      this.#turn ??= await locks.take(`sweep ${record.trial.sweepId}`, { signal });
+    if (step.kind === "deliver") releases.push(await locks.take(`result ${record.id}`, { signal }));
+    else if (CHANGES.includes(step.kind)) {
+      const machine = runOf(record.reuses === undefined ? record : await account.load(record.reuses));
+      releases.push(await locks.take(`${record.consumer} ${machine?.taskId ?? record.id}`, { signal }));
+    } else return true;
+    return (await account.load(record.id)).revision === record.revision;
+  }
+
+  /** Aborts a long step when the user stops the run, and a patient stop when the user asks for one at once. */
+  #endIfOvertaken(step: Step, planned: RunRecord, over: AbortController, signal: AbortSignal): void {
+    if (step.kind === "stop" ? step.wish.now : !CHANGES.includes(step.kind) || stopOf(planned)) return;
+    const { clock } = this.#account.host;
+    const isOvertaken = async (): Promise<boolean> => {
+      const { wishes } = await this.#account.load(planned.id);
+      const stops = wishes.filter((wish) => wish.kind === "stop");
+      if (step.kind !== "stop") return stops.length > 0;
+      const isNew = ({ id }: Wish) => !planned.wishes.some((wish) => wish.id === id);
+      return stops.some((wish) => (wish.id === step.wish.id ? !isOpen(wish) : wish.now && isNew(wish)));
+    };
+    clock
+      .sleep(LOOK_MS, signal)
+      .then(() => poll(isOvertaken, { everyMs: LOOK_MS, signal, clock }))
+      .then(() => over.abort(new DOMException("The run was stopped.", "AbortError")))
+      .catch(() => undefined); // the step has ended
+  }
+
+  async #act(step: Step, doing: Doing, isFirstTry: boolean): Promise<unknown> {
+    const { record, watch } = doing;
+    if (step.kind === "stop" ? runOf(record) : CHANGES.includes(step.kind)) await this.#account.check();
+    switch (step.kind) {
+      case "hire": {
+        const submitted = this.#submitted;
+        this.#submitted = undefined;
+        return hire(doing, submitted, this.#options.submitted === undefined);
+      }
+      case "settle":
+        return settle(doing);
+      case "catch-up":
+        return catchUp(this.#account, record);
+      case "vacate": {
+        const { end, wasLive = false } = watch?.sites[step.site] ?? {};
+        const run = record.run as Run;
+        return vacate(doing, run, [run.leases[step.site] as HiredLease], {
+          kind: end?.kind ?? "lost",
+          isNews: wasLive,
+        });
+      }
+      case "replace":
+        return replace(doing, step.site, isFirstTry);
+      case "move":
+        return moveEnded(doing, step.site, isFirstTry);
+      case "drain":
+        return move(doing, step.site, step.wish);
+      case "stop-sites":
+        return watch?.stopSites(step.sites, step.reason);
+      case "stop":
+        return stop(doing, step.wish);
+      case "extend":
+        this.extension = await extend(doing, step.wish);
+        return;
+      case "answer":
+        return doing.update((now) => answered(now, step.wish, this.#account.now(), step.refusal));
+      case "conclude":
+        await conclude(doing);
+        return this.#observer.close();
+      case "deliver":
+        this.delivery = await deliver(doing);
+        return;
+      case "close":
+        return close(doing);
+      case "wait":
+      case "done":
+    }
+  }
+
+  async #fail(step: Step, key: string, thrown: unknown): Promise<void> {
+    const account = this.#account;
+    const error = storedError(thrown);
+    this.#lastError = thrown;
+    let before: string | undefined;
+    const record = await this.#update((now) => {
+      before = now.retries[key]?.error.message;
+      const retry = planRetry(now, key, step, error, account.now());
+      return { ...now, isPreparing: undefined, retries: { ...now.retries, [key]: retry } };
+    });
+    const doing = this.#doing(record, AbortSignal.abort());
+    const { run, pending } = record;
+    if (run !== undefined && pending?.kind !== "move" && isKeyRefused(thrown, record)) {
+      const leases = run.leases.filter(({ taskId }) => taskId === pending?.lease.taskId);
+      await vacate(doing, run, leases, { kind: "lost", isNews: true }).catch(() => undefined);
+    }
+    const isRepeated = record.retries[key]?.againAt !== undefined;
+    const isSearch = step.kind === "replace" || step.kind === "move";
+    if (step.kind === "drain" && step.wish === undefined) {
+      if (before !== error.message) say(doing, `The run cannot move now. ${error.message}`, true);
+    } else if (isRepeated) {
+      const doing =
+        step.kind === "hire"
+          ? "waiting for a free provider"
+          : isSearch
+            ? "looking for another provider"
+            : "trying again";
+      this.#emit({ kind: "activity", doing, detail: `${error.details.busy ?? error.message}` });
+    }
+    if (isSearch && error.code === "INSUFFICIENT_FUNDS" && before !== error.message) {
+      say(doing, `${error.message} Add money, and the run continues.`, true);
+      await notify(doing, { event: "money-short", words: error.message });
+    }
+  }
+
+  /** Reacts to what the supervisor's own watch reports. */
+  async #onWatched(event: SupervisorEvent): Promise<void> {
+    if (event.kind !== "notice" || event.notice !== "money-short") return;
+    const doing = this.#doing(await this.#account.load(this.#id), AbortSignal.abort());
+    void notify(doing, { event: "money-short", words: event.words }).catch(() => undefined);
+  }
+
+  #doing(record: RunRecord, signal: AbortSignal): Doing {
+    const { confirmRate, confirmProvider } = this.#options;
+    return {
+      account: this.#account,
+      // The allowance of a managed run is its limit, whatever its controller has written into the record.
+      access: { ...this.#account.access(record.consumer), ...(record.controller && { fund: undefined }) },
+      record,
+      watch: this.#observer.watch,
+      signal,
+      confirmRate,
+      confirmProvider,
+      update: (change) => this.#update(change),
+      emit: (event) => this.#emit(event),
+    };
+  }
+
+  async #update(change: (record: RunRecord) => RunRecord): Promise<RunRecord> {
+    const record = await this.#account.update(this.#id, change);
+    await this.#observer.tellPhase(record);
+    return record;
+  }
+
+  #emit(event: SupervisorEvent): void {
+    void this.#options.onEvent(event);
+  }
+}
+
+/** Whoever records a wish holds this lock while it works on it. */
+const lockOf = ({ id }: Wish): string => `wish ${id}`;
+
+const isPassing = (error: unknown): boolean => isDekuperError(error) && error.retryable;

@@ -1,0 +1,95 @@
+import { shellQuoted } from "../../base/shell-syntax.ts";
+import { needsBash } from "./needs-bash.ts";
+
+/** The program that reads a script. */
+export interface Interpreter {
+  /** As the `#!` line names it, such as `/bin/bash`. */
+  readonly program: string;
+  /** Without its folder, such as `bash`. */
+  readonly name: string;
+  readonly options: readonly string[];
+  readonly isShell: boolean;
+}
+
+const SHELLS = /^(ba|da|a|k|z)?sh$/;
+const SH: Interpreter = { program: "sh", name: "sh", options: [], isShell: true };
+const BASH: Interpreter = { program: "bash", name: "bash", options: [], isShell: true };
+
+/** Reads the `#!` line at the beginning of a script. Returns undefined if it has none. */
+export function shebangOf(script: string): Interpreter | undefined {
+  const line = /^#![ \t]*(\/[^\n]*|(?:bash|sh|python3?)\b[^\n]*)/.exec(script.trimStart())?.[1];
+  if (line === undefined) return undefined;
+  const words = line.trim().split(/\s+/);
+  const afterEnv = words[0]?.endsWith("/env") ? words.slice(words[1] === "-S" ? 2 : 1) : [];
+  const [program = "", ...rest] = /^[^-=][^=]*$/.test(afterEnv[0] ?? "") ? afterEnv : words;
+  const name = program.slice(program.lastIndexOf("/") + 1);
+  const isShell = SHELLS.test(name);
+  const comment = rest.findIndex((word) => word.startsWith("#"));
+  const options = rest.slice(0, comment < 0 ? undefined : comment);
+  return { program, name, isShell, options: options.filter((word) => !isShell || !/^--?$/.test(word)) };
+}
+
+/** Returns the interpreter of a script's `#!` line, else bash if the script needs it. Undefined: plain `sh` runs it. */
+function interpreterOf(script: string): Interpreter | undefined {
+  const named = shebangOf(script);
+  if (named === undefined) return needsBash(script) ? BASH : undefined;
+  return named.name === "sh" && named.options.length === 0 ? undefined : named;
+}
+
+/** Programs to look for in an image, the best first. */
+function candidatesOf({ program, name, isShell }: Interpreter): string[] {
+  const similar = /^[kz]sh$/.test(name) ? ["bash"] : name === "python" ? ["python3"] : [];
+  return [...new Set([program, name, ...similar, ...(isShell ? [SH.program] : [])])];
+}
+
+/** Shell text that starts the first of the interpreter's candidates that the image has. */
+function starterOf(interpreter: Interpreter): string {
+  const candidates = candidatesOf(interpreter).map(shellQuoted);
+  const last = candidates.pop();
+  const found = [...candidates.map((one) => `command -v ${one}`), `echo ${last}`].join(" || ");
+  const program = candidates.length === 0 ? last : `"$(${found})"`;
+  return [program, ...interpreter.options.map(shellQuoted)].join(" ");
+}
+
+/**
+ * Shell text that runs the script in `$1`. The interpreter replaces the shell, so it gets the signals, and its exit
+ * code is the task's. For a `setup`, a shell ends at the first failure, and lets the agent record its exports.
+ */
+function launcherOf(interpreter: Interpreter, isSetup = false): string {
+  const starter = starterOf(interpreter);
+  if (interpreter.isShell)
+    return isSetup ? `exec ${starter} -e -c "\${DEKUPER_SETUP_HOOK-}$1"` : `exec ${starter} -c "$1"`;
+  return [
+    "script=$(mktemp) || exit",
+    'printf %s "$1" > "$script" || exit',
+    // Python looks for modules beside the script, but the task's are in the working folder.
+    ...(interpreter.name.startsWith("python")
+      ? [`export PYTHONPATH="$PWD\${PYTHONPATH:+:$PYTHONPATH}"`]
+      : []),
+    `exec ${starter} "$script"`,
+  ].join("\n");
+}
+
+/** Returns a spec's `command` for a script. */
+export function scriptCommand(script: string): readonly string[] {
+  const interpreter = interpreterOf(script);
+  return interpreter === undefined
+    ? ["sh", "-c", script]
+    : ["sh", "-c", launcherOf(interpreter), "sh", script];
+}
+
+/** Returns a spec's `setup` for a script. Agents run it with `sh -e -c`. */
+export function scriptSetup(script: string): string {
+  const interpreter = interpreterOf(script);
+  return interpreter === undefined
+    ? script
+    : `set -- ${shellQuoted(script)}\n${launcherOf(interpreter, true)}`;
+}
+
+/**
+ * Returns the shell text that goes before the name of a script file with this content: `sh`, or a search for the
+ * interpreter that the script names or needs.
+ */
+export function scriptStarter(script: string): string {
+  return starterOf(interpreterOf(script) ?? SH);
+}

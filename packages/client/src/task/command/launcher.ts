@@ -1,0 +1,124 @@
+/** Tells from a command and its scripts whether anything starts a process for each GPU and worker. */
+import type { SourceFolder, TaskSpec } from "@dekuper/protocol";
+import { argumentsOf, readShell } from "../../base/shell-syntax.ts";
+import type { TaskWarning } from "../../model/task-problems.ts";
+import { namedScripts } from "./missing-network.ts";
+import { importsDekuperTorch, sourcesOf } from "./sources.ts";
+
+/** Returns a script without its comment lines and docstrings, which often show how to start it. */
+export const codeOf = (script: string): string =>
+  script.replace(/^[ \t]*(?:#.*|r?("""|''')[\s\S]*?\1)/gm, "");
+
+const importing = (names: string): RegExp =>
+  new RegExp(`^[ \\t]*(?:from|import)[ \\t]+(?:[\\w.]+(?: as \\w+)?, *)*(?:${names})\\b`, "m");
+
+const TORCH = importing("torch|transformers|accelerate|trl");
+const LIGHTNING = importing("lightning|pytorch_lightning|lightning_fabric");
+const HUGGING_FACE = importing("transformers|trl");
+const SPAWNS =
+  /\b(?:mp|multiprocessing)\.(?:spawn|start_processes)\b|^\s*from torch\.multiprocessing import .*\bspawn\b|\b(?:notebook_launcher|elastic_launch|TorchTrainer|ray\.init)\(|\bdevice_map["']?\s*[=:]\s*["'](?:auto|balanced)/m;
+
+/** Tells whether a script starts its own processes, or spreads one model over all GPUs. */
+export const startsItself = (code: string): boolean =>
+  SPAWNS.test(code) || (LIGHTNING.test(code) && /Trainer\b|\bFabric\(|\bLightningCLI\b/.test(code));
+/** Tells whether a script expects that a launcher starts it. */
+export const joinsAGroup = (code: string): boolean =>
+  /\b(?:init_process_group|init_device_mesh|deepspeed\.initialize)\(/.test(code);
+const hasTrainer = (code: string): boolean => HUGGING_FACE.test(code) && /Trainer\(/.test(code);
+/** Tells whether a script works alone, and in a group if a launcher starts it. */
+export const mayJoinAGroup = (code: string): boolean =>
+  /\bAccelerator\(/.test(code) || hasTrainer(code) || importsDekuperTorch(code);
+
+const LAUNCHER =
+  /\b(?:torchrun|torch\.distributed\.(?:run|launch)|accelerate[ .-](?:commands\.)?launch|mpirun|mpiexec|horovodrun)\b/;
+/** Libraries that find several GPUs or workers by themselves. */
+const SPREADS = importing(
+  "lightning|pytorch_lightning|lightning_fabric|jax|flax|ray|tensorflow|keras|vllm|sglang|ultralytics|detectron2|fastai|composer|ignite|dask|submitit|monarch",
+);
+/** Signs that a script without a process group uses more than its first GPU. */
+const PICKS_GPUS =
+  /\bdevice_map\b|\bdevice_count\(|\bset_device\(|cuda:(?!0\b)|\.(?:cuda|to)\([1-9]|\.cuda\([a-z]|["']cuda["'], *[1-9a-z]|\bdevice_ids\b|\bdata_parallel\(|\b(?:subprocess\.|os\.system\(|Process\(|Pool\(|PoolExecutor\()/;
+const SHARES_GPUS = /\bDataParallel\(|\bProcess\(/;
+/** Signs that each worker knows its part. */
+const KNOWS_RANK = /NODE_RANK|NODE_IPS|NNODES|DEKUPER_PROVIDER|\bgethostname\(/;
+
+const WRAPPER = /^(?:exec|time|env|nice|\w+=.*)$/;
+/** Programs that compute nothing on GPUs. */
+const HARMLESS =
+  /^(?:cd|set|export|source|\.|echo|printf|mkdir|cp|mv|rm|ln|ls|cat|tee|tar|unzip|wget|curl|git|pip3?|nvidia-smi|date|pwd|true|test|\[|fi|done|\})$/;
+
+/**
+ * Warns of a task with several GPUs or workers that would use only one. It says nothing unless it has read all that the command
+ * starts. `text` is the command as its author wrote it.
+ */
+export async function missingLauncher(
+  text: string,
+  spec: Pick<TaskSpec, "resources" | "workers" | "providers" | "shareBytes">,
+  inputs: SourceFolder | undefined,
+): Promise<TaskWarning[]> {
+  const { workers, providers = 1, shareBytes } = spec;
+  const { gpus } = spec.resources;
+  if (gpus < 2 && workers < 2) return [];
+  const shellScripts = (await namedScripts(text, inputs)).filter(({ path }) => path.endsWith(".sh"));
+  const shell = [text, ...shellScripts.map((script) => script.text)].map(codeOf).join("\n");
+  const sent = (await sourcesOf({ text, words: [] }, inputs)).map(codeOf);
+  const code = sent.join("\n");
+  if (!runsOnlyOwnPython(shell, inputs?.files ?? [], shellScripts) || !TORCH.test(code)) return [];
+  if (LAUNCHER.test(code) || SPREADS.test(code) || startsItself(code)) return [];
+  const canJoin = joinsAGroup(code) || mayJoinAGroup(code);
+  // Without a launcher, Hugging Face's Trainer uses DataParallel.
+  const usesAllGpus =
+    SHARES_GPUS.test(code) || hasTrainer(code) || (!joinsAGroup(code) && PICKS_GPUS.test(code));
+  const isIdle = gpus > 1 && !usesAllGpus;
+  const isRepeated =
+    workers > 1 && shareBytes === undefined && !KNOWS_RANK.test(shell + code) && !importsDekuperTorch(code);
+  if (!isIdle && !isRepeated) return [];
+  if (isRepeated && providers > 1) {
+    const remedy = `\`dekuper.torch\` joins them in two lines${isIdle || workers > providers ? ", with `torchrun` for each provider's processes" : ""}.`;
+    const message = `command: the ${providers} providers train separate models. ${remedy}`;
+    return [{ kind: "separate-models", message }];
+  }
+  const faults = [
+    isIdle && `it uses 1 of ${workers > 1 ? "each worker's" : "its"} ${gpus} GPUs`,
+    isRepeated && `the ${workers} workers do not train together`,
+  ].filter(Boolean);
+  const remedy = canJoin
+    ? "Start the script with `torchrun`."
+    : `Order one ${isIdle ? "GPU" : "worker"}, or use DistributedDataParallel and \`torchrun\`.`;
+  return [
+    { kind: "no-launcher", message: `command: without a launcher, ${faults.join(", and ")}. ${remedy}` },
+  ];
+}
+
+/** Tells whether a shell script starts Python scripts of the project, one after the other, and no other program that could use GPUs. */
+function runsOnlyOwnPython(
+  shell: string,
+  files: readonly { readonly path: string }[],
+  shellScripts: typeof files,
+): boolean {
+  const has = (some: typeof files, name = ""): boolean => {
+    const end = `/${name.replace(/^(?:\/input\/|(?:\.\.?\/)+)/, "")}`;
+    return some.some(({ path }) => `/${path}`.endsWith(end));
+  };
+  return readShell(shell).commands.every((command) => {
+    const all = argumentsOf(command).map(({ text }) => text);
+    const start = /^(?:uv|poetry)$/.test(all[0] ?? "") && all[1] === "run" ? all.slice(2) : all;
+    const [program, ...rest] = start.filter((_, at) => !start.slice(0, at + 1).every((w) => WRAPPER.test(w)));
+    if (command.end === "&") return false;
+    if (program === undefined || HARMLESS.test(program)) return true;
+    const first = rest.find((word) => !word.startsWith("-"));
+    if (/^(?:ba)?sh$/.test(program)) return has(shellScripts, first);
+    if (!/(?:^|\/)python[\d.]*$/.test(program))
+      return has(program.endsWith(".py") ? files : shellScripts, program);
+    if (first === undefined || !rest.slice(0, rest.indexOf(first)).includes("-m")) return has(files, first);
+    const module = first.replaceAll(".", "/");
+    return first === "pip" || has(files, `${module}.py`) || has(files, `${module}/__main__.py`);
+  });
+}
+
+/** Returns the program that starts a Python script on so many GPUs. `script` may have the texts of its modules too. */
+export function pythonStarter(script: string, gpus: number): "python3" | "torchrun" {
+  const code = codeOf(script);
+  const isDistributed = (gpus > 0 && joinsAGroup(code)) || (gpus > 1 && mayJoinAGroup(code));
+  return isDistributed && !startsItself(code) ? "torchrun" : "python3";
+}

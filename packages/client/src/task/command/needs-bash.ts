@@ -1,0 +1,56 @@
+import { argumentsOf, readShell, type SimpleCommand } from "../../base/shell-syntax.ts";
+
+/** Builtins and keywords that POSIX lacks. */
+const BUILTINS =
+  /^(source|\[\[|function|declare|typeset|let|shopt|pushd|popd|mapfile|readarray|disown|select|coproc|compgen|builtin)$/;
+
+/** Arguments that only bash's version of a command understands. */
+const ARGUMENTS: ReadonlyMap<string, RegExp> = new Map([
+  ["set", /^(pipefail|errtrace|-[a-z]*E[a-z]*)$/],
+  ["[", /^==$/],
+  ["test", /^==$/],
+  ["trap", /^(ERR|DEBUG|RETURN|SIG[A-Z]+\d?)$/],
+  ["read", /^-r?[adnstu]/],
+  ["wait", /^-n$/],
+  ["export", /^-[fn]$/],
+  ["local", /^-\w/],
+]);
+
+/** The same for the first argument alone. */
+const FIRST_ARGUMENTS: ReadonlyMap<string, RegExp> = new Map([
+  ["echo", /^-n?en?$/],
+  ["printf", /^-v$|%q/],
+  ["exec", /^-a$/],
+  ["time", /^[^-]/], // with options, it is the program of that name
+  ...["conda", "mamba", "micromamba"].map((name) => [name, /^((de)?activate|shell\.bash)$/] as const),
+]);
+
+const RANGE = /\{(?:-?\d+\.\.-?\d+|[a-z]\.\.[a-z])(?:\.\.-?\d+)?\}/i;
+const ALTERNATIVES = /\{[\w./*-]*,[\w./*,-]*\}/;
+/** Commands that leave braces to the shell. Others may read them: WebDataset takes `shard-{000..999}.tar`. */
+const TAKES_NAMES = /^(for|echo|printf|mkdir|touch|cp|mv|rm|ln|ls|cat|chmod|tar|wget|du|wc|head|tail)$/;
+
+/** Tells whether a script uses anything that bash has and a POSIX shell such as dash lacks. */
+export function needsBash(script: string): boolean {
+  const { commands, hasBashOperator } = readShell(script);
+  return hasBashOperator || commands.some(isBashCommand);
+}
+
+function isBashCommand(command: SimpleCommand): boolean {
+  const [first, ...rest] = argumentsOf(command);
+  if (first === undefined) return false;
+  const program = first.bare;
+  // Before `)` stands a pattern of `case`.
+  if (BUILTINS.test(program)) return rest.length > 0 || (program === "popd" && command.end !== ")");
+  if (/^\w+(\+|\[[^\]]*\]\+?)=/.test(program)) return true;
+  if (FIRST_ARGUMENTS.get(program)?.test(rest[0]?.text ?? "")) return true;
+  const takesNames = TAKES_NAMES.test(program);
+  return rest.some(
+    ({ text, bare }) =>
+      ARGUMENTS.get(program)?.test(text) ||
+      (takesNames ? RANGE.test(bare) || hasAlternatives(bare) : RANGE.exec(bare)?.[0] === bare),
+  );
+}
+
+const hasAlternatives = (word: string): boolean =>
+  (word.match(/\{[^{}]*\}/g) ?? []).some((braces) => braces.length < 1024 && ALTERNATIVES.test(braces));

@@ -1,0 +1,77 @@
+import { destinationSchema, MAX_DESTINATIONS } from "@dekuper/protocol";
+import { isMissing } from "./missing-network.ts";
+import { isInternal, PACKAGES, setOf } from "./network-signs.ts";
+import { statementsOf } from "./python-statements.ts";
+
+const ALL = "*";
+
+/** Code that may download, with the hosts that it would ask. */
+const SIGNS: readonly (readonly [RegExp, ...string[]])[] = [
+  [/\b(?:from_pretrained|load_dataset)\((?!\s*["'][./])/, "huggingface"],
+  [/\b(?:huggingface_hub|hf_hub_download|push_to_hub|huggingface-cli|hf download|hf:\/\/)/, "huggingface"],
+  [
+    /\b(?:SentenceTransformer|evaluate\.load)\(|\b(?:from|import) (?:timm|open_clip|trl|vllm)\b/,
+    "huggingface",
+  ],
+  [/\bfrom transformers import .*\bpipeline\b/, "huggingface"],
+  [
+    /\b(?:import wandb|from wandb|wandb (?:login|agent)|wandb\.init|WandbLogger|report_to.{1,4}wandb)\b/,
+    "wandb",
+  ],
+  [/\btorch\.hub\.load\(/, "github", "pytorch"],
+  [/\bpretrained\s*=\s*(?!False|None)|\bweights\s*=\s*["']?(?:DEFAULT|IMAGENET)|_Weights\.[A-Z]/, "pytorch"],
+  [/\bimport tiktoken\b|\bfrom tiktoken\b/, "openaipublic.blob.core.windows.net"],
+  [/\bnltk\.download\(|\bspacy download\b|\b(?:from|import) ultralytics\b/, "github"],
+  [/\bkeras\.(?:datasets|applications)\b/, "storage.googleapis.com"],
+];
+const INSTALLS = /\b(?:pip3?|conda|mamba|apt(?:-get)?|npm) install\b(?!.*--(?:no-index|offline))/;
+const DOWNLOADS_DATA = /\bdownload\s*=\s*(?!False|None)\w/;
+/** The hosts of torchvision's data sets. Any other may be anywhere. */
+const DATA_SETS: readonly (readonly [RegExp, ...string[]])[] = [
+  [/\bMNIST\b/, "ossci-datasets.s3.amazonaws.com", "yann.lecun.com"],
+  [/\bFashionMNIST\b/, "fashion-mnist.s3-website.eu-central-1.amazonaws.com"],
+  [/\bCIFAR100?\b/, "*.toronto.edu"],
+  [/\b(?:SVHN|STL10)\b/, "*.stanford.edu"],
+];
+const FETCHES =
+  /\b(?:curl|wget|git clone|urlopen|urlretrieve|requests\.\w+|httpx|read_csv|\w*download\w*(?![\w ]*=)|\w+_from_url)\b/;
+const ADDRESS = /\bhttps?:\/\/(?:[^\s/"']*@)?([a-z0-9.-]+\.[a-z]{2,})(?![\w.-])/gi;
+
+/** Returns the hosts and sets that commands, scripts, modules and notebooks may need, and that `network` lacks. It errs on the side of too many. */
+export function possibleNetworkIn(texts: readonly string[], network: readonly string[] = []): string[] {
+  const hosts = [...new Set(texts.flatMap(hostsIn))].filter((host) => isMissing(host, network));
+  return hosts.includes(ALL) || hosts.length + network.length > MAX_DESTINATIONS ? [ALL] : hosts;
+}
+
+function hostsIn(source: string): string[] {
+  const lines = statementsOf(codeOf(source)).map(({ text }) => text);
+  const hostsOf = (table: typeof SIGNS) =>
+    table.flatMap(([sign, ...hosts]) => (lines.some((line) => sign.test(line)) ? hosts : []));
+  const has = (sign: RegExp): boolean => lines.some((line) => sign.test(line));
+  const data = hostsOf(DATA_SETS);
+  const code = lines.filter((line) => !/^(raise|print|assert|echo|logg\w+|warnings)\b|\bhelp *=/.test(line));
+  const addresses = has(FETCHES) ? code.flatMap((line) => [...line.matchAll(ADDRESS)]) : [];
+  return [
+    ...hostsOf(SIGNS),
+    // In Python, these words are advice for people.
+    ...(code.some((line) => INSTALLS.test(line.replace(/["'].*/, ""))) ? [PACKAGES] : []),
+    ...(has(DOWNLOADS_DATA) ? (data.length > 0 ? data : [ALL]) : []),
+    ...addresses
+      .map(([, host = ""]) => host.toLowerCase())
+      .filter((host) => !isInternal(host) && destinationSchema.safeParse(host).success)
+      .map(setOf),
+  ];
+}
+
+/** Returns the cells of code if the text is a notebook. One that was cut is searched as it is. */
+function codeOf(source: string): string {
+  if (!/^\s*\{/.test(source)) return source;
+  try {
+    const { cells } = JSON.parse(source) as { cells: { cell_type: string; source: string | string[] }[] };
+    return cells
+      .flatMap((cell) => (cell.cell_type === "code" ? [cell.source].flat().join("") : []))
+      .join("\n");
+  } catch {
+    return source.replace(/^[^"\n]*"|(\\n)?",?$/gm, "").replaceAll('\\"', '"');
+  }
+}

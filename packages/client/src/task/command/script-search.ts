@@ -1,0 +1,123 @@
+import { folderOf, joined, lastNameOf, normalPath } from "../../base/paths.ts";
+import { readShell } from "../../base/shell-syntax.ts";
+import type { ProjectFiles } from "../inputs/project-files.ts";
+
+/** A script, a notebook or a module of a project. */
+export interface Source {
+  readonly path: string;
+  readonly text: string;
+}
+
+export const SCRIPT = /\.(py|sh|ipynb)$/;
+/** The search reads this much of each file, and so many files. */
+export const MAX_SOURCE_BYTES = 256 * 1024;
+const MAX_SOURCES = 150;
+
+/** In a notebook, a quote begins each line. */
+const IMPORT =
+  /^[ \t]*"?[ \t]*(?:from +(\.*)([\w.]*) +import +(\([^)]{0,4096}\)|[\w, *]+)|import +([\w., ]+))/gm;
+
+/**
+ * Finds the project's code that a command runs: first the scripts and modules that it names, then those that these start or import,
+ * the nearest first. `folder`: where the command starts. `known`: paths that count as named.
+ */
+export async function sourcesFrom(
+  files: ProjectFiles,
+  command: string,
+  folder: string,
+  known: readonly string[] = [],
+): Promise<Source[]> {
+  const search = new Search(files, folder);
+  const paths = new Set([...known, ...(await search.startedBy(command, folder))]);
+  const sources: Source[] = [];
+  for (const path of paths) {
+    if (sources.length === MAX_SOURCES) break;
+    const bytes = await files.read(path, MAX_SOURCE_BYTES);
+    if (bytes === undefined) continue;
+    const text = new TextDecoder().decode(bytes);
+    sources.push({ path, text });
+    const found = path.endsWith(".sh")
+      ? search.startedBy(text, folderOf(path))
+      : search.importedBy(text, path);
+    for (const other of await found) paths.add(other);
+  }
+  return sources;
+}
+
+class Search {
+  private readonly files: ProjectFiles;
+  /** Where commands may start, and where Python may look for modules. */
+  private readonly folders: Set<string>;
+  private readonly listings = new Map<string, Promise<ReadonlySet<string>>>();
+
+  constructor(files: ProjectFiles, folder: string) {
+    this.files = files;
+    this.folders = new Set([folder, "", "src"]);
+  }
+
+  /** `own`: the folder of the shell script itself. */
+  async startedBy(script: string, own: string): Promise<string[]> {
+    const found: string[] = [];
+    for (const { words } of readShell(script).commands)
+      for (const [at, { text }] of words.entries()) {
+        const before = words[at - 1]?.text ?? "";
+        if (before === "cd") for (const one of await this.find(text, own)) this.folders.add(one);
+        else if (SCRIPT.test(text)) {
+          const [path] = await this.find(text, own);
+          if (path === undefined) continue;
+          found.push(path);
+          this.folders.add(folderOf(path));
+        } else if (/^(-m|--module)$/.test(before))
+          found.push(...(await this.modules([...this.folders], text, ["__main__"])).toReversed());
+      }
+    return found;
+  }
+
+  async importedBy(text: string, path: string): Promise<string[]> {
+    const found: string[] = [];
+    for (const [, dots = "", from, names = "", plain = ""] of text.matchAll(IMPORT)) {
+      const parent = normalPath(joined(folderOf(path), ...Array<string>(dots.length).fill("..").slice(1)));
+      const bases = dots === "" ? [...this.folders] : [parent];
+      if (from !== undefined) found.push(...(await this.modules(bases, from, names.match(/\w+/g) ?? [])));
+      else
+        for (const name of plain.match(/(?<=^|, *)[\w.]+/g) ?? [])
+          found.push(...(await this.modules(bases, name, [])));
+    }
+    return found;
+  }
+
+  /** Returns the paths that a word may mean. A variable at its beginning, as in `$DIR/train.py`, stands for any folder. */
+  private async find(word: string, own: string): Promise<string[]> {
+    const rest = word.replace(/^(\/input|\/workspace|\$[^/]*)\//, "");
+    const paths = [...this.folders, own].map((folder) => normalPath(joined(folder, rest)));
+    const there = await Promise.all(paths.map((path) => this.has(path)));
+    return rest.startsWith("/") ? [] : paths.filter((_, at) => there[at]);
+  }
+
+  /** Returns the files that importing `name`, and `members` from it, runs. */
+  private async modules(
+    bases: readonly string[],
+    name: string,
+    members: readonly string[],
+  ): Promise<string[]> {
+    const parts = name.split(".").filter(Boolean);
+    for (const base of bases) {
+      const steps = parts.map((_, at) => joined(base, ...parts.slice(0, at + 1)));
+      const [top] = steps;
+      if (top !== undefined && !(await this.has(top)) && !(await this.has(`${top}.py`))) continue;
+      const all = [...steps, ...members.map((member) => joined(base, ...parts, member))];
+      const paths = all.flatMap((step) => [`${step}/__init__.py`, `${step}.py`]);
+      const there = await Promise.all(paths.map((path) => this.has(path)));
+      if (there.includes(true)) return paths.filter((_, at) => there[at]);
+    }
+    return [];
+  }
+
+  private async has(path: string): Promise<boolean> {
+    const folder = folderOf(path);
+    if (path === "" || path.startsWith("..") || (folder !== "" && !(await this.has(folder)))) return false;
+    const names = this.listings.get(folder) ?? this.files.list(folder).then((all) => new Set(all));
+    this.listings.set(folder, names);
+    return (await names).has(lastNameOf(path));
+  }
+}

@@ -1,0 +1,135 @@
+import { DekuperError, isListOfLines, type TaskFile, templates } from "@dekuper/protocol";
+import { argumentsOf, readShell, shellQuoted } from "../../base/shell-syntax.ts";
+import { scriptCommand, shebangOf } from "./interpreter.ts";
+
+/** A task's command in its three forms. */
+export interface TaskCommand {
+  /** For the spec. */
+  readonly words: readonly string[];
+  /** As its author wrote it. */
+  readonly text: string;
+  /** The script that `words` runs. Undefined for a list of arguments. */
+  readonly script?: string;
+}
+
+type WithCommand = Pick<TaskFile, "command" | "template" | "onRestart">;
+
+const PLACE = /"\$ON_RESTART"|\$ON_RESTART\b|\$\{ON_RESTART\}/g;
+const SWEEP_PLACE = /(["'])\$SWEEP_ARGS\1|\$SWEEP_ARGS\b|\$\{SWEEP_ARGS\}/g;
+/** Programs that end a script after its training, and would swallow the overrides. */
+const TOOLS =
+  /^(echo|printf|cp|mv|rm|ls|cat|tar|zip|touch|mkdir|rsync|sleep|true|exit|date|du|aws|nvidia-smi)$/;
+/** After a pipe, a comment, a block or a document, added words would not reach the program. */
+const CLOSED_END = /(?:^|\s)#|(?<!\|)\|(?!\|)|(?:[;&)}]|\b(?:done|fi|esac|EOF|wait))$/;
+
+/** Returns the command of a task file or its template, or undefined if neither has one. */
+export function commandOf(file: WithCommand): TaskCommand | undefined {
+  const command = file.command ?? templates[file.template ?? "container"].command;
+  if (command === undefined) return undefined;
+  return file.onRestart === undefined
+    ? formsOf(command)
+    : { ...formsOf(placed(command, [], "")), text: formsOf(command).text };
+}
+
+/** Returns the words of the command with the arguments of `onRestart`. Throws `TASK_FILE_INVALID` if they have no place. */
+export function restartCommandOf(file: WithCommand): readonly string[] | undefined {
+  const { onRestart, command = templates[file.template ?? "container"].command } = file;
+  if (onRestart === undefined || command === undefined) return undefined;
+  const text = typeof onRestart === "string" ? onRestart.trim() : onRestart.map(shellQuoted).join(" ");
+  const { script, words } = formsOf(command);
+  if (script === undefined && typeof onRestart === "string" && /["'\\$]/.test(text))
+    throw misplaced("a list of arguments, as `command` is one");
+  const more = typeof onRestart === "string" ? text.split(/\s+/) : onRestart;
+  if (hasPlace(command, PLACE)) return formsOf(placed(command, more, text)).words;
+  if (script === undefined) return [...words, ...more];
+  if (!hasOpenEnd(script))
+    throw misplaced(
+      "`$ON_RESTART` in `command`, as in `python3 train.py $ON_RESTART | tee log`, because arguments cannot follow its last line",
+    );
+  return scriptCommand(`${script.trimEnd()} ${text}`);
+}
+
+/**
+ * Gives a task's program more arguments, such as `optimizer.lr=0.1`: in place of `$SWEEP_ARGS`, else at the end of its command.
+ * Throws `USAGE` if they would not reach it there.
+ */
+export function withOverrides(file: TaskFile, words: readonly string[]): TaskFile {
+  if (words.length === 0) return file;
+  const { translated, command = templates[file.template ?? "container"].command ?? "" } = file;
+  const text = words.map(shellQuoted).join(" ");
+  const { script, words: own } = formsOf(command);
+  const isPlaced = hasPlace(command, SWEEP_PLACE);
+  if (!isPlaced && !takesArguments(script, own))
+    throw new DekuperError(
+      "USAGE",
+      `--sweep: ${words[0]} would not reach the program at the end of the command.`,
+      {
+        hint: "Write $SWEEP_ARGS where it belongs, as in: python3 train.py $SWEEP_ARGS | tee log",
+      },
+    );
+  const extended = (lines: string): string =>
+    isPlaced ? lines.replace(SWEEP_PLACE, () => text) : `${lines.trimEnd()} ${text}`;
+  const withWords = (): string | string[] => {
+    if (typeof command === "string") return extended(command);
+    if (isPlaced) return [...placed(command, words, text, SWEEP_PLACE)];
+    return script === undefined ? [...command, ...words] : command.with(-1, extended(command.at(-1) ?? ""));
+  };
+  return {
+    ...file,
+    command: withWords(),
+    ...(translated && { translated: { ...translated, commandText: extended(translated.commandText) } }),
+  };
+}
+
+/** Tells whether words at the end of a command reach a program of the user. */
+function takesArguments(script: string | undefined, words: readonly string[]): boolean {
+  if (script !== undefined && !hasOpenEnd(script)) return false;
+  const commands = readShell(script ?? "").commands.filter(({ isNested, words }) => !isNested && words[0]);
+  const last = commands.at(-1);
+  const all = script === undefined ? words : last ? argumentsOf(last).map(({ text }) => text) : [];
+  const isShellText = /(^|[ /])(ba|da|z)?sh( -\w+)* -\w*c /.test(all.join(" "));
+  return all[0] !== undefined && !TOOLS.test(all[0]) && !isShellText && commands.at(-2)?.end !== "||";
+}
+
+function hasOpenEnd(script: string): boolean {
+  const lastLine = script.trimEnd().split("\n").at(-1) ?? "";
+  return !CLOSED_END.test(lastLine.replace(/"[^"]*"|'[^']*'/g, "")) && shebangOf(script)?.isShell !== false;
+}
+
+const hasPlace = (command: string | readonly string[], place: RegExp): boolean =>
+  [command].flat().some((part) => part.search(place) >= 0);
+
+/** Replaces `$ON_RESTART` or another place: by words in a list of arguments, and by text in a script. */
+function placed(
+  command: string | readonly string[],
+  words: readonly string[],
+  text: string,
+  place = PLACE,
+): string | readonly string[] {
+  if (typeof command === "string") return command.replace(place, () => text);
+  if (isListOfLines(command)) return command.map((line) => line.replace(place, () => text));
+  return command.flatMap((word) =>
+    word.replace(place, "") === "" && word !== "" ? words : word.replace(place, () => text),
+  );
+}
+
+const misplaced = (expected: string): DekuperError =>
+  new DekuperError("TASK_FILE_INVALID", `onRestart: expected ${expected}.`, {
+    details: { field: "onRestart", expected },
+  });
+
+function formsOf(command: string | readonly string[]): TaskCommand {
+  if (typeof command === "string")
+    return { words: scriptCommand(command), text: command.trimEnd(), script: command };
+  if (!isListOfLines(command)) return { words: command, text: command.map(shellQuoted).join(" ") };
+  const script = endingAtFailure(command).join("\n");
+  return { words: scriptCommand(script), text: command.join("\n"), script };
+}
+
+function endingAtFailure(lines: readonly string[]): readonly string[] {
+  const [first = "", ...rest] = lines;
+  const interpreter = shebangOf(first);
+  if (interpreter === undefined) return ["set -e", ...lines];
+  const [shebang = "", ...more] = first.trimStart().split("\n");
+  return interpreter.isShell ? [shebang, "set -e", ...more, ...rest] : lines;
+}

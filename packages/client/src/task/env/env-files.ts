@@ -1,0 +1,109 @@
+import {
+  DekuperError,
+  isVariableName,
+  MAX_TASK_FILE_BYTES,
+  RESERVED_ENV,
+  type TaskFile,
+} from "@dekuper/protocol";
+import type { TaskWarning } from "../../model/task-problems.ts";
+import { invalid } from "../../model/task-problems.ts";
+import { expand, readDotenv } from "./dotenv.ts";
+import { isSecret } from "./is-secret.ts";
+import type { EnvFiles } from "./task-variables.ts";
+
+const MAX_ENV_FILES = 64;
+/** Maximum number of characters that `${NAME}` adds to all values. Thirty lines that double a value would fill the memory. */
+const MAX_EXPANDED = MAX_TASK_FILE_BYTES;
+/** Maximum number of warnings of one kind. */
+const SHOWN = 5;
+
+interface Variable {
+  /** Undefined for a name without `=`, which sets nothing. */
+  readonly value: string | undefined;
+  readonly holdsSecret: boolean;
+}
+
+/**
+ * Reads the files under `envFile` as python-dotenv's `dotenv_values` does. Later files take precedence. `${NAME}` is
+ * a variable from above or from an earlier file, or else from `shell`.
+ */
+export async function parseEnvFiles(
+  { envFile = [] }: Pick<TaskFile, "envFile">,
+  textOf: (name: string) => Promise<string>,
+  shell: Readonly<Record<string, string | undefined>> = {},
+): Promise<EnvFiles> {
+  if (envFile.length > MAX_ENV_FILES)
+    throw invalid("envFile", `${envFile.length} files`, `at most ${MAX_ENV_FILES}`);
+  const variables = new Map<string, Variable>();
+  const notes = new Map<string, string[]>();
+  const warn = (kind: string, message: string) =>
+    notes.get(kind)?.push(message) ?? notes.set(kind, [message]);
+  let expanded = 0;
+  for (const file of envFile) {
+    const own = new Map<string, Variable>();
+    for (const statement of readDotenv(await textOf(file))) {
+      const place = `${file}:${statement.line}`;
+      // No message shows a line, because it may hold a secret.
+      if (statement.name === undefined) {
+        warn("env-line-skipped", `${place}: this line is skipped. Write NAME=value, and close its quotes.`);
+        continue;
+      }
+      if (statement.value === undefined) {
+        warn(
+          "env-line-skipped",
+          `${place}: this line has no =, so it sets nothing. To pass a value from your shell, name it under \`env\`.`,
+        );
+        own.set(statement.name, { value: undefined, holdsSecret: false });
+        continue;
+      }
+      requireName(statement.name, file, statement.line);
+      let holdsSecret = false;
+      const value = expand(statement.value, (name, fallback) => {
+        const known = own.get(name) ?? variables.get(name);
+        const found = known ? (known.value ?? "") : Object.hasOwn(shell, name) ? shell[name] : undefined;
+        if (found === undefined && fallback === undefined) {
+          const reference = `\${${isVariableName(name) ? name : "..."}}`;
+          warn(
+            "env-not-set",
+            `${place}: ${reference} becomes empty, because neither a line above nor your shell sets it.`,
+          );
+        }
+        if (found === undefined) return fallback ?? "";
+        expanded += found.length;
+        if (expanded > MAX_EXPANDED)
+          throw refusal(
+            file,
+            statement.line,
+            "the values grow beyond 1 MB when their references are replaced",
+          );
+        holdsSecret ||= known?.holdsSecret === true || isSecret(name, found);
+        return found;
+      });
+      own.set(statement.name, { value, holdsSecret });
+    }
+    for (const [name, variable] of own) if (variable.value !== undefined) variables.set(name, variable);
+  }
+  return {
+    values: Object.fromEntries([...variables].map(([name, { value = "" }]) => [name, value])),
+    derivedSecrets: new Set([...variables].flatMap(([name, { holdsSecret }]) => (holdsSecret ? [name] : []))),
+    warnings: [...notes].flatMap(([kind, messages]) => firstOf(kind, messages)),
+  };
+}
+
+function firstOf(kind: string, messages: readonly string[]): TaskWarning[] {
+  const more =
+    messages.length > SHOWN ? [`envFile: the same holds in ${messages.length - SHOWN} more places.`] : [];
+  return [...messages.slice(0, SHOWN), ...more].map((message) => ({ kind, message }));
+}
+
+function requireName(name: string, file: string, line: number): void {
+  if (!isVariableName(name))
+    throw refusal(file, line, "expected a variable name of letters, digits and _ before the =");
+  if (RESERVED_ENV.test(name)) throw refusal(file, line, `Dekuper sets ${name} itself`);
+}
+
+function refusal(file: string, line: number, why: string): DekuperError {
+  return new DekuperError("TASK_FILE_INVALID", `${file}:${line}: ${why}.`, {
+    details: { field: "envFile", path: file, line },
+  });
+}

@@ -1,0 +1,114 @@
+import { environmentOf, MAX_SECRETS, type TaskFile } from "@dekuper/protocol";
+import type { TaskWarning } from "../../model/task-problems.ts";
+import { hasSecretName, isSecret } from "./is-secret.ts";
+
+type Shell = Readonly<Record<string, string | undefined>>;
+
+/** What the files under `envFile` contain. */
+export interface EnvFiles {
+  readonly values: Readonly<Record<string, string>>;
+  /** Variables into whose values `${NAME}` has put a secret. */
+  readonly derivedSecrets: ReadonlySet<string>;
+  readonly warnings: readonly TaskWarning[];
+}
+
+export const NO_ENV_FILES: EnvFiles = { values: {}, derivedSecrets: new Set(), warnings: [] };
+
+/** Maximum number of names in one warning. */
+const SHOWN = 3;
+
+/** Returns all variables of a task: those of its `envFile`, and its own, which override them. */
+export function variablesOf(
+  file: Pick<TaskFile, "env">,
+  shell: Shell = {},
+  { values }: EnvFiles = NO_ENV_FILES,
+): Record<string, string> {
+  return { ...values, ...environmentOf(file, { ...shell, ...values }) };
+}
+
+/** Finds the variables to mask in the log, and values that are probably not what their author means. */
+export function reviewVariables(
+  file: Pick<TaskFile, "env">,
+  shell: Shell = {},
+  files: EnvFiles = NO_ENV_FILES,
+): { readonly secrets: readonly string[]; readonly warnings: readonly TaskWarning[] } {
+  const written = writtenValues(file);
+  const found = Object.entries(variablesOf(file, shell, files)).filter(
+    ([name, value]) =>
+      written.get(name) === undefined && (files.derivedSecrets.has(name) || isSecret(name, value)),
+  );
+  const names = (found.length > MAX_SECRETS ? mostSecretFirst(found) : found).map(([name]) => name);
+  const isSet = (name: string) =>
+    Object.hasOwn(files.values, name) || (Object.hasOwn(shell, name) && shell[name] !== undefined);
+  const unset = [...written].filter(([name, value]) => value === undefined && !isSet(name));
+  const warnings = [
+    ...files.warnings,
+    ...[...written].flatMap(([name, value]) => unexpanded(name, value ?? "")).slice(0, SHOWN),
+    ...(unset.length === 0 ? [] : [emptyWarning(unset.map(([name]) => name))]),
+    ...(names.length > MAX_SECRETS ? [unmaskedWarning(names.slice(MAX_SECRETS))] : []),
+  ];
+  return { secrets: names.slice(0, MAX_SECRETS), warnings };
+}
+
+/** The values under `env`. Undefined for a name without one. */
+function writtenValues({ env = {} }: Pick<TaskFile, "env">): Map<string, string | undefined> {
+  if (!Array.isArray(env))
+    return new Map(Object.entries(env).map(([name, value]) => [name, value?.toString()]));
+  return new Map(
+    env.map((item) => {
+      const at = item.indexOf("=");
+      return at < 0 ? [item, undefined] : [item.slice(0, at), item.slice(at + 1)];
+    }),
+  );
+}
+
+/** Keeps one name for each value, because the agent masks values. */
+function mostSecretFirst(variables: readonly (readonly [string, string])[]): (readonly [string, string])[] {
+  const seen = new Set<string>();
+  return [
+    ...variables.filter(([name]) => hasSecretName(name)),
+    ...variables.filter(([name]) => !hasSecretName(name)),
+  ].filter(([, value]) => !seen.has(value) && seen.add(value));
+}
+
+/** `${name}` anywhere, `$NAME` in capitals, or `$name` as a word. A password such as `pa$sword` has none. */
+const REFERENCE =
+  /\$\{([A-Za-z_]\w{0,127})[}:-]|\$([A-Z_][A-Z0-9_]{0,127})\b|(?<![^\s/:=])\$([a-z]\w{0,127})(?![^\s/:])/;
+
+function unexpanded(name: string, value: string): TaskWarning[] {
+  const [, braced, capitals, word] = REFERENCE.exec(value) ?? [];
+  const other = braced ?? capitals ?? word;
+  if (other === undefined) return [];
+  const reference = braced === undefined ? `$${other}` : `\${${other}}`;
+  const passing = `To pass the value from your shell, name it without a value: \`env: [${other}]\`.`;
+  const building = `To build ${name} from it, write \`export ${name}=...\` in the command.`;
+  const isPlain = name === other && value === reference;
+  const advice = /^(LD_LIBRARY_|PYTHON)?PATH$/.test(other)
+    ? [building, passing]
+    : [passing, ...(isPlain ? [] : [building])];
+  return [
+    {
+      kind: "env-not-expanded",
+      message: [`env.${name}: ${reference} stays as written.`, ...advice].join(" "),
+    },
+  ];
+}
+
+function emptyWarning(names: readonly string[]): TaskWarning {
+  return {
+    kind: "env-not-set",
+    message: `env: your shell does not set ${listed(names)}, so the task gets an empty value. Export it, or write "" if you mean that.`,
+  };
+}
+
+function unmaskedWarning(names: readonly string[]): TaskWarning {
+  return {
+    kind: "secrets-not-masked",
+    message: `env: logs mask at most ${MAX_SECRETS} secrets, so they can show ${listed(names)}. Pass only the variables that the task needs.`,
+  };
+}
+
+function listed(names: readonly string[]): string {
+  const more = names.length > SHOWN ? [`${names.length - SHOWN} more`] : [];
+  return new Intl.ListFormat("en").format([...names.slice(0, SHOWN), ...more]);
+}

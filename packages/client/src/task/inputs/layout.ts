@@ -1,0 +1,222 @@
+import { MANY_ENTRIES, type SourceFile, type SourceFolder } from "@dekuper/protocol";
+import { below, normalPath, parentsOf } from "../../base/paths.ts";
+import type { TaskWarning } from "../../model/task-problems.ts";
+
+/** A part of an input. `path` is relative to the input. Two entries with the same `source` are the same on this machine. */
+export type Entry = { readonly path: string; readonly source: string } & (
+  | { readonly kind: "file"; readonly file: SourceFile }
+  | { readonly kind: "link"; readonly target: string }
+  | { readonly kind: "folder"; readonly mode: number; readonly isListed: boolean }
+  | { readonly kind: "remote" }
+);
+
+/** An input with its two places below /input: `data/text` is its own path, and `text` its short one. */
+export interface Input {
+  /** The short path, or the one that `to` gives. */
+  readonly place: string;
+  readonly own?: string | undefined;
+  readonly entries: readonly Entry[];
+  /** The entry of the task file that splits it among the workers. The matches of a pattern have the same one. */
+  readonly split?: { readonly from: string } | undefined;
+}
+
+/** Which place of an input the task uses. `moves`: it puts the short one at the own path itself. */
+export type Use = "own" | "short" | "moves";
+
+export interface Layout extends Required<SourceFolder> {
+  readonly warnings: readonly TaskWarning[];
+  /** The files without own paths, as release 0.1.0 sends them. Missing if there are no own paths, or if that release cannot run them. */
+  readonly asReleased?: SourceFolder;
+}
+
+/** A folder with more entries is one link at its second place: each link takes a block of the worker's disk. */
+export const MAX_LINKED_ENTRIES = 10_000;
+/** Maximum number of links that a path may lead through, as in Linux. */
+const MAX_LINKS = 40;
+
+/**
+ * Puts each input at its own path and its short one, as far as no other input is in the way. The files lie at the place that the
+ * task uses. The other place has real folders with a link for each file, so new files stay where a script writes them.
+ * Inputs that collide and have no other place remain in the result, and `prepareTask` refuses them.
+ * @param remote places of the inputs that the provider fetches
+ * @param ranks the only workers that get some files, and the links to them, by `source`
+ */
+export function layOut(
+  local: readonly Input[],
+  remote: readonly string[],
+  useOf: (own: string, short: string) => Use,
+  ranks: ReadonlyMap<string, number> = new Map(),
+): Layout {
+  const inputs = throughLinks(local);
+  const fetched = remote.map(
+    (place): Input => ({ place, entries: [{ kind: "remote", path: "", source: place }] }),
+  );
+  const all = [...fetched, ...inputs];
+  const short = new Tree();
+  for (const input of all) short.add(input, input.place);
+  const movable = inputs.filter(
+    (input): input is Movable => input.own !== undefined && input.own !== input.place,
+  );
+  if (movable.length === 0) return { ...short.folder(ranks), warnings: [] };
+
+  const isMovable = new Set<Input>(movable);
+  const fixed = all.filter((input) => !isMovable.has(input));
+  const uses = new Map(movable.map((input) => [input, useOf(input.own, input.place)]));
+  const claims = new Tree();
+  for (const input of fixed) claims.add(input, input.place);
+  const claim = (some: readonly Movable[], key: "own" | "place"): Set<Input> => {
+    const placed = new Set<Input>();
+    const rivals: Input[] = [];
+    for (const input of some) {
+      const rival = claims.rivalOf(input, input[key]);
+      // A short path that two inputs want means neither.
+      if (rival !== undefined && placed.has(rival) && key === "place") rivals.push(rival);
+      if (rival !== undefined) continue;
+      claims.add(input, input[key]);
+      placed.add(input);
+    }
+    for (const rival of rivals) placed.delete(rival);
+    return placed;
+  };
+  // A task file whose short paths all fit together may rely on them, so they come first.
+  const first = short.hasCollisions ? undefined : claim(movable, "place");
+  const atOwn = claim(
+    movable.filter((input) => first === undefined || uses.get(input) !== "moves"),
+    "own",
+  );
+  const atShort = first ?? claim(movable, "place");
+
+  const tree = new Tree();
+  for (const input of fixed) tree.add(input, input.place);
+  const warnings: TaskWarning[] = [];
+  const seconds: { readonly input: Input; readonly real: string; readonly second: string }[] = [];
+  for (const input of movable) {
+    const { own, place } = input;
+    const isShort = atShort.has(input) && (!atOwn.has(input) || uses.get(input) !== "own");
+    const [real, second] = isShort ? [place, own] : [own, place];
+    tree.add(input, real);
+    if (atOwn.has(input) && atShort.has(input)) seconds.push({ input, real, second });
+    else if (isShort && uses.get(input) !== "moves")
+      warnings.push({
+        kind: "input-path-taken",
+        message: `${own} arrives only as ./${place}, because another input takes its own path. { from: ..., to: ... } gives either another place.`,
+      });
+  }
+  seconds.sort((one, other) => one.input.entries.length - other.input.entries.length);
+  for (const { input, real, second } of seconds) {
+    const isOneLink = input.entries.length > MAX_LINKED_ENTRIES && !tree.has(second);
+    const entries = (isOneLink ? input.entries.slice(0, 1) : input.entries).map((entry): Entry => {
+      const { kind, path, source } = entry;
+      if (kind !== "file" && !isOneLink) return entry;
+      return { kind: "link", path, source, target: targetOf(below(second, path), below(real, path)) };
+    });
+    tree.add({ place: second, entries }, second);
+  }
+  const isReleased = !short.hasCollisions && ranks.size === 0 && short.size <= MANY_ENTRIES;
+  return { ...tree.folder(ranks), warnings, ...(isReleased && { asReleased: short.folder(ranks) }) };
+}
+
+interface Movable extends Input {
+  readonly own: string;
+}
+
+function targetOf(link: string, path: string): string {
+  const [from, to] = [link.split("/").slice(0, -1), path.split("/")];
+  let shared = 0;
+  while (shared < from.length && from[shared] === to[shared]) shared++;
+  return [...from.slice(shared).fill(".."), ...to.slice(shared)].join("/");
+}
+
+/** Where an input's own path leads through a link that another input sends, the input belongs behind that link. */
+function throughLinks(inputs: readonly Input[]): Input[] {
+  const links = new Map<string, string>();
+  for (const { own, place, entries } of inputs)
+    if (own !== undefined || place === "")
+      for (const entry of entries)
+        if (entry.kind === "link") links.set(below(own ?? "", entry.path), entry.target);
+  return inputs.map((input) => {
+    let { own } = input;
+    for (let hops = 0; own !== undefined && hops < MAX_LINKS; hops++) {
+      const link: string | undefined = [...parentsOf(own), own].find((path) => links.has(path));
+      if (link === undefined) break;
+      const behind: string = `${link}/../${links.get(link)}/${own.slice(link.length)}`;
+      own = normalPath(behind);
+    }
+    return { ...input, own, place: input.own === input.place ? (own ?? "") : input.place };
+  });
+}
+
+interface Placed {
+  readonly entry: Entry;
+  readonly input: Input;
+}
+
+/** The entries below /input, by their paths. */
+class Tree {
+  private readonly placed = new Map<string, Placed>();
+  /** Entries whose paths were taken. */
+  private readonly colliding: [string, Placed][] = [];
+
+  get hasCollisions(): boolean {
+    return this.colliding.length > 0;
+  }
+
+  get size(): number {
+    return this.placed.size;
+  }
+
+  has(path: string): boolean {
+    return this.placed.has(path);
+  }
+
+  /** Returns an input that is in the way of another one at a place. */
+  rivalOf(input: Input, place: string): Input | undefined {
+    for (const [path, entry] of entriesAt(input, place)) {
+      const other = this.placed.get(path);
+      if (other !== undefined && collide(entry, other.entry)) return other.input;
+    }
+    return undefined;
+  }
+
+  add(input: Input, place: string): void {
+    for (const [path, entry] of entriesAt(input, place)) {
+      const other = this.placed.get(path)?.entry;
+      if (other !== undefined && collide(entry, other)) this.colliding.push([path, { entry, input }]);
+      else if (other === undefined || weightOf(entry) > weightOf(other))
+        this.placed.set(path, { entry, input });
+    }
+  }
+
+  folder(ranks: ReadonlyMap<string, number>): Required<SourceFolder> {
+    const files: SourceFile[] = [];
+    const links: Layout["links"] & object = [];
+    const folders: Layout["folders"] & object = [];
+    for (const entries of [this.placed, this.colliding])
+      for (const [path, { entry }] of entries) {
+        if (path === "") continue;
+        const rank = ranks.get(entry.source);
+        const only = rank !== undefined && { rank };
+        if (entry.kind === "file") files.push({ ...entry.file, path, ...only });
+        else if (entry.kind === "link") links.push({ path, target: entry.target, ...only });
+        else if (entry.kind === "folder" && entry.isListed) folders.push({ path, mode: entry.mode });
+      }
+    // Each folder comes after those in it.
+    return { files, links, folders: folders.reverse() };
+  }
+}
+
+/** Yields the folders above a place, and the input's entries there. */
+function* entriesAt({ entries }: Input, place: string): Generator<readonly [string, Entry]> {
+  if (entries.length === 0) return;
+  for (const path of parentsOf(place))
+    yield [path, { kind: "folder", path, source: "", mode: 0, isListed: false }];
+  for (const entry of entries) yield [below(place, entry.path), entry];
+}
+
+/** Folders merge, and an entry of two inputs is sent once. */
+const collide = (one: Entry, other: Entry): boolean =>
+  one.source !== other.source && !(one.kind === "folder" && other.kind === "folder");
+
+/** Of two entries for the same path, the content replaces a link to it, and a folder with a mode one without. */
+const weightOf = (entry: Entry): number =>
+  entry.kind === "link" ? 0 : entry.kind === "folder" && entry.isListed ? 2 : 1;

@@ -1,0 +1,45 @@
+import { folderOf, lastNameOf, upwardsFrom } from "../../base/paths.ts";
+
+/** The files of a project, on a disk or picked in a browser. Paths are relative to its root, which is the empty path. */
+export interface ProjectFiles {
+  /** Returns the names in a folder, or none if there is no such folder. */
+  list(folder: string): Promise<readonly string[]>;
+  /** Returns at most the first `maxBytes` of a file. Undefined if there is no such file. */
+  read(path: string, maxBytes: number): Promise<Uint8Array | undefined>;
+  /** @internal Says what a path means that was typed in one of the project's folders. Missing if all files are in the project. */
+  locate?(typed: string, folder: string): Promise<Location>;
+  /** @internal Returns the hosts of the user's package index. */
+  indexHosts?(): Promise<readonly string[] | undefined>;
+}
+
+/** Where a typed path leads. */
+export interface Location {
+  /** Undefined if it leads out of the project. */
+  readonly path: string | undefined;
+  /** False if nothing is there, or only an empty folder. */
+  readonly exists: boolean;
+  /** True if it is excluded from the project's upload only because git ignores it. */
+  readonly isIgnored: boolean;
+}
+
+/** Makes a project of files that are known by their paths. */
+export function listedFiles<File extends { readonly path: string }>(
+  files: readonly File[],
+  read: (file: File, maxBytes: number) => Promise<Uint8Array>,
+): ProjectFiles {
+  const byPath = new Map(files.map((file) => [file.path, file]));
+  const folders = new Map<string, Set<string>>();
+  for (const { path } of files)
+    for (const one of upwardsFrom(path).slice(0, -1)) {
+      const names = folders.get(folderOf(one)) ?? new Set();
+      if (names.has(lastNameOf(one))) break;
+      folders.set(folderOf(one), names.add(lastNameOf(one)));
+    }
+  return {
+    list: async (folder) => [...(folders.get(folder) ?? [])],
+    read: async (path, maxBytes) => {
+      const file = byPath.get(path);
+      return file && read(file, maxBytes);
+    },
+  };
+}

@@ -1,0 +1,68 @@
+import { byPath, type SourceFile, type TaskFile } from "@dekuper/protocol";
+import { below } from "../../base/paths.ts";
+import type { InputFacts } from "../../model/input-facts.ts";
+import { spreadOf } from "../../model/spread.ts";
+import { invalid } from "../../model/task-problems.ts";
+import type { Input } from "./layout.ts";
+
+/** Returns the number of workers among which a task's inputs are split. Throws `TASK_FILE_INVALID` if it may vary. */
+export function splitAmong(file: Pick<TaskFile, "workers" | "providers">): number {
+  const { workers, minWorkers, providers = 0, minProviders = providers } = spreadOf(file);
+  const field = minWorkers !== undefined ? "workers" : minProviders < providers ? "providers" : undefined;
+  if (field === undefined) return workers;
+  throw invalid(
+    field,
+    `${file[field]}`,
+    "one number with `split`: nobody would read a missing worker's share",
+  );
+}
+
+/**
+ * Returns the only worker that gets each file of the inputs with `split`, by the file's `source`. What another input names by itself
+ * within such a folder goes to all. The same paths and sizes give the same shares on each machine.
+ */
+export function ranksOf(file: TaskFile, inputs: readonly Input[]): Map<string, number> {
+  const ranks = new Map<string, number>();
+  for (const [written, group] of Map.groupBy(inputs, ({ split }) => split)) {
+    const workers = written === undefined ? 1 : splitAmong(file);
+    if (workers === 1) continue;
+    const files = new Map(group.flatMap(filesOf).map((one) => [one.source, one]));
+    const named = inputs
+      .filter(({ split }) => split === undefined)
+      .map(filesOf)
+      .filter((own) => own.length < files.size && own.every(({ source }) => files.has(source)));
+    for (const { source } of named.flat()) files.delete(source);
+    if (files.size < workers) {
+      const got = `${files.size} ${files.size === 1 ? "file" : "files"} to split in ${written?.from}`;
+      throw invalid("inputs", got, `at least one for each of the ${workers} workers`);
+    }
+    // The largest file goes first, each to the worker that has least. Of those, the one that has waited longest is last in the queue.
+    const queue = Array.from({ length: workers }, (_, rank) => ({ rank, bytes: 0 })).reverse();
+    for (const { source, size } of byPath([...files.values()]).sort((one, other) => other.size - one.size)) {
+      const worker = queue.pop() as (typeof queue)[number];
+      ranks.set(source, worker.rank);
+      worker.bytes += Math.max(1, size);
+      queue.splice(queue.findLastIndex(({ bytes }) => bytes > worker.bytes) + 1, 0, worker);
+    }
+  }
+  return ranks;
+}
+
+const filesOf = ({ place, entries }: Input) =>
+  entries.flatMap((entry) =>
+    entry.kind === "file"
+      ? { path: below(place, entry.path), source: entry.source, size: entry.file.size }
+      : [],
+  );
+
+/** Adds up what only one worker gets, by rank. */
+export function sharesOf(files: readonly SourceFile[]): NonNullable<InputFacts["shares"]> {
+  const shares: { files: number; bytes: number }[] = [];
+  for (const { rank, size } of files) {
+    if (rank === undefined) continue;
+    shares[rank] ??= { files: 0, bytes: 0 };
+    shares[rank].files++;
+    shares[rank].bytes += size;
+  }
+  return Array.from(shares, (share) => share ?? { files: 0, bytes: 0 });
+}

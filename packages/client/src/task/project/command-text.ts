@@ -1,0 +1,54 @@
+/** Writes typed words as shell text, and changes the arguments of a script in such a text. */
+
+import { lastNameOf } from "../../base/paths.ts";
+import { shellQuoted } from "../../base/shell-syntax.ts";
+
+const WORD = String.raw`(?:'[^']*'|"(?:[^"\\]|\\.)*"|\\[^\n]|\$\([^)]*\)|[^\s'"\\;&|<>()])+`;
+/** The words up to an operator, a redirection, a comment or the end of the line. */
+const ARGUMENTS = new RegExp(String.raw`^(?:(?:[ \t]|\\\n)+(?!\d*[<>]|#)${WORD})*`);
+
+/** papermill saves the notebook with its outputs after each cell. Its parameters, such as `-p lr 0.1`, follow these. */
+export const PAPERMILL_OPTIONS = "--log-output --no-progress-bar -k python3";
+
+/** Quotes an argument for the shell, except for `$lr` and `${lr}` if `lr` is one of the variables. */
+export function quotedArgument(argument: string, variables: readonly string[] = []): string {
+  const [whole, ...pieces] = argument.split(/(\$\w+|\$\{\w+\})/);
+  const isVariable = (piece: string, at: number): boolean =>
+    at % 2 === 0 && variables.includes(piece.replace(/\W/g, ""));
+  if (!pieces.some(isVariable)) return shellQuoted(argument);
+  const rest = pieces.map((piece, at) =>
+    isVariable(piece, at) ? `"${piece}"` : piece && shellQuoted(piece),
+  );
+  return [whole && shellQuoted(whole), ...rest].join("");
+}
+
+/** One word with blanks is a shell script, as for ssh. `NAME=VALUE` before the program sets a variable. */
+export function commandTextOf(words: readonly string[], variables: readonly string[]): string {
+  const [first = ""] = words;
+  if (words.length === 1 && /\s/.test(first)) return first;
+  const program = words.findIndex((word) => !/^\w+=/.test(word));
+  return words
+    .map((word, at) => {
+      const name = at < program ? word.slice(0, word.indexOf("=") + 1) : "";
+      return name + quotedArgument(word.slice(name.length), variables);
+    })
+    .join(" ");
+}
+
+/** Splits a command at the arguments of the last start of a script. Undefined if it does not name the script. */
+export function splitAtArguments(
+  command: string,
+  script: string,
+): { readonly before: string; readonly args: string; readonly after: string } | undefined {
+  const isNotebook = script.endsWith(".ipynb") && command.includes(PAPERMILL_OPTIONS);
+  const isScript = ([word]: RegExpExecArray): boolean =>
+    lastNameOf(word.replace(/'\\''|['"\\]/g, (mark) => (mark.length > 1 ? "'" : ""))) === lastNameOf(script);
+  const code = command.replace(/(?<=^|\s)#.*/g, (comment) => " ".repeat(comment.length));
+  const last = [...code.matchAll(new RegExp(WORD, "g"))].findLast(isScript);
+  if (last === undefined) return undefined;
+  const end = isNotebook
+    ? command.lastIndexOf(PAPERMILL_OPTIONS) + PAPERMILL_OPTIONS.length
+    : last.index + last[0].length;
+  const [args = ""] = ARGUMENTS.exec(command.slice(end)) ?? [];
+  return { before: command.slice(0, end), args, after: command.slice(end + args.length) };
+}

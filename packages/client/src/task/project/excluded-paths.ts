@@ -1,0 +1,73 @@
+import type { SourceFolder } from "@dekuper/protocol";
+import { folderOf, lastNameOf, normalPath, upwardsFrom } from "../../base/paths.ts";
+import { shellQuoted } from "../../base/shell-syntax.ts";
+import type { TaskWarning } from "../../model/task-problems.ts";
+import { MAX_SOURCE_BYTES } from "../command/script-search.ts";
+import { sourcesOf } from "../command/sources.ts";
+import { isKeyPath } from "../inputs/key-files.ts";
+import { WRITES } from "./typed-paths.ts";
+
+/** Hidden folders, those of tools, and those that runs write. */
+const NO_INPUT =
+  /(^|\/)(\.[^/]*|__pycache__|v?env|node_modules|build|dist|wandb|mlruns|multirun|(\w+_)?(out(put)?s?|logs?|runs?|results?|saved?|te?mp|cache|checkpoints?|ckpts?))(\/|$)|\.(log|pyc|task\.yaml|egg-info)$/i;
+/** A text in quotes, a value of YAML, or an argument. */
+const VALUES = /["']([^"'\s]{2,200})["']|(?:^[\w -]+: +|=)([\w./-]{2,200})(?=\s|$)/g;
+const SETTINGS = /\.(ya?ml|json|toml|cfg|ini|gin|data)$/;
+const MAX_LINE_LENGTH = 1_000;
+
+/**
+ * Warns of paths that are not uploaded although a task's code or its settings name them, or a file in them. The user
+ * decides: what git ignores may be private. `inTerminal` returns a path of the project as the user would type it in a terminal.
+ */
+export async function excludedPathWarnings(
+  command: string,
+  inputs: SourceFolder & { readonly leftOut: readonly string[] },
+  inTerminal?: (path: string) => string,
+): Promise<TaskWarning[]> {
+  const typed = inTerminal ?? String;
+  const excluded = inputs.leftOut.filter((path) => !NO_INPUT.test(path) && !isKeyPath(path, false));
+  if (excluded.length === 0) return [];
+  const code = [command, ...(await sourcesOf({ text: command, words: [] }, inputs))];
+  const words = new Set(command.split(/[\s/"'=]+/));
+  const mentioned = new Set(code.flatMap((text) => text.match(/[\w.-]{1,100}\.\w{3,4}\b/g) ?? []));
+  const settings = inputs.files
+    .filter(
+      ({ path, size }) => size <= MAX_SOURCE_BYTES && SETTINGS.test(path) && mentioned.has(lastNameOf(path)),
+    )
+    .map(async (file) => new TextDecoder().decode(await file.read(0, file.size)));
+  const lines = [...code, ...(await Promise.all(settings))]
+    .flatMap((text) => text.split("\n"))
+    .filter((line) => line.length <= MAX_LINE_LENGTH && !/^\s*#/.test(line));
+  const named = new Set<string>();
+  for (const line of lines)
+    for (const { 1: quoted, 2: bare, index } of line.matchAll(VALUES)) {
+      const value = quoted ?? bare ?? "";
+      // `batch["data"]` is no path.
+      if (
+        line[index - 1] === "[" ||
+        WRITES.test(line.slice(0, index + 1).replace(/\W+$/, "")) ||
+        /\bsave\w*\(/.test(line)
+      )
+        continue;
+      const path = normalPath(value).replace(/^(\.\.\/)+/, "");
+      for (const one of /\//.test(value) ? upwardsFrom(path) : [path]) named.add(one);
+    }
+  // A plain word such as `data` means no folder of another part of the repository.
+  const isNamed = (path: string): boolean =>
+    path.split("/").some((_, at, names) => {
+      const end = names.slice(at).join("/");
+      return named.has(end) && (at === 0 || /[./]/.test(end) || words.has(names[at - 1] ?? ""));
+    });
+  const found = excluded.filter(isNamed);
+  const [first] = found;
+  if (first === undefined) return [];
+  const isOneFolder = found.length > 1 && found.every((path) => folderOf(path) === folderOf(first));
+  const input = shellQuoted(typed((isOneFolder && folderOf(first)) || first));
+  const paths =
+    found.length === 1
+      ? `${typed(first)}, which is`
+      : `${typed(first)} and ${found.length - 1} more, which are`;
+  const remedy = inTerminal ? `--input ${input}` : `${input} by itself`;
+  const message = `The code names ${paths} not uploaded. If the run reads that, add ${remedy}.`;
+  return [{ kind: "excluded-path-named", message }];
+}

@@ -1,0 +1,187 @@
+import { DekuperError, parseGpu, parseTaskFile, parseWorkers, type TaskFile } from "@dekuper/protocol";
+import { folderOf, joined, lastNameOf, normalPath, pathFrom, upwardsFrom } from "../../base/paths.ts";
+import { shellQuoted } from "../../base/shell-syntax.ts";
+import { resourcesFor } from "../../model/default-resources.ts";
+import type { TaskWarning } from "../../model/task-problems.ts";
+import { scriptStarter } from "../command/interpreter.ts";
+import { pythonStarter } from "../command/launcher.ts";
+import { possibleNetworkIn } from "../command/possible-network.ts";
+import { SCRIPT, type Source, sourcesFrom } from "../command/script-search.ts";
+import type { ProjectFiles } from "../inputs/project-files.ts";
+import { commandTextOf, PAPERMILL_OPTIONS, quotedArgument } from "./command-text.ts";
+import { installationOf } from "./packages/installation.ts";
+import { ignoredWarnings, type TypedPaths, typedPathsOf } from "./typed-paths.ts";
+
+/** What the user has, and what they would type at home. */
+export interface TaskRequest {
+  /** See `projectFiles` of `@dekuper/client/node`. */
+  readonly files: ProjectFiles;
+  /** Any command, such as `["torchrun", "-m", "pkg.train"]`, or a script or notebook with its arguments. */
+  readonly command: readonly string[];
+  /** The folder of the project in which the command starts. Default: the root. */
+  readonly folder?: string | undefined;
+  /** Such as `H100` or `8x H100`. Default: none. */
+  readonly gpu?: string | undefined;
+  /** Such as `4` or `2-8`. It decides how a script starts, and is not part of the task. */
+  readonly workers?: string | undefined;
+  /** @internal The names of the market's images. Without one for PyTorch, a shell script gets the small one, and no packages. */
+  readonly images?: readonly string[] | undefined;
+  /** @internal Default: that of the script, the module or the program. */
+  readonly name?: string | undefined;
+  /** @internal The folder of the task file, from which its inputs are named. Default: the root. */
+  readonly taskFolder?: string | undefined;
+  /** @internal Uploads only what the command names and imports, because the root is no project. */
+  readonly isLoose?: boolean | undefined;
+  /** @internal Packages to install beside the project's. */
+  readonly extra?: readonly string[] | undefined;
+  /** @internal Variables that the arguments may name, as in a sweep. */
+  readonly variables?: readonly string[] | undefined;
+}
+
+/** A task for a project. The plan of `file` shows the warnings too. */
+export interface InferredTask {
+  /** As a task file in the project's root would have it. */
+  readonly file: TaskFile;
+  /** What will not be as at home. */
+  readonly warnings: readonly TaskWarning[];
+}
+
+/**
+ * Turns a project and a command into a task: its uploads, packages, hosts and launcher. It orders nothing. Throws `INPUT_MISSING`
+ * for a script that is not there.
+ *
+ * @example
+ * const { file } = await inferTask({ files: projectFiles("."), command: ["train.py", "--lr", "3e-4"], gpu: "H100" });
+ * await dekuper.run("task.yaml", { file });
+ */
+export async function inferTask(request: TaskRequest): Promise<InferredTask> {
+  const { files, folder = "", gpu, extra = [], variables = [] } = request;
+  const [first = ""] = request.command;
+  if (first.trim() === "") throw new DekuperError("USAGE", "The command is empty.");
+  const wish = parseGpu(gpu ?? 0);
+  const script = SCRIPT.test(first) ? await scriptAt(request) : undefined;
+  const typed = script === undefined ? request.command : request.command.with(0, pathFrom(folder, script));
+  const paths = await typedPathsOf(files, typed, folder);
+  const text = commandTextOf(paths.words, variables);
+  const sources = await sourcesFrom(files, text, folder, script === undefined ? [] : [script]);
+  const main = sources[0]?.path;
+  const command = script === undefined ? text : startOf(script, paths.words, sources, wish.count, request);
+  const starts = [main === undefined ? folder : folderOf(main), folder];
+  const isBare = request.images?.includes("torch") === false && script?.endsWith(".sh") === true;
+  const installation = await installationOf({
+    files,
+    folders: isBare
+      ? []
+      : [...new Set(starts.flatMap(upwardsFrom))].sort((one, other) => depthOf(other) - depthOf(one)),
+    script: main?.endsWith(".py") ? main : undefined,
+    sources: isBare ? [] : sources,
+    command,
+    extra: [...extra, ...(script?.endsWith(".ipynb") ? ["papermill", "ipykernel"] : [])],
+    gpus: wish.count,
+    indexHosts: files.indexHosts,
+  });
+  const { cuda } = installation;
+  const downloads = possibleNetworkIn([command, ...sources.map(({ text }) => text)], installation.network);
+  const network = downloads.includes("*") ? downloads : [...installation.network, ...downloads];
+  const installed = await Promise.all(
+    (installation.paths ?? []).map(async (path) => ({
+      path,
+      isIgnored: (await files.locate?.(path, ""))?.isIgnored === true,
+    })),
+  );
+  const uploaded = { ...paths, named: [...paths.named, ...installed] };
+  const fields = {
+    template: isBare ? "batch" : "pytorch",
+    setup: installation.setup,
+    command: folder === "" ? command : inFolder(folder, command),
+    inputs: inputsOf(request, uploaded, sources),
+    network: network.length > 0 ? network : undefined,
+    resources: wish.count > 0 ? { gpu, cuda, duration: "1h" } : resourcesFor(wish, []),
+  };
+  const warnings = [
+    ...paths.warnings,
+    ...(request.isLoose ? [] : ignoredWarnings(uploaded)),
+    ...installation.warnings,
+  ];
+  const file = parseTaskFile(JSON.stringify(fields), "the command", request.name ?? nameOf(main, typed));
+  return { file: { ...file, inferred: { hasFile: false, warnings } }, warnings };
+}
+
+const depthOf = (folder: string): number => upwardsFrom(folder).length;
+
+async function scriptAt({
+  files,
+  command: [typed = ""],
+  folder = "",
+}: TaskRequest): Promise<string | undefined> {
+  const path = files.locate ? (await files.locate(typed, folder)).path : normalPath(joined(folder, typed));
+  if (path !== undefined && (await files.read(path, 0)) !== undefined) return path;
+  if (/\s/.test(typed)) return undefined; // a whole command, such as `python3 train.py`
+  throw new DekuperError("INPUT_MISSING", `There is no script ${typed}.`, {
+    details: { path: typed },
+    hint: "Correct the path; it is relative to the folder in which you are.",
+  });
+}
+
+/** Returns the command that starts a script or a notebook. */
+function startOf(
+  script: string,
+  words: readonly string[],
+  sources: readonly Source[],
+  gpus: number,
+  { folder = "", workers = "1", variables = [] }: TaskRequest,
+): string {
+  const [{ text = "" } = {}] = sources;
+  const args = words.slice(1).map((word) => quotedArgument(word, variables));
+  const start = (program: string, ...more: string[]): string =>
+    [program, shellQuoted(pathFrom(folder, script)), ...more, ...args].join(" ");
+  if (script.endsWith(".sh")) return start(scriptStarter(text));
+  if (script.endsWith(".ipynb")) {
+    // Jupyter starts a notebook in its own folder.
+    const own = folderOf(script) === folder ? [] : ["--cwd", shellQuoted(pathFrom(folder, folderOf(script)))];
+    return start("papermill", shellQuoted(`/output/${lastNameOf(script)}`), ...own, PAPERMILL_OPTIONS);
+  }
+  const pods = parseWorkers(workers).most;
+  const processes = pods > 1 ? pods * Math.max(1, gpus) : gpus;
+  // With one process, only a script that joins a group itself needs a launcher.
+  return start(pythonStarter(processes > 1 ? sources.map(({ text }) => text).join("\n") : text, processes));
+}
+
+function inFolder(folder: string, command: string): string {
+  const change = `cd ${shellQuoted(folder.startsWith("-") ? `./${folder}` : folder)}`;
+  return /[\n;&]|\|\|/.test(command.replace(/'[^']*'|"[^"]*"/g, ""))
+    ? `${change} || exit\n${command}`
+    : `${change} && ${command}`;
+}
+
+function inputsOf(
+  { taskFolder = "", isLoose }: TaskRequest,
+  { named }: TypedPaths,
+  sources: readonly Source[],
+): unknown[] | undefined {
+  // A package beside a loose script is uploaded whole, with its data files.
+  const own = folderOf(sources[0]?.path ?? "");
+  const code = sources.map(({ path }) => {
+    const [top = ""] = pathFrom(own, path).split("/");
+    return top === ".." ? path : joined(own, top);
+  });
+  const paths = isLoose
+    ? [...code, ...named.map(({ path }) => path)]
+    : ["", ...named.flatMap(({ path, isIgnored }) => (isIgnored ? path : []))];
+  const inputs = [...new Set(paths)]
+    .filter((path) => !paths.some((other) => other !== "" && path.startsWith(`${other}/`)))
+    .map((path) => {
+      const from = pathFrom(taskFolder, path);
+      return taskFolder === "" && !path.includes("/") ? from : { from, to: path || "." };
+    });
+  return inputs.length > 0 ? inputs : undefined;
+}
+
+/** Words that come before the program. */
+const NO_NAME = /^(\w+=|-|(uv|poetry|conda|run|env|time|nohup)$)/;
+
+function nameOf(main: string | undefined, words: readonly string[]): string {
+  const program = words.flatMap((word) => word.trim().split(/\s+/)).find((word) => !NO_NAME.test(word)) ?? "";
+  const path = main?.replace(/\/__(main|init)__\.py$/, "") ?? program;
+  return lastNameOf(path).replace(SCRIPT, "").slice(0, 48);
+}

@@ -1,0 +1,116 @@
+/** Finds slips that would make a paid run fail at once, or repeat the same work. It compares a task with the files that it uploads. */
+import { isRemote, type SourceFolder, type TaskFile } from "@dekuper/protocol";
+import { lastNameOf } from "../../base/paths.ts";
+import { argumentsOf, readShell } from "../../base/shell-syntax.ts";
+import type { TaskWarning } from "../../model/task-problems.ts";
+import { MAX_SOURCE_BYTES } from "../command/script-search.ts";
+import { sourcesOf } from "../command/sources.ts";
+import { commandOf, type TaskCommand } from "../command/task-command.ts";
+import { isWellKnown } from "./packages/import-names.ts";
+
+/** `isBeside` tells whether the user has a file at a path, uploaded or not. */
+export async function slipsIn(
+  file: TaskFile,
+  inputs: SourceFolder,
+  isBeside: (path: string) => boolean,
+): Promise<TaskWarning[]> {
+  const command = commandOf(file);
+  if (command === undefined) return [];
+  const setup = [file.setup ?? []].flat().join("\n");
+  const uploaded = new Set([...inputs.files, ...(inputs.links ?? [])].map(({ path }) => lastNameOf(path)));
+  const missing = [...new Set(command.text.split(/\s+/))].filter(
+    (word) => SCRIPT_PATH.test(word) && !uploaded.has(lastNameOf(word)),
+  );
+  const forgotten = missing.filter(isBeside);
+  const first = firstScriptOf(file, command, setup);
+  const isMistyped =
+    first !== undefined &&
+    !uploaded.has(lastNameOf(first)) &&
+    !forgotten.includes(first) &&
+    !file.inferred?.warnings.some(({ kind }) => kind === "path-missing");
+  return [
+    ...forgotten.map((script) => ({
+      kind: "script-not-sent",
+      message: `command: your ${script} is not uploaded. Add it to \`inputs\`.`,
+    })),
+    ...(isMistyped
+      ? [{ kind: "path-missing", message: `command: ${first} is not among the files. Is it mistyped?` }]
+      : []),
+    ...packageAsProgram(setup),
+    ...(await unreadVariables(file.swept ?? [], command, setup, inputs)),
+  ];
+}
+
+const SCRIPT_PATH = /^[\w.][\w./-]*\.(py|sh|ipynb)$/;
+const STARTER = /(^|\/)(python[\d.]*|torchrun|accelerate|deepspeed|papermill|(ba)?sh)$/;
+/** Programs that bring no script into the working folder. */
+const BRINGS_NOTHING = /^(set|export|echo|mkdir|nvidia-smi|pip3?|apt(-get)?)$/;
+
+/** Returns the script with which a task's work begins, unless anything but its uploads may bring that. */
+function firstScriptOf(file: TaskFile, command: TaskCommand, setup: string): string | undefined {
+  if (file.volumes !== undefined || file.inputs?.some(({ from }) => isRemote(from))) return undefined;
+  const lines = [file.inferred && setup.startsWith("# Installs ") ? "" : setup, command.text];
+  for (const one of lines.flatMap((text) => readShell(text).commands)) {
+    const words = argumentsOf(one).map(({ text }) => text);
+    const [program] = words;
+    if (words.some((word) => word.includes(">"))) return undefined;
+    if (program === undefined || BRINGS_NOTHING.test(program) || words[2] === "pip") continue;
+    const isStarted = STARTER.test(program) && !words.some((word) => /^-[cm]$/.test(word));
+    const script = (isStarted ? words : [program])
+      .map((word) => word.replace(/^\/input\//, ""))
+      .find((word) => /\.(py|sh|ipynb)$/.test(word));
+    // Without a slash, a program is looked up in the image.
+    const isOwn = script !== undefined && SCRIPT_PATH.test(script) && (isStarted || program.includes("/"));
+    const isMade = isOwn && lines.join("\n").split(lastNameOf(script)).length > 2;
+    return isOwn && !isMade ? script : undefined;
+  }
+  return undefined;
+}
+
+const REQUIREMENT = /^([A-Za-z][\w.-]*)(\[[\w,-]+\])?([=>~<]=[\w.*]+)?,?$/;
+
+/** A `setup` that begins with what belongs behind `pip install`. */
+function packageAsProgram(setup: string): TaskWarning[] {
+  const line = setup.trim().split("\n")[0]?.trim() ?? "";
+  const found = line.split(/\s+/).map((word) => REQUIREMENT.exec(word));
+  const isList = /^\S*requirements\S*\.txt$/.test(line);
+  // `wandb login` is a command of a package.
+  const isPackages = found.every(
+    (one) => one !== null && (one[3] !== undefined || isWellKnown(one[1] ?? "")),
+  );
+  if (!isList && !isPackages) return [];
+  const wanted = isList ? `-r ${line}` : line.replace(/,(?= |$)/g, "").replace(/\S*[<>[]\S*/g, "'$&'");
+  const message = `setup: \`${line}\` is no command. To install it, write \`pip install ${wanted}\`.`;
+  return [{ kind: "setup-is-no-command", message }];
+}
+
+/** Variables that libraries read by themselves. */
+const OF_A_LIBRARY = /^(CUDA|NCCL|GLOO|OMP|MKL|TORCH|PYTORCH|HF|WANDB|ACCELERATE|XLA|JAX|TF|VLLM)_|^PYTHON/;
+const MAY_READ = /\.(py|sh|ipynb|ya?ml|toml|json|gin)$|(^|\/)Makefile$/;
+const MOST_SEARCHED = 300;
+
+async function unreadVariables(
+  swept: readonly string[],
+  command: TaskCommand,
+  setup: string,
+  inputs: SourceFolder,
+): Promise<TaskWarning[]> {
+  const isReadIn = (name: string, text: string): boolean =>
+    new RegExp(
+      // `"LR"` may stand in a list of names, but `"lr"` is also a key of every optimizer.
+      String.raw`(\$[{(]?|(environ|[Ee]nv)(\.get)?\W{1,4}${name === name.toUpperCase() ? `|["']` : ""})${name}\b`,
+    ).test(text);
+  const unreadIn = (names: readonly string[], texts: readonly string[]): string[] =>
+    names.filter((name) => !texts.some((text) => isReadIn(name, text)));
+  const own = swept.filter((name) => !OF_A_LIBRARY.test(name));
+  let unread = unreadIn(own, [command.text, setup]);
+  if (unread.length > 0) unread = unreadIn(unread, await sourcesOf(command, inputs));
+  const others = inputs.files.filter(({ path, size }) => MAY_READ.test(path) && size <= MAX_SOURCE_BYTES);
+  for (const file of others.slice(0, MOST_SEARCHED))
+    if (unread.length > 0)
+      unread = unreadIn(unread, [new TextDecoder().decode(await file.read(0, file.size))]);
+  return unread.map((name) => ({
+    kind: "sweep-not-read",
+    message: `sweep: the script gets ${name} only in its environment, and no uploaded file reads it there. If it takes a flag, write \`--${name.toLowerCase()} $${name}\` in the command.`,
+  }));
+}

@@ -1,0 +1,96 @@
+import { joined, upwardsFrom } from "../../../base/paths.ts";
+import type { TaskWarning } from "../../../model/task-problems.ts";
+import { CONDA_FILE, condaFileAt, condaRecipe } from "./conda-recipe.ts";
+import { type Project, projectIn, scriptDeclaration, tableIn } from "./declaration.ts";
+import { hasUvMember } from "./lock-files.ts";
+import { poetryRecipe, uvRecipe } from "./lock-recipe.ts";
+import { pipRecipe, type RequirementGroup, requirementGroupOf } from "./pip-recipe.ts";
+import { requirementFilesIn } from "./requirement-files.ts";
+import { GET_UV, type Recipe } from "./setup-script.ts";
+import { readText, valueAt } from "./text.ts";
+import { cudaOf, isTorch } from "./torch.ts";
+import type { Wishes } from "./wishes.ts";
+
+/**
+ * Chooses among a project's package files. A script's own metadata comes first. Then the nearest folder with any decides: the tool
+ * that the command names, or else uv.lock, poetry.lock, requirements, environment.yml and the project's own list, in this order.
+ */
+export async function recipeFor(
+  wishes: Wishes,
+  { folders, script: path }: { readonly folders: readonly string[]; readonly script?: string | undefined },
+  warnings: TaskWarning[],
+): Promise<Recipe> {
+  const runs = (...programs: string[]) => programs.some((one) => wishes.callsOf(one).length > 0);
+  const script = path === undefined ? undefined : await scriptDeclaration(wishes.files, path, warnings);
+  if (script !== undefined) {
+    const isByUv = wishes
+      .callsOf("uv")
+      .some((words) => words.includes("run") && !words.some((word) => /^(python|torchrun)/.test(word)));
+    if (!isByUv) return pipRecipe(wishes, [], { script });
+    // uv makes an environment for the script when the command starts, and may download a Python from GitHub.
+    const { requirements, addresses } = script;
+    const pin = requirements.find(isTorch);
+    const torch = pin && { pin, isCertain: true };
+    return {
+      names: ["uv"],
+      lines: [GET_UV],
+      paths: [],
+      addresses,
+      sets: ["github"],
+      torch,
+      cuda: cudaOf(requirements, []),
+      warnings: [],
+    };
+  }
+  const projects: (Project | undefined)[] = [];
+  for (const folder of folders) projects.push(await projectIn(wishes, folder, warnings));
+  const project = projects.find((one) => one !== undefined);
+  const groups: RequirementGroup[] = [];
+  for (const [at, folder] of folders.entries()) {
+    const paths = await requirementFilesIn(wishes.files, folder, wishes.gpus);
+    const names = (await wishes.files.list(folder))
+      .filter((name) => CONDA_FILE.test(name))
+      .toSorted()
+      .toReversed();
+    const [exported, conda] = await Promise.all(
+      [paths[0], names[0] && joined(folder, names[0])].map((file) =>
+        file ? condaFileAt(wishes, file, warnings) : undefined,
+      ),
+    );
+    const group = exported ? undefined : await requirementGroupOf(wishes, folder, paths);
+    if (groups.length === 0) {
+      const environment = conda ?? exported;
+      if (environment && runs("conda", "mamba", "micromamba"))
+        return condaRecipe(wishes, environment, project);
+      const locked = projects[at] && (await lockRecipe(wishes, projects[at], group !== undefined, warnings));
+      if (locked) return locked;
+      if (environment && (!group || environment.includesRequirements))
+        return condaRecipe(wishes, environment, project);
+    }
+    // The farthest is installed first, so that the nearest pins win.
+    if (group) groups.unshift(group);
+    if (projects[at]) break;
+  }
+  return pipRecipe(wishes, groups, { project });
+}
+
+async function lockRecipe(
+  wishes: Wishes,
+  project: Project,
+  hasRequirements: boolean,
+  warnings: TaskWarning[],
+): Promise<Recipe | undefined> {
+  const lockAt = async (path: string) => tableIn((await readText(wishes.files, path))?.text, path, warnings);
+  const poetry = await lockAt(joined(project.folder, "poetry.lock"));
+  if (poetry && wishes.callsOf("poetry").length > 0) return poetryRecipe(wishes, project, poetry);
+  for (const folder of upwardsFrom(project.folder)) {
+    const lock = await lockAt(joined(folder, "uv.lock"));
+    const member = project.folder.slice(folder.length).replace(/^\//, "");
+    if (lock && (member === "" || hasUvMember(lock, member))) return uvRecipe(wishes, project, folder, lock);
+  }
+  if (poetry) return poetryRecipe(wishes, project, poetry);
+  // pip would take a package with a source of its own from the index, where its name may be a stranger's.
+  const hasSources = valueAt(project.pyproject, "tool.uv.sources") !== undefined && !hasRequirements;
+  const isSynced = wishes.callsOf("uv").some(([verb]) => verb === "sync");
+  return hasSources || isSynced ? uvRecipe(wishes, project, project.folder, undefined) : undefined;
+}

@@ -1,0 +1,202 @@
+import { parse } from "yaml";
+import { folderOf } from "../../../base/paths.ts";
+import { shellQuoted } from "../../../base/shell-syntax.ts";
+import type { TaskWarning } from "../../../model/task-problems.ts";
+import { addressesIn } from "./addresses.ts";
+import { buildOptions, type Project } from "./declaration.ts";
+import { type RequirementList, RequirementReader } from "./requirement-files.ts";
+import {
+  cleanUp,
+  IMAGE_TORCH,
+  NO_NEWER_TORCH,
+  PIP,
+  pathWord,
+  programsFor,
+  projectLines,
+  type Recipe,
+  say,
+  torchUnlessSeen,
+  unlistedTorch,
+} from "./setup-script.ts";
+import { readText, stringsOf, type Table, tableOf, tablesOf } from "./text.ts";
+import { cudaOf, isTorch, torchPinOf } from "./torch.ts";
+import { normalName, type Requirement } from "./versions.ts";
+import { valuesOf, type Wishes } from "./wishes.ts";
+
+/** An environment of conda, as a file describes it. */
+export interface CondaFile {
+  readonly file: string;
+  readonly name: string | undefined;
+  readonly channels: readonly string[];
+  /** Such as `numpy=1.26`. */
+  readonly specs: readonly string[];
+  readonly pip: RequirementList;
+  /** True if it includes a file of requirements, and so is more than that. */
+  readonly includesRequirements: boolean;
+  /** True for the output of `conda list --export`. */
+  readonly isExport: boolean;
+  readonly encoding: string;
+}
+
+export const CONDA_FILE = /^(environment|conda([-_]env)?)\.ya?ml$/;
+/** A line of `conda list --export`. */
+const EXPORTED = /^[\w.-]+=[^=\s]+=\S+$/gm;
+/** Packages that only a Mac or Windows has. */
+const OF_OTHER_SYSTEMS =
+  /^(vc|vc14-runtime|vs2015-runtime|ucrt|pywin32|wincertstore|win-inet-pton|m2w64-.*|appnope|libcxx)$/;
+const ROOT = "/tmp/conda";
+
+/** Undefined if the file lists no packages of conda. */
+export async function condaFileAt(
+  { files }: Wishes,
+  file: string,
+  warnings: TaskWarning[],
+): Promise<CondaFile | undefined> {
+  const { text = "", encoding = "" } = (await readText(files, file)) ?? {};
+  const reader = new RequirementReader(files, folderOf(file));
+  const own = { file, encoding, pip: reader.list, isExport: file.endsWith(".txt") };
+  if (own.isExport) {
+    const specs = text.match(EXPORTED);
+    return specs ? { ...own, name: undefined, channels: [], specs, includesRequirements: false } : undefined;
+  }
+  let table: Table;
+  try {
+    table = tableOf(parse(text, { schema: "failsafe", uniqueKeys: false, logLevel: "error" }));
+  } catch (error) {
+    const line = (error as { linePos?: { line: number }[] }).linePos?.[0]?.line;
+    warnings.push({
+      kind: "package-file-invalid",
+      message: `Setup does not use ${file}: line ${line} is not valid YAML.`,
+    });
+    return undefined;
+  }
+  const lines = tablesOf(table.dependencies).flatMap(({ pip }) => stringsOf(pip));
+  const specs = stringsOf(table.dependencies).filter(Boolean);
+  if (specs.length + lines.length === 0) return undefined;
+  for (const line of lines) {
+    const { skipped } = (await reader.addLine(line.replace(/^-r file:/, "-r "), file)) ?? {};
+    if (skipped === undefined) continue;
+    const message = `${file} names ${skipped}, which pip cannot get in a pod. Remove it, or setup fails.`;
+    reader.list.warnings.push({ kind: "package-unavailable", message });
+  }
+  const includesRequirements = lines.some((line) => /^(-r|--requirement)/.test(line));
+  return {
+    ...own,
+    name: stringsOf(table.name)[0],
+    channels: stringsOf(table.channels),
+    specs,
+    includesRequirements,
+  };
+}
+
+/** Creates the environment with micromamba. It sees the image's packages if it has the same Python, and no torch of its own. */
+export async function condaRecipe(
+  wishes: Wishes,
+  conda: CondaFile,
+  project: Project | undefined,
+): Promise<Recipe> {
+  const { files, callsOf, imports } = wishes;
+  const { file, pip } = conda;
+  const packages = conda.specs.map((spec): Requirement => {
+    const [, name = "", versions = ""] = /^(?:.*::)?([\w.-]*)\s*([<>=!~]*[^=\s]*)/.exec(spec) ?? [];
+    return { name: normalName(name), versions: versions.replace(/^(?=\d)/, "="), file };
+  });
+  const all = [...packages, ...pip.requirements];
+  const pin = all.find(isTorch) ?? torchPinOf(all);
+  const runners = ["conda", "mamba"].filter((program) => callsOf(program).length > 0);
+  const typed = valuesOf([...runners, "micromamba"].flatMap(callsOf), "-n", "--name");
+  const name =
+    [...typed, conda.name ?? ""].find((one) => /^\w[\w.-]*$/.test(one) && one !== "base") ?? "project";
+  const foreign = packages.filter((one) => OF_OTHER_SYSTEMS.test(one.name));
+  const isForeign = foreign.length > 0 && conda.specs.some((spec) => /^[^=]+=[^=]+=/.test(spec));
+  const own = project?.isPackage && !pip.locals.includes(project.folder) ? project : undefined;
+  const lines = [
+    "command -v micromamba >/dev/null || conda_install /tmp/micromamba 'micromamba 2.*'",
+    ...runners.map(
+      (program) => `command -v ${program} >/dev/null || conda_install /tmp/${program}-tool ${program}`,
+    ),
+    `export PATH="$PATH:${["micromamba", ...runners.map((program) => `${program}-tool`)].map((tool) => `/tmp/${tool}/bin`).join(":")}"`,
+    `export MAMBA_ROOT_PREFIX=${ROOT} CONDA_ENVS_PATH=${ROOT}/envs PYTHONNOUSERSITE=1`,
+    ...(pin
+      ? [say(`${file} has its own torch, so the image's packages are not used.`), `: >${IMAGE_TORCH}`]
+      : [
+          `image=$(python3 -I -c 'import sys; print(*sys.path, sep="\\n")')`,
+          `site=$(python3 -c 'import sys; print("lib/python%d.%d/site-packages" % sys.version_info[:2])')`,
+          NO_NEWER_TORCH,
+        ]),
+    ...createLines(conda, name, isForeign ? foreign : undefined),
+    `activation=$(micromamba run --name ${name} sh -c 'export -p')`,
+    'eval "$activation"',
+    "user=",
+    ...(conda.isExport
+      ? [`sed -n 's/=\\(.*\\)=pypi_0/==\\1/p' /tmp/export.txt >/tmp/pip.txt && ${PIP} -r /tmp/pip.txt`]
+      : []),
+    ...(pin
+      ? []
+      : [
+          `[ ! -d "$CONDA_PREFIX/$site" ] || echo "$image" >"$CONDA_PREFIX/$site/image.pth"`,
+          ...torchUnlessSeen(unlistedTorch(imports, all)),
+          ...programsFor("$CONDA_PREFIX"),
+        ]),
+    ...(own
+      ? await projectLines(
+          files,
+          own.folder,
+          `${own.build.prefix}${PIP} -c ${IMAGE_TORCH} ${buildOptions(own.build.needsImage)} -e ${pathWord(own.folder)}`,
+        )
+      : []),
+    ...(await cleanUp(files, own?.folder, pip.locals)),
+  ];
+  const versionOf = (names: RegExp) =>
+    /\d+\.\d+/.exec(packages.find((one) => names.test(one.name))?.versions ?? "")?.[0];
+  const isForCpu = packages.some((one) => /^(cpuonly|pytorch-cpu)$/.test(one.name));
+  const message = `${file} was exported on a Mac or on Windows. Setup takes its versions without their builds, and fails at a package that Linux lacks.`;
+  return {
+    names: [`${file} with micromamba`, ...(project?.isPackage ? ["the project"] : [])],
+    lines,
+    paths: [file, ...pip.paths],
+    addresses: [...addressesIn(conda.channels.join(" "), file), ...pip.addresses],
+    torch: pin && { pin, isCertain: true },
+    cuda: isForCpu
+      ? "cpu"
+      : (versionOf(/^(pytorch-cuda|cudatoolkit|cuda-version)$/) ??
+        cudaOf(
+          pip.requirements,
+          pip.addresses.map(({ url }) => url),
+        )),
+    warnings: [...pip.warnings, ...(isForeign ? [{ kind: "other-system", message }] : [])],
+  };
+}
+
+/** `foreign`: the packages to leave out of a file that another system has exported. */
+function createLines(
+  { file, encoding, isExport }: CondaFile,
+  name: string,
+  foreign: readonly Requirement[] | undefined,
+): string[] {
+  const create = (path: string, ...more: string[]) =>
+    [
+      `PIP_CONSTRAINT=${IMAGE_TORCH} PIP_SRC=/tmp/src micromamba create --yes --name ${name} --file ${path}`,
+      ...more,
+      "pip",
+    ].join(" ");
+  if (!isExport && foreign === undefined && encoding === "UTF-8") return [create(shellQuoted(file))];
+  const names = foreign?.map((one) => one.name.replaceAll("-", "[-_]")).join("|");
+  const edits = [
+    "s/\\xef\\xbb\\xbf|\\r//g",
+    ...(foreign ? [`/^[- ]*(${names})=/d`, "/=pypi_0/!s/^([- ]*[^= ]+=[^= ]+)=[^= ]+$/\\1/"] : []),
+  ];
+  const print = `iconv -f ${encoding} -t UTF-8 ${shellQuoted(file)} | LC_ALL=C sed -E '${edits.join("; ")}'`;
+  if (isExport) {
+    const channels =
+      "--channel pytorch --channel nvidia --channel defaults --channel conda-forge --channel-priority flexible";
+    return [
+      `${print} >/tmp/export.txt`,
+      "sed '/=pypi_0/d' /tmp/export.txt >/tmp/conda.txt",
+      create("/tmp/conda.txt", channels),
+    ];
+  }
+  // Paths in the file count from its folder.
+  const copy = shellQuoted(`${file}.linux.yml`);
+  return [`${print} >${copy}`, create(copy), `rm ${copy}`];
+}

@@ -1,0 +1,224 @@
+import { joined } from "../../../base/paths.ts";
+import { shellQuoted } from "../../../base/shell-syntax.ts";
+import type { TaskWarning } from "../../../model/task-problems.ts";
+import type { ProjectFiles } from "../../inputs/project-files.ts";
+import { type Address, addressesIn } from "./addresses.ts";
+import { PIP, pathWord, say, within } from "./setup-script.ts";
+import { parseToml, readText, stringsOf, type Table, tableOf, tablesOf, valueAt } from "./text.ts";
+import { boundsOf, normalName, type Requirement, requirementsIn } from "./versions.ts";
+import { chooseExtras, type Wishes } from "./wishes.ts";
+
+/** A file that describes a project or a script, with its dependencies. */
+export interface Declaration {
+  readonly file: string;
+  /** Versions of Python. */
+  readonly python: string;
+  readonly requirements: readonly Requirement[];
+  readonly addresses: readonly Address[];
+  readonly extras: readonly string[];
+  /** Lines that write the dependencies into `DEPENDENCIES`. They read the file in the pod, so a saved task follows its edits. */
+  readonly lines: readonly string[];
+  /** True if only a build tells the dependencies. */
+  readonly isDynamic?: boolean;
+}
+
+/** A folder with pyproject.toml or setup.py. */
+export interface Project extends Declaration {
+  readonly folder: string;
+  readonly pyproject: Table;
+  /** False if it only lists dependencies. */
+  readonly isPackage: boolean;
+  /** What stands before a command that builds it, and whether its setup.py imports packages of the image. */
+  readonly build: { readonly prefix: string; readonly needsImage: boolean };
+}
+
+export const DEPENDENCIES = "/tmp/dependencies.txt";
+
+/** Returns pip's options for a project. Without the first, an older pip makes an installation that needs its `.egg-info`. */
+export const buildOptions = (needsImage: boolean): string =>
+  `--use-pep517${needsImage ? " --no-build-isolation" : ""}`;
+
+/** The block of PEP 723. */
+const INLINE = /^# \/\/\/ script[ \t]*\n((?:#(?: .*)?\n)*?)# \/\/\/[ \t]*$/m;
+
+/** Reads the inline metadata of a script. */
+export async function scriptDeclaration(
+  files: ProjectFiles,
+  file: string,
+  warnings: TaskWarning[],
+): Promise<Declaration | undefined> {
+  const block = INLINE.exec((await readText(files, file))?.text ?? "")?.[1];
+  const table = tableIn(block?.replace(/^# ?/gm, ""), `the metadata of ${file}`, warnings);
+  if (table?.dependencies === undefined) return undefined;
+  const print = `sed -n '/^[^#]*# \\/\\/\\/ script/,/^# \\/\\/\\/\\s*$/{ /# \\/\\/\\//!s/^# \\?//p }' ${shellQuoted(file)}`;
+  return {
+    ...listed(stringsOf(table.dependencies), file),
+    python: stringsOf(table["requires-python"]).join(),
+    extras: [],
+    lines: [`${print} | ${printToml("p = t", 'p["dependencies"]')} >${DEPENDENCIES}`],
+  };
+}
+
+/** Reads pyproject.toml, setup.py and setup.cfg. Undefined if they only have the settings of tools. */
+export async function projectIn(
+  wishes: Wishes,
+  folder: string,
+  warnings: TaskWarning[],
+): Promise<Project | undefined> {
+  const [toml, script, config] = await Promise.all(
+    ["pyproject.toml", "setup.py", "setup.cfg"].map(
+      async (name) => (await readText(wishes.files, joined(folder, name)))?.text,
+    ),
+  );
+  const file = joined(folder, "pyproject.toml");
+  const pyproject = tableIn(toml, file, warnings) ?? {};
+  const hasScript = isSetupScript(script ?? "");
+  const hasConfig = toml !== undefined && /^\[metadata\]/m.test(config ?? "");
+  const [project, poetry] = [pyproject.project, valueAt(pyproject, "tool.poetry")];
+  if (!project && !poetry && !hasScript && !hasConfig) return undefined;
+  const isPackage = ![valueAt(poetry, "package-mode"), valueAt(pyproject, "tool.uv.package")].includes(false);
+  // No .git is uploaded, from which these take the version.
+  const isByGit = /setuptools.scm|hatch.vcs|use_scm_version/.test(`${toml} ${script}`);
+  const needsImage = /^\s*(import|from) +(torch|numpy|pkg_resources)\b/m.test(script ?? "");
+  const build = {
+    prefix: isByGit ? "SETUPTOOLS_SCM_PRETEND_VERSION=0.0.0 " : "",
+    needsImage,
+  };
+  const own = { folder, pyproject, isPackage, build };
+  const isStatic = project && !stringsOf(valueAt(project, "dynamic")).includes("dependencies");
+  if (valueAt(poetry, "dependencies") && !valueAt(project, "dependencies"))
+    return { ...own, ...byPoetry(wishes, tableOf(poetry), file, folder) };
+  if (isStatic) return { ...own, ...byStandard(wishes, tableOf(project), file) };
+  const source = hasScript ? "setup.py" : hasConfig ? "setup.cfg" : "pyproject.toml";
+  const text = `${script ?? ""}\n${config ?? ""}`;
+  const extras =
+    /["']?\b(train(?:ing)?)["']?\]?\s*[:=]/.exec(text.split("extras_require")[1] ?? "")?.slice(1) ?? [];
+  const report = `${build.prefix}${PIP} --quiet --dry-run --no-deps --ignore-requires-python --report - ${buildOptions(needsImage)} -e ${pathWord(folder)}`;
+  const print = `python3 -c 'import json, sys; print(*json.load(sys.stdin)["install"][0]["metadata"].get("requires_dist", []), sep="\\n")'`;
+  const enable = extras.map((extra) => ` | sed 's/extra == "${extra}"/os_name == "posix"/'`).join("");
+  return {
+    ...own,
+    ...listed(plainRequirements(script ?? "", config ?? ""), joined(folder, source)),
+    python: stringsOf(valueAt(project, "requires-python")).join(),
+    extras,
+    isDynamic: true,
+    lines: [
+      `${report} |`,
+      `  ${print}${enable} >${DEPENDENCIES} || ${say(`${source} does not tell its dependencies.`)}`,
+    ],
+  };
+}
+
+/** Returns what setup.py and setup.cfg require in a plain list. A computed one shows only in the pod. */
+function plainRequirements(script: string, config: string): string[] {
+  const list = /install_requires\s*=\s*\[((?:"[^"]*"|'[^']*'|[^\]"'])*)\]/.exec(
+    script.replace(/\s#.*/g, ""),
+  )?.[1];
+  const section = /^install_requires *=(.*(?:\n[ \t].*)*)/m.exec(config)?.[1];
+  return [
+    ...(list?.match(/"[^"]*"|'[^']*'/g)?.map((one) => one.slice(1, -1)) ?? []),
+    ...(section?.split("\n") ?? []),
+  ];
+}
+
+export const isSetupScript = (text: string): boolean =>
+  /\b(setuptools|distutils|skbuild)\b/.test(text) && /\bsetup\s*\(/.test(text);
+
+export function tableIn(text: string | undefined, name: string, warnings: TaskWarning[]): Table | undefined {
+  const table = text === undefined ? undefined : parseToml(text);
+  if (typeof table !== "string") return table;
+  warnings.push({ kind: "package-file-invalid", message: `Setup does not use ${name}: ${table}.` });
+  return undefined;
+}
+
+const listed = (lines: readonly string[], file: string) => ({
+  file,
+  requirements: lines.flatMap((line) => requirementsIn(line, file)),
+  addresses: lines.flatMap((line) => addressesIn(line, file)),
+});
+
+const printToml = (before: string, list: string): string =>
+  `python3 -c 'import sys, tomllib; t = tomllib.loads(sys.stdin.read()); ${before}; print(*${list}, sep="\\n")'`;
+
+function byStandard(wishes: Wishes, project: Table, file: string): Declaration {
+  const optional = new Map(
+    Object.entries(tableOf(project["optional-dependencies"])).map(([name, lines]) => [
+      name,
+      stringsOf(lines),
+    ]),
+  );
+  const namesOf = (lines: readonly string[]) => listed(lines, file).requirements.map(({ name }) => name);
+  const base = stringsOf(project.dependencies);
+  const byNames = new Map([...optional].map(([name, lines]) => [name, namesOf(lines)]));
+  const extras = new Set(chooseExtras(wishes, byNames, namesOf(base)));
+  // An extra may include others, as `project[a,b]`. The index must not be asked for that name.
+  const name = normalName(stringsOf(project.name).join());
+  const isOwn = (line: string) => namesOf([line])[0] === name;
+  const own: string[] = [];
+  for (const extra of extras)
+    for (const line of optional.get(extra)?.filter(isOwn) ?? []) {
+      own.push(/^[\w.-]+/.exec(line)?.[0] ?? "");
+      for (const other of /\[(.*)\]/.exec(line)?.[1]?.match(/[\w.-]+/g) ?? [])
+        if (optional.has(other)) extras.add(other);
+    }
+  const lines = [...base, ...[...extras].flatMap((extra) => optional.get(extra) ?? [])];
+  const lists = [
+    'p.get("dependencies", [])',
+    ...[...extras].map((extra) => `p["optional-dependencies"]["${extra}"]`),
+  ];
+  const filter = [...new Set(own)].map((one) => ` | sed '/^${one} *\\[/d'`).join("");
+  return {
+    ...listed(lines, file),
+    python: stringsOf(project["requires-python"]).join(),
+    extras: [...extras],
+    lines:
+      lines.length === 0
+        ? []
+        : [
+            `${printToml('p = t["project"]', lists.join(" + "))} <${shellQuoted(file)}${filter} >${DEPENDENCIES}`,
+          ],
+  };
+}
+
+function byPoetry(wishes: Wishes, poetry: Table, file: string, folder: string): Declaration {
+  const { python, ...packages } = tableOf(poetry.dependencies);
+  const all = Object.entries(packages).map(([name, value]) => {
+    const [table = {}] = tablesOf(value);
+    const bounds = boundsOf(stringsOf(table.version ?? value).join());
+    const versions = bounds.map(({ sign, version }) => sign + version).join(",");
+    const urls = [...stringsOf(table.url), ...stringsOf(table.git).map((url) => `git+${url}`)];
+    return { name: normalName(name), versions, file, urls, isOptional: table.optional === true };
+  });
+  const optional = new Map(
+    Object.entries(tableOf(poetry.extras)).map(([name, names]) => [name, stringsOf(names).map(normalName)]),
+  );
+  const extras = chooseExtras(
+    wishes,
+    optional,
+    all.flatMap(({ name, isOptional }) => (isOptional ? [] : name)),
+  );
+  const wanted = all.filter(
+    ({ name, isOptional }) => !isOptional || extras.some((extra) => optional.get(extra)?.includes(name)),
+  );
+  const indexes = tablesOf(poetry.source).flatMap(({ url }) => stringsOf(url));
+  const print = [
+    "from poetry.core.factory import Factory",
+    `extras = set(${JSON.stringify(extras.map(normalName))})`,
+    'print(*(d.to_pep_508(False) for d in Factory().create_poetry().package.requires if not d.is_optional() or extras & set(d.in_extras)), sep="\\n")',
+  ];
+  return {
+    file,
+    python: stringsOf(python).join(),
+    requirements: wanted,
+    addresses: addressesIn([...indexes, ...wanted.flatMap(({ urls }) => urls)].join(" "), file),
+    extras,
+    lines: [
+      `[ -d /tmp/poetry-core ] || ${PIP} --quiet --target /tmp/poetry-core 'poetry-core>=2,<3'`,
+      `${within(folder, `PYTHONPATH=/tmp/poetry-core python3 -c '${print.join("; ")}'`)} >${DEPENDENCIES}`,
+      // An address with a password stays out of the task file.
+      ...indexes
+        .filter((url) => !url.includes("@"))
+        .map((url) => `echo ${shellQuoted(`--extra-index-url ${url}`)} >>${DEPENDENCIES}`),
+    ],
+  };
+}

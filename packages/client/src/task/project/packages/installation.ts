@@ -1,0 +1,97 @@
+import { shellQuoted } from "../../../base/shell-syntax.ts";
+import type { TaskWarning } from "../../../model/task-problems.ts";
+import type { ProjectFiles } from "../../inputs/project-files.ts";
+import { type Address, isGit, loginWarnings, networkOf, sshHostsOf } from "./addresses.ts";
+import { recipeFor } from "./choice.ts";
+import { HEADLESS_OPENCV, IMAGE_TORCH, PIP, preamble, usesCondaForge } from "./setup-script.ts";
+import { readText } from "./text.ts";
+import { linesForOldTorch, torchWarnings } from "./torch.ts";
+import { unlistedImports } from "./unlisted-imports.ts";
+import { wishesOf } from "./wishes.ts";
+
+/** What decides which packages a new task installs. */
+export interface PackageSearch {
+  readonly files: ProjectFiles;
+  /** Where package files may lie, the nearest first: from the script's folder and the working folder up to the root. */
+  readonly folders: readonly string[];
+  /** Path of the Python script that the command starts, which may have inline metadata. */
+  readonly script?: string | undefined;
+  /** The code that the command runs. Its imports choose extras, and its shell scripts may need tools. Default: the script. */
+  readonly sources?: readonly { readonly path: string; readonly text: string }[] | undefined;
+  /** The command, which may need a tool such as `uv` or `poetry`. */
+  readonly command: string;
+  /** Packages that the command needs beside the project's, such as `jupyterlab`. */
+  readonly extra: readonly string[];
+  readonly gpus: number;
+  /** The hosts of the user's package index. Undefined if they are not known, as in a browser. */
+  readonly indexHosts?: (() => Promise<readonly string[] | undefined>) | undefined;
+}
+
+/** How a new task installs a project's packages. */
+export interface Installation {
+  /** Starts in the project's root. */
+  readonly setup?: string | undefined;
+  /** The hosts that `setup` needs. */
+  readonly network: readonly string[];
+  /** The files and folders that `setup` reads. They must be uploaded even if git ignores them, as it often does a lock file. */
+  readonly paths?: readonly string[] | undefined;
+  /** The CUDA version that the installed torch needs. */
+  readonly cuda?: string | undefined;
+  readonly warnings: readonly TaskWarning[];
+}
+
+/** Decides how a task installs what its project lists. `setup` is for any POSIX shell, and its first line says what it installs. */
+export async function installationOf(search: PackageSearch): Promise<Installation> {
+  const { files, script, extra, gpus } = search;
+  const own = script === undefined ? undefined : await readText(files, script);
+  const wishes = wishesOf(search, search.sources ?? (own ? [{ path: script ?? "", text: own.text }] : []));
+  const warnings: TaskWarning[] = [];
+  const recipe = await recipeFor(wishes, search, warnings);
+  const { addresses, torch, cuda } = recipe;
+  const install = `${PIP} --quiet $user -c ${IMAGE_TORCH}`;
+  const launcher = wishes.callsOf("accelerate").length > 0 && !recipe.isOffline ? ["accelerate"] : [];
+  const modules = new Set(search.sources?.flatMap(({ path }) => path.replace(/\.py$/, "").split("/")));
+  const unlisted = await unlistedImports(wishes, recipe, modules);
+  const lines = [
+    ...gitLines(addresses),
+    ...linesForOldTorch(torch?.pin),
+    ...recipe.lines,
+    ...unlisted.lines,
+    ...(recipe.names.length > 0 && !recipe.isOffline ? HEADLESS_OPENCV : []),
+    ...launcher.map((name) => `python3 -m pip show --quiet ${name} 2>/dev/null || ${install} ${name}`),
+    ...(extra.length > 0 ? [`${install} ${extra.map(shellQuoted).join(" ")}`] : []),
+  ];
+  if (lines.length === 0) return { network: [], warnings: [...warnings, ...unlisted.warnings] };
+  const names = [...recipe.names, ...unlisted.names, ...extra];
+  const tools = ["uv", "poetry", ...launcher].filter((program) => wishes.callsOf(program).length > 0);
+  const title = new Intl.ListFormat("en-GB").format(names.length > 0 ? names : tools).replace(/\s/g, " ");
+  const hosts = recipe.isOffline && extra.length === 0 ? [] : await search.indexHosts?.();
+  const sets = [...(recipe.sets ?? []), ...(usesCondaForge(lines) ? ["conda"] : [])];
+  return {
+    setup: [`# Installs ${title}`, ...preamble(lines), ...lines, ""].join("\n"),
+    network: networkOf(hosts && [...hosts, ...sets], addresses, recipe.isLocked === true),
+    paths: [...new Set(recipe.paths)].filter((path) => path !== ""),
+    cuda: gpus > 0 && cuda !== "cpu" ? cuda : undefined,
+    warnings: [
+      ...warnings,
+      ...recipe.warnings,
+      ...unlisted.warnings,
+      ...(torch ? torchWarnings(torch.pin, { cuda, gpus, isCertain: torch.isCertain }) : []),
+      ...loginWarnings(addresses),
+    ],
+  };
+}
+
+/** Images of PyTorch have no git, and a pod has no key for SSH. */
+function gitLines(addresses: readonly Address[]): string[] {
+  if (!addresses.some(isGit)) return [];
+  return [
+    'command -v git >/dev/null || { conda_install /tmp/git git; export PATH="$PATH:/tmp/git/bin"; }',
+    ...sshHostsOf(addresses).flatMap((host) =>
+      [`ssh://git@${host}/`, `git@${host}:`].map(
+        (start) =>
+          `git config --global --add ${shellQuoted(`url.https://${host}/.insteadOf`)} ${shellQuoted(start)}`,
+      ),
+    ),
+  ];
+}

@@ -1,0 +1,160 @@
+import { joined } from "../../../base/paths.ts";
+import { shellQuoted } from "../../../base/shell-syntax.ts";
+import { addressesIn } from "./addresses.ts";
+import type { Project } from "./declaration.ts";
+import { type Locked, poetryLocked, uvLocked } from "./lock-files.ts";
+import { pythonFor } from "./python.ts";
+import {
+  cleanUp,
+  GET_POETRY,
+  GET_UV,
+  getPython,
+  NO_NEWER_TORCH,
+  OWN_PYTHON,
+  pathWord,
+  programsFor,
+  projectLines,
+  type Recipe,
+  say,
+  torchUnlessSeen,
+  unlistedTorch,
+  within,
+} from "./setup-script.ts";
+import { pathIn, readText, stringsOf, type Table, tableOf, valueAt } from "./text.ts";
+import { cudaOf, isTorch } from "./torch.ts";
+import { normalName } from "./versions.ts";
+import { valuesOf, type Wishes } from "./wishes.ts";
+
+/** How uv or Poetry installs a project. */
+interface Sync extends Locked {
+  readonly file: string;
+  /** The folder of the lock file. */
+  readonly folder: string;
+  readonly tools: readonly string[];
+  /** The commands that install the dependencies, and then the project. */
+  readonly commands: readonly [string, string | undefined];
+  readonly last: readonly string[];
+}
+
+/** `lock`: that of the project's workspace, in `folder`. Without one, uv resolves the project's sources in the pod. */
+export async function uvRecipe(
+  wishes: Wishes,
+  project: Project,
+  folder: string,
+  lock: Table | undefined,
+): Promise<Recipe> {
+  const { pyproject, extras } = project;
+  const calls = wishes.callsOf("uv");
+  const typed = valuesOf(calls, "--group");
+  const groups = [...stringsOf(valueAt(pyproject, "tool.uv.default-groups") ?? "dev"), ...typed];
+  const file = lock ? joined(folder, "uv.lock") : project.file;
+  const sources = addressesIn(
+    JSON.stringify(valueAt(pyproject, "tool.uv") ?? {}).replaceAll('"git":"', '"git+'),
+    file,
+  );
+  const locked = lock
+    ? uvLocked(lock, file, {
+        member: project.folder.slice(folder.length).replace(/^\//, "") || ".",
+        extras,
+        groups,
+      })
+    : { ...project, addresses: [...project.addresses, ...sources], locals: [] };
+  const outside = locked.locals.filter(({ path }) => pathIn(folder, path) === undefined);
+  const sync = [
+    `uv sync --inexact${lock ? " --frozen" : ""}`,
+    ...extras.map((extra) => `--extra ${extra}`),
+    ...typed.map((group) => `--group ${group}`),
+    ...(calls.some((words) => words.includes("--no-dev")) ? ["--no-dev"] : []),
+    ...outside.map(({ name }) => `--no-install-package ${shellQuoted(name)}`),
+  ].join(" ");
+  const isPackage = valueAt(pyproject, "tool.uv.package") ?? pyproject["build-system"] !== undefined;
+  const recipe = await syncRecipe(wishes, project, {
+    ...locked,
+    file,
+    folder,
+    tools: [GET_UV],
+    commands: isPackage ? [`${sync} --no-install-project`, project.build.prefix + sync] : [sync, undefined],
+    last: ["export UV_NO_SYNC=1", ...(lock ? [] : [`rm -f ${pathWord(joined(folder, "uv.lock"))}`])],
+  });
+  return { ...recipe, isLocked: lock !== undefined };
+}
+
+export function poetryRecipe(wishes: Wishes, project: Project, lock: Table): Promise<Recipe> {
+  const { folder, extras } = project;
+  const file = joined(folder, "poetry.lock");
+  const optional = extras.flatMap((extra) =>
+    stringsOf(tableOf(lock.extras)[normalName(extra)]).map(normalName),
+  );
+  const install = [
+    "poetry install --no-interaction --no-root",
+    ...extras.map((extra) => `--extras ${extra}`),
+  ].join(" ");
+  return syncRecipe(wishes, project, {
+    ...poetryLocked(lock, file, optional),
+    file,
+    folder,
+    tools: [GET_UV, GET_POETRY],
+    commands: [install, project.isPackage ? "poetry install --no-interaction --only-root" : undefined],
+    last: [],
+  });
+}
+
+/** Installs into `.venv` as at home, which never comes back. It sees the image's packages, unless it has a torch of its own. */
+async function syncRecipe({ files, imports }: Wishes, project: Project, sync: Sync): Promise<Recipe> {
+  const {
+    file,
+    folder,
+    requirements,
+    addresses,
+    commands: [dependencies, own],
+  } = sync;
+  const [, chosen] =
+    /^\s*(?:cpython[-@])?(3\.\d+)/m.exec(
+      (await readText(files, joined(folder, ".python-version")))?.text ?? "",
+    ) ?? [];
+  const python =
+    chosen === undefined ? pythonFor(sync.python, requirements) : pythonFor(`${sync.python},=${chosen}`, []);
+  const pin = requirements.find(isTorch);
+  const venv = pathWord(joined(folder, ".venv"));
+  const unlisted = pin === undefined && python !== undefined ? unlistedTorch(imports, requirements) : [];
+  const locals = sync.locals.map(({ name, path }) => ({ name, path, inside: pathIn(folder, path) }));
+  const built = locals.flatMap(({ inside }) =>
+    inside === undefined || inside === project.folder || /\.(whl|gz|zip)$/.test(inside) ? [] : inside,
+  );
+  const lines = [
+    ...sync.tools,
+    ...(python
+      ? [
+          `export UV_PYTHON='${python.versions}'`,
+          `uv python find --system --no-project "$UV_PYTHON" >/dev/null 2>&1 || { ${getPython(python)}; PATH="${OWN_PYTHON}/bin:$PATH"; }`,
+        ]
+      : []),
+    ...(pin ? [say(`${file} has its own torch, so the image's packages are not used.`)] : []),
+    `uv venv --quiet --allow-existing --no-project ${pin ? "--seed" : "--system-site-packages"} ${venv}`,
+    `. ${venv}/bin/activate`,
+    "user=",
+    within(project.folder, dependencies),
+    ...(own === undefined ? [] : await projectLines(files, project.folder, within(project.folder, own))),
+    ...(unlisted.length > 0 ? [NO_NEWER_TORCH, ...torchUnlessSeen(unlisted)] : []),
+    ...(pin ? [] : programsFor("$VIRTUAL_ENV")),
+    ...(await cleanUp(files, own && project.folder, built)),
+    ...sync.last,
+  ];
+  const outside = locals.filter(({ inside }) => inside === undefined);
+  const cuda = cudaOf(
+    requirements,
+    addresses.map(({ url }) => url).filter((url) => url.includes("/torch-")),
+  );
+  return {
+    names: [file, ...(own === undefined ? [] : ["the project"])],
+    lines,
+    paths: [file, project.file, ...locals.flatMap(({ inside }) => inside ?? [])],
+    addresses,
+    torch: pin && { pin, isCertain: true },
+    cuda,
+    warnings: outside.map(({ name, path }) => ({
+      kind: "package-skipped",
+      message: `${file} takes ${name} from ${path}, which is outside the project and cannot be installed.`,
+    })),
+  };
+}

@@ -1,0 +1,249 @@
+import { shellQuoted } from "../../../base/shell-syntax.ts";
+import type { TaskWarning } from "../../../model/task-problems.ts";
+import { isGit } from "./addresses.ts";
+import { buildOptions, DEPENDENCIES, type Declaration, type Project } from "./declaration.ts";
+import { type PythonWish, pythonFor } from "./python.ts";
+import { type RequirementList, RequirementReader } from "./requirement-files.ts";
+import {
+  cleanUp,
+  GET_POETRY,
+  GET_UV,
+  getPython,
+  IMAGE_TORCH,
+  NO_NEWER_TORCH,
+  OWN_PYTHON,
+  orElse,
+  PIP,
+  pathWord,
+  projectLines,
+  type Recipe,
+  say,
+  unlistedTorch,
+  within,
+} from "./setup-script.ts";
+import { cudaOf, torchPinOf } from "./torch.ts";
+import { boundsOf, compareVersions, type Requirement } from "./versions.ts";
+import type { Wishes } from "./wishes.ts";
+
+/** Files of requirements that one call of pip installs. */
+export interface RequirementGroup {
+  readonly paths: readonly string[];
+  readonly list: RequirementList;
+  /** Lines to run first. */
+  readonly lines: readonly string[];
+  readonly folder: string;
+  readonly words: readonly string[];
+}
+
+/** Their setup.py imports torch, and compiles CUDA code. */
+const BUILT_WITH_TORCH = /^(flash-attn|mamba-ssm|causal-conv1d|torch-(scatter|sparse|cluster))$/;
+const VENV = "/tmp/venv";
+const LOG = "/tmp/pip.log";
+
+/** Undefined if the files name no package. */
+export async function requirementGroupOf(
+  { files }: Wishes,
+  folder: string,
+  paths: readonly string[],
+): Promise<RequirementGroup | undefined> {
+  const reader = new RequirementReader(files, folder);
+  for (const path of paths) await reader.addFile(path);
+  const { list } = reader;
+  if (!list.hasPackages && list.warnings.length === 0) return undefined;
+  const start = list.hasPaths ? folder : "";
+  const named = paths.flatMap((path) => ["-r", start === "" ? path : path.slice(start.length + 1)]);
+  const copy = `/tmp/requirements${folder === "" ? "" : `-${folder.replace(/\W+/g, "-")}`}`;
+  return { paths, list, folder: start, ...(reader.repaired(copy) ?? { lines: [], words: named }) };
+}
+
+/**
+ * Installs with pip beside the image's packages, and holds on to the image's torch. If that fails, the packages get an environment
+ * of their own: the image's torchvision and CUDA libraries would break another torch.
+ */
+export async function pipRecipe(
+  wishes: Wishes,
+  groups: readonly RequirementGroup[],
+  { project, script }: { readonly project?: Project | undefined; readonly script?: Declaration | undefined },
+): Promise<Recipe> {
+  const lists = groups.map(({ list }) => list);
+  const locals = lists.flatMap((list) => list.locals);
+  const isOffline = lists.some(({ options }) => options.has("--no-index"));
+  const own = project !== undefined && locals.includes(project.folder) ? undefined : project;
+  const declared = script ?? own;
+  // Beside files of requirements, the project's own list may be stale. It then must not fail the run.
+  const main = groups.length === 0 ? declared : undefined;
+  const included = own === undefined ? project : undefined;
+  const requirements = [...lists, main, included].flatMap((one) => one?.requirements ?? []);
+  const addresses = [...lists, declared ?? included].flatMap((one) => one?.addresses ?? []);
+  const python = isOffline ? undefined : pythonFor((script ?? project)?.python ?? "", requirements);
+  const pin = torchPinOf(requirements);
+  const hasWheel = (name: string) =>
+    addresses.some(({ url }) => url.replaceAll("_", "-").includes(`/${name}-`));
+  const compiled = requirements.filter(({ name }) => BUILT_WITH_TORCH.test(name) && !hasWheel(name));
+  const needsImage = locals.length > 0 && (isOffline || included?.build.needsImage === true);
+  const withoutWheels = new Set(python?.old.map(({ name }) => name.replace("transformers", "tokenizers")));
+  const options = [
+    // Or pip would compile for minutes before it fails.
+    ...(withoutWheels.size > 0 ? [`--only-binary ${[...withoutWheels].join(",")}`] : []),
+    ...(locals.length > 0 ? ["--use-pep517"] : []),
+    ...(compiled.length > 0 || needsImage ? ["--no-build-isolation"] : []),
+    ...(addresses.some(isGit) ? ["--src /tmp/src"] : []),
+  ];
+  const pip = isOffline ? `${PIP} --no-index` : PIP;
+  const install = [`${included?.build.prefix ?? ""}${pip} $user -c ${IMAGE_TORCH}`, ...options];
+  const calls = (...more: string[]) => [
+    ...groups.map(({ folder, words }) =>
+      within(folder, [...install, ...words.map(shellQuoted), ...more].join(" ")),
+    ),
+    ...(main?.lines.length ? [[...install, "-r", DEPENDENCIES, ...more].join(" ")] : []),
+  ];
+  // With hashes, pip takes no package beside those of the file.
+  const isClosed = isOffline || lists.some(({ options }) => options.has("--hash"));
+  const unlisted = isClosed ? [] : unlistedTorch(wishes.imports, requirements);
+  const lines = [
+    ...[...groups, main].flatMap((one) => one?.lines ?? []),
+    ...attempts(calls, { python, pin, unlisted, isOffline, compiles: compiled.length > 0 && !isOffline }),
+    ...(own === undefined ? [] : await ownLines(wishes, own, isOffline, main === undefined)),
+    ...(await cleanUp(wishes.files, own?.isPackage ? own.folder : undefined, locals)),
+    ...runnerLines(wishes),
+  ];
+  return {
+    names: [
+      ...groups.flatMap(({ paths }) => paths),
+      ...(script ? [`the dependencies of ${script.file}`] : []),
+      ...(own?.lines.length ? [own.file] : []),
+      ...(project?.isPackage ? ["the project"] : []),
+    ],
+    lines,
+    paths: [...lists.flatMap(({ paths }) => paths), ...(project ? [project.file] : [])],
+    addresses,
+    isOffline: isOffline && runnerLines(wishes).length === 0,
+    sets: compiled.length > 0 ? ["github"] : [],
+    torch: pin && { pin, isCertain: false },
+    cuda: cudaOf(
+      requirements,
+      addresses.map(({ url }) => url),
+    ),
+    warnings: [
+      ...lists.flatMap(({ warnings }) => warnings),
+      ...oldPinWarnings(python),
+      ...compilerWarnings(compiled),
+    ],
+  };
+}
+
+interface Attempted {
+  readonly python: PythonWish | undefined;
+  readonly pin: Requirement | undefined;
+  /** Parts of torch that only the image has. */
+  readonly unlisted: readonly string[];
+  readonly isOffline: boolean;
+  /** True if a package needs torch to be built. */
+  readonly compiles: boolean;
+}
+
+/** Makes the calls of pip beside the image's packages, and again without them if the image's torch or Python may be the cause. */
+function attempts(calls: (...more: string[]) => string[], attempted: Attempted): string[] {
+  const { python, pin, unlisted, isOffline, compiles } = attempted;
+  if (calls().length === 0) return [];
+  const tools = compiles ? [`${PIP} --quiet $user setuptools wheel packaging psutil ninja`] : [];
+  const torch = compiles
+    ? [`${PIP} -c ${IMAGE_TORCH} ${shellQuoted(pin ? pin.name + pin.versions : "torch")}`]
+    : [];
+  const isForeseen = python !== undefined || pin !== undefined;
+  const first = [...pythonCheck(python), ...(isForeseen ? calls() : calls("--log", LOG))];
+  return [
+    ...tools,
+    ...orElse(first.join(" && "), [
+      ...(isForeseen ? [] : [`grep -q '(constraint) torch' ${LOG} || exit 1`]),
+      ...(isOffline ? withoutLimit() : ownEnvironment(python, pin)),
+      ...tools,
+      ...torch,
+      ...calls(...unlisted),
+    ]),
+  ];
+}
+
+/** pip does not know which Python the project's code needs. */
+function pythonCheck(python: PythonWish | undefined): string[] {
+  const least = boundsOf(python?.versions ?? "").find(
+    ({ sign, version }) => sign !== "<" && sign !== "<=" && compareVersions(version, "3.12") >= 0,
+  );
+  const numbers = least?.version.split(".").slice(0, 2).join(", ");
+  return least ? [`python3 -c 'import sys; sys.exit(sys.version_info < (${numbers}))'`] : [];
+}
+
+const withoutLimit = (): string[] => [
+  say("pip failed while it kept the image's torch. It tries again, and may now replace torch."),
+  `: >${IMAGE_TORCH}`,
+];
+
+function ownEnvironment(python: PythonWish | undefined, pin: Requirement | undefined): string[] {
+  const what = python ? `Python ${python.best} and torch` : "torch";
+  const start = [
+    say(`The packages did not install beside the image's. They get an environment with its own ${what}.`),
+    python && !pin ? NO_NEWER_TORCH : `: >${IMAGE_TORCH}`,
+    "user=",
+  ];
+  if (python)
+    return [...start, getPython(python), `export PATH="${OWN_PYTHON}/bin:$PATH" PYTHONNOUSERSITE=1`];
+  return [
+    ...start,
+    `python3 -m venv --without-pip ${VENV} && python3 -m pip --python ${VENV} install --quiet pip setuptools`,
+    `. ${VENV}/bin/activate`,
+  ];
+}
+
+/** Installs the project itself. `withDependencies`: they are not installed yet. */
+async function ownLines(
+  { files }: Wishes,
+  project: Project,
+  isOffline: boolean,
+  withDependencies: boolean,
+): Promise<string[]> {
+  const { folder, build, extras, isDynamic, file } = project;
+  const pip = isOffline ? `${PIP} --no-index` : PIP;
+  const install = `${pip} $user -c ${IMAGE_TORCH}`;
+  const byList = withDependencies && !isDynamic && project.lines.length > 0;
+  const lines = byList
+    ? [
+        ...project.lines,
+        `${install} -r ${DEPENDENCIES} || ${say(`The dependencies of ${file} could not be installed.`)}`,
+      ]
+    : [];
+  if (!project.isPackage) return lines;
+  const isWhole = withDependencies && isDynamic;
+  const words = [
+    `${build.prefix}${isWhole ? install : `${pip} $user --no-deps --ignore-requires-python`}`,
+    buildOptions(build.needsImage || isOffline),
+    `-e ${pathWord(folder)}${isWhole && extras.length > 0 ? `'[${extras.join(",")}]'` : ""}`,
+  ];
+  return [...lines, ...(await projectLines(files, folder, words.join(" ")))];
+}
+
+/** Makes `uv run` and `poetry run` use the installed packages. They insist on a virtual environment. */
+function runnerLines({ callsOf }: Wishes): string[] {
+  const [hasUv, hasPoetry] = ["uv", "poetry"].map((program) => callsOf(program).length > 0);
+  const tools = [...(hasUv || hasPoetry ? [GET_UV] : []), ...(hasPoetry ? [GET_POETRY] : [])];
+  if (![...callsOf("uv"), ...callsOf("poetry")].some((words) => words.includes("run"))) return tools;
+  return [
+    ...tools,
+    `[ -n "$VIRTUAL_ENV" ] || { python3 -m venv --system-site-packages --without-pip ${VENV} && . ${VENV}/bin/activate; }`,
+    ...(hasUv
+      ? ['export UV_PROJECT_ENVIRONMENT="$VIRTUAL_ENV" UV_PYTHON="$VIRTUAL_ENV/bin/python" UV_NO_SYNC=1']
+      : []),
+  ];
+}
+
+function oldPinWarnings(python: PythonWish | undefined): TaskWarning[] {
+  const [oldest] = python?.old ?? [];
+  if (!python?.isRare || oldest === undefined) return [];
+  const message = `${oldest.file} asks for ${oldest.name}${oldest.versions}, which is too old for the image's Python. Setup then installs Python ${python.best}, without the image's torch and other packages.`;
+  return [{ kind: "python-replaced", message }];
+}
+
+function compilerWarnings([first]: readonly Requirement[]): TaskWarning[] {
+  if (first === undefined) return [];
+  const message = `${first.file} asks for ${first.name}, which compiles on paid time unless the image has it, and needs nvcc for that. The address of a wheel avoids both.`;
+  return [{ kind: "needs-compiler", message }];
+}

@@ -1,0 +1,234 @@
+import { folderOf, joined } from "../../../base/paths.ts";
+import { shellQuoted } from "../../../base/shell-syntax.ts";
+import type { TaskWarning } from "../../../model/task-problems.ts";
+import type { ProjectFiles } from "../../inputs/project-files.ts";
+import { type Address, addressesIn } from "./addresses.ts";
+import { pathIn, readText, type Text } from "./text.ts";
+import { type Requirement, requirementsIn } from "./versions.ts";
+
+/** What files of requirements ask for, with those that they include. */
+export interface RequirementList {
+  readonly requirements: Requirement[];
+  readonly addresses: Address[];
+  /** Folders of the project that it installs. */
+  readonly locals: string[];
+  /** All files and folders of the project that pip reads for it. */
+  readonly paths: string[];
+  readonly warnings: TaskWarning[];
+  /** pip's options in it, such as `--no-index`. */
+  readonly options: Set<string>;
+  /** False if it names nothing to install. */
+  hasPackages: boolean;
+  /** True if it names a path that counts from the folder in which pip starts. */
+  hasPaths: boolean;
+}
+
+/** A file as pip reads it, and what pip would stumble over. */
+interface ReadFile extends Text {
+  readonly path: string;
+  readonly isConstraint: boolean;
+  /** Commands of `sed -E`. */
+  readonly edits: ReadonlySet<string>;
+}
+
+/** What `pip freeze` lists on Windows, on a Mac, on Ubuntu and under conda, and no index has for a pod. */
+const OF_ONE_MACHINE =
+  /^(pywin32|pypiwin32|pywinpty|windows-curses|pyobjc.*|tensorflow-(macos|metal|intel)|pkg-resources|python-apt|mkl-(fft|random|service)|(ana)?conda(-.*)?|libmambapy|menuinst|navigator-updater)$/;
+/** Modules of Python itself, which people list by mistake. */
+const OF_PYTHON = /^(python|os|sys|re|json|math|time|random|pickle|collections|itertools|glob|copy|csv)$/;
+const INCLUDE = /^(?:-([rc])|--(r)equirement|--(c)onstraint)[\s=]*(.+)/;
+const NO_INCLUDES = "/^\\s*(-[rc]|--requirement|--constraint)/d";
+/** What comes along when people copy from a page or a terminal. */
+const INVISIBLE = /[\u00a0\u200b\ufeff]|\p{Cc}\[[0-9;]*m/gu;
+/** As conda and `pip list` write a version. */
+const LOOSE_PIN = /^([\w.-]+)(?: *= *| +)(\d[\w.+]*)$/;
+
+const MAIN = /^(requirements?|base|main|common|core|default|runtime|prod(uction)?)$/;
+const FOR_TRAINING = /^train(ing)?$/;
+const NOT_TO_RUN =
+  /dev|test|doc|lint|style|format|typing|build|^ci$|optional|extra|demo|mac|osx|win|rocm|amd|tpu|xpu|npu|constraint/;
+
+/** Tells whether a path names a file of requirements, such as `requirements-dev.txt` or `requirements/base.txt`. */
+export const isRequirementsFile = (path: string): boolean =>
+  /(^|\/)(([^/]*[-_.])?requirements?([-_.][^/]*)?|requirements\/[^/]+)\.txt$/i.test(path);
+
+/** Chooses the files of a folder that a run needs: the main one, and one for training. Without a main one, the only other. */
+export async function requirementFilesIn(
+  files: ProjectFiles,
+  folder: string,
+  gpus: number,
+): Promise<string[]> {
+  const below = (await files.list(joined(folder, "requirements"))).map((name) => `requirements/${name}`);
+  const all = [...(await files.list(folder)).toSorted(), ...below.toSorted()].filter(isRequirementsFile);
+  const purposeOf = (path: string) =>
+    path
+      .toLowerCase()
+      .replace(/^.*\/|\.txt$/g, "")
+      .replace(/[-_.]requirements?|requirements?[-_.]/, "");
+  const named = (purpose: RegExp) => all.filter((path) => purpose.test(purposeOf(path))).slice(0, 1);
+  const others = all.filter((path) => !NOT_TO_RUN.test(purposeOf(path)));
+  const [main] = [
+    ...named(/^requirements$/),
+    ...named(MAIN),
+    ...named(gpus > 0 ? /^(gpu|cuda)$/ : /^cpu$/),
+    ...(others.length === 1 ? others : []),
+  ];
+  return [...new Set([main ?? [], named(FOR_TRAINING)].flat())].map((path) => joined(folder, path));
+}
+
+/** Reads files of requirements as pip does when it starts in `folder`. */
+export class RequirementReader {
+  readonly list: RequirementList = {
+    requirements: [],
+    addresses: [],
+    locals: [],
+    paths: [],
+    warnings: [],
+    options: new Set(),
+    hasPackages: false,
+    hasPaths: false,
+  };
+  private readonly read = new Map<string, ReadFile>();
+  private readonly files: ProjectFiles;
+  private readonly folder: string;
+
+  constructor(files: ProjectFiles, folder: string) {
+    this.files = files;
+    this.folder = folder;
+  }
+
+  /** Returns false if there is no such file. */
+  async addFile(path: string, isConstraint = false): Promise<boolean> {
+    if (this.read.has(path)) return true;
+    const found = await readText(this.files, path);
+    if (found === undefined) return false;
+    this.list.paths.push(path);
+    const edits = new Set<string>();
+    this.read.set(path, { ...found, path, isConstraint, edits });
+    const text = found.text.replace(INVISIBLE, "");
+    if (text !== found.text) edits.add("s/\\xc2\\xa0|\\xe2\\x80\\x8b|\\x1b\\[[0-9;]*m//g");
+    const lines = text
+      .replace(/(^|\s)#.*/g, "")
+      .replaceAll("\\\n", " ")
+      .split("\n");
+    const skipped: string[] = [];
+    for (const line of lines.map((one) => one.trim()).filter(Boolean)) {
+      const repair = await this.addLine(line, path, isConstraint);
+      if (repair !== undefined) edits.add(repair.edit);
+      if (repair?.skipped !== undefined) skipped.push(repair.skipped);
+    }
+    if (skipped.length > 0) {
+      const named = skipped.length > 3 ? [...skipped.slice(0, 3), `${skipped.length - 3} more`] : skipped;
+      const message = `Setup skips what ${path} names and pip cannot get in a pod: ${named.join(", ")}.`;
+      this.list.warnings.push({ kind: "package-skipped", message });
+    }
+    if (edits.has(UNPIN)) {
+      const message = `${path} names files of another machine (@ file:///), so setup takes those packages from the index, in any version.`;
+      this.list.warnings.push({ kind: "package-unpinned", message });
+    }
+    return true;
+  }
+
+  /** Returns how to repair the line, if pip would fail at it. */
+  async addLine(line: string, file: string, isConstraint = false): Promise<Repair | undefined> {
+    const { list } = this;
+    const [, short, r, c, included] = INCLUDE.exec(line) ?? [];
+    const addresses = addressesIn(line, file);
+    list.addresses.push(...addresses);
+    for (const option of line.match(/(?<=^|\s)--[a-z-]+/g) ?? []) list.options.add(option);
+    if (included !== undefined && addresses.length === 0) {
+      const path = pathIn(folderOf(file), included.replace(/^["']|["']$/g, ""));
+      const isThere =
+        path !== undefined && (await this.addFile(path, isConstraint || (short ?? r ?? c) === "c"));
+      return isThere ? undefined : { edit: NO_INCLUDES, skipped: included };
+    }
+    const links = /^(?:-f|--find-links)[\s=]*(.+)/.exec(line)?.[1];
+    if (links !== undefined && addresses.length === 0) {
+      list.hasPaths = true;
+      // pip looks beside the file first.
+      const paths = [folderOf(file), this.folder].flatMap((folder) => pathIn(folder, links) ?? []);
+      return (await this.addPath(paths)) === undefined ? skipping(line, links) : undefined;
+    }
+    if (LOOSE_PIN.test(line))
+      return (
+        (await this.addLine(line.replace(LOOSE_PIN, "$1==$2"), file, isConstraint)) ?? {
+          edit: "s/^([-_.[:alnum:]]+)( *= *| +)([0-9])/\\1==\\3/",
+        }
+      );
+    if (/^-(?!e|-editable|r|-requirement)/.test(line)) return undefined;
+    const target = line.replace(/^(-e|--editable)[\s=]*/, "");
+    const [requirement] = requirementsIn(target, file);
+    const name = /^[\w.-]+/.exec(target)?.[0] ?? "";
+    if (
+      requirement &&
+      !target.includes(";") &&
+      [OF_ONE_MACHINE, OF_PYTHON].some((names) => names.test(requirement.name))
+    )
+      return { edit: `/^\\s*${literal(name)}([^-_.[:alnum:]]|$)/d`, skipped: name };
+    const isPath =
+      addresses.length === 0 && /^([.~/]|file:|[a-z]:\\|[\w.-]+\/)|\.(whl|tar\.gz|zip)$/i.test(target);
+    if (/^[\w.-]+(\[.*\])?\s*@\s*file:\/\/\//.test(target)) {
+      list.requirements.push(...requirementsIn(name, file));
+      list.hasPackages = true;
+      return { edit: UNPIN };
+    }
+    if (isPath || (target !== line && addresses.length === 0)) {
+      const typed = target.replace(/^file:(\/\/)?|\[.*|\s*;.*|#egg=.*/g, "");
+      const path = await this.addPath([pathIn(this.folder, typed) ?? []].flat());
+      if (path === undefined) return skipping(line, typed);
+      if ((await this.files.list(path)).length > 0) list.locals.push(path);
+      list.hasPaths = true;
+    } else if (requirement) list.requirements.push(requirement);
+    else if (addresses.length === 0 && !target.includes(";"))
+      return skipping(line, JSON.stringify(line.slice(0, 40)));
+    list.hasPackages ||= !isConstraint;
+    if (requirement?.name !== "sklearn") return undefined;
+    return { edit: "s/^sklearn([^-_.[:alnum:]].*|$)/scikit-learn/" };
+  }
+
+  /** Returns the first of these paths that the project has. */
+  private async addPath(paths: readonly string[]): Promise<string | undefined> {
+    for (const path of paths) {
+      if ((await this.files.list(path)).length === 0 && !(await this.files.read(path, 0))) continue;
+      this.list.paths.push(path);
+      return path;
+    }
+    return undefined;
+  }
+
+  /** Returns the shell lines that write a repaired copy with this name, and pip's arguments for it. Undefined if pip can read the files. */
+  repaired(copy: string): { readonly lines: string[]; readonly words: string[] } | undefined {
+    const all = [...this.read.values()];
+    if (all.every(({ isForPip, edits }) => isForPip && edits.size === 0)) return undefined;
+    const parts = [false, true].flatMap((isConstraint) => {
+      const own = all.filter((file) => file.isConstraint === isConstraint);
+      if (own.length === 0) return [];
+      const prints = own.map(({ path, encoding }) =>
+        encoding === "UTF-8"
+          ? `cat ${shellQuoted(path)}`
+          : `iconv -f ${encoding} -t UTF-8 ${shellQuoted(path)}`,
+      );
+      const edits = new Set(["s/\\xef\\xbb\\xbf//g", NO_INCLUDES, ...own.flatMap(({ edits }) => [...edits])]);
+      const print = prints.length === 1 ? prints[0] : `{ ${prints.join("; echo; ")}; }`;
+      const to = isConstraint ? `${copy}-constraints.txt` : `${copy}.txt`;
+      const line = `${print} | ${own.some(({ hasBareReturns }) => hasBareReturns) ? "tr '\\r' '\\n' | " : ""}LC_ALL=C sed -E ${shellQuoted([...edits].join("; "))} >${to}`;
+      return { line, words: [isConstraint ? "-c" : "-r", to] };
+    });
+    return { lines: parts.map(({ line }) => line), words: parts.flatMap(({ words }) => words) };
+  }
+}
+
+interface Repair {
+  readonly edit: string;
+  /** What is then not installed. */
+  readonly skipped?: string;
+}
+
+const UNPIN = "s| *@ *file:///.*||";
+
+const literal = (text: string): string => text.replace(/[\\.*+?^$(){}|[\]/]/g, "\\$&");
+
+const skipping = (line: string, skipped: string): Repair => ({
+  edit: `/^\\s*${literal(line)}\\s*(\\s#|$)/d`,
+  skipped,
+});

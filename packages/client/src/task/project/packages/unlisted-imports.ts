@@ -1,0 +1,56 @@
+/** Packages that a project's code imports and its files do not list: at home, somebody has installed them by hand. */
+import type { TaskWarning } from "../../../model/task-problems.ts";
+import { distributionOf, isStandard } from "./import-names.ts";
+import { IMAGE_TORCH, PIP, type Recipe } from "./setup-script.ts";
+import { readText } from "./text.ts";
+import { normalName } from "./versions.ts";
+import type { Wishes } from "./wishes.ts";
+
+/** Every image of PyTorch has these, and every pod the last. */
+const OF_THE_IMAGE = /^(torch|torchvision|triton|numpy|setuptools|pip|typing_extensions|dekuper)$/;
+
+interface Unlisted extends Pick<Recipe, "names" | "lines"> {
+  readonly warnings: readonly TaskWarning[];
+}
+
+/**
+ * Installs well-known packages if the environment lacks them. Any other name may be a stranger's at the index, so it only gets a
+ * warning. `own`: the names of the project's modules.
+ */
+export async function unlistedImports(
+  { files, modules }: Wishes,
+  recipe: Recipe,
+  own: ReadonlySet<string>,
+): Promise<Unlisted> {
+  if (recipe.isLocked || recipe.isOffline) return { names: [], lines: [], warnings: [] };
+  const texts = await Promise.all(
+    recipe.paths.map(async (path) => (await readText(files, path))?.text ?? ""),
+  );
+  const listed = new Set(
+    texts
+      .join("\n")
+      .replace(/#.*/g, "")
+      .match(/\w[\w.-]*/g)
+      ?.map(normalName),
+  );
+  const missing = modules.filter(
+    (name) =>
+      ![own.has(name), isStandard(name), OF_THE_IMAGE.test(name)].includes(true) &&
+      !listed.has(distributionOf(name) ?? normalName(name)),
+  );
+  const known = missing.filter((name) => distributionOf(name) !== undefined);
+  // Listed packages bring others with them.
+  const unknown = recipe.names.length > 0 ? [] : missing.filter((name) => !known.includes(name));
+  const pairs = known.map((name) => `${name}=${distributionOf(name)}`).join(" ");
+  const lines = [
+    `imported=$(python3 -c 'import importlib.util as u, sys`,
+    `print(*(p.split("=")[1] for p in sys.argv[1:] if not u.find_spec(p.split("=")[0])))' ${pairs})`,
+    `[ -z "$imported" ] || ${PIP} --quiet $user -c ${IMAGE_TORCH} $imported || true`,
+  ];
+  const message = `The code imports ${unknown.join(", ")}, and the project lists no packages. If the image lacks that, the run fails: add a requirements.txt.`;
+  return {
+    names: known.length > 0 ? [`the imported ${known.join(", ")}`] : [],
+    lines: known.length > 0 ? lines : [],
+    warnings: unknown.length > 0 ? [{ kind: "unlisted-imports", message }] : [],
+  };
+}

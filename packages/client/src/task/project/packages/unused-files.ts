@@ -1,0 +1,93 @@
+import type { SourceFile, SourceFolder } from "@dekuper/protocol";
+import { folderOf, joined, upwardsFrom } from "../../../base/paths.ts";
+import { namedScripts } from "../../command/missing-network.ts";
+import { isSetupScript } from "./declaration.ts";
+import { isRequirementsFile } from "./requirement-files.ts";
+import { decodeText, pathIn } from "./text.ts";
+
+const OTHERS =
+  /(^|\/)(pyproject\.toml|setup\.(py|cfg)|(uv|poetry|pdm|pixi|Pipfile)\.lock|Pipfile|pixi\.toml|(environment|conda)([-_.][^/]*)?\.ya?ml)$/;
+/** Enough to tell what a file is, and which others it names. */
+const SEARCHED_BYTES = 256 * 1024;
+
+/** Tells whether a file, by its name, lists packages to install. */
+export const isPackageFile = (path: string): boolean => OTHERS.test(path) || isRequirementsFile(path);
+
+const PROJECT = ["pyproject.toml", "setup.py", "setup.cfg"];
+/** Commands that read files without being told their names. */
+const READERS: readonly (readonly [RegExp, readonly string[]])[] = [
+  [/\buv (sync|export)\b/, ["uv.lock", ...PROJECT]],
+  [/\bpoetry (install|sync|export)\b/, ["poetry.lock", ...PROJECT]],
+  [/\bpdm (install|sync)\b/, ["pdm.lock", ...PROJECT]],
+  [/\bpixi (install|run)\b/, ["pixi.toml", "pixi.lock", ...PROJECT]],
+  [/\bpipenv (install|sync)\b/, ["Pipfile", "Pipfile.lock"]],
+  [/\b(conda|mamba) env (create|update)\b(?!.*\s(-f|--file))/, ["environment.yml"]],
+  [
+    /\binstall\b.*\s(-e|--editable|["']?(\.|\/input|\/workspace)\/?(["'[\s]|$))|^-e |- -e |setup\.py (install|develop)|poetry\.core/m,
+    PROJECT,
+  ],
+];
+
+/**
+ * Returns the package files among the inputs that a task's shell text neither names nor reads. Only the top folder counts, and
+ * those on the way to what the text names: the examples and docs of a large repository have package files of their own.
+ */
+export async function unusedPackageFilesOf(
+  script: string,
+  inputs: SourceFolder | undefined,
+): Promise<string[]> {
+  const candidates = (inputs?.files ?? []).filter(({ path }) => isPackageFile(path));
+  if (candidates.length === 0) return [];
+  const shell = (await namedScripts(script, inputs)).filter(({ path }) => path.endsWith(".sh"));
+  const text = withoutComments([script, ...shell.map((one) => one.text)].join("\n"));
+  const starts = ["", ...[...text.matchAll(/\bcd\s+(\S+)/g)].flatMap(([, word = ""]) => pathsIn(word, [""]))];
+  const named = new Set(pathsIn(text, starts));
+  const near = new Set(["", ...[...named].flatMap(upwardsFrom)]);
+  const used = new Set([...named, ...readBy(text, [...near])]);
+  // Without this variable, `uv run` installs the project first.
+  if (/\buv run\b/.test(text) && !text.includes("UV_NO_SYNC"))
+    for (const path of readBy("uv sync", [...near])) used.add(path);
+  const byPath = new Map(candidates.map((file) => [file.path, file]));
+  for (const path of used) {
+    const file = byPath.get(path);
+    if (file === undefined || path.endsWith(".lock")) continue;
+    const own = withoutComments(await beginningOf(file));
+    for (const other of [...pathsIn(own, [folderOf(path)]), ...readBy(own, [folderOf(path), ...starts])])
+      used.add(other);
+  }
+  const unused = [];
+  for (const file of candidates) {
+    const folder = folderOf(file.path).replace(/(^|\/)requirements$/, "");
+    if (near.has(folder) && !used.has(file.path) && listsPackages(file.path, await beginningOf(file)))
+      unused.push(file.path);
+  }
+  return unused.sort();
+}
+
+const withoutComments = (text: string): string => text.replace(/(^|\s)#.*/g, "$1");
+
+const beginningOf = async (file: SourceFile): Promise<string> =>
+  decodeText(await file.read(0, Math.min(file.size, SEARCHED_BYTES))).text;
+
+/** Returns all that the words of a text may mean as paths from these folders. */
+function pathsIn(text: string, folders: readonly string[]): string[] {
+  const words = new Set(text.match(/[^\s"'`=,;:()[\]<>|&]+/g));
+  return [...words].flatMap((word) => {
+    const path = word.replace(/^-[rc](?=.)|^(\/input|\/workspace|\$[^/]*)\//, "");
+    return folders.flatMap((folder) => pathIn(folder, path) ?? []);
+  });
+}
+
+const readBy = (text: string, folders: readonly string[]): string[] =>
+  READERS.flatMap(([sign, names]) => (sign.test(text) ? names : [])).flatMap((name) =>
+    folders.map((folder) => joined(folder, name)),
+  );
+
+/** False for an empty file, and for one with only the settings of tools. */
+function listsPackages(path: string, text: string): boolean {
+  if (path.endsWith("pyproject.toml")) return /^\s*\[(project|tool\.poetry)[\].]/m.test(text);
+  if (path.endsWith("setup.cfg")) return /^install_requires/m.test(text);
+  if (path.endsWith("setup.py")) return isSetupScript(text);
+  if (/\.ya?ml$/.test(path)) return /^dependencies:/m.test(text);
+  return withoutComments(text).trim() !== "";
+}

@@ -1,0 +1,91 @@
+import { argumentsOf, readShell } from "../../../base/shell-syntax.ts";
+import type { ProjectFiles } from "../../inputs/project-files.ts";
+import { distributionOf } from "./import-names.ts";
+import { normalName } from "./versions.ts";
+
+/** What a command and its code say about packages. */
+export interface Wishes {
+  readonly files: ProjectFiles;
+  readonly gpus: number;
+  /** The modules that the code seems to need. */
+  readonly modules: readonly string[];
+  /** The packages that the code seems to import. */
+  readonly imports: ReadonlySet<string>;
+  /** Returns the arguments of each call of a program. */
+  callsOf(program: string): readonly (readonly string[])[];
+}
+
+/** An indented import may be optional. In a notebook, a quote begins each line. */
+const IMPORT = /^(?:[ \t]*")?(?:from +(\w+)[\w.]* +import\b|import +([\w., ]+))/gm;
+const OPTIONAL = /^([ \t]*)(?:try|except\b.*|if (?:typing\.)?TYPE_CHECKING):.*(?:\n\1[ \t].*|\n\r?(?=\n))*/gm;
+/** Programs that start the program among their arguments. */
+const STARTS_ANOTHER = /^(env|exec|nohup|time|uv|poetry|conda|mamba|micromamba)$/;
+
+const importsIn = (text: string): string[] =>
+  [...text.replace(/""".*?"""/gs, "").matchAll(IMPORT)].flatMap(
+    ([, from, plain = ""]) => from ?? plain.match(/(?<=^|, *)\w+/g) ?? [],
+  );
+
+export function wishesOf(
+  { files, gpus, command }: { files: ProjectFiles; gpus: number; command: string },
+  sources: readonly { readonly path: string; readonly text: string }[],
+): Wishes {
+  const scripts = [command, ...sources.filter(({ path }) => path.endsWith(".sh")).map(({ text }) => text)];
+  const calls = scripts.flatMap((script) =>
+    readShell(script).commands.map((one) => argumentsOf(one).map(({ text }) => text)),
+  );
+  const callsOf = (program: string) =>
+    calls.flatMap((words) => {
+      const at = words.indexOf(program);
+      return at === 0 || (at > 0 && STARTS_ANOTHER.test(words[0] ?? "")) ? [words.slice(at + 1)] : [];
+    });
+  const main = sources.find(({ path }) => !path.endsWith(".sh"))?.text ?? "";
+  // The arguments may take any branch of the script itself, so its well-known packages count too.
+  const inBranches = importsIn(main.replace(OPTIONAL, "").replace(/^[ \t]+/gm, ""));
+  const modules = [
+    ...sources.flatMap(({ text }) => importsIn(text)),
+    ...inBranches.filter((name) => distributionOf(name) !== undefined),
+  ];
+  const imports = new Set(
+    modules.flatMap((name) => [
+      distributionOf(name) ?? normalName(name),
+      ...(name === "cv2" ? ["opencv-python"] : []),
+    ]),
+  );
+  if (callsOf("torchrun").length > 0) imports.add("torch");
+  return { files, gpus, modules: [...new Set(modules)].sort(), imports, callsOf };
+}
+
+/** Returns the values of an option, such as `--extra a --extra=b`. */
+export const valuesOf = (calls: readonly (readonly string[])[], ...options: string[]): string[] =>
+  calls.flatMap((words) =>
+    words.flatMap((word, at) => {
+      const [name = "", value = words[at + 1]] = word.split("=");
+      return options.includes(name) && value !== undefined && /^[\w.-]+$/.test(value) ? value : [];
+    }),
+  );
+
+/**
+ * Chooses among a project's extras, given by the names of their packages: those that the command names. Otherwise one for
+ * training, and the smallest that has each package which the code imports and `base` lacks. torch comes from the image.
+ */
+export function chooseExtras(
+  { imports, callsOf }: Wishes,
+  extras: ReadonlyMap<string, readonly string[]>,
+  base: readonly string[],
+): string[] {
+  const calls = [...callsOf("uv"), ...callsOf("poetry")];
+  const names = [...extras.keys()].filter((name) => /^[\w.-]+$/.test(name));
+  if (calls.some((words) => words.includes("--all-extras"))) return names;
+  const typed = valuesOf(calls, "--extra", "--extras", "-E").map(normalName);
+  if (typed.length > 0) return names.filter((name) => typed.includes(normalName(name)));
+  const packagesOf = (name: string) => extras.get(name) ?? [];
+  const chosen = names.filter((name) => /^train(ing)?$/.test(name));
+  const smallestFirst = names.toSorted((a, b) => packagesOf(a).length - packagesOf(b).length);
+  for (const wanted of imports) {
+    if (/^torch(vision|audio)?$/.test(wanted) || [...base, ...chosen.flatMap(packagesOf)].includes(wanted))
+      continue;
+    chosen.push(...smallestFirst.filter((name) => packagesOf(name).includes(wanted)).slice(0, 1));
+  }
+  return chosen;
+}

@@ -1,0 +1,11 @@
+import { runInputsOf } from "./run-inputs.ts";
+import type { FetchedSource } from "./source.ts";
+
+/** The output of an earlier run, or a path in it. */
+export const earlierRunSource: FetchedSource = {
+  pattern: /^run:\/\//,
+  usage: "run://RUN/FOLDER",
+  pin: async (input, { file, runs, signal }) => ({
+    earlier: await runInputsOf({ name: file.name, inputs: [input] }, runs, signal),
+  }),
+};

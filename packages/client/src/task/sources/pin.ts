@@ -1,0 +1,58 @@
+import { DekuperError, isRemote, needsLinks, type RemoteInput } from "@dekuper/protocol";
+import { refusalOf } from "./refusal.ts";
+import type { RunInputs } from "./run-inputs.ts";
+import type { InputSource, PinnedInput, SignLinks, SourceContext, WrittenInput } from "./source.ts";
+
+/** The inputs of a task that the provider gets by itself. */
+export interface FetchedInputs {
+  readonly remoteInputs: readonly RemoteInput[];
+  readonly runInputs: RunInputs;
+  /** Undefined if no input needs links. */
+  readonly signInputs: SignLinks | undefined;
+}
+
+/**
+ * Pins the inputs that the provider gets by itself to fixed versions.
+ * Throws `TASK_FILE_INVALID` for an address that no source knows, and the errors of the sources.
+ */
+export async function pinInputs(
+  sources: readonly InputSource[],
+  context: SourceContext,
+): Promise<FetchedInputs> {
+  const written = (context.file.inputs ?? []).filter(({ from }) => isRemote(from));
+  const pinned = (await Promise.all(written.map((input) => pin(sources, input, context)))).flat();
+  const remote = pinned.filter((input) => "remote" in input);
+  const earlier = pinned.flatMap((input) => ("earlier" in input ? input.earlier : []));
+  const signInputs: SignLinks = async (wanted) => {
+    const sign = remote.find((input) => input.remote.from === wanted.from)?.sign;
+    if (sign !== undefined) return sign(wanted);
+    throw new DekuperError(
+      "MESSAGE_INVALID",
+      `The provider wants links to ${wanted.from}, which is no input.`,
+    );
+  };
+  return {
+    // Those with links come last: the order is part of the spec, by which earlier runs are recognised.
+    remoteInputs: remote
+      .map((input) => input.remote)
+      .sort((one, other) => Number(needsLinks(one)) - Number(needsLinks(other))),
+    runInputs: {
+      inputs: earlier.flatMap(({ inputs }) => inputs),
+      pinned: earlier.flatMap(({ pinned = [] }) => pinned),
+      parts: earlier.flatMap(({ parts }) => parts),
+      size: earlier.reduce((sum, { size }) => sum + size, 0),
+    },
+    signInputs: remote.some(({ sign }) => sign !== undefined) ? signInputs : undefined,
+  };
+}
+
+async function pin(
+  sources: readonly InputSource[],
+  input: WrittenInput,
+  context: SourceContext,
+): Promise<PinnedInput[]> {
+  const source = sources.find(({ pattern }) => pattern.test(input.from));
+  if (source !== undefined) return "pin" in source ? [await source.pin(input, context)] : [];
+  const usages = sources.map(({ usage }) => usage);
+  throw refusalOf(input.from, new Intl.ListFormat("en", { type: "disjunction" }).format(usages));
+}

@@ -1,0 +1,220 @@
+import {
+  DekuperError,
+  type Digest,
+  isDekuperError,
+  openBundle,
+  openIndex,
+  openRoot,
+  partOf,
+  type RunInput,
+  sealIndex,
+  type TaskFile,
+  type TaskKey,
+  type TreeIndex,
+  type TreePart,
+} from "@dekuper/protocol";
+import { type Address, bytesToHex } from "viem";
+import { listRuns, type NamedRun } from "../../chain/list-runs.ts";
+import type { Market } from "../../chain/market.ts";
+import { saltOf } from "../../data/checkpoint.ts";
+import { layoutOf, type PlacedFile, type WorkerData } from "../../data/layout.ts";
+import { checkOnChain, signedResults } from "../../data/results/fetch.ts";
+import { contentsOf } from "../../data/saved-tree.ts";
+import { OUTPUT } from "../../data/sink.ts";
+import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
+import type { RunStore } from "../../model/run.ts";
+import type { Links } from "../../transport/links.ts";
+import type { Signer } from "../../transport/signer.ts";
+
+/** Where earlier runs are found. */
+export interface EarlierRuns {
+  readonly market: Pick<Market, "network" | "lease" | "run" | "runs">;
+  readonly links: Pick<Links, "ask" | "get">;
+  readonly key: SpendingKey;
+  /** Records of the runs, which a run needs if one of its providers was replaced. */
+  readonly runs?: Pick<RunStore, "all"> | undefined;
+  /** @internal The account's other keys, whose volumes count too. */
+  readonly otherKeys?: readonly Signer[] | undefined;
+  /** @internal Returns the key that has ordered a run of `list`. */
+  readonly signerOf?: ((consumer: Address) => Signer) | undefined;
+  /** @internal All runs of the account, the newest first: also those that wait, and each one of a kept machine. */
+  readonly list?: (() => Promise<readonly EarlierRun[]>) | undefined;
+}
+
+/** Outputs of earlier runs that a task gets. */
+export interface RunInputs {
+  readonly inputs: readonly RunInput[];
+  /** Bytes of their files. */
+  readonly size: number;
+  /** Their parts. Most lie at the earlier runs' nodes. */
+  readonly parts: readonly TreePart[];
+  /** @internal The same inputs, with each run's id in the place of its name. */
+  readonly pinned?: readonly { readonly from: string; readonly to: string }[] | undefined;
+}
+
+interface EarlierRun extends Pick<NamedRun, "taskId" | "name" | "leases" | "consumer"> {
+  readonly id?: string;
+  readonly state: string;
+  /** True if its machine has gone on to another run. */
+  readonly isSuperseded?: boolean;
+}
+
+const ADDRESS = /^run:\/\/([^/]+)\/?(.*?)\/*$/;
+
+/**
+ * Finds the inputs such as `run://train-base/model`: a run's name or id, and a path below its `output/`. Reads only the lists of
+ * files: the contents go from node to node. Throws `INPUT_MISSING`.
+ */
+export async function runInputsOf(
+  file: Pick<TaskFile, "inputs"> & Partial<Pick<TaskFile, "name">>,
+  runs: EarlierRuns | undefined,
+  signal: AbortSignal = new AbortController().signal,
+): Promise<RunInputs> {
+  const inputs: RunInput[] = [];
+  const parts: TreePart[] = [];
+  const pinned: { from: string; to: string }[] = [];
+  let size = 0;
+  for (const { from, to } of file.inputs ?? []) {
+    if (!from.startsWith("run://")) continue;
+    const [, name = "", path = ""] = ADDRESS.exec(from) ?? [];
+    if (runs === undefined) throw missing(from, "the caller did not say where earlier runs are found");
+    const run = await findRun(from, name, runs, file.name);
+    const owner = runs.signerOf?.(run.consumer) ?? runs;
+    const found = await outputOf(run, path, to, owner, signal).catch((error: unknown) => {
+      if (isDekuperError(error, "WRONG_STATE"))
+        throw missing(from, `run ${idOf(run)}: ${error.message.replace(/\.$/, "")}`, {
+          hint: BY_ID,
+          cause: error,
+        });
+      if (!isDekuperError(error, "BLOB_NOT_FOUND") && !isDekuperError(error, "NOT_FOUND")) throw error;
+      throw missing(from, "its provider has deleted the output", {
+        hint: "Providers keep it for 7 days, or for one day after you have it. Name your own copy: a folder beside the task file.",
+        cause: error,
+      });
+    });
+    if (found === undefined) throw missing(from, `the run has written nothing at output/${path}`);
+    inputs.push(found.input);
+    for (const part of found.parts) parts.push(part);
+    pinned.push({ from: `run://${run.id ?? run.taskId}/${path}`, to: found.input.to });
+    size += found.size;
+  }
+  return { inputs, size, parts, pinned };
+}
+
+const BY_ID =
+  "To take an older run's output, write its id in the place of the name: `dekuper list` shows it.";
+const idOf = ({ taskId, id = taskId }: EarlierRun): string => id.slice(0, 10) + id.slice(66);
+
+/** Returns the newest run that has this name, or whose id begins so. A task that goes on from its own name means the run before. */
+async function findRun(from: string, name: string, earlier: EarlierRuns, own?: string): Promise<EarlierRun> {
+  const [, digits, round] = /^(0x[0-9a-f]{4,64})(-\d+)?$/.exec(name) ?? [];
+  const runs: readonly EarlierRun[] = await (earlier.list?.() ?? listRuns(earlier));
+  const matching = runs.filter(({ taskId, id = taskId, ...run }) =>
+    digits === undefined ? run.name === name : taskId.startsWith(digits) && id.endsWith(round ?? ""),
+  );
+  const run = (name === own && matching.find(({ state }) => state === "completed")) || matching[0];
+  if (run === undefined)
+    throw missing(from, `there is no run called ${name}`, { hint: "`dekuper list` shows your runs." });
+  if (run.isSuperseded)
+    throw missing(from, `a later run on the machine of run ${idOf(run)} has taken the place of its output`, {
+      hint: "Name your own copy: a folder beside the task file.",
+    });
+  if (run.leases.length > 0 && run.state !== "left") return run;
+  throw missing(from, `run ${idOf(run)} has no result${run.state === "left" ? "" : " yet"}`, { hint: BY_ID });
+}
+
+async function outputOf(
+  run: EarlierRun,
+  path: string,
+  to: string | undefined,
+  { market, links, key }: Pick<EarlierRuns, "market" | "links" | "key">,
+  signal: AbortSignal,
+): Promise<
+  { readonly input: RunInput; readonly size: number; readonly parts: readonly TreePart[] } | undefined
+> {
+  const results = await signedResults(market, links, run, signal);
+  if (results.length < run.leases.length)
+    throw new DekuperError(
+      "WRONG_STATE",
+      `A provider of run ${run.taskId} has delivered nothing, so its output is incomplete.`,
+    );
+  await Promise.all(
+    results.map(({ lease, result, ...rest }) => checkOnChain(market, lease, result, signal, rest)),
+  );
+  const contents = new Map<Digest, TreePart>();
+  const data: WorkerData[] = [];
+  let taskKey: TaskKey | undefined;
+  for (const { site, lease, result, status } of results) {
+    const read = (name: Digest) => links.get(lease.node, name, signal);
+    // After a save that was cut short, the last good snapshot has the files that load.
+    const good = status.newer?.isAtEnd && status.newer.kind === "cut" ? status.output?.digest : undefined;
+    const bundle = await read(good ?? result.statement.delivery);
+    taskKey = taskKeyOf(key, saltOf(bundle));
+    const { workers } = await openBundle(taskKey, bundle);
+    for (const [number, { tree }] of workers.entries()) {
+      if (tree === undefined) continue;
+      const index = await openIndex(taskKey, await openRoot(taskKey, tree, read), read);
+      for (const part of contentsOf(index, read, { node: lease.node, tree })) contents.set(part.name, part);
+      data.push({ rank: site * workers.length + number, index });
+    }
+  }
+  if (taskKey === undefined) return undefined;
+  const place = to || path.split("/").at(-1) || run.name;
+  const placed = (at: string): string | undefined => {
+    const below = at.slice(OUTPUT.length);
+    if (path === "" || below === path) return path === "" ? `${place}/${below}` : place;
+    return below.startsWith(`${path}/`) ? place + below.slice(path.length) : undefined;
+  };
+  const { index, names } = indexOf(layoutOf(data), placed);
+  if (index.files.length + index.links.length + index.folders.length === 0) return undefined;
+  const sealed = await sealIndex(taskKey, index);
+  const parts = [...names.flatMap((name) => contents.get(name) ?? []), ...sealed.parts.map(partOf)];
+  const seed = bytesToHex(taskKey.reveal());
+  return {
+    input: { tree: sealed.root, to: place, seed, salt: taskKey.salt },
+    parts,
+    size: index.files.reduce((sum, file) => sum + file.size, 0),
+  };
+}
+
+/** The index of the files that have a new place, and the names of their parts. */
+function indexOf(
+  { files, links, folders }: ReturnType<typeof layoutOf>,
+  placed: (path: string) => string | undefined,
+): { readonly index: TreeIndex; readonly names: readonly Digest[] } {
+  const numbers = new Map<Digest, number>();
+  const numberOf = (name: Digest) => {
+    const number = numbers.get(name) ?? numbers.size;
+    numbers.set(name, number);
+    return number;
+  };
+  const moved = <Entry extends { readonly path: string }>(entries: readonly Entry[]) =>
+    entries.flatMap((entry) => {
+      const path = placed(entry.path);
+      return path === undefined ? [] : [{ ...entry, path }];
+    });
+  const piecesOf = ({ pieces }: PlacedFile) =>
+    pieces.map(({ name, offset, length = 0 }): [number, number, number] => [numberOf(name), offset, length]);
+  const found = moved(files).map((file) => ({
+    ...{ path: file.path, mode: file.mode, mtime: file.mtime, size: file.size },
+    parts: piecesOf(file),
+  }));
+  const names = [...numbers.keys()];
+  const index: TreeIndex = {
+    ...{
+      version: 1,
+      parts: names,
+      files: found,
+      links: moved(links).map(({ path, target }) => ({ path, target })),
+    },
+    folders: moved(folders).map(({ path, mode }) => ({ path, mode })),
+    ...{ skipped: [], unnamed: 0 },
+  };
+  return { index, names };
+}
+
+const missing = (from: string, why: string, more: { hint?: string; cause?: unknown } = {}) =>
+  new DekuperError("INPUT_MISSING", `inputs: ${from}: ${why}.`, {
+    details: { field: "inputs", from },
+    ...more,
+  });

@@ -1,0 +1,77 @@
+import {
+  addressOfPublicKey,
+  HeartbeatBook,
+  heartbeatTopics,
+  type Network,
+  type PeerDirectory,
+  type Presence,
+  presentIn,
+} from "@dekuper/protocol";
+import { TopicValidatorResult } from "@libp2p/gossipsub";
+import type { Address } from "viem";
+import { pause } from "../base/clock.ts";
+import { type AskHeartbeats, Backfill } from "./backfill.ts";
+import type { ClientLibp2p } from "./libp2p.ts";
+
+/** Number of connections that a listener keeps. Each node forwards the heartbeats of the whole market. */
+const CONNECTIONS = 3;
+/** In a market with at most this many nodes, it connects to all, because they may not know each other yet. */
+const FEW = 8;
+const LOOK_MS = 5_000;
+/** Time to wait for one node before dialling the next. */
+const PATIENCE_MS = 700;
+const DIAL_MS = 10_000;
+
+/** Receives the heartbeats of a market's nodes. Returns a function that tells which are online. */
+export function hearHeartbeats(options: {
+  readonly libp2p: ClientLibp2p;
+  readonly network: Network;
+  readonly directory: PeerDirectory;
+  /** Resolves when there is a connection to the node. */
+  readonly connect: (node: Address, signal: AbortSignal) => Promise<unknown>;
+  readonly ask: AskHeartbeats;
+  /** Stops the listener. */
+  readonly stopped: AbortSignal;
+}): () => ReadonlyMap<Address, Presence> {
+  const { libp2p, directory, connect, stopped } = options;
+  const books = { paced: new HeartbeatBook(directory), released: new HeartbeatBook(directory) };
+  const topics = heartbeatTopics(options.network.deployment);
+  const { pubsub } = libp2p.services;
+  for (const name of ["paced", "released"] as const) {
+    pubsub.topicValidators.set(topics[name], (from, message) => {
+      if (message.type !== "signed") return TopicValidatorResult.Reject;
+      const isDirect = from.equals(message.from);
+      const judged = books[name].judge(message.data, message.key.raw, isDirect, Date.now());
+      if (judged.kind === "rejected") return TopicValidatorResult.Reject;
+      return judged.kind === "ignored" ? TopicValidatorResult.Ignore : TopicValidatorResult.Accept;
+    });
+    pubsub.subscribe(topics[name]);
+  }
+
+  const backfill = new Backfill({ ...options, book: books.paced, topic: topics.paced });
+  const catchUp = () => {
+    const neighbours = pubsub.getSubscribers(topics.paced).filter((peer) => peer.type === "secp256k1");
+    void backfill.from(neighbours.map(({ publicKey }) => addressOfPublicKey(publicKey.raw)));
+  };
+  pubsub.addEventListener("subscription-change", catchUp);
+
+  /** Connects to random nodes, to spread the listeners evenly. */
+  const keepConnected = async () => {
+    const nodes = directory
+      .all()
+      .filter(({ relays }) => relays === undefined) // relayed connections carry no gossip
+      .map(({ node }) => ({ node, order: Math.random() }))
+      .sort((left, right) => left.order - right.order);
+    const wanted = nodes.length <= FEW ? nodes.length : CONNECTIONS;
+    for (const { node } of nodes) {
+      if (stopped.aborted || libp2p.getPeers().length >= wanted) break;
+      const signal = AbortSignal.any([stopped, AbortSignal.timeout(DIAL_MS)]);
+      const dialled = connect(node, signal).catch(() => undefined); // a later round tries it again
+      await Promise.race([dialled, new Promise((resolve) => setTimeout(resolve, PATIENCE_MS))]);
+    }
+    catchUp(); // the directory may have grown
+    pause(LOOK_MS, stopped).then(keepConnected, () => undefined);
+  };
+  void keepConnected();
+  return () => presentIn(Object.values(books), Date.now());
+}

@@ -1,0 +1,401 @@
+import {
+  type AnswerOf,
+  ask,
+  type ChannelKind,
+  callGet,
+  callLogs,
+  callPut,
+  channels,
+  DekuperError,
+  type Digest,
+  directHost,
+  FEATURES,
+  FramedStream,
+  isDekuperError,
+  isNewerRelease,
+  type LeaseRef,
+  linkTypedData,
+  type Network,
+  newerThanThis,
+  type Presence,
+  type RequestOf,
+  stopLibp2p,
+  type TreePart,
+  WorkerSession,
+} from "@dekuper/protocol";
+import type { Connection } from "@libp2p/interface";
+import { type Address, bytesToHex } from "viem";
+import type { NodeDirectory } from "../chain/nodes.ts";
+import type { SpendingKey } from "../model/keys.ts";
+import type { FileRoute } from "../model/offer.ts";
+import { openChannel } from "./channel-stream.ts";
+import type { Dialer } from "./dialer.ts";
+import { FileRoutes } from "./file-routes.ts";
+import { LastingStream } from "./lasting-stream.ts";
+import type { TransportFactory } from "./libp2p.ts";
+import type { OpenPart } from "./open-part.ts";
+import { type OpenPartLine, type PartLine, PartLines, type Way } from "./part-lines.ts";
+import { isCut, Retries, unreachable } from "./retries.ts";
+import type { LoadWebRtc } from "./webrtc.ts";
+
+/** Requests with a single answer and no data after it. */
+export type AskedKind = Exclude<ChannelKind, "hello" | "logs" | "put" | "get" | SessionKind>;
+/** Requests that open a session with a worker. */
+export type SessionKind = "shell" | "dial";
+
+/** Bytes of a log with their offset. After a gap, the offset is higher than the end of the previous bytes. */
+export interface LogPiece {
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+}
+
+export interface LinksOptions {
+  readonly network: Network;
+  /** The spending key that owns the runs. Without it, the client can only ask for offers. */
+  readonly key?: SpendingKey | undefined;
+  /** `market.directory`. */
+  readonly directory: NodeDirectory;
+  /** Default: WebSockets only, as in browsers. `createNodeLinks` adds those of Node. */
+  readonly transports?: readonly TransportFactory[] | undefined;
+  /** `() => import("@libp2p/webrtc")`. Pages on https need it for nodes without a certificate; files to nodes behind NAT use it. */
+  readonly webRtc?: LoadWebRtc | undefined;
+  /** Faster connections for parts. Default: parts use libp2p. */
+  readonly openPartLine?: OpenPartLine | undefined;
+  /** Decrypts parts. Default: the thread that calls. */
+  readonly openPart?: OpenPart | undefined;
+}
+
+/** Makes a client's links. libp2p is loaded when the first node is dialled. */
+export function createLinks(options: LinksOptions): Links {
+  return new ClientLinks(options);
+}
+
+const DIAL_MS = 10_000;
+const IDLE_MS = 60_000;
+/** A followed log and a shell may be silent for long; libp2p's pings notice a dead connection. */
+const QUIET_MS = 24 * 3_600_000;
+/** How long to remember that a node could not be reached. */
+const SILENT_MS = 10 * 60_000;
+/** If a node cannot be reached, its addresses are read again if they are older than this: it may have announced others. */
+const STALE_MS = 30_000;
+
+/**
+ * A client's connections to nodes, opened when they are needed. Errors are `DekuperError`s: the node's own,
+ * or `PEER_UNREACHABLE`. Transfers resume by themselves after the connection broke.
+ */
+export type Links = Pick<ClientLinks, keyof ClientLinks>;
+
+class ClientLinks {
+  /** Decrypts parts in other threads, where there are any. */
+  readonly openPart: OpenPart | undefined;
+  private readonly options: LinksOptions;
+  private readonly stopped = new AbortController();
+  private readonly failedAt = new Map<Address, number>();
+  private readonly greeted = new WeakMap<Connection, Promise<unknown>>();
+  /** Nodes that have said that they run a newer release. */
+  private readonly newer = new Set<Address>();
+  private starting: Promise<Dialer> | undefined;
+  private heartbeats: Promise<void> | undefined;
+  private present: (() => ReadonlyMap<Address, Presence>) | undefined;
+  private readonly lines: PartLines | undefined;
+  private readonly files = new FileRoutes({
+    dialer: () => this.dialer(),
+    find: (node) => this.options.directory.find(node),
+    allowanceAt: async (relay, signal): Promise<number> =>
+      (await this.ask(relay, "allowance", {}, signal)).bytes,
+    stopped: this.stopped.signal,
+  });
+
+  constructor(options: LinksOptions) {
+    this.options = options;
+    this.openPart = options.openPart;
+    const { openPartLine } = options;
+    const toParts = (node: Address) => this.askWay(node, "parts", {});
+    if (openPartLine !== undefined) this.lines = new PartLines(openPartLine, toParts);
+  }
+
+  /** Sends a request once. The caller's signal sets the deadline. */
+  ask<Kind extends AskedKind>(
+    node: Address,
+    kind: Kind,
+    request: RequestOf<Kind>,
+    signal?: AbortSignal,
+  ): Promise<AnswerOf<Kind>> {
+    return this.withStream(node, kind, signal, (stream, until) => ask(stream, kind, request, until));
+  }
+
+  /** Uploads a part of a run's data, unless the node has it. Calls `onSent` with the number of bytes sent so far. */
+  async put(
+    node: Address,
+    lease: LeaseRef,
+    { name, size, rank, seal }: TreePart,
+    signal?: AbortSignal,
+    onSent?: (bytes: number) => void,
+  ): Promise<void> {
+    const retries = new Retries();
+    const request = { taskId: lease.taskId, index: lease.index, digest: name, size, rank };
+    const progress = (sent: number) => {
+      retries.progress();
+      onSent?.(sent);
+    };
+    await this.transfer(node, "put", signal, retries, {
+      overLine: (line, until) => line.put(request, seal, until, progress),
+      overStream: (stream, until) => callPut(stream, request, seal, until, progress),
+    });
+  }
+
+  /** Downloads a part of the account's own data, and checks its bytes. `memory` may hold them: see `ReadPart`. */
+  get(node: Address, name: Digest, signal?: AbortSignal, memory?: Uint8Array): Promise<Uint8Array> {
+    return this.transfer(node, "get", signal, new Retries(), {
+      overLine: (line, until) => line.get(name, until, memory),
+      overStream: (stream, until) => callGet(stream, name, until),
+    });
+  }
+
+  /** Reads a worker's log from a byte offset. With `follow`, it reads until the run has ended, and reconnects if necessary. */
+  async *logs(
+    node: Address,
+    request: RequestOf<"logs">,
+    signal?: AbortSignal,
+  ): AsyncGenerator<LogPiece, void, undefined> {
+    const retries = new Retries();
+    for (let at = request.offset; ; ) {
+      let stream: FramedStream | undefined;
+      const asked = at;
+      try {
+        stream = await this.open(node, "logs", signal);
+        if (request.follow) stream.idleMs = QUIET_MS;
+        const { offset, bytes } = await callLogs(stream, { ...request, offset: at }, this.until(signal));
+        at = Math.max(at, offset);
+        for await (const part of bytes) {
+          retries.progress();
+          yield { offset: at, bytes: part };
+          at += part.length;
+        }
+        // An answer can also end before a gap. The log is complete when the next answer is empty.
+        if (at === asked) return;
+      } catch (error) {
+        await retries.pause(error, this.until(signal));
+      } finally {
+        stream?.abort(new Error("done"));
+      }
+    }
+  }
+
+  /**
+   * Runs another command in a worker's container. It survives a broken connection: `onCut` is called when the
+   * connection breaks and when it is back. `signal` can cancel the start; afterwards, `close` ends the
+   * command.
+   */
+  async shell(
+    node: Address,
+    request: Omit<RequestOf<"shell">, "session" | "isAgain">,
+    signal?: AbortSignal,
+    onCut: (isCut: boolean) => void = () => undefined,
+  ): Promise<WorkerSession> {
+    const session = bytesToHex(crypto.getRandomValues(new Uint8Array(16)));
+    const open = (isAgain: boolean, until: AbortSignal) =>
+      this.join(node, "shell", { ...request, session, isAgain }, until);
+    const stream = new LastingStream(open, onCut);
+    const giveUp = () => stream.abort(signal?.reason);
+    signal?.addEventListener("abort", giveUp, { once: true });
+    await stream.begin().finally(() => signal?.removeEventListener("abort", giveUp));
+    return new WorkerSession(stream);
+  }
+
+  /** Connects to a worker's port. `signal` can cancel the attempt; afterwards, `close` ends the connection. */
+  async dial(node: Address, request: RequestOf<"dial">, signal?: AbortSignal): Promise<WorkerSession> {
+    return new WorkerSession(await this.join(node, "dial", request, signal));
+  }
+
+  private async join<Kind extends SessionKind>(
+    node: Address,
+    kind: Kind,
+    request: RequestOf<Kind>,
+    signal?: AbortSignal,
+  ): Promise<FramedStream> {
+    const stream = await this.open(node, kind, signal);
+    try {
+      await ask(stream, kind, request, this.until(signal));
+    } catch (error) {
+      stream.abort(new Error("done"));
+      throw error;
+    }
+    stream.idleMs = QUIET_MS;
+    return stream;
+  }
+
+  /** Finds out how files would travel to a node. Behind NAT, that takes some seconds. */
+  async fileRoute(node: Address): Promise<FileRoute> {
+    return this.files.routeTo(node, await this.connect(node, this.until(AbortSignal.timeout(DIAL_MS))));
+  }
+
+  /** @internal Asks for a way through the node's part server, and adds its host. Behind a relay there is none. */
+  async askWay<K extends "parts" | "ssh">(node: Address, kind: K, request: RequestOf<K>): Promise<Way<K>> {
+    const until = this.until(AbortSignal.timeout(DIAL_MS));
+    const host = directHost((await this.connect(node, until)).remoteAddr.getComponents());
+    return host === undefined ? undefined : { host, access: await this.ask(node, kind, request, until) };
+  }
+
+  /** Tells whether the node could not be reached recently. */
+  isSilent(node: Address): boolean {
+    return Date.now() - (this.failedAt.get(node) ?? Number.NEGATIVE_INFINITY) < SILENT_MS;
+  }
+
+  /** Returns the nodes that are online, by their heartbeats. The first call starts listening. */
+  presence(): ReadonlyMap<Address, Presence> {
+    this.heartbeats ??= this.listen().catch(() => {
+      this.heartbeats = undefined; // the next call tries again
+    });
+    return this.present?.() ?? new Map();
+  }
+
+  /** Ends all requests, dials and connections. It waits for no node. */
+  async stop(): Promise<void> {
+    const closed = new DekuperError("PEER_UNREACHABLE", "The client's links are closed.", {
+      retryable: false,
+    });
+    this.stopped.abort(closed);
+    this.lines?.close();
+    await this.heartbeats;
+    const dialer = await this.starting?.catch(() => undefined);
+    if (dialer !== undefined) await stopLibp2p(dialer.libp2p);
+  }
+
+  /** Transfers a part, and tries again if the connection breaks. */
+  private async transfer<T>(
+    node: Address,
+    kind: "put" | "get",
+    signal: AbortSignal | undefined,
+    retries: Retries,
+    work: {
+      readonly overLine: (line: PartLine, until: AbortSignal) => Promise<T>;
+      readonly overStream: (stream: FramedStream, until: AbortSignal) => Promise<T>;
+    },
+  ): Promise<T> {
+    for (;;) {
+      const line = await this.lines?.to(node);
+      try {
+        if (line === undefined) return await this.withStream(node, kind, signal, work.overStream);
+        return await work.overLine(line, this.until(signal));
+      } catch (error) {
+        if (line !== undefined && isCut(error)) this.lines?.drop(node, line);
+        await retries.pause(error, this.until(signal));
+      }
+    }
+  }
+
+  private async withStream<T>(
+    node: Address,
+    kind: ChannelKind,
+    signal: AbortSignal | undefined,
+    use: (stream: FramedStream, signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const stream = await this.open(node, kind, signal);
+    try {
+      return await use(stream, this.until(signal));
+    } catch (error) {
+      const isUnreadable = isDekuperError(error, "MESSAGE_INVALID") && error.details.from !== "node";
+      throw isUnreadable && this.newer.has(node) ? newerThanThis(`The node's answer to ${kind}`) : error;
+    } finally {
+      stream.abort(new Error("done"));
+    }
+  }
+
+  private async open(node: Address, kind: ChannelKind, signal?: AbortSignal): Promise<FramedStream> {
+    const inTime = () => AbortSignal.any([this.until(signal), AbortSignal.timeout(DIAL_MS)]);
+    let until = inTime();
+    try {
+      let connection = await this.connect(node, until);
+      if (kind === "put" || kind === "get") {
+        ({ connection } = await this.files.open(node, connection));
+        until = inTime();
+      }
+      if (channels[kind].caller === "consumer") await this.greet(node, connection);
+      const stream = await this.stream(connection, kind, until);
+      this.failedAt.delete(node);
+      return stream;
+    } catch (error) {
+      this.stopped.signal.throwIfAborted();
+      const failure = unreachable(error, `The node ${node} cannot be reached`);
+      // If the caller cancels, that is not the node's fault. If a deadline passes, it is.
+      const isGivenUp = signal?.aborted === true && (signal.reason as Error).name !== "TimeoutError";
+      if (isGivenUp) throw signal.reason;
+      if (failure.code === "PEER_UNREACHABLE") this.failedAt.set(node, Date.now());
+      throw failure;
+    }
+  }
+
+  private async connect(node: Address, signal: AbortSignal): Promise<Connection> {
+    const [dialer, entry] = await Promise.all([
+      this.dialer(),
+      this.options.directory.lookUp(node, this.isSilent(node) ? STALE_MS : undefined),
+    ]);
+    if (entry !== undefined) return dialer.connect(entry, signal);
+    throw new DekuperError("PEER_UNREACHABLE", `The node ${node} is not registered, or has been retired.`);
+  }
+
+  /** Tells the node, once for each connection, which account this client acts for. */
+  private async greet(node: Address, connection: Connection): Promise<void> {
+    let greeting = this.greeted.get(connection);
+    if (greeting === undefined) {
+      greeting = this.hello(node, connection, this.until(AbortSignal.timeout(DIAL_MS)));
+      this.greeted.set(connection, greeting);
+      greeting.catch(() => this.greeted.delete(connection));
+    }
+    await greeting;
+  }
+
+  private async hello(node: Address, connection: Connection, signal: AbortSignal): Promise<void> {
+    const account = this.options.key?.account;
+    if (account === undefined)
+      throw new DekuperError(
+        "NOT_ALLOWED",
+        "Nodes answer this only to the account that pays: sign in first.",
+      );
+    const { libp2p } = await this.dialer();
+    const peerId = libp2p.peerId.toString();
+    const signature = await account.signTypedData(linkTypedData(this.options.network.deployment, peerId));
+    const stream = await this.stream(connection, "hello", signal);
+    try {
+      const request = { consumer: account.address, signature, features: [...FEATURES] };
+      const { features } = await ask(stream, "hello", request, signal);
+      if (isNewerRelease(features)) this.newer.add(node);
+    } finally {
+      stream.abort(new Error("done"));
+    }
+  }
+
+  private async stream(
+    connection: Connection,
+    kind: ChannelKind,
+    signal: AbortSignal,
+  ): Promise<FramedStream> {
+    const { libp2p } = await this.dialer();
+    const stream = await openChannel(libp2p, connection, kind, this.options.network.deployment, signal);
+    return new FramedStream(stream, { idleMs: IDLE_MS });
+  }
+
+  private dialer(): Promise<Dialer> {
+    this.stopped.signal.throwIfAborted();
+    const { directory } = this.options;
+    const lookUp = (node: Address) => directory.lookUp(node, STALE_MS);
+    this.starting ??= import("./dialer.ts").then(({ startDialer }) =>
+      startDialer({ ...this.options, lookUp }),
+    );
+    return this.starting;
+  }
+
+  private async listen(): Promise<void> {
+    const { network, directory } = this.options;
+    const [{ libp2p }, heartbeats] = await Promise.all([this.dialer(), import("./heartbeats.ts")]);
+    const connect = (node: Address, signal: AbortSignal) => this.connect(node, signal);
+    const stopped = this.stopped.signal;
+    const ask = this.ask.bind(this);
+    this.present = heartbeats.hearHeartbeats({ libp2p, network, directory, connect, ask, stopped });
+  }
+
+  private until(signal?: AbortSignal): AbortSignal {
+    return signal === undefined ? this.stopped.signal : AbortSignal.any([signal, this.stopped.signal]);
+  }
+}

@@ -1,0 +1,38 @@
+import { DekuperError, isDekuperError } from "@dekuper/protocol/thread";
+import { pause } from "../base/clock.ts";
+import { backoff } from "../base/polling.ts";
+
+/** Maximum number of attempts without progress before a transfer fails. */
+const TRIES = 6;
+const waitMs = backoff(250, 5_000);
+
+/** The type of a dial's progress event whose `detail` is the error of a proxy. */
+export const PROXY_FAILED = "proxy:failed";
+
+/** Counts attempts without progress. */
+export class Retries {
+  private failed = 0;
+
+  progress(): void {
+    this.failed = 0;
+  }
+
+  /** Waits before the next attempt. Throws `error` if another attempt is pointless or there were too many. */
+  async pause(error: unknown, signal?: AbortSignal): Promise<void> {
+    signal?.throwIfAborted();
+    if (!isCut(error) || ++this.failed >= TRIES) throw error;
+    await pause(waitMs(this.failed), signal);
+  }
+}
+
+/** Tells whether an error is a broken or silent connection, and not a node's decision. */
+export function isCut(error: unknown): boolean {
+  return isDekuperError(error, "PEER_UNREACHABLE") || isDekuperError(error, "TIMED_OUT");
+}
+
+/** Turns any error that libp2p throws while connecting into a `DekuperError`. */
+export function unreachable(error: unknown, what: string): DekuperError {
+  if (error instanceof DekuperError) return error;
+  const why = error instanceof Error ? error.message : String(error);
+  return new DekuperError("PEER_UNREACHABLE", `${what}: ${why}.`, { cause: error });
+}

@@ -1,0 +1,43 @@
+import type { Address } from "viem";
+import { type Demand, readCommitments, shortfallOf } from "../chain/balance.ts";
+import type { Market } from "../chain/market.ts";
+import { requireWallet } from "../chain/send.ts";
+import type { SpendingKey } from "../model/keys.ts";
+import type { Links } from "./links.ts";
+
+/** One key of an account, with the market and the links that act for it. */
+export interface Signer {
+  readonly key: SpendingKey;
+  readonly market: Market;
+  readonly links: Links;
+}
+
+export const addressOf = ({ key }: Pick<Signer, "key">): Address => key.account.address;
+
+/** Pays into a former key's balance what one more demand needs there, as far as the current key has it, and coin for gas. */
+export async function fundFormer(current: Signer, former: Signer, demand: Demand): Promise<void> {
+  const { market } = current;
+  const to = addressOf(former);
+  const [commitments, theirs, own, gas] = await Promise.all([
+    readCommitments(market, to),
+    market.funds(to),
+    market.funds(addressOf(current)),
+    market.coinFor(1),
+  ]);
+  const { missing = 0n } = shortfallOf(commitments, demand) ?? {};
+  const amount = missing < own.free + own.tokens ? missing : own.free + own.tokens;
+  const coin = theirs.coin < gas && own.coin > 3n * gas ? 2n * gas - theirs.coin : 0n;
+  await payInto(market, to, amount, coin);
+}
+
+/**
+ * Pays from the wallet's balance into another one. Tokens that a failure has left in the wallet go first. More than the amount
+ * are the user's own, and serve only where the balance lacks. `coin` in wei.
+ */
+export async function payInto(market: Market, to: Address, amount: bigint, coin: bigint): Promise<void> {
+  if (amount === 0n && coin === 0n) return;
+  const { free, tokens } = await market.funds(requireWallet(market, "pay").account.address);
+  const wanted = tokens <= amount ? amount - tokens : amount;
+  if (wanted > 0n && free > 0n) await market.withdraw(wanted < free ? wanted : free);
+  await market.deposit(amount, { to, coin });
+}
