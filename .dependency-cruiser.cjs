@@ -12,6 +12,24 @@ const only = (from, allowed) => ({
   },
 });
 
+/** Lets each folder of `root` import only the folders listed before it. A folder that is not listed can import none of them. */
+const layers = (root, names) => {
+  const anyOf = (some) => `^${root}/(${some.join("|")})/`;
+  const rule = {
+    name: `layers-of-${root}`,
+    severity: "error",
+    comment: `from the bottom up: ${names.join(", ")}`,
+  };
+  return [
+    ...names.slice(0, -1).map((name, index) => ({
+      ...rule,
+      from: { path: anyOf([name]) },
+      to: { path: anyOf(names.slice(index + 1)) },
+    })),
+    { ...rule, from: { path: `^${root}/[^/]+/`, pathNot: anyOf(names) }, to: { path: anyOf(names) } },
+  ];
+};
+
 module.exports = {
   forbidden: [
     {
@@ -22,6 +40,21 @@ module.exports = {
       to: { circular: true },
     },
     { name: "no-unresolvable", severity: "error", from: {}, to: { couldNotResolve: true } },
+    ...layers(`${client}/src`, "base model chain transport data task lease account run node".split(" ")),
+    ...layers(`${client}/src/task`, "env sources inputs command project".split(" ")),
+    ...layers(`${client}/src/lease`, "upload order resume watch move".split(" ")),
+    ...layers(
+      "oracle/src",
+      "journal sales result config chain cluster store plan peer service progress volumes downloads state market mesh doctor lease operations bucket startup".split(
+        " ",
+      ),
+    ),
+    ...layers(
+      "frontend/features",
+      "storage network key market wallet draft peers watch workers supervisor gpus notebook files charts account shell provide order submit run runs".split(
+        " ",
+      ),
+    ),
     only(protocol, []),
     only(client, [protocol]),
     only("oracle", [protocol]),
@@ -52,7 +85,7 @@ module.exports = {
       severity: "error",
       comment: "docs/architecture.md: these talk to the outside, and other folders put them together",
       from: { path: "^oracle/src/(chain|cluster|result|peer|store|journal|config)/" },
-      to: { path: "^oracle/src/(plan|market|lease|service|parts|doctor)/" },
+      to: { path: "^oracle/src/(plan|market|lease|service|startup|doctor)/" },
     },
     {
       name: "a-store-knows-no-peer",

@@ -14,7 +14,7 @@ const config: NextConfig = {
   turbopack: { root: fileURLToPath(new URL("..", import.meta.url)) },
   // A first `npm start` waits for the build, so it leaves out what no browser gets.
   experimental: {
-    optimizePackageImports: ["@dekuper/protocol", "@dekuper/client"],
+    optimizePackageImports: ["@dekuper/protocol", "@dekuper/client", "@dekuper/client/internal"],
     turbopackSharedRuntime: false, // it needs an inline script
     turbopackSourceMaps: false,
     turbopackMinify: { server: false },

@@ -1,4 +1,4 @@
-import type { TokenInfo } from "@dekuper/client";
+import type { TokenInfo } from "@dekuper/client/internal";
 import { DekuperError, isDekuperError, parseAmount } from "@dekuper/protocol";
 import { checksummed } from "@dekuper/protocol/internal";
 import { type Address, isAddress } from "viem";

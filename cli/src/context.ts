@@ -1,4 +1,4 @@
-import type { Market, ScanOptions, SpendingKey, TokenInfo } from "@dekuper/client";
+import type { Market, ScanOptions, SpendingKey, TokenInfo } from "@dekuper/client/internal";
 import type { NodeDekuper } from "@dekuper/client/node";
 import { DekuperError, type Hex } from "@dekuper/protocol";
 import { BACKGROUND_LOG } from "./interrupt.ts";
@@ -108,7 +108,7 @@ export class CommandContext {
 
   /** The read-only market, without a key. */
   async readMarket(): Promise<Market> {
-    const { createMarket } = await import("@dekuper/client");
+    const { createMarket } = await import("@dekuper/client/internal");
     const { logStoreOf } = await import("./session.ts");
     const { network, stateDir } = await this.findNetwork();
     const market = createMarket({ network, logStore: logStoreOf(stateDir, network), scan: this.scan });
@@ -146,7 +146,7 @@ export class CommandContext {
         hint: "Give --key FILE, or set DEKUPER_KEY. Keep that key off the machines of nodes.",
       });
     }
-    const { createMarket, walletClientOf } = await import("@dekuper/client");
+    const { createMarket, walletClientOf } = await import("@dekuper/client/internal");
     const { network } = await this.findNetwork();
     const market = createMarket({ network, wallet: walletClientOf(network, owner.account) });
     await market.check();

@@ -1,7 +1,7 @@
 import { existsSync, globSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { SpendingKey } from "@dekuper/client";
+import type { SpendingKey } from "@dekuper/client/internal";
 import { type Address, DekuperError, type Hex } from "@dekuper/protocol";
 import { configFolder } from "./folders.ts";
 import type { FoundNetwork } from "./network-file.ts";
@@ -37,7 +37,7 @@ export function formerKeys(env: NodeJS.ProcessEnv): Promise<SpendingKey[]> {
     files
       .sort()
       .map(async (name) =>
-        (await import("@dekuper/client")).readKeyFile(await readText(join(configFolder(env), name))),
+        (await import("@dekuper/client/internal")).readKeyFile(await readText(join(configFolder(env), name))),
       ),
   );
 }
@@ -48,7 +48,7 @@ export async function givenKey({ file, env, out, signal }: KeySources): Promise<
   if (named === undefined) return undefined;
   // A CI service gives a secret as a variable, so that may hold the text of a key's file.
   if (file === undefined && /\bkey:\s*0x/i.test(named))
-    return (await import("@dekuper/client")).readKeyFile(named);
+    return (await import("@dekuper/client/internal")).readKeyFile(named);
   return (file === undefined ? await rawKey(named) : undefined) ?? readKey(named, { env, out, signal });
 }
 
@@ -58,7 +58,7 @@ export async function givenKey({ file, env, out, signal }: KeySources): Promise<
  */
 export async function openSpendingKey(sources: KeySources, found: FoundNetwork): Promise<SpendingKey> {
   const key = await findSpendingKey(sources, found);
-  if ((await import("@dekuper/client")).isKeyOfEmptySignature(key))
+  if ((await import("@dekuper/client/internal")).isKeyOfEmptySignature(key))
     sources.out.warn(
       `Anybody can compute the key of ${key.account.address}: it was made from a contract wallet's empty signature. ` +
         "Send no money to it. Replace it in the app, or with `dekuper account key --rotate`.",
@@ -69,7 +69,9 @@ export async function openSpendingKey(sources: KeySources, found: FoundNetwork):
 async function findSpendingKey(sources: KeySources, found: FoundNetwork): Promise<SpendingKey> {
   const given = await givenKey(sources);
   if (given !== undefined) return given;
-  const { newSpendingKey, readKeyFile, spendingKeyOf, writeKeyFile } = await import("@dekuper/client");
+  const { newSpendingKey, readKeyFile, spendingKeyOf, writeKeyFile } = await import(
+    "@dekuper/client/internal"
+  );
   if (found.burnerKey !== undefined) return spendingKeyOf(found.burnerKey);
   const path = spendingKeyFile(sources.env);
   if (existsSync(path)) return readKeyFile(await readText(path));
@@ -82,7 +84,9 @@ async function findSpendingKey(sources: KeySources, found: FoundNetwork): Promis
 /** A private key as wallets export it: 64 hex digits. Undefined: the text is something else. */
 async function rawKey(text: string): Promise<SpendingKey | undefined> {
   const [, digits] = /^(?:0x)?([0-9a-f]{64})$/i.exec(text.trim()) ?? [];
-  return digits === undefined ? undefined : (await import("@dekuper/client")).spendingKeyOf(`0x${digits}`);
+  return digits === undefined
+    ? undefined
+    : (await import("@dekuper/client/internal")).spendingKeyOf(`0x${digits}`);
 }
 
 /**
@@ -94,7 +98,7 @@ export async function readKey(
   { env, out, signal }: Omit<KeySources, "file">,
 ): Promise<SpendingKey> {
   const text = await readText(path);
-  const { readKeyFile, spendingKeyOf } = await import("@dekuper/client");
+  const { readKeyFile, spendingKeyOf } = await import("@dekuper/client/internal");
   const raw = await rawKey(text);
   if (raw !== undefined) return raw;
   const isKeystore = text.trimStart().startsWith("{");

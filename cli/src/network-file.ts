@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
-import { parseNetwork } from "@dekuper/client";
+import { parseNetwork } from "@dekuper/client/internal";
 import { DekuperError, LOCAL_CHAIN_IDS, type Network, newerThanThis, ownRpcUrls } from "@dekuper/protocol";
 import { type Hex, isHex, size } from "viem";
 import { stateFolder } from "./folders.ts";

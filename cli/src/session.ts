@@ -1,6 +1,7 @@
 import { join } from "node:path";
-import type { Links, LogStore, Market, SpendingKey, TokenInfo } from "@dekuper/client";
-import { logFolder, type NodeDekuper } from "@dekuper/client/node";
+import type { Links, LogStore, Market, SpendingKey, TokenInfo } from "@dekuper/client/internal";
+import type { NodeDekuper } from "@dekuper/client/node";
+import { logFolder } from "@dekuper/client/node/internal";
 import type { Network } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { runsFolder } from "./folders.ts";

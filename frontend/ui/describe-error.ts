@@ -1,4 +1,4 @@
-import { chainError } from "@dekuper/client";
+import { chainError } from "@dekuper/client/internal";
 import { DekuperError, type ErrorCode } from "@dekuper/protocol";
 import { BaseError, UserRejectedRequestError } from "viem";
 

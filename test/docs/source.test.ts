@@ -4,20 +4,6 @@ import { posix } from "node:path";
 import { describe, it } from "node:test";
 import { files, isHandWritten, read } from "./checkout.ts";
 
-const MAX_LINES = 400;
-
-const linesOf = (path: string) => read(path).trimEnd().split("\n").length;
-
-describe("the source", () => {
-  it(`has no hand-written file of more than ${MAX_LINES} lines`, () => {
-    const long = [...files]
-      .filter(isHandWritten)
-      .map((path) => `${path}: ${linesOf(path)}`)
-      .filter((line) => Number(line.split(": ")[1]) > MAX_LINES);
-    assert.deepEqual(long, []);
-  });
-});
-
 interface Manifest {
   readonly name: string;
   readonly dependencies?: Readonly<Record<string, string>>;

@@ -1,4 +1,4 @@
-import { createMarket, walletClientOf } from "@dekuper/client";
+import { createMarket, walletClientOf } from "@dekuper/client/internal";
 import { ADVISED_ORDERS } from "@dekuper/protocol/internal";
 import { readAmount } from "../arguments.ts";
 import { readKey } from "../keys.ts";

@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { writeKeyFile } from "@dekuper/client";
+import { writeKeyFile } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import { quoted } from "../invocation.ts";
 import { readKey, spendingKeyFile } from "../keys.ts";

@@ -1,4 +1,4 @@
-import type { Market, Statement } from "@dekuper/client";
+import type { Market, Statement } from "@dekuper/client/internal";
 import type { Address } from "viem";
 import { shortAddress } from "../output/format.ts";
 

@@ -5,7 +5,7 @@ import {
   newSpendingKey,
   walletClientOf,
   writeKeyFile,
-} from "@dekuper/client";
+} from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";

@@ -1,4 +1,4 @@
-import type { AccountInfo, Market } from "@dekuper/client";
+import type { AccountInfo, Market } from "@dekuper/client/internal";
 import {
   ADVISED_ORDERS,
   chainName,

@@ -1,14 +1,14 @@
+import type { RunOverview } from "@dekuper/client";
 import {
   lineWords,
   type Period,
-  type RunOverview,
   type Spending,
   type Statement,
   spendingCsv,
   spendingOf,
   statementCsv,
   type TokenInfo,
-} from "@dekuper/client";
+} from "@dekuper/client/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { type Days, readAddress, readDays } from "../arguments.ts";

@@ -1,4 +1,4 @@
-import { type Market, requireReceiver, type SpendingKey } from "@dekuper/client";
+import { type Market, requireReceiver, type SpendingKey } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import { readAddress, readAmount } from "../arguments.ts";
 import type { CommandContext } from "../context.ts";

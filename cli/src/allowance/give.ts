@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { type Allowance, writeKeyFile } from "@dekuper/client";
+import { type Allowance, writeKeyFile } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import { readAmount } from "../arguments.ts";
 import { quoted } from "../invocation.ts";

@@ -1,4 +1,4 @@
-import { type Allowance, runningOf } from "@dekuper/client";
+import { type Allowance, runningOf } from "@dekuper/client/internal";
 import { formatCost, shortAddress } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
 import type { Handler } from "../run.ts";

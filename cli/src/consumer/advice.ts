@@ -3,7 +3,7 @@ import { createReadStream, existsSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { isAbsolute, join, relative, sep } from "node:path";
 import { text } from "node:stream/consumers";
-import { isKeyPath, type Lack, lackOf, type RunRecord, type TokenInfo } from "@dekuper/client";
+import { isKeyPath, type Lack, lackOf, type RunRecord, type TokenInfo } from "@dekuper/client/internal";
 import type { TaskSpec } from "@dekuper/protocol";
 import { formatUnits } from "viem";
 import {

@@ -1,4 +1,5 @@
-import { goalOf, type RunHandle } from "@dekuper/client";
+import type { RunHandle } from "@dekuper/client";
+import { goalOf } from "@dekuper/client/internal";
 import type { Hex } from "viem";
 import { BACKGROUND_LOG } from "../interrupt.ts";
 import type { Handler } from "../run.ts";

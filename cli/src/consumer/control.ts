@@ -1,4 +1,4 @@
-import { runController } from "@dekuper/client/node";
+import { runController } from "@dekuper/client/node/internal";
 import type { Handler } from "../run.ts";
 
 /** `dekuper control`: the command of a managed run's controller. Its log has what a supervisor says, and none of the runs' own. */

@@ -1,6 +1,6 @@
 import { homedir } from "node:os";
-import { listedPaths } from "@dekuper/client";
-import type { LocalCopy } from "@dekuper/client/node";
+import { listedPaths } from "@dekuper/client/internal";
+import type { LocalCopy } from "@dekuper/client/node/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatBytes, formatTime, plural } from "../output/format.ts";

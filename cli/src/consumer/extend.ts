@@ -1,4 +1,4 @@
-import { type ExtensionProposal, shortfallWords } from "@dekuper/client";
+import { type ExtensionProposal, shortfallWords } from "@dekuper/client/internal";
 import { DekuperError, MAX_RUN_SECONDS, parseSeconds } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatCost, formatSeconds, formatTime } from "../output/format.ts";

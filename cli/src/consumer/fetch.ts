@@ -1,15 +1,7 @@
 import { join } from "node:path";
-import {
-  type Delivery,
-  endWords,
-  fetchCheckpoint,
-  fetchEarlier,
-  fetchNewer,
-  listedPaths,
-  type RunHandle,
-  type RunOverview,
-} from "@dekuper/client";
-import { folderSink, resultName } from "@dekuper/client/node";
+import type { Delivery, RunHandle, RunOverview } from "@dekuper/client";
+import { endWords, fetchCheckpoint, fetchEarlier, fetchNewer, listedPaths } from "@dekuper/client/internal";
+import { folderSink, resultName } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatBytes, plural } from "../output/format.ts";

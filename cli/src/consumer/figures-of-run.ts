@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { RunOverview } from "@dekuper/client";
-import { earlierLogs } from "@dekuper/client/node";
+import { earlierLogs } from "@dekuper/client/node/internal";
 import { isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { type Figures, readFigures } from "../output/figures.ts";

@@ -1,5 +1,7 @@
 /** How `run` and `attach` answer for one run. */
-import { providersOf, type RunHandle, type RunRecord, workersOf } from "@dekuper/client";
+
+import type { RunHandle } from "@dekuper/client";
+import { providersOf, type RunRecord, workersOf } from "@dekuper/client/internal";
 import { DekuperError, KEPT_FETCHED_SECONDS, KEPT_SECONDS } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type LeaseAt, placeOf } from "@dekuper/client";
-import { type ForwardState, forwardPort } from "@dekuper/client/node";
+import { type LeaseAt, placeOf } from "@dekuper/client/internal";
+import { type ForwardState, forwardPort } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Handler } from "../run.ts";
 import { nameOf, openRun } from "../running/find-run.ts";

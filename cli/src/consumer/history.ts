@@ -1,4 +1,5 @@
-import { type Goodput, goodputOf, goodputWords, type Run, type RunOverview } from "@dekuper/client";
+import type { RunOverview } from "@dekuper/client";
+import { type Goodput, goodputOf, goodputWords, type Run } from "@dekuper/client/internal";
 import type { RunStatus } from "@dekuper/protocol";
 import { formatBytes, formatTime } from "../output/format.ts";
 

@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
-import { type LeaseAt, type LogPiece, poll } from "@dekuper/client";
-import { earlierLogs } from "@dekuper/client/node";
+import { type LeaseAt, type LogPiece, poll } from "@dekuper/client/internal";
+import { earlierLogs } from "@dekuper/client/node/internal";
 import { ranksOfSite } from "@dekuper/protocol";
 import { formatBytes } from "../output/format.ts";
 import { logEvents } from "../output/log-events.ts";

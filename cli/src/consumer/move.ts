@@ -1,4 +1,4 @@
-import { type HiredLease, moveWords, providersOf, type Run } from "@dekuper/client";
+import { type HiredLease, moveWords, providersOf, type Run } from "@dekuper/client/internal";
 import { costOf, DekuperError, HAND_OVER_SECONDS } from "@dekuper/protocol";
 import { checksummed } from "@dekuper/protocol/internal";
 import { type Address, isAddress } from "viem";

@@ -1,6 +1,6 @@
 /** `dekuper shell --gpu H100`: a machine with the project, for as long as the shell is open. */
 import { posix } from "node:path";
-import { SHELL_TASK } from "@dekuper/client";
+import { SHELL_TASK } from "@dekuper/client/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";

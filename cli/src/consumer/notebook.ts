@@ -1,5 +1,6 @@
-import { inferTask, NOTEBOOK_TASK, notebookTokenOf, placeOf, poll, type RunOverview } from "@dekuper/client";
-import { forwardPort, originOf, projectRootOf } from "@dekuper/client/node";
+import { inferTask, type RunOverview } from "@dekuper/client";
+import { NOTEBOOK_TASK, notebookTokenOf, placeOf, poll } from "@dekuper/client/internal";
+import { forwardPort, originOf, projectRootOf } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import type { Handler } from "../run.ts";

@@ -1,4 +1,5 @@
-import type { PayLine, RunOverview } from "@dekuper/client";
+import type { RunOverview } from "@dekuper/client";
+import type { PayLine } from "@dekuper/client/internal";
 import type { CommandContext } from "../context.ts";
 
 /** The single payments of a run. */

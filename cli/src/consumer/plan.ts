@@ -1,4 +1,4 @@
-import { goalOf, taskOfTrial, trialsOf } from "@dekuper/client";
+import { goalOf, taskOfTrial, trialsOf } from "@dekuper/client/internal";
 import { readTaskFile } from "@dekuper/client/node";
 import { forCaller } from "../output/callers-words.ts";
 import { type ResumeFlags, resumeOf } from "../resume-flag.ts";

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { LeaseAt, Links, LogPiece, RunRef } from "@dekuper/client";
+import type { LeaseAt, Links, LogPiece, RunRef } from "@dekuper/client/internal";
 import { inParallel, ranksOfSite } from "@dekuper/protocol";
 
 /** Maximum number of logs to follow at the same time, slightly fewer than a node's limit for one consumer. */

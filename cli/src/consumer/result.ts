@@ -1,12 +1,6 @@
 import { join } from "node:path";
-import {
-  type Delivered,
-  type Delivery,
-  endWords,
-  type FetchedRun,
-  listedPaths,
-  skipWords,
-} from "@dekuper/client";
+import type { Delivery } from "@dekuper/client";
+import { type Delivered, endWords, type FetchedRun, listedPaths, skipWords } from "@dekuper/client/internal";
 import { DekuperError, type Network, resultTypedData } from "@dekuper/protocol";
 import { inCallersWords } from "../output/callers-words.ts";
 import { formatBytes, plural } from "../output/format.ts";

@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import type { RunOverview } from "@dekuper/client";
 import {
   endKindOf,
   endWords,
@@ -8,14 +9,13 @@ import {
   type LeaseAt,
   lineWords,
   type PayLine,
-  type RunOverview,
   readCommitments,
   shortfallOfRunning,
   shortfallWords,
   stopWords,
   warningsOfSites,
   wholeStatus,
-} from "@dekuper/client";
+} from "@dekuper/client/internal";
 import {
   type EndReason,
   isDekuperError,

@@ -6,7 +6,7 @@ import { Socket } from "node:net";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { connectSsh, type SshStreams } from "@dekuper/client/node";
+import { connectSsh, type SshStreams } from "@dekuper/client/node/internal";
 import { DekuperError, nodeTooOld } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";

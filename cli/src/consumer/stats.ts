@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { placeOf } from "@dekuper/client";
+import { placeOf } from "@dekuper/client/internal";
 import { busyCpus, isDekuperError, type Resources, type WorkerStats } from "@dekuper/protocol";
 import { formatBytes } from "../output/format.ts";
 import { type Column, printTable } from "../output/table.ts";

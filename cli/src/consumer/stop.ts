@@ -1,5 +1,6 @@
-import { type RunHandle, type RunOverview, type RunRecord, stopRun } from "@dekuper/client";
-import { originOf } from "@dekuper/client/node";
+import type { RunHandle, RunOverview } from "@dekuper/client";
+import { type RunRecord, stopRun } from "@dekuper/client/internal";
+import { originOf } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { plural } from "../output/format.ts";

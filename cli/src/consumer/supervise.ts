@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { RunRecord } from "@dekuper/client";
+import type { RunRecord } from "@dekuper/client/internal";
 import type { Hex } from "viem";
 import type { CommandContext } from "../context.ts";
 import { toDekuperError } from "../output/errors.ts";

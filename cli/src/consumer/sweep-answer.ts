@@ -1,4 +1,4 @@
-import { rankTrials, type TrialValues, trialWords } from "@dekuper/client";
+import { rankTrials, type TrialValues, trialWords } from "@dekuper/client/internal";
 import { quoted } from "../invocation.ts";
 import { formatFigure } from "../output/chart.ts";
 import { type Figures, metricsWords } from "../output/figures.ts";

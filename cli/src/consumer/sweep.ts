@@ -1,5 +1,6 @@
 import { join } from "node:path";
-import { goalOf, providersOf, type RunHandle, type TrialValues, trialsOf, trialWords } from "@dekuper/client";
+import type { RunHandle } from "@dekuper/client";
+import { goalOf, providersOf, type TrialValues, trialsOf, trialWords } from "@dekuper/client/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";

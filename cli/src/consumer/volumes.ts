@@ -1,4 +1,4 @@
-import { conflictWords, listVolumes, removeVolumes, type Volume } from "@dekuper/client";
+import { conflictWords, listVolumes, removeVolumes, type Volume } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatBytes, formatTime, plural, shortAddress } from "../output/format.ts";

@@ -1,4 +1,5 @@
-import { type LeaseAt, placeOf, poll, type RunOverview, workersOf } from "@dekuper/client";
+import type { RunOverview } from "@dekuper/client";
+import { type LeaseAt, placeOf, poll, workersOf } from "@dekuper/client/internal";
 import { DekuperError, MAX_WORKERS, type RequestOf } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { openRun } from "../running/find-run.ts";

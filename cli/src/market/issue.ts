@@ -1,4 +1,4 @@
-import { requireReceiver } from "@dekuper/client";
+import { requireReceiver } from "@dekuper/client/internal";
 import { DekuperError, parseAmount } from "@dekuper/protocol";
 import { lacksCoin } from "@dekuper/protocol/internal";
 import { parseEther } from "viem";

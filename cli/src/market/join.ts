@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { createMarket, type MarketFacts } from "@dekuper/client";
+import { createMarket, type MarketFacts } from "@dekuper/client/internal";
 import { DekuperError, LOCAL_CHAIN_IDS, type Network, ownRpcUrls } from "@dekuper/protocol";
 import { chainNameAndId, explorerUrl } from "@dekuper/protocol/internal";
 import { stateFolder } from "../folders.ts";

@@ -1,4 +1,4 @@
-import type { TokenInfo } from "@dekuper/client";
+import type { TokenInfo } from "@dekuper/client/internal";
 import type { Earning } from "@dekuper/node";
 import { DekuperError, isDekuperError, toCsv } from "@dekuper/protocol";
 import { formatUnits } from "viem";

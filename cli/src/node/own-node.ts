@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import type { Market } from "@dekuper/client";
+import type { Market } from "@dekuper/client/internal";
 import type { NodeStatus, OracleConfig } from "@dekuper/node";
 import { isDekuperError } from "@dekuper/protocol";
 import type { Address } from "viem";
@@ -55,7 +55,7 @@ export async function ownNode(context: CommandContext, path: string): Promise<Ow
     },
     market: async () => {
       if (context.options.network !== undefined) return context.readMarket();
-      const { createMarket } = await import("@dekuper/client");
+      const { createMarket } = await import("@dekuper/client/internal");
       const network = networkOf(config);
       const market = createMarket({ network: { ...network, rpcUrls: config.rpcUrls ?? network.rpcUrls } });
       await market.check();

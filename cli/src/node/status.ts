@@ -1,4 +1,10 @@
-import { chainError, type Funds, type Market, type MarketNode, type TokenInfo } from "@dekuper/client";
+import {
+  chainError,
+  type Funds,
+  type Market,
+  type MarketNode,
+  type TokenInfo,
+} from "@dekuper/client/internal";
 import type { NodeStatus } from "@dekuper/node";
 import { isDekuperError, isGpuWanted, type NodeOffer } from "@dekuper/protocol";
 import {

@@ -2,7 +2,8 @@
 
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { poll, type RunHandle, type RunRecord } from "@dekuper/client";
+import type { RunHandle } from "@dekuper/client";
+import { poll, type RunRecord } from "@dekuper/client/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
 import type { CommandContext } from "../context.ts";

@@ -1,4 +1,5 @@
-import { commandWords, type Proposal, setupWords, warningsOf } from "@dekuper/client";
+import type { Proposal } from "@dekuper/client";
+import { commandWords, setupWords, warningsOf } from "@dekuper/client/internal";
 import { type Caller, inCallersWords } from "../output/callers-words.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { controllerJson } from "./managed.ts";

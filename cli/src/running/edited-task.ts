@@ -6,7 +6,7 @@ import {
   scriptStarter,
   splitAtArguments,
   typedPathsOf,
-} from "@dekuper/client";
+} from "@dekuper/client/internal";
 import { projectFiles } from "@dekuper/client/node";
 import { DekuperError, isListOfLines, type TaskFile } from "@dekuper/protocol";
 import { quoted } from "../invocation.ts";

@@ -1,6 +1,7 @@
 import { isAbsolute, relative, resolve, sep } from "node:path";
-import { type Namesake, poll, type RunOverview, type RunRecord } from "@dekuper/client";
-import { originOf } from "@dekuper/client/node";
+import type { RunOverview } from "@dekuper/client";
+import { type Namesake, poll, type RunRecord } from "@dekuper/client/internal";
+import { originOf } from "@dekuper/client/node/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatCost, formatTime } from "../output/format.ts";

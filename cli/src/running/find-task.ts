@@ -1,8 +1,10 @@
 /** Finds the task that a command line means: a task file, a script with its own task file, or any command. */
 import { open, stat } from "node:fs/promises";
 import { basename, dirname, join, parse, relative, resolve } from "node:path";
-import { inferTask, SCRIPT, splitAtArguments, type TaskRequest } from "@dekuper/client";
-import { isSharedFolder, projectFiles, projectRootOf } from "@dekuper/client/node";
+import { inferTask } from "@dekuper/client";
+import { SCRIPT, splitAtArguments, type TaskRequest } from "@dekuper/client/internal";
+import { projectFiles } from "@dekuper/client/node";
+import { isSharedFolder, projectRootOf } from "@dekuper/client/node/internal";
 import { DekuperError, parseGpu, type TaskFile } from "@dekuper/protocol";
 import { withFlagName } from "../arguments.ts";
 import { quoted } from "../invocation.ts";

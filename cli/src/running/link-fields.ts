@@ -1,4 +1,4 @@
-import type { FoundOffers, PreparedTask } from "@dekuper/client";
+import type { FoundOffers, PreparedTask } from "@dekuper/client/internal";
 import { formatSeconds } from "../output/format.ts";
 
 /** Size of the exchange, and parameters of the model, that the plan takes as examples. */

@@ -1,12 +1,12 @@
+import type { Proposal } from "@dekuper/client";
 import {
   type FoundOffer,
   type FoundOffers,
-  type Proposal,
   providersOf,
   rateOfAll,
   type Shortfall,
   shortfallOf,
-} from "@dekuper/client";
+} from "@dekuper/client/internal";
 import { costOf } from "@dekuper/protocol";
 import { syncsOf } from "./link-fields.ts";
 

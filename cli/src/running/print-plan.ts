@@ -1,13 +1,13 @@
+import type { Proposal } from "@dekuper/client";
 import {
   commandWords,
   type InputFacts,
   networkWords,
-  type Proposal,
   type ProviderRecord,
   setupWords,
   shortfallWords,
   warningsOf,
-} from "@dekuper/client";
+} from "@dekuper/client/internal";
 import { handOverSeconds } from "@dekuper/protocol";
 import { inCallersWords } from "../output/callers-words.ts";
 import {

@@ -1,4 +1,4 @@
-import type { FoundOffer, PreparedTask } from "@dekuper/client";
+import type { FoundOffer, PreparedTask } from "@dekuper/client/internal";
 import { formatBytes, formatSeconds, formatTime } from "../output/format.ts";
 
 /** Describes where each named volume comes from, and what the hired provider keeps. */

@@ -1,4 +1,4 @@
-import type { ProviderChoice } from "@dekuper/client";
+import type { ProviderChoice } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import { checksummed } from "@dekuper/protocol/internal";
 import { type Address, isAddress } from "viem";

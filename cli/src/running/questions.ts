@@ -1,5 +1,7 @@
 /** What the command asks and says before money is spent. Every order passes here, also on a kept machine or in a sweep. */
-import type { Choice, FoundOffer, Namesake, PreparedTask, Proposal, RunOptions } from "@dekuper/client";
+
+import type { Proposal, RunOptions } from "@dekuper/client";
+import type { Choice, FoundOffer, Namesake, PreparedTask } from "@dekuper/client/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatCost, formatSeconds } from "../output/format.ts";

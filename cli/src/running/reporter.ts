@@ -1,12 +1,6 @@
 import { once } from "node:events";
-import {
-  moveWords,
-  type Phase,
-  providersOf,
-  type StartProgress,
-  type SupervisorEvent,
-  shortfallWords,
-} from "@dekuper/client";
+import type { Phase, SupervisorEvent } from "@dekuper/client";
+import { moveWords, providersOf, type StartProgress, shortfallWords } from "@dekuper/client/internal";
 import type { RunPhase, WorkerState } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatBytes } from "../output/format.ts";

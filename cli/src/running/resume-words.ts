@@ -1,4 +1,5 @@
-import { listedPaths, type Proposal, type ResumeFacts } from "@dekuper/client";
+import type { Proposal } from "@dekuper/client";
+import { listedPaths, type ResumeFacts } from "@dekuper/client/internal";
 import { formatBytes, formatSeconds, plural } from "../output/format.ts";
 import { idOf } from "./find-run.ts";
 

@@ -1,5 +1,6 @@
 /** One run as `list`, `show` and the statement give it. */
-import { type RunOverview, ruleOf } from "@dekuper/client";
+import type { RunOverview } from "@dekuper/client";
+import { ruleOf } from "@dekuper/client/internal";
 import { MIN_SECONDS, type Token } from "@dekuper/protocol";
 import { formatCost, formatTime } from "../output/format.ts";
 import type { Terminal } from "../output/terminal.ts";

@@ -1,5 +1,7 @@
 /** The lines of the default plan: what runs, where, with what installed, and for how much. */
-import { commandWords, type InputFacts, type Proposal, setupWords } from "@dekuper/client";
+
+import type { Proposal } from "@dekuper/client";
+import { commandWords, type InputFacts, setupWords } from "@dekuper/client/internal";
 import { parseImage, privateBytesOf, type RemoteInput } from "@dekuper/protocol";
 import { formatBytes, formatResources, formatSeconds, plural } from "../output/format.ts";
 import { LEAST_ROOM } from "../output/table.ts";

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { backgroundSupervisorsIn } from "@dekuper/client/node";
+import { backgroundSupervisorsIn } from "@dekuper/client/node/internal";
 import { runsFolder } from "../../../cli/src/folders.ts";
 import { stopLocalCluster } from "./clusters.ts";
 import { clearCluster } from "./external-cluster.ts";

@@ -1,5 +1,5 @@
 import { mkdirSync } from "node:fs";
-import { createMarket, walletClientOf } from "@dekuper/client";
+import { createMarket, walletClientOf } from "@dekuper/client/internal";
 import { DekuperError, type Deployment, type Network } from "@dekuper/protocol";
 import { createPublicClient, type Hex, http } from "viem";
 import { privateKeyToAccount } from "viem/accounts";

@@ -1,4 +1,4 @@
-import type { SpendingKey } from "@dekuper/client";
+import type { SpendingKey } from "@dekuper/client/internal";
 import { formatCost, formatMoney, type Token } from "@dekuper/protocol";
 import { formatCoinNeeded } from "@dekuper/protocol/internal";
 import { type FormEvent, useState } from "react";
@@ -6,9 +6,7 @@ import { formatUnits } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { TextField } from "../../ui/field.tsx";
-import { KeyReminder } from "../key/key-file.tsx";
 import { useKey } from "../key/key-provider.tsx";
-import { useOriginCheck } from "../key/use-origin-check.ts";
 import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useFunds } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
@@ -19,8 +17,10 @@ import styles from "./account.module.css";
 import { amountOf, formatExactly, problemOf } from "./amount.ts";
 import { Arrival } from "./arrival.tsx";
 import { useCoinToAdd } from "./balance-figures.tsx";
+import { KeyReminder } from "./key-file.tsx";
 import { KeyRotation } from "./key-rotation.tsx";
 import { Transfer } from "./transfer.tsx";
+import { useOriginCheck } from "./use-origin-check.ts";
 
 /** Suggested first deposit, in tokens. */
 const FIRST_AMOUNT = "20";

@@ -1,9 +1,9 @@
-import { type Allowance, runningOf } from "@dekuper/client";
+import { type Allowance, runningOf } from "@dekuper/client/internal";
 import { formatCost, type Token } from "@dekuper/protocol";
 import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Section } from "../../ui/page.tsx";
-import { useAllowances } from "../market/market-queries.ts";
+import { useAllowances } from "../supervisor/run-queries.ts";
 import styles from "./account.module.css";
 
 /** What each allowance has left, has spent, and runs. Closed ones that have nothing left show only in the spending. */

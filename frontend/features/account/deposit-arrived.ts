@@ -1,4 +1,4 @@
-import type { Market } from "@dekuper/client";
+import type { Market } from "@dekuper/client/internal";
 import { type Address, erc20Abi } from "viem";
 import { keepText, readText } from "../storage/kept-text.ts";
 

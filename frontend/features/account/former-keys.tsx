@@ -6,12 +6,11 @@ import {
   rotateKey,
   type SpendingKey,
   walletClientOf,
-} from "@dekuper/client";
+} from "@dekuper/client/internal";
 import { formatMoney } from "@dekuper/protocol";
 import { HexText } from "../../ui/address.tsx";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
-import { saveKey, useRandomKey } from "../key/key-file.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useMarket } from "../market/market-provider.tsx";
@@ -21,6 +20,7 @@ import { useNetwork } from "../network/network-provider.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import styles from "./account.module.css";
+import { saveKey, useRandomKey } from "./key-file.tsx";
 
 /** Returns the function that gives a key the money and the allowances of one that it replaces. */
 export function useMove(): (from: SpendingKey, to: SpendingKey) => Promise<MovedBalance> {

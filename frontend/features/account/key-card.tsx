@@ -1,18 +1,18 @@
-import type { SpendingKey } from "@dekuper/client";
+import type { SpendingKey } from "@dekuper/client/internal";
 import { useState } from "react";
 import { HexText } from "../../ui/address.tsx";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Card } from "../../ui/page.tsx";
-import { SaveKeyButton } from "../key/key-file.tsx";
 import { useKey } from "../key/key-provider.tsx";
-import { SignedOutKeys } from "../key/signed-out-keys.tsx";
 import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useCommitments } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
 import styles from "./account.module.css";
 import { FormerKey, ReplaceKey } from "./former-keys.tsx";
+import { SaveKeyButton } from "./key-file.tsx";
+import { SignedOutKeys } from "./signed-out-keys.tsx";
 
 /** Explains the browser's spending key, what it can lose, and how to save or replace it. */
 export function KeyCard({ newest }: { newest: SpendingKey }) {

@@ -1,14 +1,14 @@
-import type { SpendingKey } from "@dekuper/client";
+import type { SpendingKey } from "@dekuper/client/internal";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Notice } from "../../ui/notice.tsx";
-import { KeyReminder, useRandomKey } from "../key/key-file.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import type { RotationStep } from "../key/use-rotation-step.ts";
 import { useAction } from "../market/use-action.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import styles from "./account.module.css";
 import { useMove } from "./former-keys.tsx";
+import { KeyReminder, useRandomKey } from "./key-file.tsx";
 
 const TITLES: Readonly<Record<RotationStep, string>> = {
   replace: "Step 1 of 3: make a new key",

@@ -1,4 +1,4 @@
-import type { Shortfall } from "@dekuper/client";
+import type { Shortfall } from "@dekuper/client/internal";
 import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";

@@ -1,17 +1,17 @@
-import type { SignedIn } from "@dekuper/client";
+import type { SignedIn } from "@dekuper/client/internal";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { Skeleton } from "../../ui/page.tsx";
-import { saveKey, useRandomKey } from "../key/key-file.tsx";
 import { useKey } from "../key/key-provider.tsx";
-import { OpenKey } from "../key/open-key.tsx";
 import type { Secrecy } from "../key/secrecy.ts";
-import { SignedOutKeys } from "../key/signed-out-keys.tsx";
 import { useToken } from "../market/market-queries.ts";
 import { useNetwork } from "../network/network-provider.tsx";
 import { Wallets } from "../wallet/wallets.tsx";
 import { AddMoney, type Need } from "./add-money.tsx";
+import { saveKey, useRandomKey } from "./key-file.tsx";
+import { OpenKey } from "./open-key.tsx";
+import { SignedOutKeys } from "./signed-out-keys.tsx";
 
 /** The steps before the first run: sign in, then add money. */
 export function SignInSteps(need: Need) {

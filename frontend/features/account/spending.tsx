@@ -1,4 +1,4 @@
-import { type RunSpending, spendingCsv, spendingOf } from "@dekuper/client";
+import { type RunSpending, spendingCsv, spendingOf } from "@dekuper/client/internal";
 import { formatCost, type Token } from "@dekuper/protocol";
 import { stringToBytes } from "viem";
 import { Button } from "../../ui/button.tsx";
@@ -6,7 +6,7 @@ import { counted } from "../../ui/count.ts";
 import { type Fact, Facts } from "../../ui/facts.tsx";
 import { Card, Section } from "../../ui/page.tsx";
 import { saveAs } from "../../ui/save-as.ts";
-import { useRunsWithAllowances } from "../market/market-queries.ts";
+import { useRunsWithAllowances } from "../supervisor/run-queries.ts";
 
 const SHOWN = 10;
 

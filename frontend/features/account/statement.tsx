@@ -1,4 +1,4 @@
-import { lineWords, type Statement, type StatementLine, statementCsv } from "@dekuper/client";
+import { lineWords, type Statement, type StatementLine, statementCsv } from "@dekuper/client/internal";
 import { formatAmount, formatMoney, type Token, toJson } from "@dekuper/protocol";
 import Link from "next/link";
 import { type Hex, stringToBytes } from "viem";
@@ -6,8 +6,9 @@ import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Empty, Skeleton } from "../../ui/page.tsx";
 import { saveAs } from "../../ui/save-as.ts";
-import { useRuns, type useStatement } from "../market/market-queries.ts";
+import type { useStatement } from "../market/market-queries.ts";
 import { useNodeNames } from "../market/use-provider-names.ts";
+import { useRuns } from "../supervisor/run-queries.ts";
 import styles from "./account.module.css";
 
 const SHOWN = 100;

@@ -1,4 +1,4 @@
-import { type Funds, receiverProblem } from "@dekuper/client";
+import { type Funds, receiverProblem } from "@dekuper/client/internal";
 import { formatMoney, type Token } from "@dekuper/protocol";
 import { formatCoin } from "@dekuper/protocol/internal";
 import { type FormEvent, useState } from "react";

@@ -1,4 +1,4 @@
-import { type Funds, neededBy, sendAllCoin } from "@dekuper/client";
+import { type Funds, neededBy, sendAllCoin } from "@dekuper/client/internal";
 import { formatCost, type Token } from "@dekuper/protocol";
 import { formatCoin } from "@dekuper/protocol/internal";
 import { skipToken, useQuery } from "@tanstack/react-query";

@@ -1,5 +1,7 @@
 /** Turns added files into a draft's project, inputs and script. */
-import { isKeyPath, type PickedFile, SCRIPT } from "@dekuper/client";
+
+import type { PickedFile } from "@dekuper/client";
+import { isKeyPath, SCRIPT } from "@dekuper/client/internal";
 import { type Draft, isTaskFile, sourceOf, TASK_FILE, topOf } from "./draft.ts";
 import { commandOf, fieldOf, interactiveKindOfDraft, listOf, withFields, withItems } from "./edit.ts";
 import { EXAMPLES, isExampleText } from "./examples.ts";

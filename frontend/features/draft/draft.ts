@@ -1,4 +1,5 @@
-import { type PickedFile, type TaskWarning, taskOfTrial, trialsOf } from "@dekuper/client";
+import type { PickedFile } from "@dekuper/client";
+import { type TaskWarning, taskOfTrial, trialsOf } from "@dekuper/client/internal";
 import { parseTaskFile, type TaskFile } from "@dekuper/protocol";
 import type { Hex } from "viem";
 

@@ -1,4 +1,4 @@
-import { interactiveKindOf } from "@dekuper/client";
+import { interactiveKindOf } from "@dekuper/client/internal";
 import { type GpuWish, isDekuperError, parseGpu, taskDocumentOf } from "@dekuper/protocol";
 import { isCollection, isMap, isNode, isScalar } from "yaml";
 import type { Draft } from "./draft.ts";

@@ -1,4 +1,4 @@
-import { NOTEBOOK_TASK, SHELL_TASK } from "@dekuper/client";
+import { NOTEBOOK_TASK, SHELL_TASK } from "@dekuper/client/internal";
 import { type Draft, newDraft } from "./draft.ts";
 
 const TRAIN = `import os

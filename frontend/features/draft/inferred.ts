@@ -1,5 +1,6 @@
 /** Lets a draft's task follow its files, as the command's task does: both come from `inferTask`. */
-import { inferTask, NOTEBOOK_TASK, pickedProject, SCRIPT, type TaskRequest } from "@dekuper/client";
+import { inferTask } from "@dekuper/client";
+import { NOTEBOOK_TASK, pickedProject, SCRIPT, type TaskRequest } from "@dekuper/client/internal";
 import { isDekuperError, type TaskFile } from "@dekuper/protocol";
 import { allFilesOf, type Draft, isTaskFile } from "./draft.ts";
 import {

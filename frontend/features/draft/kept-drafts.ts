@@ -1,5 +1,5 @@
 /** Keeps drafts over a reload. A tab never changes a draft that another tab is editing: its changes make a draft of their own. */
-import { type RecordFormat, type SpendingKey, taskKeyOf } from "@dekuper/client";
+import { type RecordFormat, type SpendingKey, taskKeyOf } from "@dekuper/client/internal";
 import { bytesToHex, bytesToString, type Hex, hexToBytes, sha256, stringToBytes } from "viem";
 import { browserStore } from "../storage/browser-store.ts";
 import { forgetRecord, keepRecord, readKeptRecord } from "../storage/kept-record.ts";

@@ -1,7 +1,7 @@
-import { loadPickedTask, notebookTokenOf, type PreparedTask } from "@dekuper/client";
+import type { Access } from "@dekuper/client/internal";
+import { loadPickedTask, notebookTokenOf, type PreparedTask } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import type { Access } from "../supervisor/access.ts";
 import { allFilesOf, type Draft, sourceOf, TASK_FILE, taskFileOf, topOf } from "./draft.ts";
 import { fieldOf, interactiveKindOfDraft, lacksScript, variablesIn, withFields } from "./edit.ts";
 import { LEAST_SECRET, LEFT_OUT, secretNamesOf, withSecretsApart } from "./secrets.ts";

@@ -1,5 +1,7 @@
 /** What a browser gives for the files and folders that the user picks or drops. */
-import { exclusionsIn, type PickedFile } from "@dekuper/client";
+
+import type { PickedFile } from "@dekuper/client";
+import { exclusionsIn } from "@dekuper/client/internal";
 import { type Handle, topOf } from "./draft.ts";
 
 /** One file or folder. */

@@ -1,4 +1,4 @@
-import type { RecordFormat } from "@dekuper/client";
+import type { RecordFormat } from "@dekuper/client/internal";
 import { stringify } from "yaml";
 import { browserStore } from "../storage/browser-store.ts";
 import { readKeptRecord } from "../storage/kept-record.ts";

@@ -1,6 +1,6 @@
-import { type RunRecord, type SpendingKey, taskKeyOf } from "@dekuper/client";
+import type { Access } from "@dekuper/client/internal";
+import { type RunRecord, type SpendingKey, taskKeyOf } from "@dekuper/client/internal";
 import { bytesToString, concatBytes, type Hex, sha256, stringToBytes } from "viem";
-import type { Access } from "../supervisor/access.ts";
 import { type Draft, sourceOf } from "./draft.ts";
 import { releasedDraftOf } from "./released-drafts.ts";
 import { withoutSecrets } from "./secrets.ts";

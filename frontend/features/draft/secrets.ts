@@ -1,4 +1,4 @@
-import { hasSecretName, isKeyPath, isSecret, tokensIn } from "@dekuper/client";
+import { hasSecretName, isKeyPath, isSecret, tokensIn } from "@dekuper/client/internal";
 import type { TaskFile } from "@dekuper/protocol";
 import type { Draft } from "./draft.ts";
 import { fieldOf, hasForm, listOf, variablesIn, withFields } from "./edit.ts";

@@ -1,5 +1,6 @@
 /** Keeps a draft's files in step with the files and folders that the user has added. */
-import { choosePicked, isKeyPath, type PickedFile, SCRIPT } from "@dekuper/client";
+import { choosePicked, type PickedFile } from "@dekuper/client";
+import { isKeyPath, SCRIPT } from "@dekuper/client/internal";
 import { MAX_TASK_FILE_BYTES, tooLargeError } from "@dekuper/protocol";
 import { sha256, stringToBytes } from "viem";
 import { type Draft, isTaskFile, type Source, sourceOf } from "./draft.ts";

@@ -1,4 +1,10 @@
-import { fetchCheckpoint, fetchEarlier, listedPaths, type Skipped, skipWords } from "@dekuper/client";
+import {
+  fetchCheckpoint,
+  fetchEarlier,
+  listedPaths,
+  type Skipped,
+  skipWords,
+} from "@dekuper/client/internal";
 import { formatBytes } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import { useMemo, useState } from "react";

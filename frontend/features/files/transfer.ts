@@ -1,3 +1,4 @@
+import type { Access } from "@dekuper/client/internal";
 import {
   type ByteSink,
   fetchLastOutput,
@@ -6,11 +7,10 @@ import {
   OUTPUT,
   type ResultFile,
   type ResultSink,
-} from "@dekuper/client";
+} from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import { makeZip } from "client-zip";
 import { zeroHash } from "viem";
-import type { Access } from "../supervisor/access.ts";
 import type { RunWatch } from "../watch/run-watch.ts";
 
 /** Writes a run's files into a sink. */

@@ -1,4 +1,4 @@
-import type { MarketNode } from "@dekuper/client";
+import type { MarketNode } from "@dekuper/client/internal";
 import type { NodeOffer, Presence } from "@dekuper/protocol";
 import type { Address } from "viem";
 

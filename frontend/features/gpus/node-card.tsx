@@ -1,4 +1,4 @@
-import type { MarketNode } from "@dekuper/client";
+import type { MarketNode } from "@dekuper/client/internal";
 import { formatCost, formatMoney, type Machine, type Presence, type Token } from "@dekuper/protocol";
 import type { ReactNode } from "react";
 import { HexText } from "../../ui/address.tsx";

@@ -1,4 +1,4 @@
-import type { MarketNode } from "@dekuper/client";
+import type { MarketNode } from "@dekuper/client/internal";
 import type { PeerView } from "../peers/presence.ts";
 import styles from "./topology.module.css";
 

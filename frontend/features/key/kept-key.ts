@@ -2,7 +2,7 @@
  * One slot of localStorage holds the key that is signed in. Each key that was ever there has a slot of its own too, so a sign-out or
  * another sign-in, in any tab, removes only a copy.
  */
-import { type RecordFormat, spendingKeyOf } from "@dekuper/client";
+import { type RecordFormat, spendingKeyOf } from "@dekuper/client/internal";
 import { DekuperError, type Deployment, tryParseJson } from "@dekuper/protocol";
 import { type Address, type Hex, isAddress, isHex, size } from "viem";
 import { forgetRecord, keepRecord, readKeptRecord } from "../storage/kept-record.ts";

@@ -2,7 +2,7 @@
  * What this browser knows about who else can compute a key. It has a slot for each address, outside the key's record, because an
  * older app would carry an unknown field of that record over to the next key.
  */
-import { isKeyOfEmptySignature, type SpendingKey } from "@dekuper/client";
+import { isKeyOfEmptySignature, type SpendingKey } from "@dekuper/client/internal";
 import { keepText, readText } from "../storage/kept-text.ts";
 
 const STATES = [

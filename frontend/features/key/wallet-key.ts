@@ -1,4 +1,4 @@
-import { type Market, type MarketWallet, type SignedIn, signIn } from "@dekuper/client";
+import { type Market, type MarketWallet, type SignedIn, signIn } from "@dekuper/client/internal";
 import { readReleasedAccount } from "./kept-key.ts";
 
 /** Derives the spending key from a wallet's signatures. `isReleased`: as release 0.1.0 did. */

@@ -1,4 +1,4 @@
-import { createMarket, type Market, publicClientOf, walletClientOf } from "@dekuper/client";
+import { createMarket, type Market, publicClientOf, walletClientOf } from "@dekuper/client/internal";
 import { createContext, type ReactNode, use, useMemo } from "react";
 import { useKey } from "../key/key-provider.tsx";
 import { useNetwork } from "../network/network-provider.tsx";

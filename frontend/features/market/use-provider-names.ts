@@ -1,4 +1,4 @@
-import { providersOf, type RunRef } from "@dekuper/client";
+import { providersOf, type RunRef } from "@dekuper/client/internal";
 import { useQueries } from "@tanstack/react-query";
 import type { Address } from "viem";
 import { shortHex } from "../../ui/short-hex.ts";

@@ -1,4 +1,4 @@
-import { parseNetwork } from "@dekuper/client";
+import { parseNetwork } from "@dekuper/client/internal";
 import { DekuperError, LOCAL_CHAIN_IDS, type Network } from "@dekuper/protocol";
 import { type Hex, isHex, size } from "viem";
 import { siteCredentials } from "./site-token.ts";

@@ -1,11 +1,11 @@
-import { fetchSpec, notebookPortOf, notebookTokenOf, placeOf, poll } from "@dekuper/client";
+import type { Access } from "@dekuper/client/internal";
+import { fetchSpec, notebookPortOf, notebookTokenOf, placeOf, poll } from "@dekuper/client/internal";
 import { isDekuperError } from "@dekuper/protocol";
 import Link from "next/link";
 import { useEffect, useEffectEvent, useRef, useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Empty } from "../../ui/page.tsx";
-import type { Access } from "../supervisor/access.ts";
 import { useAccess } from "../supervisor/supervision-provider.tsx";
 import type { Shown } from "../watch/run-view.ts";
 import styles from "./notebook.module.css";

@@ -1,4 +1,5 @@
-import { type Choice, type Dekuper, type RunOptions, trialsOf } from "@dekuper/client";
+import type { Dekuper, RunOptions } from "@dekuper/client";
+import { type Choice, trialsOf } from "@dekuper/client/internal";
 import type { Hex } from "viem";
 import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
 import { loadDraft } from "../draft/load.ts";

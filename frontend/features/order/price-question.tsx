@@ -1,4 +1,5 @@
-import { type ExtensionProposal, type Proposal, providersOf, shortfallOf } from "@dekuper/client";
+import type { Proposal } from "@dekuper/client";
+import { type ExtensionProposal, providersOf, shortfallOf } from "@dekuper/client/internal";
 import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { type Fact, Facts } from "../../ui/facts.tsx";

@@ -1,4 +1,5 @@
-import type { Choice, Proposal } from "@dekuper/client";
+import type { Proposal } from "@dekuper/client";
+import type { Choice } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import Router from "next/router";
 import { Button } from "../../ui/button.tsx";

@@ -1,4 +1,4 @@
-import { createLinks, type Links, type SpendingKey } from "@dekuper/client";
+import { createLinks, type Links, type SpendingKey } from "@dekuper/client/internal";
 import { createContext, type ReactNode, use, useEffect, useState } from "react";
 import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";

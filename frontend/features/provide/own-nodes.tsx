@@ -1,4 +1,4 @@
-import type { MarketNode } from "@dekuper/client";
+import type { MarketNode } from "@dekuper/client/internal";
 import { formatCost, type Token } from "@dekuper/protocol";
 import { claimsIn, coinSpentOn, gasOf, readGasPrices } from "@dekuper/protocol/internal";
 import { useQuery } from "@tanstack/react-query";

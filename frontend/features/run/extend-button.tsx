@@ -1,4 +1,5 @@
-import type { ExtensionProposal, RunOverview } from "@dekuper/client";
+import type { RunOverview } from "@dekuper/client";
+import type { ExtensionProposal } from "@dekuper/client/internal";
 import { parseSeconds, type Token } from "@dekuper/protocol";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";

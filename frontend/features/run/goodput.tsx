@@ -1,4 +1,4 @@
-import { goodputOf, goodputWords } from "@dekuper/client";
+import { goodputOf, goodputWords } from "@dekuper/client/internal";
 import { useNow } from "../../ui/use-now.ts";
 import type { Shown } from "../watch/run-view.ts";
 import styles from "./run.module.css";

@@ -1,8 +1,9 @@
-import { type RunOverview, trialWords } from "@dekuper/client";
+import type { RunOverview } from "@dekuper/client";
+import { trialWords } from "@dekuper/client/internal";
 import type { RunNote } from "@dekuper/protocol/internal";
 import Link from "next/link";
 import { shortHex } from "../../ui/short-hex.ts";
-import { useListedRuns } from "../market/market-queries.ts";
+import { useListedRuns } from "../supervisor/run-queries.ts";
 import { parentOf, runWithOrder } from "../watch/lineage.ts";
 import styles from "./run.module.css";
 

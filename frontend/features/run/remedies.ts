@@ -1,4 +1,4 @@
-import { lackOf } from "@dekuper/client";
+import { lackOf } from "@dekuper/client/internal";
 import { formatMiB, type Machine, type RunStatus, type TaskSpec } from "@dekuper/protocol";
 import { withSetup } from "../draft/add-files.ts";
 import type { Draft } from "../draft/draft.ts";

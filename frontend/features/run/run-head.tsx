@@ -1,4 +1,4 @@
-import { shortfallOfRunning } from "@dekuper/client";
+import { shortfallOfRunning } from "@dekuper/client/internal";
 import { costOf, formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import { describeSnapshot, overdueWarning, USAGE_GAP_SECONDS } from "@dekuper/protocol/internal";
 import { useState } from "react";

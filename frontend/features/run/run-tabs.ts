@@ -1,4 +1,4 @@
-import { interactiveKindOf } from "@dekuper/client";
+import { interactiveKindOf } from "@dekuper/client/internal";
 import type { TaskSpec } from "@dekuper/protocol";
 
 const TABS = ["Overview", "Log", "Charts", "Shell", "Files", "Details"] as const;

@@ -1,4 +1,6 @@
-import { type RunOverview, rateOfAll, readCommitments, shortfallOf } from "@dekuper/client";
+import type { RunOverview } from "@dekuper/client";
+import type { Access } from "@dekuper/client/internal";
+import { rateOfAll, readCommitments, shortfallOf } from "@dekuper/client/internal";
 import { DekuperError, type TaskSpec } from "@dekuper/protocol";
 import { useMutation } from "@tanstack/react-query";
 import Router from "next/router";
@@ -9,7 +11,6 @@ import { draftOfSpec } from "../draft/from-spec.ts";
 import { keepOpened } from "../draft/kept-drafts.ts";
 import { draftOf } from "../draft/sealed-drafts.ts";
 import { usePlaceOrder } from "../order/use-place-order.tsx";
-import type { Access } from "../supervisor/access.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 
 /** Returns the draft from which this browser has ordered a run. Of a sweep, only that trial. What was resumed goes on again. */

@@ -1,8 +1,9 @@
-import { fetchSpec, type RunOverview } from "@dekuper/client";
+import type { RunOverview } from "@dekuper/client";
+import type { Access } from "@dekuper/client/internal";
+import { fetchSpec } from "@dekuper/client/internal";
 import type { TaskSpec } from "@dekuper/protocol";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import { counted } from "../../ui/count.ts";
-import type { Access } from "../supervisor/access.ts";
 import { useAccess } from "../supervisor/supervision-provider.tsx";
 
 const ANSWER_MS = 20_000;

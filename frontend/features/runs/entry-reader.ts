@@ -1,4 +1,5 @@
-import { type Dekuper, type RunOverview, wholeStatus } from "@dekuper/client";
+import type { Dekuper, RunOverview } from "@dekuper/client";
+import { wholeStatus } from "@dekuper/client/internal";
 import { releasedReasonOf } from "../storage/released-records.ts";
 import { entryOf, keepEntry, showEntry } from "../watch/entries.ts";
 import { noteOf, summaryOf } from "../watch/lineage.ts";

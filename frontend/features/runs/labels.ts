@@ -1,4 +1,5 @@
-import { type RunOverview, trialWords } from "@dekuper/client";
+import type { RunOverview } from "@dekuper/client";
+import { trialWords } from "@dekuper/client/internal";
 import type { RunNote } from "@dekuper/protocol/internal";
 
 type Labelled = Pick<RunOverview, "id" | "name" | "startedAt"> & {

@@ -1,5 +1,6 @@
 /** Which rows the list of runs has, and in which order. */
-import { type RunOverview, rankTrials, type TrialValues, trialWords } from "@dekuper/client";
+import type { RunOverview } from "@dekuper/client";
+import { rankTrials, type TrialValues, trialWords } from "@dekuper/client/internal";
 import type { Entries, Entry } from "../watch/entries.ts";
 import { idOf } from "../watch/run-states.ts";
 

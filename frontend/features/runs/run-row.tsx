@@ -1,4 +1,5 @@
-import { type RunOverview, trialWords } from "@dekuper/client";
+import type { RunOverview } from "@dekuper/client";
+import { trialWords } from "@dekuper/client/internal";
 import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { memo, useEffect, useEffectEvent, useRef, useState } from "react";

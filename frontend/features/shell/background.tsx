@@ -1,7 +1,7 @@
 import { useEffect, useState } from "react";
 import { Title } from "../../ui/title.tsx";
 import { useMarket } from "../market/market-provider.tsx";
-import { useRuns } from "../market/market-queries.ts";
+import { useRuns } from "../supervisor/run-queries.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { isLeft, isOpen } from "../watch/run-states.ts";
 

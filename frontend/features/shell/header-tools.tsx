@@ -7,8 +7,9 @@ import { Dialog } from "../../ui/dialog.tsx";
 import { BalanceFigures, useLasts } from "../account/balance-figures.tsx";
 import { SignInDialog } from "../account/sign-in-dialog.tsx";
 import { useKey } from "../key/key-provider.tsx";
-import { useCommitments, useRuns, useToken } from "../market/market-queries.ts";
-import { ChainStatus } from "../network/chain-status.tsx";
+import { ChainStatus } from "../market/chain-status.tsx";
+import { useCommitments, useToken } from "../market/market-queries.ts";
+import { useRuns } from "../supervisor/run-queries.ts";
 import styles from "./app-shell.module.css";
 
 /** What runs, and the balance with its panel; or a button to sign in. */

@@ -1,4 +1,4 @@
-import type { LogStore } from "@dekuper/client";
+import type { LogStore } from "@dekuper/client/internal";
 import type { Deployment } from "@dekuper/protocol";
 
 /** Keeps a deployment's logs in the browser's cache, which the browser may clear. Pages without https have none. */

@@ -1,4 +1,4 @@
-import { type Host, isUnreadable, type RunRecord, recordText } from "@dekuper/client";
+import { type Host, isUnreadable, type RunRecord, recordText } from "@dekuper/client/internal";
 import type { Address, Hex } from "viem";
 import { browserStore, databaseProblem } from "./browser-store.ts";
 import { releasedNotesOf, releasedRecords } from "./released-records.ts";

@@ -1,4 +1,4 @@
-import { decodeRecord, encodeRecord, isUnreadable, type RecordFormat } from "@dekuper/client";
+import { decodeRecord, encodeRecord, isUnreadable, type RecordFormat } from "@dekuper/client/internal";
 import { keepText, readText } from "./kept-text.ts";
 import { reportProblem, withPageHint } from "./storage-problems.ts";
 

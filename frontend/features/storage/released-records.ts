@@ -8,7 +8,7 @@ import {
   type Run,
   type RunRecord,
   type TrialValues,
-} from "@dekuper/client";
+} from "@dekuper/client/internal";
 import { DekuperError, type EndReason, type ResultStatement, tryParseJson } from "@dekuper/protocol";
 import { type Address, type Hex, sha256, stringToBytes } from "viem";
 import { browserStore } from "./browser-store.ts";

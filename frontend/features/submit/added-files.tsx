@@ -1,4 +1,5 @@
-import { listedPaths, type PickedFile } from "@dekuper/client";
+import type { PickedFile } from "@dekuper/client";
+import { listedPaths } from "@dekuper/client/internal";
 import { formatBytes } from "@dekuper/protocol";
 import type { ReactNode } from "react";
 import { Button } from "../../ui/button.tsx";

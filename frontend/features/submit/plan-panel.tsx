@@ -1,4 +1,4 @@
-import { type FoundOffer, sizedSpec, warningsOf } from "@dekuper/client";
+import { type FoundOffer, sizedSpec, warningsOf } from "@dekuper/client/internal";
 import { formatCost, handOverSeconds, isDekuperError, type Token } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";

@@ -1,4 +1,4 @@
-import { shortfallOf } from "@dekuper/client";
+import { shortfallOf } from "@dekuper/client/internal";
 import { costOf, formatCost } from "@dekuper/protocol";
 import { useEffect, useState } from "react";
 import { Button } from "../../ui/button.tsx";

@@ -1,4 +1,4 @@
-import { SHELL_TASK } from "@dekuper/client";
+import { SHELL_TASK } from "@dekuper/client/internal";
 import { useEffect, useEffectEvent, useRef, useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Choices } from "../../ui/choices.tsx";

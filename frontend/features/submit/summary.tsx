@@ -1,4 +1,4 @@
-import { commandWords, interactiveKindOf, sizedSpec, warningsOf } from "@dekuper/client";
+import { commandWords, interactiveKindOf, sizedSpec, warningsOf } from "@dekuper/client/internal";
 import {
   costOf,
   formatCost,

@@ -1,6 +1,6 @@
+import type { Dekuper } from "@dekuper/client";
 import {
   affordableSeconds,
-  type Dekuper,
   type FoundOffers,
   findOffers,
   loginsOf,
@@ -8,7 +8,7 @@ import {
   type ResumeFacts,
   rateOfAll,
   trialsOf,
-} from "@dekuper/client";
+} from "@dekuper/client/internal";
 import { envelopeOf, type TaskFile, toJson } from "@dekuper/protocol";
 import { keepPreviousData, skipToken, useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";

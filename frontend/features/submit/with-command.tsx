@@ -1,4 +1,4 @@
-import { shellQuoted } from "@dekuper/client";
+import { shellQuoted } from "@dekuper/client/internal";
 import { downloadZip } from "client-zip";
 import { Button } from "../../ui/button.tsx";
 import { Snippet } from "../../ui/copy.tsx";

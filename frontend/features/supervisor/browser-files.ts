@@ -1,4 +1,5 @@
-import { type Dekuper, type Host, layOutPicked, runInputsOf } from "@dekuper/client";
+import type { Dekuper } from "@dekuper/client";
+import { type Host, layOutPicked, runInputsOf } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { allFilesOf, taskFileOf } from "../draft/draft.ts";

@@ -1,4 +1,4 @@
-import type { Host } from "@dekuper/client";
+import type { Host } from "@dekuper/client/internal";
 
 type Release = () => void;
 

@@ -1,10 +1,10 @@
 import type { RunOverview } from "@dekuper/client";
+import type { Access } from "@dekuper/client/internal";
 import { useQueryClient } from "@tanstack/react-query";
 import { createContext, type ReactNode, use, useEffect, useEffectEvent, useState } from "react";
 import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 import { useLinksOfPage } from "../peers/links-provider.tsx";
-import type { Access } from "./access.ts";
 import type { Supervision } from "./supervision.ts";
 
 const SupervisionContext = createContext<Supervision | undefined>(undefined);

@@ -1,24 +1,22 @@
+import { Dekuper, type RunOverview, type SupervisorEvent } from "@dekuper/client";
+import type { Access } from "@dekuper/client/internal";
 import {
   createLinks,
   createMarket,
-  Dekuper,
   type Links,
   type Market,
   newSpendingKey,
   poll,
-  type RunOverview,
   type SpendingKey,
-  type SupervisorEvent,
   systemClock,
   walletClientOf,
-} from "@dekuper/client";
+} from "@dekuper/client/internal";
 import type { Address, Hex } from "viem";
 import { browserLogs } from "../storage/browser-logs.ts";
 import { browserRecords } from "../storage/browser-records.ts";
 import { RunCopies } from "../watch/copies.ts";
 import { idOf } from "../watch/run-states.ts";
 import { RunWatch } from "../watch/run-watch.ts";
-import type { Access } from "./access.ts";
 import { browserFiles } from "./browser-files.ts";
 import { browserLocks } from "./browser-locks.ts";
 import { noteStop, openStops, type Stop, sendStop } from "./stops.ts";

@@ -2,10 +2,10 @@ import type { RunOverview } from "@dekuper/client";
 import type { RunNote } from "@dekuper/protocol/internal";
 import { skipToken, useQueries, useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
-import { useListedRuns } from "../market/market-queries.ts";
 import { type Figures, joinedFigures } from "../watch/figures.ts";
 import { type Earlier, earlierOf, noteOf } from "../watch/lineage.ts";
 import { idOf } from "../watch/run-states.ts";
+import { useListedRuns } from "./run-queries.ts";
 import { useSupervision } from "./supervision-provider.tsx";
 
 const AGAIN_MS = 5_000;

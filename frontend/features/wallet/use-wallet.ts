@@ -1,4 +1,4 @@
-import { createMarket, type Market, type MarketWallet } from "@dekuper/client";
+import { createMarket, type Market, type MarketWallet } from "@dekuper/client/internal";
 import type { Address } from "viem";
 import { type Connector, useConfig, useConnection } from "wagmi";
 import {

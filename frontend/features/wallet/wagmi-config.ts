@@ -1,4 +1,4 @@
-import { chainOf, transportOf } from "@dekuper/client";
+import { chainOf, transportOf } from "@dekuper/client/internal";
 import { type Config, createConfig, createStorage, injected } from "wagmi";
 import type { SiteNetwork } from "../network/load-network.ts";
 import { burner } from "./burner-connector.ts";

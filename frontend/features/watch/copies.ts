@@ -4,7 +4,7 @@ import {
   type MemorySink,
   memorySink,
   OUTPUT,
-} from "@dekuper/client";
+} from "@dekuper/client/internal";
 import { DekuperError, type Digest, type RunStatus } from "@dekuper/protocol";
 import { hasFigures } from "./figures.ts";
 

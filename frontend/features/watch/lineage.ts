@@ -1,5 +1,6 @@
 /** Where a run comes from: its note, and the curves of what it continues. */
-import { type Dekuper, type RunOverview, readNote } from "@dekuper/client";
+import type { Dekuper, RunOverview } from "@dekuper/client";
+import { readNote } from "@dekuper/client/internal";
 import type { RunNote, Usage } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { entryOf, keepEntry, lastOf, showEntry } from "./entries.ts";

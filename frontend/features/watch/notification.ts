@@ -1,4 +1,4 @@
-import type { RunNews } from "@dekuper/client";
+import type { RunNews } from "@dekuper/client/internal";
 
 /** Shows a notification of the system, if the user has allowed them. */
 export function showNotification({ name, words }: RunNews): void {

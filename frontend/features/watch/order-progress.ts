@@ -1,4 +1,5 @@
-import { providersOf, type RunOverview, type StartProgress } from "@dekuper/client";
+import type { RunOverview } from "@dekuper/client";
+import { providersOf, type StartProgress } from "@dekuper/client/internal";
 import { formatBytes } from "@dekuper/protocol";
 import { isLeft } from "./run-states.ts";
 

@@ -1,4 +1,5 @@
-import { endKindOf, type Phase, type RunOverview, ruleOf, stopOf, stopWords } from "@dekuper/client";
+import type { Phase, RunOverview } from "@dekuper/client";
+import { endKindOf, ruleOf, stopOf, stopWords } from "@dekuper/client/internal";
 import { formatSeconds } from "@dekuper/protocol";
 import type { Tone } from "../../ui/notice.tsx";
 import type { End, RunView } from "./run-view.ts";

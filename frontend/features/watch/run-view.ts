@@ -1,11 +1,5 @@
-import {
-  type EndKind,
-  endKindOf,
-  endWords,
-  type Phase,
-  type RunOverview,
-  type Skipped,
-} from "@dekuper/client";
+import type { EndKind, Phase, RunOverview } from "@dekuper/client";
+import { endKindOf, endWords, type Skipped } from "@dekuper/client/internal";
 import type { EndReason, ResultStatement, RunStatus, TaskSpec } from "@dekuper/protocol";
 import type { Usage } from "@dekuper/protocol/internal";
 import { browserStore } from "../storage/browser-store.ts";

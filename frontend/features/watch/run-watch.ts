@@ -1,22 +1,20 @@
+import type { Dekuper, RunOverview, SupervisorEvent } from "@dekuper/client";
+import type { Access } from "@dekuper/client/internal";
 import {
-  type Dekuper,
   FOLLOWED_LOGS,
   fetchLastOutput,
   fetchRun,
   moveWords,
   placeOf,
   type Run,
-  type RunOverview,
   type RunRecord,
   type RunRef,
-  type SupervisorEvent,
   watchRun,
-} from "@dekuper/client";
+} from "@dekuper/client/internal";
 import { isDekuperError, type RunStatus } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { pause } from "../../ui/pause.ts";
 import { releasedReasonOf } from "../storage/released-records.ts";
-import type { Access } from "../supervisor/access.ts";
 import { listingSink, type RunCopies } from "./copies.ts";
 import { mayBeDeleted } from "./deletion.ts";
 import { entryOf, keepEntry, lastOf, showEntry } from "./entries.ts";

@@ -1,7 +1,7 @@
-import { fetchLastOutput, fetchRun, placeOf, type RunRef, wholeStatus } from "@dekuper/client";
+import type { Access } from "@dekuper/client/internal";
+import { fetchLastOutput, fetchRun, placeOf, type RunRef, wholeStatus } from "@dekuper/client/internal";
 import { isDekuperError, type RunStatus } from "@dekuper/protocol";
 import { browserStore } from "../storage/browser-store.ts";
-import type { Access } from "../supervisor/access.ts";
 import { listingSink } from "./copies.ts";
 import { type Figures, figuresIn, thinnedFigures } from "./figures.ts";
 import { LogBook } from "./log-book.ts";

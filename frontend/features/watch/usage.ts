@@ -1,9 +1,8 @@
-import type { LeaseAt } from "@dekuper/client";
+import type { Access, LeaseAt } from "@dekuper/client/internal";
 import { isDekuperError } from "@dekuper/protocol";
 import { USAGE_GAP_SECONDS, type Usage, withStats } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { browserStore } from "../storage/browser-store.ts";
-import type { Access } from "../supervisor/access.ts";
 
 const ANSWER_MS = 10_000;
 const IDLE_PERCENT = 5;

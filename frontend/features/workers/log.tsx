@@ -1,4 +1,4 @@
-import { FOLLOWED_LOGS } from "@dekuper/client";
+import { FOLLOWED_LOGS } from "@dekuper/client/internal";
 import Anser from "anser";
 import { useDeferredValue, useEffect, useMemo, useRef, useState } from "react";
 import { VList, type VListHandle } from "virtua";

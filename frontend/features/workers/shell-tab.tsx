@@ -1,5 +1,5 @@
 import "@xterm/xterm/css/xterm.css";
-import { interactiveKindOf, type LeaseAt, placeOf, SHELL_TASK } from "@dekuper/client";
+import { interactiveKindOf, type LeaseAt, placeOf, SHELL_TASK } from "@dekuper/client/internal";
 import { FitAddon } from "@xterm/addon-fit";
 import { Terminal } from "@xterm/xterm";
 import { useEffect, useRef, useState } from "react";

@@ -1,15 +1,8 @@
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import {
-  type Delivery,
-  type HiredLease,
-  providersOf,
-  type Run,
-  type RunHandle,
-  spendingKeyOf,
-  workersOf,
-} from "@dekuper/client";
+import type { Delivery, RunHandle } from "@dekuper/client";
+import { type HiredLease, providersOf, type Run, spendingKeyOf, workersOf } from "@dekuper/client/internal";
 import { connect, type NodeDekuper } from "@dekuper/client/node";
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";

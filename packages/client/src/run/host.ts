@@ -3,7 +3,7 @@ import type { Hex } from "viem";
 import type { Clock } from "../base/clock.ts";
 import type { CheckpointBucket } from "../data/bucket-checkpoints.ts";
 import type { Checkpoints } from "../data/checkpoint.ts";
-import type { FetchedRun } from "../data/results/fetch.ts";
+import type { FetchedRun } from "../data/fetch-result.ts";
 import type { ResultSink } from "../data/sink.ts";
 import type { Sealing } from "../task/input-trees.ts";
 import type { FetchedInputs } from "../task/sources/pin.ts";

@@ -3,7 +3,7 @@ import { isDekuperError, tryParseJson } from "@dekuper/protocol";
 import { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "@dekuper/protocol/internal";
 import { base64 } from "@scure/base";
 import { bytesToString, concat, sha256, stringToBytes, toHex } from "viem";
-import { fetchSpec } from "../data/results/fetch-spec.ts";
+import { fetchSpec } from "../data/fetch-spec.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { LeaseAt, Run } from "../model/run.ts";
 import { hasSecretName, isSecret } from "../task/env/is-secret.ts";

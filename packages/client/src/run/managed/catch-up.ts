@@ -3,7 +3,7 @@ import { DekuperError, leaseSeconds, type TaskSpec } from "@dekuper/protocol";
 import { type Hex, zeroHash } from "viem";
 import { within } from "../../base/clock.ts";
 import { type LeaseSummary, ordersOf, type RunSummary } from "../../chain/runs.ts";
-import { fetchSpec } from "../../data/results/fetch-spec.ts";
+import { fetchSpec } from "../../data/fetch-spec.ts";
 import { withSuccessor } from "../../lease/order/successor.ts";
 import { runName } from "../../model/keys.ts";
 import { type HiredLease, leaseKey, type Run } from "../../model/run.ts";

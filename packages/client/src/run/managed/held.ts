@@ -1,6 +1,6 @@
 import { HAND_OVER_SECONDS, isDekuperError } from "@dekuper/protocol";
 import { poll } from "../../base/polling.ts";
-import { fetchRun } from "../../data/results/fetch.ts";
+import { fetchRun } from "../../data/fetch-result.ts";
 import { OUTPUT, type ResultSink } from "../../data/sink.ts";
 import { isClockStopped } from "../../lease/order/stop.ts";
 import type { Account } from "../account.ts";

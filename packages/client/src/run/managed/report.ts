@@ -1,8 +1,8 @@
 /** What a controller and its user tell each other: wishes one way, and the records of its runs the other. */
 import { DekuperError, tryParseJson } from "@dekuper/protocol";
 import { bytesToString, concatBytes, type Hex, isHash, stringToBytes } from "viem";
-import { fetchCheckpoint } from "../../data/results/fetch-checkpoint.ts";
 import { memorySink } from "../../data/sink.ts";
+import { fetchCheckpoint } from "../../lease/resume/fetch-checkpoint.ts";
 import { newerRecord } from "../../model/record-format.ts";
 import type { LeaseAt } from "../../model/run.ts";
 import type { Signer } from "../../transport/signer.ts";

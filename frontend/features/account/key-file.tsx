@@ -1,4 +1,4 @@
-import { newSpendingKey, readKeyFile, type SpendingKey, writeKeyFile } from "@dekuper/client";
+import { newSpendingKey, readKeyFile, type SpendingKey, writeKeyFile } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import { type ChangeEvent, useId } from "react";
 import { stringToBytes } from "viem";
@@ -7,10 +7,10 @@ import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { saveAs } from "../../ui/save-as.ts";
 import { shortHex } from "../../ui/short-hex.ts";
+import styles from "../key/key-file.module.css";
+import { useKey } from "../key/key-provider.tsx";
+import { parseSecrecy, readSecrecy, type Secrecy } from "../key/secrecy.ts";
 import { useAction } from "../market/use-action.ts";
-import styles from "./key-file.module.css";
-import { useKey } from "./key-provider.tsx";
-import { parseSecrecy, readSecrecy, type Secrecy } from "./secrecy.ts";
 
 /** Only this much of a file is read, because the user may choose any. */
 const MOST_BYTES = 65_536;

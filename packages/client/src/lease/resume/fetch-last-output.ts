@@ -1,8 +1,8 @@
 import { type Digest, ranksOfSite } from "@dekuper/protocol";
-import { findWork, type SavedWorkOptions } from "../../lease/resume/find-saved.ts";
-import { commitDownload, type Delivered, type SiteBundle } from "../download.ts";
-import { bundleOf } from "../saved-tree.ts";
-import type { ResultSink } from "../sink.ts";
+import { commitDownload, type Delivered, type SiteBundle } from "../../data/download.ts";
+import { bundleOf } from "../../data/saved-tree.ts";
+import type { ResultSink } from "../../data/sink.ts";
+import { findWork, type SavedWorkOptions } from "./find-saved.ts";
 
 /**
  * Downloads the last copy of a run's output that its nodes took, for a run that ended without a result. No node has signed it. Where a

@@ -2,10 +2,10 @@ import { type Deployment, tryParseJson } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import { useEffect, useState } from "react";
 import { type Address, type Hex, isAddress } from "viem";
+import { readReleasedWallets } from "../key/kept-key.ts";
+import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 import { readText } from "../storage/kept-text.ts";
-import { readReleasedWallets } from "./kept-key.ts";
-import { useKey } from "./key-provider.tsx";
 
 /** The code of an EIP-7702 account starts with this. Such an account still signs with its own private key. */
 const DELEGATION_PREFIX = "0xef0100";

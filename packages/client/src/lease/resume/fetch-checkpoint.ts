@@ -1,10 +1,10 @@
 import { DekuperError } from "@dekuper/protocol";
-import { SnapshotList } from "../../lease/resume/snapshot-list.ts";
-import { pickCheckpoint } from "../../lease/resume/snapshot-picks.ts";
-import type { CheckpointBucket } from "../bucket-checkpoints.ts";
-import type { Checkpoints } from "../checkpoint.ts";
-import { commitDownload, type Delivered, type SiteBundle } from "../download.ts";
-import type { fetchRun } from "./fetch.ts";
+import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
+import type { Checkpoints } from "../../data/checkpoint.ts";
+import { commitDownload, type Delivered, type SiteBundle } from "../../data/download.ts";
+import type { fetchRun } from "../../data/fetch-result.ts";
+import { SnapshotList } from "./snapshot-list.ts";
+import { pickCheckpoint } from "./snapshot-picks.ts";
 
 type Options = Omit<Parameters<typeof fetchRun>[0], "market"> & {
   /** The copies that `watchRun` made. They stand in for nodes that are lost, or have deleted the run. */

@@ -1,8 +1,8 @@
 import { decodeSpec, isDekuperError, type Order, type TaskSpec } from "@dekuper/protocol";
-import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
-import type { LeaseAt } from "../../model/run.ts";
-import type { Links } from "../../transport/links.ts";
-import { saltOf } from "../checkpoint.ts";
+import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
+import type { LeaseAt } from "../model/run.ts";
+import type { Links } from "../transport/links.ts";
+import { saltOf } from "./checkpoint.ts";
 
 /**
  * Gets the spec of an order from its node, and checks it against the order. Returns undefined if the node has deleted it, does not have

@@ -1,6 +1,6 @@
-import { useHead } from "../market/market-queries.ts";
-import styles from "./chain-status.module.css";
-import { useNetwork } from "./network-provider.tsx";
+import styles from "../network/chain-status.module.css";
+import { useNetwork } from "../network/network-provider.tsx";
+import { useHead } from "./market-queries.ts";
 
 /** The network's name; red when its RPC does not answer. */
 export function ChainStatus() {

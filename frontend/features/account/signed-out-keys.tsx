@@ -1,4 +1,4 @@
-import { isUsed, type SignedIn, type SpendingKey } from "@dekuper/client";
+import { isUsed, type SignedIn, type SpendingKey } from "@dekuper/client/internal";
 import { formatMoney } from "@dekuper/protocol";
 import { useState } from "react";
 import { HexText } from "../../ui/address.tsx";
@@ -8,13 +8,13 @@ import { counted } from "../../ui/count.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { shortHex } from "../../ui/short-hex.ts";
+import { useKey } from "../key/key-provider.tsx";
+import { isExposed, readSecrecy } from "../key/secrecy.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { useCommitments, useFunds, useToken } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
 import { anotherKey, SaveKeyButton } from "./key-file.tsx";
-import { useKey } from "./key-provider.tsx";
 import { OpenKey } from "./open-key.tsx";
-import { isExposed, readSecrecy } from "./secrecy.ts";
 
 /** The keys that this browser keeps after a sign-out, each with its money. */
 export function SignedOutKeys({ canErase = false }: { canErase?: boolean }) {

@@ -1,11 +1,11 @@
 import { DekuperError } from "@dekuper/protocol";
-import { SnapshotList } from "../../lease/resume/snapshot-list.ts";
-import { noEarlierSave, pickEarlier, pickNewer } from "../../lease/resume/snapshot-picks.ts";
+import { type Delivered, download, type SiteBundle } from "../../data/download.ts";
+import { isOwnDiskFull } from "../../data/own-disk.ts";
+import { sinkBelow } from "../../data/sink.ts";
 import type { KnownRun } from "../../model/run.ts";
-import { type Delivered, download, type SiteBundle } from "../download.ts";
-import { isOwnDiskFull } from "../own-disk.ts";
-import { sinkBelow } from "../sink.ts";
 import type { fetchCheckpoint } from "./fetch-checkpoint.ts";
+import { SnapshotList } from "./snapshot-list.ts";
+import { noEarlierSave, pickEarlier, pickNewer } from "./snapshot-picks.ts";
 
 type Options = Omit<Parameters<typeof fetchCheckpoint>[0], "run" | "previous" | "bucket"> & {
   readonly run: KnownRun;

@@ -1,10 +1,10 @@
-import type { SignedIn } from "@dekuper/client";
+import type { SignedIn } from "@dekuper/client/internal";
 import { useState } from "react";
+import type { Secrecy } from "../key/secrecy.ts";
+import { keyOfWallet } from "../key/wallet-key.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import { KeyFilePicker } from "./key-file.tsx";
-import type { Secrecy } from "./secrecy.ts";
-import { keyOfWallet } from "./wallet-key.ts";
 
 /** The two places outside this browser from which a key can come: a wallet, and a file. It shows what `onKey` throws. */
 export function OpenKey({ onKey }: { onKey: (opened: SignedIn, secrecy: Secrecy) => void }) {

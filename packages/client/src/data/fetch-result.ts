@@ -9,17 +9,17 @@ import {
   specDigest,
 } from "@dekuper/protocol";
 import { type Address, type Hex, isAddressEqual } from "viem";
-import { pause } from "../../base/clock.ts";
-import type { Market } from "../../chain/market.ts";
-import { endWords } from "../../model/end-messages.ts";
-import type { SpendingKey } from "../../model/keys.ts";
-import type { HiredLease, LeaseAt, Run, RunRef } from "../../model/run.ts";
-import { isEarlierPassed } from "../../model/steps.ts";
-import { decisive } from "../../model/whole-status.ts";
-import type { Links } from "../../transport/links.ts";
-import { isCut } from "../../transport/retries.ts";
-import { type Delivered, download } from "../download.ts";
-import { type ResultSink, SNAPSHOT, sinkBelow } from "../sink.ts";
+import { pause } from "../base/clock.ts";
+import type { Market } from "../chain/market.ts";
+import { endWords } from "../model/end-messages.ts";
+import type { SpendingKey } from "../model/keys.ts";
+import type { HiredLease, LeaseAt, Run, RunRef } from "../model/run.ts";
+import { isEarlierPassed } from "../model/steps.ts";
+import { decisive } from "../model/whole-status.ts";
+import type { Links } from "../transport/links.ts";
+import { isCut } from "../transport/retries.ts";
+import { type Delivered, download } from "./download.ts";
+import { type ResultSink, SNAPSHOT, sinkBelow } from "./sink.ts";
 
 /** What one provider has signed about its part of a run. */
 export interface SignedResult {

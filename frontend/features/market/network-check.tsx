@@ -1,8 +1,8 @@
 import { isDekuperError } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
-import { useMarket } from "../market/market-provider.tsx";
-import styles from "./network-check.module.css";
+import styles from "../network/network-check.module.css";
+import { useMarket } from "./market-provider.tsx";
 
 /** Warns if the RPC serves another chain, or another history of it, than the network file. */
 export function NetworkCheck() {

@@ -1,0 +1,77 @@
+/** Polls the account's runs and allowances. */
+
+import type { RunOverview } from "@dekuper/client";
+import { findIn } from "@dekuper/client/internal";
+import { skipToken } from "@tanstack/react-query";
+import { useMemo } from "react";
+import { isHash } from "viem";
+import { useKey } from "../key/key-provider.tsx";
+import { usePolled } from "../market/market-queries.ts";
+import { useSupervision } from "./supervision-provider.tsx";
+
+/** The runs of all the account's keys, newest first. Also those that were never ordered. */
+export function useRuns() {
+  const dekuper = useSupervision()?.dekuper;
+  const { key } = useKey();
+  return usePolled(
+    ["runs", key?.account.address],
+    key && dekuper ? () => dekuper.account.list() : skipToken,
+    1_500,
+    8_000,
+  );
+}
+
+/** `useRuns` with the runs of the account's allowances. No tab supervises those. */
+export function useRunsWithAllowances(isWanted = true) {
+  const dekuper = useSupervision()?.dekuper;
+  const { key } = useKey();
+  const read = key && dekuper && isWanted ? () => dekuper.list() : skipToken;
+  return usePolled(["runs", key?.account.address, "with allowances"], read, 3_000, 30_000);
+}
+
+export function useAllowances() {
+  const dekuper = useSupervision()?.dekuper;
+  const { key } = useKey();
+  const read = key && dekuper ? () => dekuper.allowances.list() : skipToken;
+  return usePolled(["allowances", key?.account.address], read, 3_000, 30_000);
+}
+
+/** `useRuns`, and those that the holders of the account's allowances have ordered. Without allowances, it lists only once. */
+export function useListedRuns() {
+  const own = useRuns();
+  const allowances = useAllowances();
+  const hasAllowances = (allowances.data?.length ?? 0) > 0;
+  const all = useRunsWithAllowances(hasAllowances);
+  // Allowances that cannot be read do not hide the account's own runs.
+  const isPending = [allowances, ...(hasAllowances ? [all] : [])].some(({ data, error }) => !data && !error);
+  const data = useMemo(() => {
+    const others = all.data?.filter(({ allowance }) => allowance !== undefined) ?? [];
+    if (own.data === undefined || others.length === 0) return own.data;
+    const ids = new Set(own.data.map(({ id }) => id));
+    return [...own.data, ...others.filter(({ id }) => !ids.has(id))].sort(
+      (one, other) => other.startedAt - one.startedAt,
+    );
+  }, [own.data, all.data]);
+  return { ...own, data, isPending };
+}
+
+/** Finds a run by its id, or by the beginning of that. A whole id finds a stranger's run too. Null: there is none. */
+export function useRun(id: string) {
+  const dekuper = useSupervision()?.dekuper;
+  const { key } = useKey();
+  const list = useListedRuns();
+  const own = (list.data && found(list.data, id)) || (list.data && !list.isPending ? null : undefined);
+  const isStrange = key === undefined || own === null;
+  const read = dekuper && isStrange && isHash(id) ? () => dekuper.find(id, { runs: [] }) : skipToken;
+  const other = usePolled(["run", id], read, 1_500, 8_000);
+  if (!isStrange) return { ...list, data: own };
+  return { ...other, data: isHash(id) ? other.data && { ...other.data, name: "Run" } : null };
+}
+
+function found(runs: readonly RunOverview[], id: string): RunOverview | null {
+  try {
+    return /^0x[0-9a-f]{8}/i.test(id) ? findIn(runs, id) : null;
+  } catch {
+    return null; // none fits, or several do
+  }
+}

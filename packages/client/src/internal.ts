@@ -1,0 +1,121 @@
+/** `@dekuper/client/internal`: what Dekuper's own packages need. Any release may change it. */
+
+export { type Allowance, runningOf } from "./account/allowance-reader.ts";
+export { sendAllCoin } from "./account/allowance-return.ts";
+export { readKeyFile, writeKeyFile } from "./account/key-file.ts";
+export { type MovedBalance, moveBalance } from "./account/move-balance.ts";
+export { isUsed, rotateKey, type SignedIn, signIn } from "./account/sign-in.ts";
+export { isKeyOfEmptySignature } from "./account/signature-key.ts";
+export { lineWords, statementCsv } from "./account/statement-text.ts";
+export { systemClock } from "./base/clock.ts";
+export { poll } from "./base/polling.ts";
+export { shellQuoted } from "./base/shell-syntax.ts";
+export type { AccountInfo, Funds, TokenInfo } from "./chain/account.ts";
+export {
+  neededBy,
+  readCommitments,
+  type Shortfall,
+  shortfallOf,
+  shortfallOfRunning,
+  shortfallWords,
+} from "./chain/balance.ts";
+export { chainError } from "./chain/errors.ts";
+export type { MarketFacts } from "./chain/inspect.ts";
+export type { LogStore, ScanOptions } from "./chain/kept-logs.ts";
+export { createMarket, type Market } from "./chain/market.ts";
+export {
+  chainOf,
+  type MarketWallet,
+  parseNetwork,
+  publicClientOf,
+  transportOf,
+  walletClientOf,
+} from "./chain/network-client.ts";
+export type { MarketNode } from "./chain/nodes.ts";
+export { receiverProblem, requireReceiver } from "./chain/receiver.ts";
+export type { PayLine, Period, Statement, StatementLine } from "./chain/statement.ts";
+export type { CheckpointStore, HeldCheckpoint } from "./data/checkpoint.ts";
+export type { Delivered } from "./data/download.ts";
+export { type FetchedRun, fetchRun } from "./data/fetch-result.ts";
+export { fetchSpec } from "./data/fetch-spec.ts";
+export type { Skipped } from "./data/layout.ts";
+export {
+  type ByteSink,
+  logPath,
+  type MemorySink,
+  memorySink,
+  OUTPUT,
+  type ResultFile,
+  type ResultSink,
+} from "./data/sink.ts";
+export { skipWords } from "./data/skip-words.ts";
+export { conflictWords } from "./data/volumes/conflicts.ts";
+export { listVolumes, removeVolumes, type Volume } from "./data/volumes/list.ts";
+export { moveWords } from "./lease/move/words.ts";
+export { type FoundOffers, findOffers } from "./lease/order/find.ts";
+export { affordableSeconds, rateOfAll } from "./lease/order/limits.ts";
+export { loadPickedTask, loginsOf } from "./lease/order/picked-task.ts";
+export type { StartProgress } from "./lease/order/start-options.ts";
+export { stopRun } from "./lease/order/stop.ts";
+export { fetchCheckpoint } from "./lease/resume/fetch-checkpoint.ts";
+export { fetchEarlier, fetchNewer } from "./lease/resume/fetch-earlier.ts";
+export { fetchLastOutput } from "./lease/resume/fetch-last-output.ts";
+export { listedPaths, type ResumeFacts } from "./lease/resume/resume-task.ts";
+export { FOLLOWED_LOGS } from "./lease/watch/logs.ts";
+export { warningsOfSites } from "./lease/watch/warnings.ts";
+export { watchRun } from "./lease/watch/watch.ts";
+export { endWords, stopWords } from "./model/end-messages.ts";
+export { endKindOf, ruleOf } from "./model/ends.ts";
+export type { InputFacts } from "./model/input-facts.ts";
+export { newSpendingKey, type SpendingKey, spendingKeyOf, taskKeyOf } from "./model/keys.ts";
+export type { FoundOffer, ProviderRecord } from "./model/offer.ts";
+export type { ProviderChoice } from "./model/provider-choice.ts";
+export { decodeRecord, encodeRecord, isUnreadable, type RecordFormat } from "./model/record-format.ts";
+export {
+  type HiredLease,
+  type LeaseAt,
+  placeOf,
+  providersOf,
+  type Run,
+  type RunRef,
+  workersOf,
+} from "./model/run.ts";
+export { sizedSpec } from "./model/sizing.ts";
+export { isEarlierPassed } from "./model/steps.ts";
+export { decodeRun } from "./model/stored-run.ts";
+export type { TaskWarning } from "./model/task-problems.ts";
+export { wholeStatus } from "./model/whole-status.ts";
+export type { Access } from "./run/account.ts";
+export type { ExtensionProposal } from "./run/extension.ts";
+export { findIn } from "./run/find-run.ts";
+export type { Host } from "./run/host.ts";
+export type { Choice, Namesake } from "./run/namesakes.ts";
+export { readNote } from "./run/note.ts";
+export { type Lack, lackOf } from "./run/read/diagnosis.ts";
+export { type Goodput, goodputOf, goodputWords } from "./run/read/goodput.ts";
+export { newRecord, type RunRecord, stopOf } from "./run/record.ts";
+export { recordText } from "./run/record-format.ts";
+export { type RunSpending, type Spending, spendingCsv, spendingOf } from "./run/spending.ts";
+export { scriptStarter } from "./task/command/interpreter.ts";
+export { networkWords } from "./task/command/missing-network.ts";
+export { SCRIPT } from "./task/command/script-search.ts";
+export { hasSecretName, isSecret, tokensIn } from "./task/env/is-secret.ts";
+export { isKeyPath } from "./task/inputs/key-files.ts";
+export { exclusionsIn, layOutPicked, pickedProject } from "./task/inputs/picked.ts";
+export { commandWords, setupWords, warningsOf } from "./task/preview.ts";
+export { quotedArgument, splitAtArguments } from "./task/project/command-text.ts";
+export type { TaskRequest } from "./task/project/infer-task.ts";
+export {
+  interactiveKindOf,
+  NOTEBOOK_TASK,
+  notebookPortOf,
+  notebookTokenOf,
+  SHELL_TASK,
+} from "./task/project/interactive.ts";
+export { ignoredWarnings, typedPathsOf } from "./task/project/typed-paths.ts";
+export { goalOf, rankTrials } from "./task/ranking.ts";
+export { runInputsOf } from "./task/sources/run-inputs.ts";
+export type { PreparedTask } from "./task/task.ts";
+export { type TrialValues, taskOfTrial, trialsOf, trialWords } from "./task/trials.ts";
+export type { RunNews } from "./task/webhook.ts";
+export { createLinks, type Links, type LogPiece } from "./transport/links.ts";

@@ -1,0 +1,166 @@
+/**
+ * The names that releases up to 0.3.0 exported from `@dekuper/client`, apart from those in `index.ts`.
+ * They keep working, and this list never grows. A symbol that has been renamed since is exported under its released name.
+ */
+
+export { type Allowance, runningOf } from "./account/allowance-reader.ts";
+export { returnAllowance, sendAllCoin } from "./account/allowance-return.ts";
+export type { ClosedAllowance } from "./account/allowances.ts";
+export { readKeyFile, writeKeyFile } from "./account/key-file.ts";
+export { deriveSpendingKey } from "./account/legacy-key.ts";
+export { type MovedBalance, moveBalance } from "./account/move-balance.ts";
+export { isUsed, rotateKey, type SignedIn, type SignInPlace, signIn } from "./account/sign-in.ts";
+export { lineWords, statementCsv } from "./account/statement-text.ts";
+export { systemClock } from "./base/clock.ts";
+export { poll } from "./base/polling.ts";
+export { shellQuoted } from "./base/shell-syntax.ts";
+export type { AccountInfo, Funds, TokenInfo } from "./chain/account.ts";
+export {
+  afterStopping,
+  type Commitment,
+  type Commitments,
+  type Demand,
+  neededBy,
+  readCommitments,
+  type Shortfall,
+  shortfallOf,
+  shortfallOfRunning,
+  shortfallWords,
+} from "./chain/balance.ts";
+export type { DepositOptions } from "./chain/deposit.ts";
+export { chainError } from "./chain/errors.ts";
+export type { MarketFacts } from "./chain/inspect.ts";
+export type { LogStore, ScanOptions } from "./chain/kept-logs.ts";
+export type { LeaseState, TaskState } from "./chain/leases.ts";
+export { listRuns, type NamedRun } from "./chain/list-runs.ts";
+export { createMarket, type Market, type MarketOptions } from "./chain/market.ts";
+export {
+  chainOf,
+  type MarketWallet,
+  parseNetwork,
+  publicClientOf,
+  transportOf,
+  walletClientOf,
+} from "./chain/network-client.ts";
+export type { MarketNode, NodeDirectory } from "./chain/nodes.ts";
+export { receiverProblem, requireReceiver } from "./chain/receiver.ts";
+export type { Reclaimed } from "./chain/reclaim.ts";
+export type { LeaseSummary, RunState, RunSummary } from "./chain/runs.ts";
+export type { SentTransaction } from "./chain/send.ts";
+export type { PayLine, Period, Statement, StatementLine, TransferLine } from "./chain/statement.ts";
+export type { CheckpointBucket } from "./data/bucket-checkpoints.ts";
+export type { CheckpointStore, Checkpoints, HeldCheckpoint } from "./data/checkpoint.ts";
+export type { Delivered } from "./data/download.ts";
+export { type FetchedRun, fetchRun, type SignedResult } from "./data/fetch-result.ts";
+export { fetchSpec } from "./data/fetch-spec.ts";
+export type { Skipped } from "./data/layout.ts";
+export type { Origin, OutputCopy } from "./data/output-copy.ts";
+export type { Restore, Restoring } from "./data/restore.ts";
+export {
+  type ByteSink,
+  logPath,
+  type MemorySink,
+  memorySink,
+  type NewStart,
+  OUTPUT,
+  type ResultFile,
+  type ResultSink,
+} from "./data/sink.ts";
+export { skipWords } from "./data/skip-words.ts";
+export { blobFile, bytesFile } from "./data/sources.ts";
+export { conflictWords } from "./data/volumes/conflicts.ts";
+export { type FoundVolumes, listVolumes, removeVolumes, type Volume } from "./data/volumes/list.ts";
+export { locateVolumes, type Project } from "./data/volumes/project.ts";
+export { type MoveOptions, moveRun } from "./lease/move/move.ts";
+export { moveWords } from "./lease/move/words.ts";
+export { type ExtendedRun, type ExtendOptions, type ExtensionCost, extendRun } from "./lease/order/extend.ts";
+export { type FoundOffers, findOffers } from "./lease/order/find.ts";
+export { affordableSeconds, rateOfAll } from "./lease/order/limits.ts";
+export { wasOrdered } from "./lease/order/mining.ts";
+export { findRun, startRun } from "./lease/order/order.ts";
+export { loadPickedTask, loginsOf } from "./lease/order/picked-task.ts";
+export { type ReplaceOptions, replaceRun } from "./lease/order/replace.ts";
+export { type RerunOptions, rerun, whyNotKept } from "./lease/order/rerun.ts";
+export { resolveImageAtNodes } from "./lease/order/resolve-image.ts";
+export type { StartOptions, StartProgress } from "./lease/order/start-options.ts";
+export { stopRun } from "./lease/order/stop.ts";
+export type { Way } from "./lease/order/ways.ts";
+export { fetchCheckpoint } from "./lease/resume/fetch-checkpoint.ts";
+export { type EarlierSave, fetchEarlier } from "./lease/resume/fetch-earlier.ts";
+export { fetchLastOutput } from "./lease/resume/fetch-last-output.ts";
+export { findSavedWork, type SavedWork, type SavedWorkOptions } from "./lease/resume/find-saved.ts";
+export { listedPaths, type ResumeFacts, type ResumeOptions, resumeTask } from "./lease/resume/resume-task.ts";
+export { FOLLOWED_LOGS } from "./lease/watch/logs.ts";
+export { warningsOfSites } from "./lease/watch/warnings.ts";
+export { watchRun } from "./lease/watch/watch.ts";
+export type { Notice, RunEvent, WatchOptions } from "./lease/watch/watch-options.ts";
+export { resourcesFor } from "./model/default-resources.ts";
+export { endWords, stopWords } from "./model/end-messages.ts";
+export { endKindOf, ruleOf } from "./model/ends.ts";
+export type { InputFacts } from "./model/input-facts.ts";
+export { newSpendingKey, runName, type SpendingKey, spendingKeyOf, taskKeyOf } from "./model/keys.ts";
+export type { DeclinedOffer, FoundOffer, ProviderRecord } from "./model/offer.ts";
+export { type ProviderChoice, withChoice } from "./model/provider-choice.ts";
+export { decodeRecord, encodeRecord, isUnreadable, type RecordFormat } from "./model/record-format.ts";
+export {
+  type HiredLease,
+  type LeaseAt,
+  placeOf,
+  providersOf,
+  type Run,
+  type RunRef,
+  type RunStore,
+  workersOf,
+} from "./model/run.ts";
+export { sizedSpec } from "./model/sizing.ts";
+export { isEarlierPassed } from "./model/steps.ts";
+export { decodeRun, encodeRun, type ListableRuns, readableRuns } from "./model/stored-run.ts";
+export type { TaskWarning } from "./model/task-problems.ts";
+export type { LeaseVolumes, VolumeName } from "./model/volume-keys.ts";
+export { wholeStatus } from "./model/whole-status.ts";
+export type { ExtensionProposal } from "./run/extension.ts";
+export { findIn } from "./run/find-run.ts";
+export type { Host } from "./run/host.ts";
+export type { Choice, Namesake } from "./run/namesakes.ts";
+export { readNote } from "./run/note.ts";
+export { type Lack, lackOf } from "./run/read/diagnosis.ts";
+export { type Goodput, goodputOf, goodputWords } from "./run/read/goodput.ts";
+export { newRecord, type RunRecord, stopOf } from "./run/record.ts";
+export { recordText } from "./run/record-format.ts";
+export { type RunSpending, type Spending, spendingCsv, spendingOf } from "./run/spending.ts";
+export { scriptStarter } from "./task/command/interpreter.ts";
+export { pythonStarter } from "./task/command/launcher.ts";
+export { type MissingNetwork, missingNetworkOf, networkWords } from "./task/command/missing-network.ts";
+export { SCRIPT } from "./task/command/script-search.ts";
+export { hasSecretName, isSecret, tokensIn } from "./task/env/is-secret.ts";
+export type { EnvFiles } from "./task/env/task-variables.ts";
+export { hiringTask } from "./task/hiring-task.ts";
+export { isKeyPath } from "./task/inputs/key-files.ts";
+export { exclusionsIn, layOutPicked, pickedProject } from "./task/inputs/picked.ts";
+export type { ProjectFiles } from "./task/inputs/project-files.ts";
+export { commandWords, setupWords, warningsOf } from "./task/preview.ts";
+export { quotedArgument, splitAtArguments } from "./task/project/command-text.ts";
+export type { InferredTask, TaskRequest } from "./task/project/infer-task.ts";
+export {
+  interactiveKindOf,
+  NOTEBOOK_TASK,
+  notebookPortOf,
+  notebookTokenOf,
+  SHELL_TASK,
+} from "./task/project/interactive.ts";
+export { ignoredWarnings, typedPathsOf } from "./task/project/typed-paths.ts";
+export { goalOf, rankTrials } from "./task/ranking.ts";
+export type { ReleasedWork } from "./task/released-work.ts";
+export { isSameWork, type Work } from "./task/same-work.ts";
+export { type EarlierRuns, type RunInputs, runInputsOf } from "./task/sources/run-inputs.ts";
+export { imageNameOf, imageOf, type PreparedTask, prepareTask } from "./task/task.ts";
+export { isOverride, type TrialValues, taskOfTrial, trialsOf, trialWords } from "./task/trials.ts";
+export { callWebhook, type RunNews } from "./task/webhook.ts";
+export {
+  type AskedKind,
+  createLinks,
+  type Links,
+  type LinksOptions,
+  type LogPiece,
+  type SessionKind,
+} from "./transport/links.ts";

@@ -1,0 +1,15 @@
+/** `@dekuper/client/node/internal`: what Dekuper's own packages need. Any release may change it. */
+
+export { originOf } from "./connect.ts";
+export { runController } from "./controller.ts";
+export { earlierLogs } from "./earlier-logs.ts";
+export { folderSink } from "./folder-sink.ts";
+export { type ForwardState, forwardPort } from "./forward.ts";
+export { resultName } from "./host/files.ts";
+export { backgroundSupervisorsIn } from "./host/locks.ts";
+export type { LocalCopy } from "./local-copies.ts";
+export { logFolder } from "./log-folder.ts";
+export { isSharedFolder, projectRootOf } from "./project-root.ts";
+export { readRecord, writeRecord } from "./record-file.ts";
+export { readSettingsFile } from "./settings-file.ts";
+export { connectSsh, type SshStreams } from "./ssh-connection.ts";

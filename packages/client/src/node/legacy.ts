@@ -1,0 +1,30 @@
+/**
+ * The names that releases up to 0.3.0 exported from `@dekuper/client/node`, apart from those in `index.ts`.
+ * They keep working, and this list never grows. A symbol that has been renamed since is exported under its released name.
+ */
+
+export { resolveImage } from "@dekuper/protocol/node";
+export { checkpointBucket } from "./bucket/checkpoints.ts";
+export { checkpointFolder } from "./checkpoint-folder.ts";
+export { originOf } from "./connect.ts";
+export { runController } from "./controller.ts";
+export { earlierLogs } from "./earlier-logs.ts";
+export { type FolderSink, folderSink } from "./folder-sink.ts";
+export { type ForwardOptions, type ForwardState, forwardPort, type PortForward } from "./forward.ts";
+export { resultName } from "./host/files.ts";
+export { backgroundSupervisorsIn } from "./host/locks.ts";
+export { readInputs } from "./inputs.ts";
+export { copyInputs, readInputsCopy } from "./inputs-copy.ts";
+export { createNodeLinks } from "./links.ts";
+export type { LocalCopies, LocalCopy } from "./local-copies.ts";
+export { logFolder } from "./log-folder.ts";
+export { readOutputCopy } from "./output-copy.ts";
+export { openPartLine } from "./part-line.ts";
+export { projectNameOf } from "./project-name.ts";
+export { isSharedFolder, projectRootOf } from "./project-root.ts";
+export { readRecord, tryReadRecord, writeRecord } from "./record-file.ts";
+export { copyResult } from "./results.ts";
+export { runFolder } from "./run-folder.ts";
+export { readSettingsFile } from "./settings-file.ts";
+export { connectSsh, type SshStreams } from "./ssh-connection.ts";
+export { loadTask } from "./task-file.ts";
