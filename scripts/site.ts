@@ -3,13 +3,14 @@ import { cp, readFile, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { parseNetwork } from "@dekuper/client";
 import { tryParseJson } from "@dekuper/protocol";
+import { decodeText } from "@dekuper/protocol/internal";
 import { buildDapp, dappFolder } from "../devnet/market/src/dapp.ts";
 import { noProgress } from "../devnet/market/src/progress.ts";
 import { SECURITY_HEADERS } from "../frontend/features/shell/security.ts";
 
 async function writeSite(networkFile: string, folder: string): Promise<void> {
   // This leaves out a test account's key.
-  const network = parseNetwork(tryParseJson(await readFile(networkFile, "utf8")), networkFile);
+  const network = parseNetwork(tryParseJson(await readFile(networkFile).then(decodeText)), networkFile);
   console.error("Building the app.");
   await buildDapp(noProgress);
   await cp(dappFolder, folder, { recursive: true });

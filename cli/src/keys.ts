@@ -3,6 +3,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { SpendingKey } from "@dekuper/client/internal";
 import { type Address, DekuperError, type Hex } from "@dekuper/protocol";
+import { decodeText } from "@dekuper/protocol/internal";
 import { configFolder } from "./folders.ts";
 import type { FoundNetwork } from "./network-file.ts";
 import { askPassword } from "./output/prompt.ts";
@@ -112,13 +113,18 @@ export async function readKey(
   const password =
     passwordFile === undefined
       ? await askPassword(out, `Password of ${path}:`, signal)
-      : (await readText(passwordFile)).replace(/\r?\n$/, "");
+      : (await readBytes(passwordFile)).toString().replace(/\r?\n$/, "");
   return spendingKeyOf((await readKeystore(path, new Secret(password))).reveal() as Hex);
 }
 
 async function readText(path: string): Promise<string> {
+  return decodeText(await readBytes(path));
+}
+
+/** A password is taken byte for byte, because a keystore may have been encrypted with the file's byte order mark. */
+async function readBytes(path: string): Promise<Buffer> {
   try {
-    return await readFile(path, "utf8");
+    return await readFile(path);
   } catch (cause) {
     throw new DekuperError("KEYSTORE_INVALID", `The file ${path} cannot be read.`, {
       details: { path },

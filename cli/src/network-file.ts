@@ -2,6 +2,7 @@ import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { parseNetwork } from "@dekuper/client/internal";
 import { DekuperError, LOCAL_CHAIN_IDS, type Network, newerThanThis, ownRpcUrls } from "@dekuper/protocol";
+import { decodeText } from "@dekuper/protocol/internal";
 import { type Hex, isHex, size } from "viem";
 import { stateFolder } from "./folders.ts";
 import { LOCAL, networkFileOf, usedMarket } from "./market/known-markets.ts";
@@ -30,13 +31,15 @@ export async function findNetwork(named: string | undefined, env: NodeJS.Process
   const wanted = named ?? (env.DEKUPER_NETWORK || usedMarket(stateDir));
   const path =
     wanted !== undefined && /[/\\]|\.json$/.test(wanted) ? wanted : networkFileOf(stateDir, wanted ?? LOCAL);
-  const text = await readFile(path, "utf8").catch((cause) => {
-    const message =
-      wanted === undefined
-        ? `No network is given and no local one runs (${path} does not exist).`
-        : `There is no network ${wanted} (${path} cannot be read).`;
-    throw new DekuperError("NETWORK_UNKNOWN", message, { details: { path }, cause });
-  });
+  const text = await readFile(path)
+    .then(decodeText)
+    .catch((cause) => {
+      const message =
+        wanted === undefined
+          ? `No network is given and no local one runs (${path} does not exist).`
+          : `There is no network ${wanted} (${path} cannot be read).`;
+      throw new DekuperError("NETWORK_UNKNOWN", message, { details: { path }, cause });
+    });
   const isHere = resolve(path) === resolve(networkFileOf(stateDir, LOCAL));
   const { network: found, content } = parseNetworkFile(text, path, isHere);
   const network = {
@@ -50,7 +53,7 @@ export async function findNetwork(named: string | undefined, env: NodeJS.Process
 }
 
 export async function readNetworkFile(path: string, isOwn = false): Promise<NetworkFile> {
-  return parseNetworkFile(await readFile(path, "utf8"), path, isOwn);
+  return parseNetworkFile(await readFile(path).then(decodeText), path, isOwn);
 }
 
 /** `path` is for errors. `isOwn`: `dekuper up` writes the file at this path, with a chain and a key of its own. */

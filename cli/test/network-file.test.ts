@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { aNetwork } from "../../packages/client/test/builders.ts";
@@ -53,4 +54,14 @@ describe("a network file that brings a key", () => {
     });
     assert.deepEqual([found.burnerKey, own.burnerKey], [burnerKey, burnerKey]);
   });
+});
+
+it("reads a network file that Windows has saved with a byte order mark, or in UTF-16", async () => {
+  const { path } = fileOf(8453);
+  const expected = await findNetwork(path, {});
+  const text = `\ufeff${readFileSync(path, "utf8")}`;
+  for (const encoding of ["utf8", "utf16le"] as const) {
+    writeFileSync(path, text, encoding);
+    assert.deepEqual(await findNetwork(path, {}), expected, encoding);
+  }
 });

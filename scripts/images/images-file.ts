@@ -1,6 +1,7 @@
 /** `images.json`: what `npm run images` has made, for `npm run deploy`. */
 import { readFileSync } from "node:fs";
 import { DekuperError, isImageByDigest, tryParseJson } from "@dekuper/protocol";
+import { decodeText } from "@dekuper/protocol/internal";
 
 export interface ImagesFile {
   /** The image of the daemon and the command, by digest. */
@@ -15,7 +16,7 @@ export interface ImagesFile {
 export function readImagesFile(path: string): ImagesFile {
   let text: string;
   try {
-    text = readFileSync(path, "utf8");
+    text = decodeText(readFileSync(path));
   } catch (cause) {
     throw invalid(`${path} cannot be read (${(cause as NodeJS.ErrnoException).code}).`);
   }

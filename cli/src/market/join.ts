@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createMarket, type MarketFacts } from "@dekuper/client/internal";
 import { DekuperError, LOCAL_CHAIN_IDS, type Network, ownRpcUrls } from "@dekuper/protocol";
-import { chainNameAndId, explorerUrl } from "@dekuper/protocol/internal";
+import { chainNameAndId, decodeText, explorerUrl } from "@dekuper/protocol/internal";
 import { stateFolder } from "../folders.ts";
 import { parseNetworkFile, readNetworkFile } from "../network-file.ts";
 import { plural } from "../output/format.ts";
@@ -100,9 +100,11 @@ async function textOf(source: string, signal: AbortSignal): Promise<string> {
       cause,
     });
   if (!/^https?:\/\//i.test(source))
-    return readFile(source, "utf8").catch((cause) => {
-      throw unreadable(cause.code === "ENOENT" ? "there is no such file" : cause.code, cause);
-    });
+    return readFile(source)
+      .then(decodeText)
+      .catch((cause) => {
+        throw unreadable(cause.code === "ENOENT" ? "there is no such file" : cause.code, cause);
+      });
   if (!isSecure(source)) throw unreadable("anybody on the way could change a file that comes without https");
   try {
     const response = await fetch(source, {
@@ -117,7 +119,7 @@ async function textOf(source: string, signal: AbortSignal): Promise<string> {
       bytes += chunk.length;
       if (bytes > MOST_BYTES) throw new Error("it is larger than any network file");
     }
-    return Buffer.concat(chunks).toString();
+    return decodeText(Buffer.concat(chunks));
   } catch (error) {
     const { cause = error } = error as Error;
     throw unreadable((cause as Error).message, error);

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import type { Market } from "@dekuper/client/internal";
 import type { NodeStatus, OracleConfig } from "@dekuper/node";
 import { isDekuperError } from "@dekuper/protocol";
+import { decodeText } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { parseDocument } from "yaml";
 import type { CommandContext } from "../context.ts";
@@ -74,7 +75,7 @@ async function readTolerantly({ env, out }: CommandContext, path: string): Promi
     const [key = ""] = error.details.key.split(".");
     if (PLACES.includes(key)) throw error;
     try {
-      const document = parseDocument(readFileSync(path, "utf8"));
+      const document = parseDocument(decodeText(readFileSync(path)));
       if (key === "rates") document.set(key, { vCpuHour: 1 });
       else document.delete(key);
       const config = loadConfig(path, env, document.toString());

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { DekuperError, parseGpu } from "@dekuper/protocol";
+import { decodeText } from "@dekuper/protocol/internal";
 import { parseDocument } from "yaml";
 import { quoted } from "../invocation.ts";
 import type { Handler } from "../run.ts";
@@ -27,7 +28,7 @@ export const price: Handler<Options> = async (context, _, { config: path, model,
   const isChanged = !isDeepStrictEqual(rates, before);
   if (isChanged) {
     await context.confirm(`Ask ${ratesWords(rates)} from now on?`);
-    const document = parseDocument(readFileSync(path, "utf8")); // keeps the comments
+    const document = parseDocument(decodeText(readFileSync(path))); // keeps the comments
     document.set("rates", document.createNode(writtenRates(rates)));
     parseConfig(document.toJS(), path);
     write(path, document.toString({ lineWidth: 0 }));

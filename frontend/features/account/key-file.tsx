@@ -1,5 +1,6 @@
 import { newSpendingKey, readKeyFile, type SpendingKey, writeKeyFile } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
+import { decodeBlob } from "@dekuper/protocol/internal";
 import { type ChangeEvent, useId } from "react";
 import { stringToBytes } from "viem";
 import { Button } from "../../ui/button.tsx";
@@ -51,7 +52,7 @@ export function KeyFilePicker({
 }) {
   const id = useId();
   const open = useAction(async (file: File) => {
-    const text = await file.slice(0, MOST_BYTES).text();
+    const text = await decodeBlob(file.slice(0, MOST_BYTES));
     onKey(readKeyFile(text), parseSecrecy(/^secrecy:\s*(\w+)/m.exec(text)?.[1]));
   });
   const choose = (event: ChangeEvent<HTMLInputElement>) => {

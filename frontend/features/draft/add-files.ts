@@ -1,17 +1,17 @@
 /** Turns added files into a draft's project, inputs and script. */
 
-import type { PickedFile } from "@dekuper/client";
-import { isKeyPath, SCRIPT } from "@dekuper/client/internal";
+import { isKeyPath, type PickedEntry, SCRIPT } from "@dekuper/client/internal";
 import { type Draft, isTaskFile, sourceOf, TASK_FILE, topOf } from "./draft.ts";
 import { commandOf, fieldOf, interactiveKindOfDraft, listOf, withFields, withItems } from "./edit.ts";
 import { EXAMPLES, isExampleText } from "./examples.ts";
 import type { Picked } from "./picked.ts";
+import { selectionOf, topLevelOf } from "./picked.ts";
 import { withOpened, withoutSource, withoutStart, withSource } from "./sources.ts";
 
 const ENV_FILE = /^[^/]*\.env(\.\w+)?$/;
 /** A folder with one of these is a project, whatever else the draft has. */
 const PROJECT =
-  /^[^/]+\/(task\.yaml|train\.py|requirements\.txt|pyproject\.toml|setup\.py|environment\.ya?ml|\.git\/.*)$/;
+  /^(task\.yaml|train\.py|requirements\.txt|pyproject\.toml|setup\.py|environment\.ya?ml|\.git)$/;
 /** Scripts that nobody starts as a run. */
 const NO_START = /(^|\/)(\.[^/]*\/|tests?\/|(__init__|setup|conftest|test_[^/]*)\.py$)/;
 const USUAL_START = /^((scripts|src|tools)\/)?(train|main|run)\.\w+$/;
@@ -20,16 +20,18 @@ const USUAL_START = /^((scripts|src|tools)\/)?(train|main|run)\.\w+$/;
 export async function withPicked(before: Draft, picked: readonly Picked[], now = Date.now()): Promise<Draft> {
   let draft = before;
   let isNewProject = false;
-  for (const { name, isFolder, handle, list } of picked) {
+  for (const one of picked) {
+    const { name, content, handle } = one;
     const known = draft.sources?.find((source) => source.name === name);
-    const listed = await list(true);
-    const isProject = isFolder && (known?.isProject ?? (picked.length === 1 && isProjectFor(draft, listed)));
+    const isProject =
+      typeof content === "object" &&
+      (known?.isProject ?? (picked.length === 1 && (await isProjectFor(draft, one))));
     if (isProject && known === undefined) {
       isNewProject = true;
-      draft = withRoomFor(draft, listed);
+      draft = withRoomFor(draft, await topLevelOf(one));
     }
-    const own = isProject || !isFolder ? listed : await list(false);
-    const paths = new Set(own.map(({ path }) => (isProject ? path.slice(name.length + 1) : path)));
+    const own = await selectionOf(one, isProject);
+    const paths = new Set([...own.kept.map(({ path }) => path), ...own.leftOut]);
     const editedHere = draft.editedHere?.filter((path) => !paths.has(path));
     draft = await withSource({ ...draft, editedHere }, { name, isProject, handle, addedAt: now }, own);
   }
@@ -53,17 +55,18 @@ export async function withPicked(before: Draft, picked: readonly Picked[], now =
 const onlyOne = (paths: readonly string[]): string | undefined => (paths.length === 1 ? paths[0] : undefined);
 
 /** Beside a script of the user, a plain folder with code is one of its packages. */
-function isProjectFor(draft: Draft, listed: readonly PickedFile[]): boolean {
-  if (listed.some(({ path }) => PROJECT.test(path))) return true;
+async function isProjectFor(draft: Draft, folder: Picked): Promise<boolean> {
+  if ((await topLevelOf(folder)).some(([name]) => PROJECT.test(name))) return true;
   const hasOwnScript = Object.entries(draft.texts).some(
     ([path, text]) => SCRIPT.test(path) && !isExampleText(text),
   );
-  return !hasOwnScript && startsOf(draft).length === 0 && listed.some(({ path }) => SCRIPT.test(path));
+  if (hasOwnScript || startsOf(draft).length > 0) return false;
+  return (await selectionOf(folder, true)).kept.some(({ path }) => SCRIPT.test(path));
 }
 
 /** A project takes the place of the last one, of an example's files, and of added files with the same names. */
-function withRoomFor(draft: Draft, listed: readonly PickedFile[]): Draft {
-  const names = new Set(listed.flatMap(({ path }) => path.match(/^[^/]+\/([^/]+)$/)?.[1] ?? []));
+function withRoomFor(draft: Draft, topLevel: readonly PickedEntry[]): Draft {
+  const names = new Set(topLevel.flatMap(([name, content]) => (typeof content === "function" ? name : [])));
   const replaced = (draft.sources ?? []).filter(
     ({ name, isProject }) => isProject || (names.has(name) && !isKeyPath(name, false)),
   );

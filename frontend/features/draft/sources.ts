@@ -1,11 +1,12 @@
 /** Keeps a draft's files in step with the files and folders that the user has added. */
-import { choosePicked, type PickedFile } from "@dekuper/client";
-import { isKeyPath, SCRIPT } from "@dekuper/client/internal";
+import type { PickedFile } from "@dekuper/client";
+import { isKeyPath, type PickedSelection, SCRIPT } from "@dekuper/client/internal";
 import { MAX_TASK_FILE_BYTES, tooLargeError } from "@dekuper/protocol";
+import { decodeBlob } from "@dekuper/protocol/internal";
 import { sha256, stringToBytes } from "viem";
 import { type Draft, isTaskFile, type Source, sourceOf } from "./draft.ts";
 import { fieldOf, listOf, withFields } from "./edit.ts";
-import { mayRead, pickedOfHandle } from "./picked.ts";
+import { mayRead, pickedOfHandle, selectionOf } from "./picked.ts";
 
 const MAX_EDITED_BYTES = 128 * 1024;
 /** So much of a source is copied into memory, because a browser refuses to read a file once it has changed on the disk. */
@@ -18,24 +19,14 @@ const onDisk = new WeakSet<Blob>();
 export async function withSource(
   before: Draft,
   added: Omit<Source, "leftOut">,
-  listed: readonly PickedFile[],
+  selection: PickedSelection,
 ): Promise<Draft> {
-  const { name, isProject, handle } = added;
-  const all = isProject
-    ? listed.map(({ path, blob }) => ({ path: path.slice(name.length + 1), blob }))
-    : listed;
-  // A file that the user adds by itself is never excluded.
-  const isSingle = !isProject && all[0]?.path === name;
-  const {
-    kept,
-    leftOut = [],
-    folders = [],
-    locks = [],
-  } = isSingle ? { kept: all } : await choosePicked(all, isProject);
+  const { handle } = added;
+  const { kept, leftOut, folders, locks } = selection;
   const source: Source = {
     ...added,
     isUnread: false,
-    fingerprint: handle && fingerprintOf(listed),
+    fingerprint: handle && fingerprintOf(selection),
     leftOut: leftOut.filter((path) => !locks.some((lock) => lock.path === path)).slice(0, MOST_LEFT_OUT),
   };
   const others = (before.sources ?? []).filter((other) => !isSame(other, source));
@@ -61,9 +52,11 @@ const isSame = (one: Source, other: Source): boolean =>
 
 const digestOf = (text: string): string => sha256(stringToBytes(text));
 
-function fingerprintOf(files: readonly PickedFile[]): string {
-  const lines = files.map(({ path, blob }) => `${path} ${blob.size} ${(blob as File).lastModified}`);
-  return digestOf(lines.sort().join("\n"));
+function fingerprintOf({ kept, folders, locks, leftOut }: PickedSelection): string {
+  const lines = [...kept, ...folders, ...locks].map(
+    ({ path, blob }) => `${path} ${blob.size} ${(blob as File).lastModified}`,
+  );
+  return digestOf([...lines, ...leftOut].sort().join("\n"));
 }
 
 async function copiesOf(files: readonly PickedFile[]): Promise<PickedFile[]> {
@@ -88,22 +81,14 @@ export async function withOpened(draft: Draft, path: string): Promise<Draft> {
   const files = draft.files.filter((file) => file.path !== path);
   if (isTaskFile(path) && path === draft.start) {
     if (blob.size > MAX_TASK_FILE_BYTES) throw tooLargeError(path);
-    const yaml = await textOf(blob);
+    const yaml = await decodeBlob(blob);
     const taskDigest = digestOf(yaml);
     // If the file is as it was, the user's settings in the form stay.
     if (taskDigest === draft.taskDigest) return { ...draft, files };
     return { ...draft, files, yaml, taskDigest, fitted: undefined, inferred: undefined };
   }
-  const text = blob.size <= MAX_EDITED_BYTES ? await textOf(blob) : "\0";
+  const text = blob.size <= MAX_EDITED_BYTES ? await decodeBlob(blob) : "\0";
   return /[\0\ufffd]/.test(text) ? draft : { ...draft, files, texts: { [path]: text, ...draft.texts } };
-}
-
-/** Windows saves some files in UTF-16. */
-async function textOf(blob: Blob): Promise<string> {
-  const bytes = new Uint8Array(await blob.arrayBuffer());
-  return new TextDecoder(
-    { "255,254": "utf-16le", "254,255": "utf-16be" }[bytes.subarray(0, 2).join()],
-  ).decode(bytes);
 }
 
 /** Asks for the script again. A command of the user's own stays. */
@@ -141,7 +126,8 @@ export async function reread(draft: Draft, asks = false): Promise<Draft> {
   for (const source of draft.sources ?? []) {
     const before = next;
     next = await rereadOne(before, source, asks).catch((error: unknown) => {
-      if (!(error instanceof DOMException)) throw error;
+      // The project reader wraps the browser's error.
+      if (![error, Object(error).cause].some((one) => one instanceof DOMException)) throw error;
       return source.isUnread ? before : withUnread(before, (other) => other === source);
     });
   }
@@ -158,8 +144,8 @@ async function rereadOne(draft: Draft, source: Source, asks: boolean): Promise<D
     return draft;
   }
   if (!(await mayRead(handle, asks))) throw new DOMException("The page may not read it.", "NotAllowedError");
-  const listed = await pickedOfHandle(handle).list(isProject);
-  return !isUnread && fingerprintOf(listed) === fingerprint ? draft : withSource(draft, source, listed);
+  const selection = await selectionOf(pickedOfHandle(handle), isProject);
+  return !isUnread && fingerprintOf(selection) === fingerprint ? draft : withSource(draft, source, selection);
 }
 
 export const withUnread = (draft: Draft, isUnread: (source: Source) => boolean): Draft => ({

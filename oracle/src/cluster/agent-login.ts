@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { DekuperError, type RegistryLogin, tryParseJson } from "@dekuper/protocol";
+import { decodeText } from "@dekuper/protocol/internal";
 import { z } from "zod";
 import type { KubernetesApi } from "./api/kubernetes-api.ts";
 import { type AgentImage, renderAgentLogin, repositoryOf } from "./objects/login.ts";
@@ -30,9 +31,11 @@ export async function readLogin(file: string, repository: string): Promise<Regis
     const fix = "Make the pull secret with `kubectl create secret docker-registry`: see deploy/README.md.";
     return new DekuperError("CONFIG_INVALID", `pullSecretFile: ${file} ${problem}.`, { details: { fix } });
   };
-  const content = await readFile(file, "utf8").catch(({ code }: NodeJS.ErrnoException) => {
-    throw invalid(`cannot be read (${code})`);
-  });
+  const content = await readFile(file)
+    .then(decodeText)
+    .catch(({ code }: NodeJS.ErrnoException) => {
+      throw invalid(`cannot be read (${code})`);
+    });
   const { auths } = dockerConfigSchema.safeParse(tryParseJson(content)).data ?? {};
   if (auths === undefined) throw invalid("is not in the format of Docker's config.json");
   const fitting = Object.entries(auths)

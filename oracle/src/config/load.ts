@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { DekuperError, type Network, networkSchema, ownRpcUrls } from "@dekuper/protocol";
+import { decodeText } from "@dekuper/protocol/internal";
 import { parse as parseYaml, type ScalarTag } from "yaml";
 import { type ConfigProblem, configProblem, NO_SUCH_KEY } from "./problem.ts";
 import { type OracleConfig, oracleConfigSchema } from "./schema.ts";
@@ -21,7 +22,7 @@ const ADDRESS_AS_TEXT: ScalarTag = {
 export function loadConfig(path: string, env: NodeJS.ProcessEnv = process.env, text?: string): OracleConfig {
   let content: unknown;
   try {
-    content = parseYaml(text ?? readFileSync(path, "utf8"), {
+    content = parseYaml(text ?? decodeText(readFileSync(path)), {
       customTags: (usual) => [ADDRESS_AS_TEXT, ...usual],
     });
   } catch (cause) {
@@ -90,7 +91,7 @@ function isSecret(key: string): boolean {
 
 function readJson(path: string): unknown {
   try {
-    return JSON.parse(readFileSync(path, "utf8"));
+    return JSON.parse(decodeText(readFileSync(path)));
   } catch (cause) {
     throw new DekuperError("CONFIG_INVALID", `network: ${path} cannot be read as JSON.`, { cause });
   }

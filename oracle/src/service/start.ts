@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { decodeText } from "@dekuper/protocol/internal";
 import { Secret } from "@dekuper/protocol/node";
 import { type Address, getAddress } from "viem";
 import { systemClock } from "../chain/clock.ts";
@@ -31,7 +32,7 @@ export async function untilReachable<Result>(
 /** Reads the node's address from its keystore, without the password. Throws `KEYSTORE_INVALID`. */
 export function nodeAddressOf({ keystore }: Pick<OracleConfig, "keystore">): Address {
   try {
-    const { address } = JSON.parse(readFileSync(keystore, "utf8")) as { address: string };
+    const { address } = JSON.parse(decodeText(readFileSync(keystore))) as { address: string };
     return getAddress(`0x${address.replace(/^0x/, "").toLowerCase()}`);
   } catch (cause) {
     throw new DekuperError("KEYSTORE_INVALID", `${keystore} is missing, or names no address.`, { cause });

@@ -10,5 +10,5 @@ export type { Proposal } from "./run/proposal.ts";
 export type { Phase } from "./run/record.ts";
 export type { RunHandle, RunResult } from "./run/run-handle.ts";
 export type { RunOptions } from "./run/submission.ts";
-export { choosePicked, type PickedFile } from "./task/inputs/picked.ts";
+export { choosePicked, type PickedFile } from "./task/inputs/picked-folder.ts";
 export { inferTask } from "./task/project/infer-task.ts";

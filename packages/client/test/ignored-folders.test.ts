@@ -9,7 +9,8 @@ import { folderSink } from "../src/node/folder-sink.ts";
 import { resultFiles } from "../src/node/result-files.ts";
 import { requireDistinct } from "../src/task/checks.ts";
 import { MOST_EMPTY } from "../src/task/inputs/empty-folders.ts";
-import { choosePicked, layOutPicked } from "../src/task/inputs/picked.ts";
+import { layOutPicked } from "../src/task/inputs/picked.ts";
+import { choosePicked } from "../src/task/inputs/picked-folder.ts";
 import { newHome, Project, pathsOf } from "./project-folder.ts";
 
 const foldersOf = ({ folders = [] }: SourceFolder): string[] => folders.map(({ path }) => path).sort();

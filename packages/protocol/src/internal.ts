@@ -1,4 +1,6 @@
 /** What only Dekuper's own packages need. It may change with any release. */
+
+export { decodeBlob, decodeText, detectEncoding } from "./base/text.ts";
 export { checksummed, hasWrongChecksum, typedAddress } from "./base/typed-address.ts";
 export {
   chainName,

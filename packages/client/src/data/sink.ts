@@ -175,3 +175,6 @@ export function sinkBelow(folder: string, sink: ResultSink, hasBegun: boolean): 
 export function logPath(rank: number): string {
   return rank === 0 ? "log" : `logs/worker-${rank}.log`;
 }
+
+/** Subfolder for the state and for incomplete files. */
+export const OWN_FOLDER = ".dekuper";

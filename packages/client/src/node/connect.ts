@@ -2,6 +2,7 @@ import { readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { DekuperError, type Network, type TaskFile } from "@dekuper/protocol";
+import { decodeText } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { readKeyFile } from "../account/key-file.ts";
 import { systemClock } from "../base/clock.ts";
@@ -128,13 +129,15 @@ const isSame = (signers: readonly Signer[], keys: readonly SpendingKey[], networ
   );
 
 function textOf(path: string, kind: "network" | "key"): Promise<string> {
-  return readFile(path, "utf8").catch(({ code }: NodeJS.ErrnoException) => {
-    // A key that was given in the place of its path must not be printed.
-    const place = kind === "key" ? "" : ` ${resolve(path)}`;
-    throw new DekuperError("CONFIG_INVALID", `The ${kind} file${place} cannot be read: ${code}.`, {
-      hint: `Give \`connect\` its path as \`${kind}\`.`,
+  return readFile(path)
+    .then(decodeText)
+    .catch(({ code }: NodeJS.ErrnoException) => {
+      // A key that was given in the place of its path must not be printed.
+      const place = kind === "key" ? "" : ` ${resolve(path)}`;
+      throw new DekuperError("CONFIG_INVALID", `The ${kind} file${place} cannot be read: ${code}.`, {
+        hint: `Give \`connect\` its path as \`${kind}\`.`,
+      });
     });
-  });
 }
 
 /** An account's runs, ordered from task files and supervised by this process. */

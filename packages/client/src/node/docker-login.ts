@@ -3,6 +3,7 @@ import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { DekuperError, type RegistryLogin, tryParseJson } from "@dekuper/protocol";
+import { decodeText } from "@dekuper/protocol/internal";
 
 /** The name of Docker Hub in Docker's configuration. */
 const DOCKER_HUB = "https://index.docker.io/v1/";
@@ -24,7 +25,11 @@ export async function dockerLogin(
   env: Readonly<Record<string, string | undefined>> = process.env,
 ): Promise<RegistryLogin> {
   const path = join(env.DOCKER_CONFIG || join(homedir(), ".docker"), "config.json");
-  const config = tryParseJson<DockerConfig>(await readFile(path, "utf8").catch(() => ""));
+  const config = tryParseJson<DockerConfig>(
+    await readFile(path)
+      .then(decodeText)
+      .catch(() => ""),
+  );
   const { auths = {}, credHelpers = {}, credsStore } = config ?? {};
   const server = host === "docker.io" ? DOCKER_HUB : host;
   const helper = credHelpers[server] ?? credsStore;

@@ -21,6 +21,7 @@ import {
   type ByteSink,
   type NewStart,
   OUTPUT,
+  OWN_FOLDER,
   type ResultFile,
   type ResultSink,
   SNAPSHOT,
@@ -31,7 +32,6 @@ import {
   type FileEntry,
   type FolderState,
   isUnchanged,
-  OWN_FOLDER,
   readState,
   writeState,
 } from "./folder-state.ts";

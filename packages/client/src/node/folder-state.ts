@@ -3,6 +3,7 @@ import { join } from "node:path";
 import type { Digest } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { Origin } from "../data/output-copy.ts";
+import { OWN_FOLDER } from "../data/sink.ts";
 import type { RecordFormat } from "../model/record-format.ts";
 import { readRecord, writeRecord } from "./record-file.ts";
 
@@ -42,9 +43,6 @@ export interface FileEntry extends Written {
 export function isUnchanged({ onDisk }: FileEntry, found: Stats): boolean {
   return found.isFile() && onDisk.size === found.size && onDisk.mtimeMs === found.mtimeMs;
 }
-
-/** Subfolder for the state and for incomplete files. */
-export const OWN_FOLDER = ".dekuper";
 
 const STATE: RecordFormat<FolderState> = {
   name: "state of the result folder",

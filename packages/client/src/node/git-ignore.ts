@@ -1,7 +1,7 @@
 /** Keeps a result out of `git status`, with a .gitignore in its own folder. */
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { OWN_FOLDER } from "./folder-state.ts";
+import { OWN_FOLDER } from "../data/sink.ts";
 import { topOf } from "./inputs/git-settings.ts";
 
 export const GIT_IGNORE = ".gitignore";

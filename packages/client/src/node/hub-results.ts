@@ -3,6 +3,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { DekuperError } from "@dekuper/protocol";
+import { decodeText } from "@dekuper/protocol/internal";
 import { invalid } from "../model/task-problems.ts";
 import type { Env } from "./bucket/address.ts";
 import { type CopiedResult, isLog, type ResultCopy } from "./result-files.ts";
@@ -32,7 +33,9 @@ interface HubLogin {
 async function loginOf(env: Env = process.env): Promise<HubLogin> {
   const home =
     env.HF_HOME || join(env.XDG_CACHE_HOME || join(env.HOME || homedir(), ".cache"), "huggingface");
-  const kept = await readFile(env.HF_TOKEN_PATH || join(home, "token"), "utf8").catch(() => "");
+  const kept = await readFile(env.HF_TOKEN_PATH || join(home, "token"))
+    .then(decodeText)
+    .catch(() => "");
   const accessToken = env.HF_TOKEN || kept.trim();
   const hubUrl = env.HF_ENDPOINT || "https://huggingface.co";
   if (accessToken !== "") return { accessToken, hubUrl };

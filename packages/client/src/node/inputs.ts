@@ -4,17 +4,17 @@ import { isRemote, type SourceFolder, type TaskFile } from "@dekuper/protocol";
 import { below } from "../base/paths.ts";
 import type { InputFacts } from "../model/input-facts.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
-import { MOST_EMPTY, withEmptyFolders } from "../task/inputs/empty-folders.ts";
+import { placeholdersFor, withEmptyFolders } from "../task/inputs/empty-folders.ts";
 import { type Input, layOut } from "../task/inputs/layout.ts";
 import { lfsPointersError } from "../task/inputs/lfs.ts";
 import { ranksOf, sharesOf } from "../task/inputs/split.ts";
 import { commandNames, usesOf } from "../task/inputs/uses.ts";
+import { type WalkContext, type Walked, walk } from "../task/inputs/walk.ts";
+import { disk, requireHeap } from "./inputs/disk.ts";
+import { folderRulesOf, type RulesContext, unreadRulesOf } from "./inputs/folder-rules.ts";
 import { ignoredFilesOf } from "./inputs/git-rules.ts";
-import { emptyFoldersOn } from "./inputs/ignored-folders.ts";
 import { leftOutOf } from "./inputs/left-out.ts";
 import { namedBy } from "./inputs/named.ts";
-import { unreadRulesOf } from "./inputs/tool-rules.ts";
-import { type WalkContext, type Walked, walk } from "./inputs/walk.ts";
 import { fetchedPlaceOf } from "./sources/fetched-inputs.ts";
 import { sourceOf } from "./sources/table.ts";
 
@@ -44,7 +44,8 @@ export async function readInputs(
 ): Promise<FoundInputs> {
   const real = (path: string): Promise<string> => realpath(path).catch(() => resolve(path));
   const warnings: TaskWarning[] = [];
-  const context: WalkContext = {
+  const context: WalkContext & RulesContext = {
+    fs: disk,
     project: await real(folder),
     taskFile: own === undefined ? undefined : join(await real(dirname(own)), basename(own)),
     tool: file.translated?.tool,
@@ -52,6 +53,12 @@ export async function readInputs(
     warn: (warning) => {
       if (!warnings.some(({ message }) => message === warning.message)) warnings.push(warning);
     },
+    rulesAt: (root, kind, isLinked) => folderRulesOf(root, kind, isLinked, context),
+    onLinkedFolder: (path) => {
+      const message = `The folder behind the link ${path} is uploaded, unlike with ${context.tool}. To exclude it, name it in .dekuperignore.`;
+      if (context.tool !== undefined) context.warn({ kind: "link-followed", message });
+    },
+    onProgress: requireHeap,
     signal,
   };
   const written = file.inputs ?? [];
@@ -77,9 +84,10 @@ export async function readInputs(
     inputs.push({ ...walked, split: input.split ? input : undefined });
     commits.push(`${address}@${commit}`);
   }
-  const ignored = inputs.flatMap(({ leftOut }) => leftOut.filter(({ isIgnored }) => isIgnored));
-  const empty: string[] = [];
-  for (const entry of ignored.slice(0, MOST_EMPTY)) empty.push(...(await emptyFoldersOn(entry)));
+  const empty = await placeholdersFor(
+    disk,
+    inputs.flatMap(({ leftOut }) => leftOut),
+  );
   const sent = layOut(inputs, remote, await usesOf(file, inputs), ranksOf(file, inputs));
   const layout = withEmptyFolders(sent, empty, remote);
   return {
@@ -106,7 +114,7 @@ export function factsOf({ files, leftOut, commits }: FoundInputs): InputFacts | 
 }
 
 /** Warns if named folders mix files that git keeps with files that it ignores: their author may not think of the latter. */
-async function warnOfIgnored(inputs: readonly Walked[], context: WalkContext): Promise<void> {
+async function warnOfIgnored(inputs: readonly Walked[], context: WalkContext & RulesContext): Promise<void> {
   const paths = new Set<string>();
   for (const { kind, root, own, place, entries } of inputs) {
     const files = entries.filter(

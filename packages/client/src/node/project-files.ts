@@ -1,9 +1,10 @@
 import { open, readdir, realpath, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, join, relative, resolve, sep } from "node:path";
+import { dekuperRules, type GitRules } from "../task/inputs/ignore-rules.ts";
 import type { Location, ProjectFiles } from "../task/inputs/project-files.ts";
-import { type GitRules, gitRulesOf } from "./inputs/git-rules.ts";
-import { isWithin, RuleFiles } from "./inputs/rule-files.ts";
+import { disk, isWithin } from "./inputs/disk.ts";
+import { gitRulesOf } from "./inputs/git-rules.ts";
 import { indexHostsOf } from "./package-index.ts";
 
 /** Opens the project with this root for `inferTask`. */
@@ -51,7 +52,7 @@ async function ignores(
   names: readonly string[],
   isFolder: boolean,
 ): Promise<boolean> {
-  let [folder, git, own, isIgnored] = [root, rootRules, new RuleFiles(".dekuperignore", true), false];
+  let [folder, git, own, isIgnored] = [root, rootRules, dekuperRules(disk), false];
   for (const [depth, name] of names.entries()) {
     const entry = { name, isFolder: isFolder || depth < names.length - 1 };
     own = await own.enter(folder);

@@ -1,7 +1,7 @@
 import { readdir, stat } from "node:fs/promises";
 import { join, relative, sep } from "node:path";
+import { OWN_FOLDER } from "../data/sink.ts";
 import type { Env } from "./bucket/address.ts";
-import { OWN_FOLDER } from "./folder-state.ts";
 import { GIT_IGNORE } from "./git-ignore.ts";
 
 /** A file of a result on this machine. */

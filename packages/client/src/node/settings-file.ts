@@ -2,6 +2,7 @@ import { isUtf8 } from "node:buffer";
 import { createReadStream } from "node:fs";
 import { basename } from "node:path";
 import { DekuperError, MAX_TASK_FILE_BYTES, tooLargeError } from "@dekuper/protocol";
+import { decodeText, detectEncoding } from "@dekuper/protocol/internal";
 
 /**
  * Reads a task file or a .env file in UTF-8 or UTF-16. Reads no more than the size limit, also from a pipe or a
@@ -18,23 +19,16 @@ export async function readSettingsFile(path: string, name = basename(path)): Pro
 }
 
 function decode(bytes: Buffer, name: string): string {
-  const [first, second] = bytes;
-  // Without a byte order mark, the first character tells: it is ASCII in these files.
-  const isLittle = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0);
-  const isBig = (first === 0xfe && second === 0xff) || (first === 0 && second !== 0);
-  if (isLittle || isBig) {
-    if (bytes.length % 2 !== 0) throw notText(name, 1);
-    const text = (isBig ? bytes.swap16() : bytes).toString("utf16le");
-    if (/\p{Surrogate}/u.test(text)) throw notText(name, 1);
-    return text.replace(/^\ufeff/, "");
-  }
-  if (!isUtf8(bytes)) {
+  try {
+    return decodeText(bytes, { fatal: true });
+  } catch {
+    if (detectEncoding(bytes).encoding !== "UTF-8") throw notText(name, 1);
     // A comment in an old encoding changes no value.
     const lines = bytes.toString("latin1").split(/\r\n?|\n/);
     const bad = lines.findIndex((line) => !/^[ \t]*#/.test(line) && !isUtf8(Buffer.from(line, "latin1")));
     if (bad >= 0) throw notText(name, bad + 1);
+    return decodeText(bytes);
   }
-  return bytes.toString("utf8").replace(/^\ufeff/, "");
 }
 
 function notText(name: string, line: number): DekuperError {

@@ -6,6 +6,7 @@ import { bytesToHex, type Hex, hexToBytes } from "viem";
 import { privateKeyToAddress } from "viem/accounts";
 import { z } from "zod";
 import { DekuperError } from "../base/errors.ts";
+import { decodeText } from "../base/text.ts";
 import { Secret } from "./secret.ts";
 
 const nativeScrypt = promisify<string, Buffer, number, ScryptOptions, Buffer>(scrypt);
@@ -106,7 +107,7 @@ export async function writeKeystore(path: string, keystore: Keystore): Promise<v
 export async function readKeystore(path: string, password: Secret): Promise<Secret> {
   let content: unknown;
   try {
-    content = JSON.parse(await readFile(path, "utf8"));
+    content = JSON.parse(await readFile(path).then(decodeText));
   } catch (cause) {
     // Without the cause: a JSON error would quote the file's content.
     const code = (cause as NodeJS.ErrnoException).code ?? "not JSON";

@@ -1,4 +1,5 @@
 import { DekuperError, type TaskFile } from "@dekuper/protocol";
+import { decodeBlob } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { normalPath } from "../../base/paths.ts";
 import type { Market } from "../../chain/market.ts";
@@ -7,7 +8,8 @@ import type { SpendingKey } from "../../model/keys.ts";
 import type { RunStore } from "../../model/run.ts";
 import { parseEnvFiles } from "../../task/env/env-files.ts";
 import { variablesOf } from "../../task/env/task-variables.ts";
-import { layOutPicked, notPicked, type PickedFile } from "../../task/inputs/picked.ts";
+import { layOutPicked, notPicked } from "../../task/inputs/picked.ts";
+import type { PickedFile } from "../../task/inputs/picked-folder.ts";
 import { excludedPathWarnings } from "../../task/project/excluded-paths.ts";
 import { slipsIn } from "../../task/project/mistakes.ts";
 import { earlierRunSource } from "../../task/sources/earlier-run.ts";
@@ -54,9 +56,11 @@ export async function loadPickedTask(from: {
     throw new DekuperError("USAGE", `The task needs your login for ${login}.`, {
       hint: "Order it with `dekuper run`.",
     });
-  const textOf = (name: string): Promise<string> =>
-    files.find(({ path }) => path === normalPath(name))?.blob.text() ??
-    Promise.reject(notPicked("envFile", name));
+  const textOf = async (name: string): Promise<string> => {
+    const picked = files.find(({ path }) => path === normalPath(name));
+    if (picked === undefined) throw notPicked("envFile", name);
+    return decodeBlob(picked.blob);
+  };
   const envFiles = await parseEnvFiles(file, textOf, env);
   const whole = { ...file, env: variablesOf(file, env, envFiles) };
   const [image, token, { remoteInputs, runInputs }] = await Promise.all([

@@ -1,17 +1,10 @@
 import { join, relative, sep } from "node:path";
 import { parentsOf } from "../../base/paths.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
+import { type GitRules, gitRulesFromFiles, RuleFiles } from "../../task/inputs/ignore-rules.ts";
 import { GitError, runGit } from "../run-git.ts";
+import { disk, foldersAbove } from "./disk.ts";
 import { gitFolderOf, readGitSettings, topOf } from "./git-settings.ts";
-import { foldersAbove, RuleFiles } from "./rule-files.ts";
-
-/** Decides which entries of one folder git ignores. */
-export interface GitRules {
-  /** Returns the names of the ignored entries. */
-  ignored(entries: readonly { readonly name: string; readonly isFolder: boolean }[]): Promise<Set<string>>;
-  /** Returns the rules of a subfolder. `isTakenIn`: .dekuperignore sends it, so a rule that names it must not hide its files. */
-  enter(folder: string, isTakenIn: boolean): Promise<GitRules>;
-}
 
 export interface GitContext {
   readonly warn: (warning: TaskWarning) => void;
@@ -25,7 +18,7 @@ export interface GitContext {
  */
 export async function gitRulesOf(folder: string, context: GitContext): Promise<GitRules> {
   const top = await topOf(folder);
-  if (top === undefined) return new ReadRules(folder, await noRules().enter(folder), context);
+  if (top === undefined) return withoutGit(folder, await noRules().enter(folder), context);
   try {
     const kept = await list(folder, ["--cached", "--others"], context);
     if (kept.length > 0 || folder === top || !(await matchesRule(folder, context))) {
@@ -51,7 +44,7 @@ export async function gitRulesOf(folder: string, context: GitContext): Promise<G
       message: `The repository ${top} ignores all of ${folder}. Its files are uploaded, except those that other rules name.`,
     });
   const rules = isIgnored ? above.without(folder, true) : above;
-  return new ReadRules(folder, await rules.enter(folder), context);
+  return withoutGit(folder, await rules.enter(folder), context);
 }
 
 /** Like `gitRulesOf`. But if git keeps nothing of the folder, as of a data set, only the rules inside it count. */
@@ -60,7 +53,7 @@ export async function gitRulesOfData(folder: string, context: GitContext): Promi
     if (!(error instanceof GitError)) throw error;
   });
   if (kept?.length !== 0) return gitRulesOf(folder, context);
-  return new ReadRules(folder, await noRules().enter(folder), context);
+  return withoutGit(folder, await noRules().enter(folder), context);
 }
 
 /** Lists the files below a folder that git ignores, by their paths in it. Empty if git cannot tell. */
@@ -108,36 +101,16 @@ class AskedRules implements GitRules {
     if ((await gitFolderOf(folder)) !== undefined) return gitRulesOf(folder, context);
     const top = isTakenIn && (await matchesRule(folder, context)) ? await topOf(folder) : undefined;
     if (top === undefined) return new AskedRules(listing, folder, context);
-    return new ReadRules(folder, await (await rulesAbove(folder, top)).above.enter(folder), context);
+    return withoutGit(folder, await (await rulesAbove(folder, top)).above.enter(folder), context);
   }
 }
 
-/** Reads the files of rules without git. */
-class ReadRules implements GitRules {
-  private readonly folder: string;
-  private readonly rules: RuleFiles;
-  private readonly context: GitContext;
+const withoutGit = (folder: string, rules: RuleFiles, context: GitContext): GitRules =>
+  gitRulesFromFiles(disk, folder, rules, async (inner) =>
+    (await gitFolderOf(inner)) === undefined ? undefined : gitRulesOf(inner, context),
+  );
 
-  constructor(folder: string, rules: RuleFiles, context: GitContext) {
-    this.folder = folder;
-    this.rules = rules;
-    this.context = context;
-  }
-
-  async ignored(entries: Parameters<GitRules["ignored"]>[0]): Promise<Set<string>> {
-    const ignored = entries.filter(({ name, isFolder }) =>
-      this.rules.ignores(join(this.folder, name), isFolder),
-    );
-    return new Set(ignored.map(({ name }) => name));
-  }
-
-  async enter(folder: string): Promise<GitRules> {
-    if ((await gitFolderOf(folder)) !== undefined) return gitRulesOf(folder, this.context);
-    return new ReadRules(folder, await this.rules.enter(folder), this.context);
-  }
-}
-
-const noRules = (ignoresCase = false): RuleFiles => new RuleFiles(".gitignore", ignoresCase);
+const noRules = (ignoresCase = false): RuleFiles => new RuleFiles(disk, ".gitignore", ignoresCase);
 
 /** Reads the rules that hold for a folder of a repository, and tells whether they ignore it or a folder above it. */
 async function rulesAbove(

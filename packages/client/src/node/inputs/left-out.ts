@@ -1,7 +1,7 @@
 import { readdir, realpath } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { below } from "../../base/paths.ts";
-import type { LeftOut, Walked } from "./walk.ts";
+import type { LeftOut, Walked } from "../../task/inputs/walk.ts";
 
 /**
  * Lists what stays at home, by the paths that the task would see. What one input leaves out, another may send. Of a folder that is

@@ -2,22 +2,8 @@ import { glob, readdir, realpath, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, relative, resolve, sep } from "node:path";
 import { DekuperError, pathProblem } from "@dekuper/protocol";
-import { isWithin } from "./rule-files.ts";
-
-/** A file or folder of this machine that the task file names. */
-export interface Named {
-  /** Absolute path without links. */
-  readonly root: string;
-  /** Its path below /input: `to`, or its last name. If empty, the folder's entries go directly into /input. */
-  readonly place: string;
-  /** Its path from the task file's folder. Undefined if it lies outside, or if `to` gives its place. */
-  readonly own?: string | undefined;
-  /**
-   * How it is named. `project`: it is the task file's folder or holds it. `path`: by itself. `pattern`: with `*` or the like.
-   * `repository`: it is the checkout of a git address.
-   */
-  readonly kind: "project" | "path" | "pattern" | "repository";
-}
+import type { Named } from "../../task/inputs/walk.ts";
+import { isWithin } from "./disk.ts";
 
 /**
  * Returns the paths that `from` stands for: one, or all matches of a pattern such as `*.py`. Throws `INPUT_MISSING`.

@@ -1,14 +1,18 @@
 /** Folders that git ignores exist in the task, empty, because scripts save into them. */
+
+import { pathProblem } from "@dekuper/protocol";
 import { below, parentsOf } from "../../base/paths.ts";
+import type { FolderListing, ProjectFileSystem } from "./file-system.ts";
 import { isKeyPath } from "./key-files.ts";
 import type { Layout } from "./layout.ts";
+import type { LeftOut } from "./walk.ts";
 
 /** Levels of an ignored folder that exist, with itself. */
-export const EMPTY_LEVELS = 3;
+const EMPTY_LEVELS = 3;
 /** A folder with more subfolders holds a data set or many runs. It gets none of them. */
 const MOST_SUBFOLDERS = 32;
 /** Maximum number of empty folders in a task. */
-export const MOST_EMPTY = 1_000;
+const MOST_EMPTY = 1_000;
 const MODE = 0o755;
 
 /** A tool would take the empty shell of its own folder for the whole, and Python would import `wandb` from it. */
@@ -19,11 +23,34 @@ const MARKS = ["pyvenv.cfg", "conda-meta", ".git", "__init__.py", ".dekuper"];
 /** A script would resume from an empty `checkpoint-500`. And each run at home would change the inputs. */
 const OF_ONE_RUN = /^\d+$|\d{6}|\d\d-\d\d-\d\d|(checkpoint|ckpt|step|epoch|iter|version)[-_=]?\d+$/i;
 
-/** The entries of a folder, or the first ones of a large one. */
-export type FolderListing = readonly { readonly name: string; readonly isFolder: boolean }[];
+/** How many entries to read of one folder, which may have millions, and of all folders below an ignored one. */
+const MAX_ENTRIES = 1_024;
+const MAX_ENTRIES_BELOW = 16_384;
+
+/** Returns the paths of the empty folders that replace what git ignores. It does not look behind symlinks. */
+export async function placeholdersFor(
+  fs: ProjectFileSystem,
+  excluded: readonly LeftOut[],
+): Promise<string[]> {
+  const ignored = excluded.filter(({ isIgnored, isFolder, isLink }) => isIgnored && (isFolder || isLink));
+  const paths: string[] = [];
+  for (const { path, absolute, isLink } of ignored.slice(0, MOST_EMPTY)) {
+    let read = 0;
+    const list = async (inner: string): Promise<FolderListing | undefined> => {
+      if (read > MAX_ENTRIES_BELOW || pathProblem(inner) !== undefined) return undefined;
+      const entries = await fs
+        .peek(fs.path.join(absolute, inner.slice(path.length + 1)), MAX_ENTRIES)
+        .catch(() => undefined);
+      read += entries?.length ?? 0;
+      return entries;
+    };
+    paths.push(...(await emptyFoldersOf(path, list, isLink ? 1 : EMPTY_LEVELS)));
+  }
+  return paths;
+}
 
 /** Returns the paths that stand for an ignored folder: its own and those below it. `list` gives undefined for what it cannot read. */
-export async function emptyFoldersOf(
+async function emptyFoldersOf(
   path: string,
   list: (path: string) => Promise<FolderListing | undefined>,
   levels = EMPTY_LEVELS,

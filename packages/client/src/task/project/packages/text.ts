@@ -1,3 +1,4 @@
+import { decodeText, detectEncoding } from "@dekuper/protocol/internal";
 import { parse } from "smol-toml";
 import { joined, normalPath } from "../../../base/paths.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
@@ -16,35 +17,23 @@ export interface Text {
   readonly hasBareReturns: boolean;
 }
 
-/** Reads UTF-8, UTF-16 and UTF-32, and takes other bytes for Latin-1. */
-export function decodeText(bytes: Uint8Array): Text {
-  const plain = (text: string) => ({
-    text: text.replace(/^\ufeff/, "").replace(/\r\n?/g, "\n"),
+/** Decodes a package file, and notes what the pod must convert before pip reads it. Invalid UTF-8 is taken for Latin-1. */
+export function decodePackageFile(bytes: Uint8Array): Text {
+  const { encoding, hasWideMark } = detectEncoding(bytes);
+  const decoded = decodeText(bytes);
+  const isLatin1 = encoding === "UTF-8" && decoded.includes("\ufffd");
+  const text = isLatin1 ? new TextDecoder("latin1").decode(bytes) : decoded;
+  return {
+    text: text.replace(/\r\n?/g, "\n"),
     hasBareReturns: /\r(?!\n)/.test(text),
-  });
-  const start = [...bytes.subarray(0, 4)]
-    .map((byte) => (byte === 0 ? "0" : byte >= 0xfe ? "m" : "x"))
-    .join("");
-  const [isLittle, hasMark] = [!start.startsWith("0") && bytes[0] !== 0xfe, start.includes("mm")];
-  const order = isLittle ? "LE" : "BE";
-  if (/^(mm00|00mm|x000|000x)$/.test(start)) {
-    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-    const points = Array.from({ length: bytes.length >> 2 }, (_, at) => view.getUint32(at * 4, isLittle));
-    const text = points.map((point) => String.fromCodePoint(Math.min(point, 0x10ffff))).join("");
-    return { ...plain(text), encoding: `UTF-32${order}`, isForPip: false };
-  }
-  if (/^(mm|x0|0x)/.test(start)) {
-    const encoding = `UTF-16${order}`;
-    return { ...plain(new TextDecoder(encoding).decode(bytes)), encoding, isForPip: hasMark };
-  }
-  const text = new TextDecoder().decode(bytes);
-  if (!text.includes("\ufffd")) return { ...plain(text), encoding: "UTF-8", isForPip: true };
-  return { ...plain(new TextDecoder("latin1").decode(bytes)), encoding: "LATIN1", isForPip: false };
+    encoding: isLatin1 ? "LATIN1" : encoding,
+    isForPip: encoding === "UTF-8" ? !isLatin1 : hasWideMark && encoding.startsWith("UTF-16"),
+  };
 }
 
 export async function readText(files: ProjectFiles, path: string): Promise<Text | undefined> {
   const bytes = await files.read(path, MAX_BYTES);
-  return bytes && decodeText(bytes);
+  return bytes && decodePackageFile(bytes);
 }
 
 /** Returns the path in the project that a file in `folder` means. Undefined if it leads out of the project. */

@@ -3,7 +3,7 @@ import { folderOf, joined, upwardsFrom } from "../../../base/paths.ts";
 import { namedScripts } from "../../command/missing-network.ts";
 import { isSetupScript } from "./declaration.ts";
 import { isRequirementsFile } from "./requirement-files.ts";
-import { decodeText, pathIn } from "./text.ts";
+import { decodePackageFile, pathIn } from "./text.ts";
 
 const OTHERS =
   /(^|\/)(pyproject\.toml|setup\.(py|cfg)|(uv|poetry|pdm|pixi|Pipfile)\.lock|Pipfile|pixi\.toml|(environment|conda)([-_.][^/]*)?\.ya?ml)$/;
@@ -67,7 +67,7 @@ export async function unusedPackageFilesOf(
 const withoutComments = (text: string): string => text.replace(/(^|\s)#.*/g, "$1");
 
 const beginningOf = async (file: SourceFile): Promise<string> =>
-  decodeText(await file.read(0, Math.min(file.size, SEARCHED_BYTES))).text;
+  decodePackageFile(await file.read(0, Math.min(file.size, SEARCHED_BYTES))).text;
 
 /** Returns all that the words of a text may mean as paths from these folders. */
 function pathsIn(text: string, folders: readonly string[]): string[] {

@@ -1,18 +1,19 @@
-import { existsSync, type Stats } from "node:fs";
-import { lstat, readdir, readlink, realpath, stat } from "node:fs/promises";
-import { basename, dirname, join, relative, sep } from "node:path";
-import { getHeapStatistics } from "node:v8";
-import { DekuperError, formatBytes, pathProblem, staysInside } from "@dekuper/protocol";
-import { below } from "../../base/paths.ts";
-import { isKeyPath } from "../../task/inputs/key-files.ts";
-import type { Entry } from "../../task/inputs/layout.ts";
-import { OWN_FOLDER } from "../folder-state.ts";
-import { fileOn, scriptMode } from "../source-file.ts";
-import { isKeyFile, isPointerFile } from "./contents.ts";
-import { type GitContext, type GitRules, gitRulesOf } from "./git-rules.ts";
-import type { Named } from "./named.ts";
-import { foldersAbove, isWithin, RuleFiles } from "./rule-files.ts";
-import { type OwnRules, toolRulesOf } from "./tool-rules.ts";
+/**
+ * The project reader: it walks one input, and decides for each entry whether it is uploaded.
+ *
+ * The command and the app both use it, over a `ProjectFileSystem`, so a file that stays private in one stays private in the other.
+ * Whatever it excludes is reported in `leftOut`. Entries come in sorted order, because the same files must give the same digest.
+ */
+
+import { DekuperError, pathProblem, staysInside } from "@dekuper/protocol";
+import { decodeText } from "@dekuper/protocol/internal";
+import { below, lastNameOf } from "../../base/paths.ts";
+import { OWN_FOLDER } from "../../data/sink.ts";
+import { contains, type FileInfo, type ProjectFileSystem, slashPath } from "./file-system.ts";
+import type { FolderRules } from "./ignore-rules.ts";
+import { holdsKey, isKeyPath, mayHoldKey } from "./key-files.ts";
+import type { Entry } from "./layout.ts";
+import { isLfsPointer, mayBeLfsPointer } from "./lfs.ts";
 
 /** Mode of folders that the tree does not list, because they are not empty. */
 const FOLDER_MODE = 0o755;
@@ -21,8 +22,6 @@ const TOOLS = [".git", "node_modules", OWN_FOLDER];
 /** Files that identify a virtual environment or the result of an earlier run. */
 const MADE_HERE = ["pyvenv.cfg", "conda-meta", OWN_FOLDER];
 const BATCH = 4_096;
-/** What listing, sealing and sending an entry may take of the heap, in bytes. */
-const ENTRY_HEAP_BYTES = 1_536;
 const RENAME = "Rename it, or name it in .dekuperignore.";
 
 /** An entry that is not sent. */
@@ -31,7 +30,8 @@ export interface LeftOut {
   readonly path: string;
   readonly absolute: string;
   readonly isLink?: boolean;
-  /** True for a folder or a link that only git's rules leave out. */
+  readonly isFolder?: boolean;
+  /** True if only git's rules exclude it. */
   readonly isIgnored?: boolean | undefined;
 }
 
@@ -44,25 +44,27 @@ export interface Walked extends Named {
   readonly pointers: readonly string[];
 }
 
-export interface WalkContext extends GitContext {
-  /** The task file's folder, without links. */
+export interface WalkContext {
+  readonly fs: ProjectFileSystem;
+  /** The real path of the task file's folder. */
   readonly project: string;
-  /** The task file, which is not sent with its folder. */
-  readonly taskFile: string | undefined;
-  /** The tool whose task file it is, if that is not Dekuper. */
-  readonly tool?: string | undefined;
-  /** Words of the command. */
+  /** The task file, which is not uploaded with its folder. */
+  readonly taskFile?: string | undefined;
+  /** The words of the task's command. */
   readonly command: ReadonlySet<string>;
+  /** Returns the rules at the top of an input, or of a folder that one of its symlinks leads to. */
+  rulesAt(folder: string, kind: Named["kind"], isLinked: boolean): Promise<FolderRules>;
+  /** Called with the path of a symlink that is replaced by the folder behind it. */
+  onLinkedFolder?(path: string): void;
+  /** Called now and then with the number of entries so far. It may throw to end the walk. */
+  onProgress?(entries: number): void;
+  readonly signal?: AbortSignal | undefined;
 }
 
-/** Position in the folder tree. */
-interface Position {
-  /** Folders that were entered through links on the way here. */
+/** Where the walk is. */
+interface Position extends FolderRules {
+  /** The folders whose symlinks were followed on the way here, to detect loops. */
   readonly above: readonly string[];
-  /** The rules of .dekuperignore, and of another tool's like it. Undefined in a repository's checkout. */
-  readonly own?: OwnRules | undefined;
-  /** Undefined below a path that the task file names. */
-  readonly git?: GitRules | undefined;
 }
 
 /** Finds the files, links and folders of an input. Throws `PATH_INVALID`. */
@@ -73,6 +75,7 @@ export function walk(input: Named, context: WalkContext): Promise<Walked> {
 class Walk {
   private readonly input: Named;
   private readonly context: WalkContext;
+  private readonly fs: ProjectFileSystem;
   private readonly entries: Entry[] = [];
   private readonly leftOut: LeftOut[] = [];
   private readonly pointers: string[] = [];
@@ -82,69 +85,55 @@ class Walk {
   constructor(input: Named, context: WalkContext) {
     this.input = input;
     this.context = context;
+    this.fs = context.fs;
   }
 
   async run(): Promise<Walked> {
     const { input, entries, leftOut, pointers } = this;
     const { root, kind } = input;
-    const facts = await lstat(root);
+    const { join, dirname, basename } = this.fs.path;
+    const info = await this.fs.stat(root);
     const matched = join(dirname(root), basename(input.place));
     const isOut =
-      kind === "pattern" && (this.hasKeys(root, facts) || isKeyPath(matched, facts.isDirectory()));
+      kind === "pattern" && ((await this.hasKeys(root, info)) || isKeyPath(matched, info.isDirectory()));
     if (isOut) leftOut.push({ path: this.shown(""), absolute: root });
-    else await this.entry(root, "", facts, () => this.start(root, []));
+    else await this.entry(root, "", info, () => this.start(root, []));
     return { ...input, entries, leftOut, pointers };
   }
 
-  /** Returns the rules for the entries of the input, or of a folder that a link leads to. */
   private async start(folder: string, above: readonly string[]): Promise<Position> {
-    const { kind } = this.input;
-    if (kind === "repository") return { above };
-    const isLinked = above.length > 0;
-    let own = new RuleFiles(".dekuperignore", true);
-    for (const holder of isLinked ? [] : foldersAbove(folder, this.context.project))
-      own = await own.enter(holder);
-    // A rule such as `data/*` must not empty a folder that the task file names.
-    own = await own.without(join(folder, "any name"), false).enter(folder);
-    const { tool } = this.context;
-    if (tool !== undefined) return { above, ...(await toolRulesOf(tool, folder, own, this.context)) };
-    const warn: GitContext["warn"] = (warning) => {
-      if (!isLinked || warning.kind !== "folder-ignored") this.context.warn(warning);
-    };
-    return {
-      above,
-      own,
-      git: kind === "project" ? await gitRulesOf(folder, { ...this.context, warn }) : undefined,
-    };
+    return { above, ...(await this.context.rulesAt(folder, this.input.kind, above.length > 0)) };
   }
 
   /** Adds an entry that no rule leaves out. `inside` gives the position in it, if it is a folder. */
   private async entry(
     absolute: string,
     path: string,
-    facts: Stats,
+    info: FileInfo,
     inside: () => Promise<Position>,
   ): Promise<void> {
     const shown = this.shown(path);
-    if (!facts.isFile() && !facts.isDirectory()) return void this.leftOut.push({ path: shown, absolute });
+    if (!info.isFile() && !info.isDirectory()) return void this.leftOut.push({ path: shown, absolute });
     requireSendable(absolute, shown);
-    if (facts.isDirectory()) return this.folder(absolute, path, facts, inside);
-    if (reading(absolute, () => isPointerFile(absolute, facts.size))) this.pointers.push(shown);
-    const isNamed = this.context.command.has(basename(shown));
-    const file = fileOn(absolute, path, { ...facts, mode: await scriptMode(absolute, facts, isNamed) });
+    if (info.isDirectory()) return this.folder(absolute, path, info, inside);
+    if (mayBeLfsPointer(info.size) && isLfsPointer(await this.readText(absolute, info)))
+      this.pointers.push(shown);
+    const isNamed = this.context.command.has(lastNameOf(shown));
+    const file = await this.fs.open(absolute, path, info, isNamed);
     this.entries.push({ kind: "file", path, source: absolute, file });
   }
 
   private async folder(
     absolute: string,
     path: string,
-    { mode }: Stats,
+    { mode }: FileInfo,
     inside: () => Promise<Position>,
   ): Promise<void> {
     this.context.signal?.throwIfAborted();
-    const names = await readdir(absolute).catch((cause: unknown) =>
-      Promise.reject(unreadable(absolute, cause)),
-    );
+    const { join, sep } = this.fs.path;
+    const names = await this.fs
+      .list(absolute)
+      .catch((cause: unknown) => Promise.reject(unreadable(absolute, cause)));
     const isCheckout = this.input.kind === "repository";
     const mayStay = path !== "" && !isCheckout;
     if (mayStay && names.some((name) => MADE_HERE.includes(name))) return this.leave(absolute, path);
@@ -152,20 +141,26 @@ class Walk {
     const position = await inside();
     const folder = { kind: "folder" as const, path, source: absolute, mode: mode & 0o777, isListed: false };
     const [entries, leftOut] = [this.entries.push(folder), this.leftOut.length];
-    const results = isCheckout ? new Set<string>() : resultsAmong(absolute, names);
+    const results = isCheckout ? new Set<string>() : resultsAmong(this.fs, absolute, names);
     const others = names.sort().filter((name) => !results.has(name));
-    for await (const children of childrenOf(absolute, others, position)) {
-      requireHeap(this.entries.length);
-      for (const { name, facts, isFolder, isIgnored } of children) {
+    for await (const children of childrenOf(this.fs, absolute, others, position)) {
+      this.context.onProgress?.(this.entries.length);
+      for (const { name, info, isFolder, isIgnored } of children) {
         const [child, place] = [join(absolute, name), below(path, name)];
         const verdict = position.own?.ignores(child, isFolder);
-        const isLink = facts.isSymbolicLink();
-        const isByGit = verdict === undefined && isIgnored && (isFolder || isLink);
-        if ((verdict ?? isIgnored) || this.isPrivate(child, facts))
-          this.leftOut.push({ path: this.shown(place), absolute: child, isLink, isIgnored: isByGit });
+        const isLink = info.isSymbolicLink();
+        const isByGit = verdict === undefined && isIgnored;
+        if ((verdict ?? isIgnored) || this.isOnlyByName(child) || (await this.hasKeys(child, info)))
+          this.leftOut.push({
+            path: this.shown(place),
+            absolute: child,
+            isLink,
+            isFolder,
+            isIgnored: isByGit,
+          });
         else if (isLink) await this.link(child, place, position);
         else
-          await this.entry(child, place, facts, async () => ({
+          await this.entry(child, place, info, async () => ({
             above: position.above,
             own: await position.own?.enter(child),
             git: await position.git?.enter(child, verdict === false),
@@ -188,9 +183,9 @@ class Walk {
    */
   private async link(absolute: string, path: string, { above }: Position): Promise<void> {
     const { root, kind } = this.input;
-    const target = await readlink(absolute);
-    const source = await realpath(absolute).catch(() => undefined);
-    if (above.length === 0 && staysInside(relative(root, absolute).split(sep).join("/"), target)) {
+    const { dirname, basename } = this.fs.path;
+    const { target = "", realPath: source } = (await this.fs.readLink?.(absolute)) ?? {};
+    if (above.length === 0 && staysInside(slashPath(this.fs, root, absolute), target)) {
       requireSendable(absolute, this.shown(path));
       return void this.entries.push({ kind: "link", path, source: source ?? absolute, target });
     }
@@ -199,25 +194,20 @@ class Walk {
       const hint = "Restore what it points at, or name the link in .dekuperignore.";
       throw refused(absolute, `is a link to ${target}, which does not exist`, hint);
     }
-    const facts = await stat(source);
+    const info = await this.fs.stat(source);
     const holders = [dirname(absolute), ...above];
-    if (this.hasKeys(source, facts, basename(absolute))) return this.leave(absolute, path, true);
-    if (holders.some((holder) => isWithin(holder, source)))
+    if (await this.hasKeys(source, info, basename(absolute))) return this.leave(absolute, path, true);
+    if (holders.some((holder) => contains(this.fs, source, holder)))
       throw refused(absolute, `is a link to ${target}, which holds it`, "Name the link in .dekuperignore.");
-    if (this.context.tool !== undefined && facts.isDirectory())
-      this.context.warn({
-        kind: "link-followed",
-        message: `The folder behind the link ${this.shown(path)} is uploaded, unlike with ${this.context.tool}. To exclude it, name it in .dekuperignore.`,
-      });
-    await this.entry(source, path, facts, () => this.start(source, holders));
+    if (info.isDirectory()) this.context.onLinkedFolder?.(this.shown(path));
+    await this.entry(source, path, info, () => this.start(source, holders));
   }
 
   /** Tells whether an entry is sent only if the task file names it. */
-  private isPrivate(absolute: string, facts: Stats): boolean {
+  private isOnlyByName(absolute: string): boolean {
     const { kind } = this.input;
-    if (this.hasKeys(absolute, facts)) return true;
     if (kind === "repository") return false;
-    const name = basename(absolute);
+    const name = this.fs.path.basename(absolute);
     // Each local run rewrites Python's cache, and git's rules do not keep it out of a named folder.
     return (
       absolute === this.context.taskFile ||
@@ -226,15 +216,25 @@ class Walk {
     );
   }
 
-  /** `name`: that of the link which leads here. */
-  private hasKeys(absolute: string, facts: Stats, name = basename(absolute)): boolean {
+  /** Tells whether an entry holds credentials, judging by its path, by the name of the symlink to it, and by its content. */
+  private async hasKeys(absolute: string, info: FileInfo, linkName?: string): Promise<boolean> {
+    const { relative, basename } = this.fs.path;
     const { root, kind } = this.input;
     // In a folder of keys that the task file names, or that holds the project, only the names below it count.
     const base = kind === "pattern" ? this.context.project : root;
     const path = isKeyPath(base, true) ? relative(base, absolute) : absolute;
-    if (isKeyPath(path, facts.isDirectory())) return true;
-    const names = facts.isFile() ? [...new Set([name, basename(absolute)])] : [];
-    return names.some((one) => reading(absolute, () => isKeyFile(absolute, one, facts.size)));
+    if (isKeyPath(path, info.isDirectory())) return true;
+    const names = [linkName ?? [], basename(absolute)].flat().filter((name) => mayHoldKey(name, info.size));
+    if (!info.isFile() || names.length === 0) return false;
+    const text = await this.readText(absolute, info);
+    return names.some((name) => holdsKey(name, text));
+  }
+
+  private async readText(absolute: string, { size }: FileInfo): Promise<string> {
+    const bytes = await this.fs
+      .read(absolute, size)
+      .catch((cause: unknown) => Promise.reject(unreadable(absolute, cause)));
+    return bytes === undefined ? "" : decodeText(bytes);
   }
 
   private leave(absolute: string, path: string, isLink = false): void {
@@ -248,18 +248,23 @@ class Walk {
 }
 
 /** Finds the results that have their default names, with one look at each: a project collects one for every run. */
-function resultsAmong(folder: string, names: readonly string[]): Set<string> {
+function resultsAmong(fs: ProjectFileSystem, folder: string, names: readonly string[]): Set<string> {
   const named = names.filter((name) => /-[0-9a-f]{8}(-\d+)?$/.test(name));
-  return new Set(named.filter((name) => existsSync(`${folder}/${name}/${OWN_FOLDER}`)).sort());
+  return new Set(named.filter((name) => fs.exists?.(`${folder}/${name}/${OWN_FOLDER}`)).sort());
 }
 
 /** Yields a folder's entries in batches, because a folder may have millions. */
-async function* childrenOf(folder: string, names: readonly string[], { git }: Position) {
+async function* childrenOf(
+  fs: ProjectFileSystem,
+  folder: string,
+  names: readonly string[],
+  { git }: Position,
+) {
   for (let at = 0; at < names.length; at += BATCH) {
     const children = await Promise.all(
       names.slice(at, at + BATCH).map(async (name) => {
-        const facts = await lstat(join(folder, name));
-        return { name, facts, isFolder: facts.isDirectory() };
+        const info = await fs.stat(fs.path.join(folder, name));
+        return { name, info, isFolder: info.isDirectory() };
       }),
     );
     const ignored = await git?.ignored(children.filter(({ name }) => !TOOLS.includes(name)));
@@ -267,33 +272,10 @@ async function* childrenOf(folder: string, names: readonly string[], { git }: Po
   }
 }
 
-/** Node ends a process that outgrows its heap, with a message that names no cause. */
-function requireHeap(entries: number): void {
-  const { heap_size_limit: has } = getHeapStatistics();
-  if (entries * ENTRY_HEAP_BYTES <= has) return;
-  const most = Math.floor(has / ENTRY_HEAP_BYTES).toLocaleString("en");
-  throw new DekuperError(
-    "PATH_INVALID",
-    `inputs: there are more than ${most} files, for which Node's ${formatBytes(has)} of memory are too little.`,
-    {
-      details: { field: "inputs" },
-      hint: "Set NODE_OPTIONS=--max-old-space-size=8192, or pack the files into archives.",
-    },
-  );
-}
-
 function requireSendable(absolute: string, path: string): void {
   const problem = path === "" ? undefined : pathProblem(path);
   if (problem !== undefined)
     throw refused(JSON.stringify(absolute), `cannot be uploaded: ${problem}`, RENAME);
-}
-
-function reading(absolute: string, read: () => boolean): boolean {
-  try {
-    return read();
-  } catch (cause) {
-    throw unreadable(absolute, cause);
-  }
 }
 
 const unreadable = (absolute: string, cause: unknown): DekuperError =>
@@ -305,4 +287,19 @@ function refused(path: string, why: string, hint: string, cause?: unknown): Deku
     hint,
     cause,
   });
+}
+
+/** A file or folder of this machine that the task file names. */
+export interface Named {
+  /** Absolute path without links. */
+  readonly root: string;
+  /** Its path below /input: `to`, or its last name. If empty, the folder's entries go directly into /input. */
+  readonly place: string;
+  /** Its path from the task file's folder. Undefined if it lies outside, or if `to` gives its place. */
+  readonly own?: string | undefined;
+  /**
+   * How it is named. `project`: it is the task file's folder or holds it. `path`: by itself. `pattern`: with `*` or the like.
+   * `repository`: it is the checkout of a git address.
+   */
+  readonly kind: "project" | "path" | "pattern" | "repository";
 }

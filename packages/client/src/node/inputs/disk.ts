@@ -1,0 +1,64 @@
+/** The local disk, as the project reader sees it. */
+
+import { existsSync, type Stats } from "node:fs";
+import { lstat, opendir, readdir, readFile, readlink, realpath } from "node:fs/promises";
+import { basename, dirname, join, relative, sep } from "node:path";
+import { getHeapStatistics } from "node:v8";
+import { DekuperError, formatBytes } from "@dekuper/protocol";
+import { contains, type ProjectFileSystem } from "../../task/inputs/file-system.ts";
+import { fileOn, readNow, scriptMode } from "../source-file.ts";
+
+export const disk: ProjectFileSystem = {
+  path: { sep, join, dirname, basename, relative },
+  list: (folder) => readdir(folder),
+  stat: (path) => lstat(path),
+  exists: existsSync,
+  async peek(folder, limit) {
+    const entries = [];
+    for await (const entry of await opendir(folder, { bufferSize: limit }))
+      if (entries.push({ name: entry.name, isFolder: entry.isDirectory() }) === limit) break;
+    return entries;
+  },
+  async read(path, size) {
+    if (size !== undefined) return readNow(path, size);
+    return readFile(path).catch((error: NodeJS.ErrnoException) => {
+      if (["ENOENT", "ENOTDIR", "EISDIR"].includes(error.code ?? "")) return undefined;
+      throw error;
+    });
+  },
+  async open(path, as, info: Stats, isInCommand) {
+    return fileOn(path, as, { ...info, mode: await scriptMode(path, info, isInCommand) });
+  },
+  readLink: async (path) => ({
+    target: await readlink(path),
+    realPath: await realpath(path).catch(() => undefined),
+  }),
+};
+
+/** Returns `top` and the folders below it that lead to `folder`, without `folder`. Empty if it is not below `top`. */
+export function foldersAbove(folder: string, top: string): string[] {
+  const names = relative(top, folder).split(sep);
+  if (!isWithin(folder, top) || folder === top) return [];
+  return names.map((_, depth) => join(top, ...names.slice(0, depth)));
+}
+
+/** Tells whether an absolute path is a folder or lies below it. */
+export const isWithin = (path: string, folder: string): boolean => contains(disk, folder, path);
+
+/** What listing, sealing and sending an entry may take of the heap, in bytes. */
+const ENTRY_HEAP_BYTES = 1_536;
+
+/** Node ends a process that outgrows its heap, with a message that names no cause. */
+export function requireHeap(entries: number): void {
+  const { heap_size_limit: has } = getHeapStatistics();
+  if (entries * ENTRY_HEAP_BYTES <= has) return;
+  const most = Math.floor(has / ENTRY_HEAP_BYTES).toLocaleString("en");
+  throw new DekuperError(
+    "PATH_INVALID",
+    `inputs: there are more than ${most} files, for which Node's ${formatBytes(has)} of memory are too little.`,
+    {
+      details: { field: "inputs" },
+      hint: "Set NODE_OPTIONS=--max-old-space-size=8192, or pack the files into archives.",
+    },
+  );
+}

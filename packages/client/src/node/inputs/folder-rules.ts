@@ -1,0 +1,79 @@
+/** Finds the ignore rules for an input on the local disk. */
+
+import { existsSync } from "node:fs";
+import { join, parse } from "node:path";
+import type { TaskWarning } from "../../model/task-problems.ts";
+import {
+  both,
+  dekuperRules,
+  dstackRules,
+  type FolderRules,
+  type OwnRules,
+  skyPilotRules,
+} from "../../task/inputs/ignore-rules.ts";
+import type { Named } from "../../task/inputs/walk.ts";
+import { disk, foldersAbove } from "./disk.ts";
+import { type GitContext, gitRulesOf, gitRulesOfData } from "./git-rules.ts";
+
+const FILES = { SkyPilot: ".skyignore", dstack: ".dstackignore" };
+
+export interface RulesContext extends GitContext {
+  /** The real path of the task file's folder. */
+  readonly project: string;
+  /** The tool that the task file was written for, if that is not Dekuper. */
+  readonly tool?: string | undefined;
+}
+
+/** Returns the rules at the top of an input, or of a folder that one of its symlinks leads to. */
+export async function folderRulesOf(
+  folder: string,
+  kind: Named["kind"],
+  isLinked: boolean,
+  context: RulesContext,
+): Promise<FolderRules> {
+  if (kind === "repository") return {};
+  let own = dekuperRules(disk);
+  for (const parent of isLinked ? [] : foldersAbove(folder, context.project)) own = await own.enter(parent);
+  // A rule such as `data/*` must not empty a folder that the task file names.
+  own = await own.without(join(folder, "any name"), false).enter(folder);
+  if (context.tool !== undefined) return toolRulesOf(context.tool, folder, own, context);
+  const warn: GitContext["warn"] = (warning) => {
+    if (!isLinked || warning.kind !== "folder-ignored") context.warn(warning);
+  };
+  return { own, git: kind === "project" ? await gitRulesOf(folder, { ...context, warn }) : undefined };
+}
+
+/**
+ * Returns the rules by which SkyPilot or dstack uploads a folder. Both follow git in every folder, also in a named one. A
+ * .skyignore at the folder's top takes git's place, and a .dstackignore may also lie above it. `ours` take precedence.
+ */
+async function toolRulesOf(
+  tool: string,
+  folder: string,
+  ours: OwnRules,
+  context: GitContext,
+): Promise<FolderRules> {
+  if (tool === "SkyPilot") {
+    if (!existsSync(join(folder, FILES.SkyPilot)))
+      return { own: ours, git: await gitRulesOfData(folder, context) };
+    return { own: both(ours, await skyPilotRules(disk).enter(folder)) };
+  }
+  let theirs = dstackRules(disk);
+  for (const holder of [...foldersAbove(folder, parse(folder).root), folder])
+    theirs = await theirs.enter(holder);
+  const warn: GitContext["warn"] = (warning) => {
+    if (warning.kind !== "folder-ignored") context.warn(warning);
+  };
+  return { own: both(ours, theirs), git: await gitRulesOf(folder, { ...context, warn }) };
+}
+
+/** Warns of another tool's rules at the top of a folder that is sent without them. */
+export function unreadRulesOf(folder: string, tool: string | undefined): TaskWarning[] {
+  if (existsSync(join(folder, ".dekuperignore"))) return [];
+  return Object.entries(FILES)
+    .filter(([owner, name]) => owner !== tool && existsSync(join(folder, name)))
+    .map(([owner, name]) => ({
+      kind: "rules-not-read",
+      message: `${name} is not read, because the task is no file of ${owner}. Copy it to .dekuperignore.`,
+    }));
+}
