@@ -31,7 +31,8 @@ export function withFlagName<Value>(flag: string, parse: () => Value): Value {
     return parse();
   } catch (error) {
     if (!isDekuperError(error, "UNIT_INVALID")) throw error;
-    const message = `${flag}: ${error.message.replace(/^Got/, "got")}`;
+    const { got, expected } = error.details;
+    const message = `${flag}: got ${JSON.stringify(got)}, expected ${expected}.`;
     throw new DekuperError(error.code, message, { details: error.details });
   }
 }

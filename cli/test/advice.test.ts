@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { networkMessage } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
+import { inTaskFile, msg, option, plainText, setting, subject } from "@dekuper/protocol/internal";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { adviceFor } from "../src/consumer/advice.ts";
 import { callerOf, forCaller, inCallersWords, withSetting } from "../src/output/callers-words.ts";
@@ -105,26 +107,38 @@ describe("the advice after a failure", () => {
 describe("a message that names a field", () => {
   it("names the flag if the task has no file, and the argument in Python", () => {
     for (const [text, flag, argument] of [
-      ["Raise `storage` below `resources` in the task file.", "Raise `--storage`.", "Raise `storage=`."],
-      ["Write `cpu: 16`.", "Write `--cpu 16`.", "Write `cpu=16`."],
       [
-        'Add to the task file: network: [wandb, "*.a.org"]',
-        "Add `--allow-host wandb --allow-host '*.a.org'`.",
-        'Add `allow_host=["wandb", "*.a.org"]`.',
+        msg`Raise ${setting("storage", "`storage` below `resources` in the task file")}.`,
+        "Raise `--storage`.",
+        "Raise `storage=`.",
+      ],
+      [msg`Write ${setting("cpu", "`cpu: 16`", ["16"])}.`, "Write `--cpu 16`.", "Write `cpu=16`."],
+      [
+        networkMessage({ place: "a.py", sign: "x", add: ["wandb", "*.a.org"] }),
+        "a.py: `x` needs the Internet. Add `--allow-host wandb --allow-host '*.a.org'`.",
+        'a.py: `x` needs the Internet. Add `allow_host=["wandb", "*.a.org"]`.',
       ],
     ] as const)
       assert.deepEqual(
         [COMMAND, NO_FILE, PYTHON].map((caller) => inCallersWords(caller, text)),
-        [text, flag, argument],
+        [plainText(text), flag, argument],
       );
     assert.equal(
-      inCallersWords(NO_FILE, "Write `project: a`."),
+      inCallersWords(NO_FILE, msg`Write ${inTaskFile("`project: a`")}.`),
       "Write `project: a`. `--save FILE` writes a task file.",
     );
   });
 
+  it("leaves a user's text alone, even if it looks like a setting", () => {
+    const path = "my `cpu` --to plots";
+    assert.equal(
+      inCallersWords(PYTHON, msg`${path} is full. Give ${option("to")}.`),
+      `${path} is full. Give \`to=\`.`,
+    );
+  });
+
   it("blames the flag only if the value came from there, and keeps an error's code", () => {
-    const message = "resources.storage: got 1Gi, expected more.";
+    const message = msg`${subject("resources.storage")}got 1Gi, expected more.`;
     const error = new DekuperError("TASK_FILE_INVALID", message, { details: { field: "resources.storage" } });
     assert.equal(forCaller(PYTHON, error), error);
     assert.partialDeepStrictEqual(forCaller(callerOf({}, { storage: "1Gi" }), error).toJSON(), {

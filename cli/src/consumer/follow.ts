@@ -1,7 +1,7 @@
 /** How `run` and `attach` answer for one run. */
 
 import type { RunHandle } from "@dekuper/client";
-import { providersOf, type RunRecord, workersOf } from "@dekuper/client/internal";
+import { endMessage, providersOf, type RunRecord, workersOf } from "@dekuper/client/internal";
 import { DekuperError, KEPT_FETCHED_SECONDS, KEPT_SECONDS } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
@@ -81,10 +81,14 @@ export async function followToEnd(
   });
   const first = advice === undefined ? "" : `${advice.cause} First ${advice.change}. `;
   if (delivery === undefined)
-    throw new DekuperError("WRONG_STATE", end.words, {
-      details: { taskId, node, folder: record.folder },
-      hint: `${first}\`dekuper show ${name}\` says what was paid; ${resume === undefined ? "`dekuper run` starts anew" : `\`${resume}\` resumes from what was saved`}.`,
-    });
+    throw new DekuperError(
+      "WRONG_STATE",
+      end.kind === "disk-full" ? endMessage({ left: { reason: "task-disk-full" } }) : end.words,
+      {
+        details: { taskId, node, folder: record.folder },
+        hint: `${first}\`dekuper show ${name}\` says what was paid; ${resume === undefined ? "`dekuper run` starts anew" : `\`${resume}\` resumes from what was saved`}.`,
+      },
+    );
   if (warmUntil !== undefined) await leaveStandby(context, handle);
   const exitCode = resultExitCode(delivery);
   const keptUntil = Math.min(

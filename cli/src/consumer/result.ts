@@ -1,6 +1,13 @@
 import { join } from "node:path";
 import type { Delivery } from "@dekuper/client";
-import { type Delivered, endWords, type FetchedRun, listedPaths, skipWords } from "@dekuper/client/internal";
+import {
+  type Delivered,
+  endKindOf,
+  endMessage,
+  type FetchedRun,
+  listedPaths,
+  skipWords,
+} from "@dekuper/client/internal";
 import { DekuperError, type Network, resultTypedData } from "@dekuper/protocol";
 import { inCallersWords } from "../output/callers-words.ts";
 import { formatBytes, plural } from "../output/format.ts";
@@ -62,7 +69,8 @@ export function printSkipped(out: Terminal, { skipped }: Pick<Delivered, "skippe
 /** `words`: how the run has ended, if its record knows more than its provider. */
 export function printResult(out: Terminal, result: Delivery, id: string, words?: string): void {
   const { statement, results, outputPath, logPath, copiedTo, files, missing } = result;
-  const ended = inCallersWords(out.caller, words || endWords({ result: { statement }, ended: result.ended }));
+  const facts = { result: { statement }, ended: result.ended };
+  const ended = inCallersWords(out.caller, (endKindOf(facts) !== "disk-full" && words) || endMessage(facts));
   printFields(out, [
     ["outcome", statement.outcome === "Success" ? out.paint("green", ended) : out.paint("red", ended)],
     ["output", `${out.bold(outputPath)}`],

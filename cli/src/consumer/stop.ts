@@ -2,6 +2,7 @@ import type { RunHandle, RunOverview } from "@dekuper/client";
 import { type RunRecord, stopRun } from "@dekuper/client/internal";
 import { originOf } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { endedBecause } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../context.ts";
 import { plural } from "../output/format.ts";
 import type { Answer, Handler } from "../run.ts";
@@ -163,7 +164,7 @@ async function handleOrStop(
     await session.dekuper.account.update(handle.id, (record) => ({ ...record }));
     return [handle];
   } catch {
-    const why = { reason: "requested", by: "command" };
+    const why = endedBecause("requested", "command");
     await stopRun({ ...sessionFor(session, run.consumer), run, now, why, signal: context.signal });
     return [];
   }

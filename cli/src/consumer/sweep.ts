@@ -2,6 +2,7 @@ import { join } from "node:path";
 import type { RunHandle } from "@dekuper/client";
 import { goalOf, providersOf, type TrialValues, trialsOf, trialWords } from "@dekuper/client/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { msg, option } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
 import { readFigures } from "../output/figures.ts";
@@ -39,7 +40,7 @@ export async function sweep(
     throw new DekuperError("USAGE", "--keep goes with one run, and not with --sweep.");
   if (flags.resume)
     throw new DekuperError("USAGE", "--resume goes with a single run, not with --sweep.", {
-      hint: "The same command without --resume follows the trials that run, and starts the missing ones.",
+      hint: msg`The same command without ${option("resume")} follows the trials that run, and starts the missing ones.`,
     });
   if (flags.metric !== undefined) goalOf(flags.metric);
   const session = await context.session();

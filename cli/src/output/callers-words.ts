@@ -1,5 +1,6 @@
 /** Names a task's settings as the caller can change them: by a flag, by a field, or by an argument in Python. */
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { type Message, type OptionName, plainText, type SettingName } from "@dekuper/protocol/internal";
 import { quoted } from "../invocation.ts";
 
 /** The Python package sets this variable to `python`. */
@@ -17,9 +18,8 @@ export const SETTINGS = {
   image: { field: "image", flag: "--image", argument: "image" },
   network: { field: "network", flag: "--allow-host", argument: "allow_host", isList: true },
   inputs: { field: "inputs", flag: "--input", argument: "input", isList: true },
-} as const;
-
-export type Setting = keyof typeof SETTINGS;
+} as const satisfies Record<SettingName, object>;
+export type Setting = SettingName;
 
 export interface Caller {
   readonly isPython: boolean;
@@ -62,52 +62,57 @@ export function withSetting(command: string, setting: Setting, value: string): s
   return (at < 0 ? words.toSpliced(end, 0, given) : words.toSpliced(at, 2, given)).join(" ");
 }
 
-const NAMES = `(?:resources\\.)?(${Object.keys(SETTINGS).join("|")})`;
-/** The field that a message is about. */
-const SUBJECT = new RegExp(`^${NAMES}(?=: )`);
-const MENTION = new RegExp(
-  `\`${NAMES}(?:: ([^\`{}]+))?\`(?: below \`resources\`)?(?: in the task file)?`,
-  "g",
-);
-const HOSTS = /Add to the task file: network: \[(.*)\]/;
-const ONLY_IN_FILE = /\b(?:in|into|to) the task file|`(?:setup|project|rate|output\.maxSize|onRestart)\b/;
-/** Python's arguments for the flags that hints name. */
-const ARGUMENTS: readonly (readonly [RegExp, string])[] = [
-  [/`dekuper run --wait FILE`/, "`wait=True`"],
-  [/(?<= )--to\b/, "`to=`"],
-  [/(?<= )--resume\b(?![^`]*`\.?$)/, "`resume=True`"],
-  [/(?<= )--(replace|new)\b/g, '`if_running="$1"`'],
-];
+const PYTHON_OPTIONS: Readonly<Record<OptionName, string>> = {
+  wait: "`wait=True`",
+  to: "`to=`",
+  resume: "`resume=True`",
+  replace: '`if_running="replace"`',
+  new: '`if_running="new"`',
+};
 
-/** Rewrites a message of the SDK, which names fields. */
-export function inCallersWords(caller: Caller, text: string): string {
-  const isField = (setting: Setting): boolean => isInFile(caller, setting) && !caller.isPython;
-  const valuesOf = (list = ""): string[] =>
-    list.split(",").flatMap((one) => one.replace(/^[\s"[]+|[\s"\]]+$/g, "") || []);
-  const named = text
-    .replace(SUBJECT, (whole, setting: Setting) =>
-      isInFile(caller, setting) ||
-      (caller.hasFile && "isList" in SETTINGS[setting]) ||
-      (setting === "inputs" && !caller.flags.includes("--input"))
-        ? whole
-        : settingWords(caller, setting).replace(/=$/, ""),
-    )
-    .replace(MENTION, (whole, setting: Setting, value?: string) =>
-      isField(setting) ? whole : `\`${settingWords(caller, setting, ...valuesOf(value))}\``,
-    )
-    .replace(HOSTS, (whole, hosts: string) =>
-      isField("network") ? whole : `Add \`${settingWords(caller, "network", ...valuesOf(hosts))}\`.`,
-    );
-  if (caller.isPython)
-    return ARGUMENTS.reduce((rest, [flag, argument]) => rest.replace(flag, argument), named);
-  const needsFile = !caller.hasFile && ONLY_IN_FILE.test(named) && !named.includes("--save");
-  return needsFile ? `${named} \`--save FILE\` writes a task file.` : named;
+/** Turns a message of the SDK into text, and names each setting and option as this caller would type it. */
+export function inCallersWords(caller: Caller, message: Message): string {
+  if (typeof message === "string") return message;
+  const mentions = message.filter((part) => typeof part !== "string");
+  const text = plainText(message, (mention) => {
+    switch (mention.kind) {
+      case "subject":
+        // After a file's name and line, the field stays a field.
+        return (mention === mentions[0] && flagAsSubject(caller, mention.field)) || mention.text;
+      case "setting": {
+        if (isInFile(caller, mention.name) && !caller.isPython) return mention.text;
+        // A line of YAML at the end of a message has no full stop, but a flag needs one.
+        const isLast = mention === message.findLast((part) => part !== "") && mention.values.length > 0;
+        return `\`${settingWords(caller, mention.name, ...mention.values)}\`${isLast ? "." : ""}`;
+      }
+      case "option":
+        return caller.isPython ? PYTHON_OPTIONS[mention.name] : mention.text;
+      case "task-file":
+        return mention.text;
+    }
+  });
+  const needsFile = !caller.hasFile && !caller.isPython && mentions.some(({ kind }) => kind === "task-file");
+  return needsFile ? `${text} \`--save FILE\` writes a task file.` : text;
+}
+
+/** Blames the flag for a problem with a field, but only if the value must have come from that flag. */
+function flagAsSubject(caller: Caller, field: string | undefined): string | undefined {
+  const name = (Object.keys(SETTINGS) as Setting[]).find(
+    (one) => field === one || field === SETTINGS[one].field,
+  );
+  if (name === undefined || isInFile(caller, name)) return undefined;
+  if (caller.hasFile && "isList" in SETTINGS[name]) return undefined;
+  if (name === "inputs" && !caller.flags.includes("--input")) return undefined;
+  return `${SETTINGS[name][caller.isPython ? "argument" : "flag"]}: `;
 }
 
 /** The same for an error. Any other value stays as it is. */
 export function forCaller<Thrown>(caller: Caller, error: Thrown): Thrown | DekuperError {
   if (!isDekuperError(error)) return error;
-  const [message, hint] = [inCallersWords(caller, error.message), inCallersWords(caller, error.hint)];
+  // A daemon package of another release has its own error class, without parts.
+  const parts = error.parts ?? error;
+  const message = inCallersWords(caller, parts.message);
+  const hint = inCallersWords(caller, parts.hint);
   if (message === error.message && hint === error.hint) return error;
   const { code, details, retryable } = error;
   return new DekuperError(code, message, { details, hint, retryable, cause: error });

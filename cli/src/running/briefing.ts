@@ -13,7 +13,10 @@ export function briefingJson(caller: Caller, task: Parameters<typeof warningsOf>
   return {
     command: commandWords(task),
     setup: setupWords(task) ?? null,
-    warnings: warnings.map(({ kind, message }) => ({ kind, message: inCallersWords(caller, message) })),
+    warnings: warnings.map(({ kind, message, parts }) => ({
+      kind,
+      message: inCallersWords(caller, parts ?? message),
+    })),
     shortfall: (found && shortfallWith(found)) ?? null,
     resume: found?.resume ?? null,
     ...(found && controllerJson(found)),

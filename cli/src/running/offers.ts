@@ -68,7 +68,7 @@ export function offersJson(found: Proposal): Record<string, unknown> {
     unusedPackageFiles: task.unusedPackageFiles ?? [],
     missingNetwork: task.missingNetwork ?? null,
     offers: offers.map((offer) => ({ ...offer, ...costWith(offer, found) })),
-    declined,
+    declined: declined.map(({ parts: _parts, limit: _limit, ...offer }) => offer),
     balance: account.free,
     lastsSeconds,
   };

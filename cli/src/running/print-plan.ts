@@ -2,7 +2,7 @@ import type { Proposal } from "@dekuper/client";
 import {
   commandWords,
   type InputFacts,
-  networkWords,
+  networkMessage,
   type ProviderRecord,
   setupWords,
   shortfallWords,
@@ -78,8 +78,8 @@ function balanceWarning(found: Proposal): string | undefined {
 export function warningWords({ caller }: Terminal, found: Proposal): string[] {
   const { task } = found;
   return [
-    task.missingNetwork && networkWords(task.missingNetwork),
-    ...warningsOf(task, hiredOf(found)?.chosen ?? []).map(({ message }) => message),
+    task.missingNetwork && networkMessage(task.missingNetwork),
+    ...warningsOf(task, hiredOf(found)?.chosen ?? []).map(({ message, parts }) => parts ?? message),
     silenceWarning(task),
     unusedWords(found),
     balanceWarning(found),
@@ -232,9 +232,9 @@ function printDeclined(out: Terminal, { declined }: Proposal): void {
     [{ title: "DECLINED" }, { title: "WHY", wraps: true }],
     declined
       .slice(0, SHOWN_DECLINED)
-      .map(({ provider, node, words }) => [
+      .map(({ provider, node, words, parts }) => [
         provider || shortAddress(node),
-        inCallersWords(out.caller, words),
+        inCallersWords(out.caller, parts ?? words),
       ]),
   );
   if (declined.length > SHOWN_DECLINED) out.line(out.dim(`and ${declined.length - SHOWN_DECLINED} more`));

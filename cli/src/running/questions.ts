@@ -3,6 +3,7 @@
 import type { Proposal, RunOptions } from "@dekuper/client";
 import type { Choice, FoundOffer, Namesake, PreparedTask } from "@dekuper/client/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { msg, option } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../context.ts";
 import { formatCost, formatSeconds } from "../output/format.ts";
 import { askText } from "../output/prompt.ts";
@@ -143,8 +144,8 @@ export function inFlags(session: Session, error: unknown): unknown {
   if (!isDekuperError(error, "RUN_EXISTS") || namesakes.length === 0) return error;
   const hint =
     namesakes.length > 1
-      ? "Stop them with `dekuper stop ID`, follow one with `dekuper logs ID -f`, or give --new to pay for one more."
-      : `Give --replace to stop it first, or --new to pay for both. \`dekuper logs ${error.details.run} -f\` follows it.`;
+      ? msg`Stop them with \`dekuper stop ID\`, follow one with \`dekuper logs ID -f\`, or give ${option("new")} to pay for one more.`
+      : msg`Give ${option("replace")} to stop it first, or ${option("new")} to pay for both. \`dekuper logs ${String(error.details.run)} -f\` follows it.`;
   return new DekuperError("RUN_EXISTS", namesakeWords(session, namesakes), { details: error.details, hint });
 }
 

@@ -1,5 +1,6 @@
 import type { Proposal } from "@dekuper/client";
 import { listedPaths, type ResumeFacts } from "@dekuper/client/internal";
+import { type Message, msg, option } from "@dekuper/protocol/internal";
 import { formatBytes, formatSeconds, plural } from "../output/format.ts";
 import { idOf } from "./find-run.ts";
 
@@ -35,9 +36,9 @@ export function resumeFields(facts: ResumeFacts | undefined): (readonly [string,
 }
 
 /** Tells a user who does not resume that there is saved work. */
-export const unusedWords = ({ unused }: Pick<Proposal, "unused">): string | undefined =>
+export const unusedWords = ({ unused }: Pick<Proposal, "unused">): Message | undefined =>
   unused &&
-  `This starts from the beginning. With --resume it continues from what run ${idOf(unused)} has saved.`;
+  msg`This starts from the beginning. With ${option("resume")} it continues from what run ${idOf(unused)} has saved.`;
 
 /** Adds --resume to a `dekuper run` command line, before the arguments of a script. */
 export const withResume = (command: string, from: boolean | string = true, earlier = false): string =>

@@ -1,6 +1,5 @@
 import { isDekuperError, isolationClasses, templateNames, tryParseJson } from "@dekuper/protocol";
-import { taskFileProblemsOf } from "@dekuper/protocol/internal";
-import { TASK_FILE } from "./draft.ts";
+import { taskFileProblemsOf, withoutSubject } from "@dekuper/protocol/internal";
 import { variablesIn } from "./edit.ts";
 
 /** How a field's value stands in a control. It checks nothing: the task file's reader does. */
@@ -165,12 +164,12 @@ export const ALL_FIELDS: Readonly<Record<string, Field>> = Object.assign(
 /** Returns what an error says about each field. */
 export function problemsOf(error: Error | null | undefined): Readonly<Record<string, string>> {
   if (!isDekuperError(error)) return {};
-  const { field, line, expected } = error.details;
+  const { field, expected } = error.details;
   const problems = taskFileProblemsOf(error) ?? [
     {
       field: String(field),
       expected: String(expected ?? ""),
-      got: error.message.replace(`${TASK_FILE}:${line}: `, "").replace(`${field}: `, ""),
+      got: withoutSubject(error.parts.message),
     },
   ];
   const paths = [...Object.keys(ALL_FIELDS), "sweep"];

@@ -41,7 +41,7 @@ export function RunHead({ token, ...shown }: Shown & { token: Token }) {
   const [sampledAt = 0, , percent = null, usedMiB] = samples.at(-1) ?? [];
   return (
     <>
-      <Title text={`${run.name}: ${words.title.replace(/ for .*/, "")}`} />
+      <Title text={`${run.name}: ${words.shortTitle ?? words.title}`} />
       <div className={styles.title}>
         <h1>{run.name}</h1>
         {isMine && (

@@ -6,6 +6,8 @@ import type { End, RunView } from "./run-view.ts";
 
 export interface RunWords {
   readonly title: string;
+  /** The title without its running time, for the browser's tab. */
+  readonly shortTitle?: string;
   readonly tone: Tone;
   /** What it means, or what comes next. */
   readonly text?: string | undefined;
@@ -62,14 +64,20 @@ export function runWords(run: Known, view: Partial<RunView>, now: number): RunWo
       keepOpen(doing ?? "The lost one is not paid any more."),
     );
   if (silentSince !== undefined)
-    return live(`No answer for ${formatSeconds(now - silentSince)}`, "warning", "You still pay.");
+    return {
+      ...live(`No answer for ${formatSeconds(now - silentSince)}`, "warning", "You still pay."),
+      shortTitle: "No answer",
+    };
   if (phase === "stopping" || status?.ended?.reason === "requested")
     return live("Stopping", "warning", keepOpen("You pay until the provider has saved the files."));
   const attempt = status === undefined || status.attempt < 2 ? undefined : `Attempt ${status.attempt}`;
   if (phase === "delivering" || status?.phase === "ending" || status?.phase === "over")
     return live("Saving the result", "info");
   if (status?.phase === "running" && status.startedAt !== undefined)
-    return live(`Running for ${formatSeconds(Math.max(1, now - status.startedAt))}`, "good", attempt);
+    return {
+      ...live(`Running for ${formatSeconds(Math.max(1, now - status.startedAt))}`, "good", attempt),
+      shortTitle: "Running",
+    };
   if (status?.phase === "starting" && status.attempt > 0) return live("Starting again", "warning", attempt);
   if (status?.phase === "unknown") return live("In a state that this app does not know", "info");
   // The provider has not answered yet, or the run belongs to another account.

@@ -12,6 +12,7 @@ import {
   type SiteLink,
   siteOf,
 } from "@dekuper/protocol";
+import { endedBecause } from "@dekuper/protocol/internal";
 import { type HiredLease, leaseName } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseObservation } from "../cluster/driver.ts";
@@ -222,9 +223,9 @@ const isHeld = ({ pause, attempt, savedAttempt }: LeaseRecord): boolean =>
 /** Returns why the commands were ended, if the outcome does not say it. */
 function endReasonOf({ stopCause, stopReason, run }: LeaseRecord): EndReason | undefined {
   if (stopCause === undefined && run?.noGpu !== undefined) return { reason: run.noGpu };
-  if (stopCause === "moved") return { reason: "moved" };
-  if (stopCause === "idle") return { reason: "idle", by: "node" };
-  return stopCause === "disk-full" ? { reason: "task-disk-full" } : stopReason;
+  if (stopCause === "moved") return endedBecause("moved");
+  if (stopCause === "idle") return endedBecause("idle", "node");
+  return stopCause === "disk-full" ? endedBecause("task-disk-full") : stopReason;
 }
 
 function earlierOf(

@@ -1,4 +1,5 @@
 import { type LeaseRef, loadingSeconds, savingSeconds } from "@dekuper/protocol";
+import { endedBecause } from "@dekuper/protocol/internal";
 import { zeroHash } from "viem";
 import { Backoff } from "../chain/backoff.ts";
 import type { Call } from "../chain/calls.ts";
@@ -139,7 +140,7 @@ export class LeaseSteps {
       cluster.find(record)?.stage === "ended"
     )
       return record;
-    journal.recordStop(record, "drained", { reason: "drained", by: "node" });
+    journal.recordStop(record, "drained", endedBecause("drained", "node"));
     return journal.find(record) ?? record;
   }
 

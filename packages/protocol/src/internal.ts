@@ -1,5 +1,19 @@
 /** What only Dekuper's own packages need. It may change with any release. */
 
+export {
+  inTaskFile,
+  locationPrefix,
+  type Mention,
+  type Message,
+  msg,
+  type OptionName,
+  option,
+  plainText,
+  type SettingName,
+  setting,
+  subject,
+  withoutSubject,
+} from "./base/message.ts";
 export { decodeBlob, decodeText, detectEncoding } from "./base/text.ts";
 export { checksummed, hasWrongChecksum, typedAddress } from "./base/typed-address.ts";
 export {
@@ -31,7 +45,9 @@ export { tidyCurves } from "./task/curves/libraries.ts";
 export { LogCurves } from "./task/curves/log.ts";
 export { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "./task/note.ts";
 export { taskFileProblemsOf } from "./task-file/problem.ts";
+export { endedBecause, type KnownEndReason, type KnownStopper } from "./wire/end-reasons.ts";
 export { livenessOptions } from "./wire/liveness.ts";
+export { type RefusalReason, refusalMessage } from "./wire/refusals.ts";
 export type { SnapshotInfo, SnapshotKind } from "./wire/run-status.ts";
 export { describeSnapshot, isFallbackBetter, overdueWarning, restartOutputOf } from "./wire/snapshots.ts";
 export { USAGE_GAP_SECONDS, type Usage, type UsageSample, withStats } from "./wire/usage.ts";

@@ -1,5 +1,5 @@
 import { DekuperError, formatAmount, inParallel, voucherOf } from "@dekuper/protocol";
-import { ADVISED_ORDERS, formatCoin, formatCoinNeeded } from "@dekuper/protocol/internal";
+import { ADVISED_ORDERS, endedBecause, formatCoin, formatCoinNeeded } from "@dekuper/protocol/internal";
 import { type Address, bytesToHex } from "viem";
 import { failedTo } from "../chain/errors.ts";
 import type { LogStore } from "../chain/kept-logs.ts";
@@ -286,7 +286,7 @@ export class Allowances {
       if (running.length === 0 || round === CLOSING_ROUNDS) break;
       await payInto(market, parent, funds.free + funds.tokens, 0n);
       amount += funds.free + funds.tokens;
-      const why = { reason: "requested", by };
+      const why = endedBecause("requested", by);
       await inParallel(running, now ? STOPS_AT_ONCE : running.length, ({ leases, taskId }) => {
         stopped.add(taskId);
         const run = { leases: leases.filter(({ state }) => state === "running") };

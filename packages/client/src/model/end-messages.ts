@@ -1,8 +1,16 @@
 import { type EndReason, refusalWords } from "@dekuper/protocol";
+import {
+  type KnownEndReason,
+  type KnownStopper,
+  type Message,
+  msg,
+  plainText,
+  setting,
+} from "@dekuper/protocol/internal";
 import { ENDS, type EndFacts, endKindOf, entryOf, kindOfReason } from "./ends.ts";
 
 /** Who stopped a run, by `EndReason.by`. */
-const ACTORS: Readonly<Record<string, string>> = {
+const ACTORS: Readonly<Record<KnownStopper, string>> = {
   command: "by you with the command",
   app: "by you in the app",
   program: "by your program",
@@ -11,14 +19,15 @@ const ACTORS: Readonly<Record<string, string>> = {
 };
 
 /** By `EndReason.reason`. */
-const NO_GPU: Readonly<Record<string, string>> = {
+const NO_GPU: Readonly<Partial<Record<KnownEndReason, string>>> = {
   "no-gpu-cpu-build":
     "The command was ended because its torch is a build for the CPU, which sees no GPU. Install one for CUDA.",
   "no-gpu-old-driver":
     "The command was ended because the provider's driver is too old for its torch, which sees no GPU. Set `cuda` below `resources`.",
 };
 
-const MORE_STORAGE = "Raise `storage` below `resources` in the task file.";
+const MORE_STORAGE = msg`Raise ${setting("storage", "`storage` below `resources` in the task file")}.`;
+const DISK_FULL = msg`The command was stopped because its disk was full. ${MORE_STORAGE}`;
 
 /** Says who stopped a run and why, as far as that is known. Values of a newer release appear as text. */
 export function stopWords(ended: EndReason | undefined): string {
@@ -39,18 +48,21 @@ export function drainWords(at: number | undefined, canMove = false): string {
 }
 
 /** Describes how a run ended. */
-export function endWords(status: EndFacts | undefined): string {
+export const endWords = (status: EndFacts | undefined): string => plainText(endMessage(status));
+
+export function endMessage(status: EndFacts | undefined): Message {
   const { result, left, ended } = status ?? {};
   if (result !== undefined) {
     const { outcome, exitCode } = result.statement;
     if (outcome === "Stopped") return stopWords(ended);
+    if (endKindOf(status) === "disk-full") return DISK_FULL;
     const { words = `The run ended with the outcome ${outcome}, exit code {exitCode}.` } =
       ENDS[endKindOf(status)];
     return entryOf(NO_GPU, ended?.reason) ?? words.replace("{exitCode}", `${exitCode}`);
   }
   if (left !== undefined) {
     const sentence = `The node ended the run without a result: ${refusalWords(left)}.`;
-    if (endKindOf({ left }) === "disk-full") return `${sentence} ${MORE_STORAGE}`;
+    if (endKindOf({ left }) === "disk-full") return msg`${sentence} ${MORE_STORAGE}`;
     return ended?.by === undefined ? sentence : `${stopWords(ended)} ${sentence}`;
   }
   return [ended && stopWords(ended), ENDS.silent.words].filter(Boolean).join(" ");

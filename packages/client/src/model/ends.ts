@@ -1,4 +1,5 @@
 import type { EndReason, KnownOutcome, Refusal, ResultStatement } from "@dekuper/protocol";
+import type { KnownEndReason, RefusalReason } from "@dekuper/protocol/internal";
 
 /** What follows from one kind of end. */
 export interface EndRule {
@@ -126,7 +127,7 @@ const BY_OUTCOME: Readonly<Record<KnownOutcome, EndKind>> = {
 };
 
 /** By `EndReason.reason`. */
-const BY_REASON: Readonly<Record<string, EndKind>> = {
+const BY_REASON: Readonly<Record<KnownEndReason, EndKind>> = {
   requested: "stopped",
   replaced: "replaced",
   idle: "idle",
@@ -142,7 +143,7 @@ const BY_REASON: Readonly<Record<string, EndKind>> = {
 };
 
 /** By `Refusal.reason`: what the task or its consumer has caused. With any other reason, the provider is lost. */
-const BY_REFUSAL: Readonly<Record<string, EndKind>> = {
+const BY_REFUSAL: Readonly<Partial<Record<RefusalReason, EndKind>>> = {
   "data-unusable": "abandoned",
   "lease-over": "abandoned",
   "no-key": "abandoned",

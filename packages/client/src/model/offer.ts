@@ -1,3 +1,4 @@
+import type { Message } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import type { Fit } from "./sizing.ts";
 
@@ -42,6 +43,10 @@ export interface DeclinedOffer {
   readonly mustUpgrade?: true | undefined;
   /** Set if the price is above the task's `rate` or `budget`. */
   readonly exceedsLimit?: true | undefined;
+  /** @internal Which of these two it is. */
+  readonly limit?: "rate" | "budget" | undefined;
+  /** @internal `words` with its typed mentions, if it names a setting. */
+  readonly parts?: Message | undefined;
 }
 
 export type DeclineReason = Omit<DeclinedOffer, "node" | "provider">;

@@ -7,6 +7,7 @@ import {
   type TaskSpec,
   workersOfSite,
 } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 
 type Spread = Pick<TaskSpec, "workers" | "minWorkers" | "providers" | "minProviders">;
 
@@ -17,7 +18,7 @@ export function spreadOf({ workers, providers = 1 }: Pick<TaskFile, "workers" | 
   if (most === 1)
     return { workers: count.most, ...(count.fewest < count.most && { minWorkers: count.fewest }) };
   const refuse = (expected: string) =>
-    new DekuperError("TASK_FILE_INVALID", `workers: got ${workers}, expected ${expected}.`, {
+    new DekuperError("TASK_FILE_INVALID", msg`${subject("workers")}got ${workers}, expected ${expected}.`, {
       details: { field: "workers", got: `${workers}`, expected },
     });
   if (count.fewest < count.most) throw refuse("one number, such as 4, if there are several providers");

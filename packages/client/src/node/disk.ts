@@ -1,6 +1,7 @@
 import { statfsSync } from "node:fs";
 import { dirname } from "node:path";
 import { DekuperError, formatBytes } from "@dekuper/protocol";
+import type { Message } from "@dekuper/protocol/internal";
 
 /** Copies leave so many bytes free, so that the records of runs can still be written. */
 export const HEADROOM_BYTES = 4 * 2 ** 20;
@@ -11,7 +12,7 @@ export interface Need {
   /** Begins a sentence, such as `The checkpoint`. */
   readonly what: string;
   readonly bytes: number;
-  readonly hint?: string | undefined;
+  readonly hint?: Message | undefined;
 }
 
 /** Returns the free bytes of the disk on which a folder lies or would lie. A file system that does not say has room for all. */

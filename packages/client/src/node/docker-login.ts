@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { DekuperError, type RegistryLogin, tryParseJson } from "@dekuper/protocol";
-import { decodeText } from "@dekuper/protocol/internal";
+import { decodeText, msg, subject } from "@dekuper/protocol/internal";
 
 /** The name of Docker Hub in Docker's configuration. */
 const DOCKER_HUB = "https://index.docker.io/v1/";
@@ -36,7 +36,7 @@ export async function dockerLogin(
   const stored = helper ? await askHelper(helper, server, env) : undefined;
   const login = stored ?? decoded(auths[server]?.auth ?? auths[`https://${server}`]?.auth);
   if (login !== undefined) return login;
-  throw new DekuperError("LOGIN_MISSING", `login: Docker has no login for ${host}.`, {
+  throw new DekuperError("LOGIN_MISSING", msg`${subject("login")}Docker has no login for ${host}.`, {
     details: { field: "login", host, path },
     hint: `Run \`docker login ${host === "docker.io" ? "" : host}\`, with a token that may only read.`,
   });

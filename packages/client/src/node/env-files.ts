@@ -1,5 +1,6 @@
 import { resolve } from "node:path";
 import { DekuperError, isDekuperError, type TaskFile } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 import { parseEnvFiles } from "../task/env/env-files.ts";
 import type { EnvFiles } from "../task/env/task-variables.ts";
 import { readSettingsFile, whyUnreadable } from "./settings-file.ts";
@@ -19,7 +20,7 @@ async function textOf(name: string, folder: string): Promise<string> {
     if (isDekuperError(cause)) throw cause;
     throw new DekuperError(
       "INPUT_MISSING",
-      `envFile: ${name} ${whyUnreadable(cause) ?? "does not exist"} (${path}).`,
+      msg`${subject("envFile")}${name} ${whyUnreadable(cause) ?? "does not exist"} (${path}).`,
       {
         details: { field: "envFile", path },
         cause,

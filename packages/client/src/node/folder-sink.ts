@@ -14,6 +14,7 @@ import {
 } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { DekuperError, digestOf, isDekuperError } from "@dekuper/protocol";
+import { msg, option } from "@dekuper/protocol/internal";
 import { type Hex, stringToBytes } from "viem";
 import { parentsOf } from "../base/paths.ts";
 import type { Origin, OutputCopy } from "../data/output-copy.ts";
@@ -93,7 +94,7 @@ export class FolderSink implements ResultSink {
     if (!this.isReplaced)
       throw new DekuperError("PATH_INVALID", `${this.folder} exists already.`, {
         details: { path: this.folder },
-        hint: "Give another folder with --to.",
+        hint: msg`Give another folder with ${option("to")}.`,
       });
     await rm(this.folder, { recursive: true, force: true });
     this.state = undefined;
@@ -220,7 +221,7 @@ export class FolderSink implements ResultSink {
   }
 
   private need(bytes: number): Need {
-    const hint = "Free some space there, or give a folder on another disk with --to.";
+    const hint = msg`Free some space there, or give a folder on another disk with ${option("to")}.`;
     return { folder: this.folder, what: "The download", bytes, hint };
   }
 

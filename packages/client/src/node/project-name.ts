@@ -1,9 +1,11 @@
 /** Chooses the project of a task that names none. docs/design/volumes.md has the rules. */
 import { existsSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
+import { inTaskFile, type Message, msg } from "@dekuper/protocol/internal";
 import { surveyVolumes, type VolumeSearch } from "../data/volumes/list.ts";
 import type { RecordFormat } from "../model/record-format.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
+import { taskWarning } from "../model/task-problems.ts";
 import type { VolumeName } from "../model/volume-keys.ts";
 import type { RunRecord } from "../run/record.ts";
 import { tryReadRecord, writeRecord } from "./record-file.ts";
@@ -149,12 +151,12 @@ async function withVolumes(
     uses.find((use) => use.by === "us" && use.volumes.length > 0 && otherOf(use.name) === undefined) ??
     ({ name: usual } as const);
   const other = otherOf(name);
-  const apart = `For volumes of its own, write \`project: ${usual}\`.`;
+  const apart = msg`For volumes of its own, write ${inTaskFile(`\`project: ${usual}\``)}.`;
   if (other !== undefined)
     return warned(
       name,
       "project-shared",
-      `${other.folder} has used the same ones, of the project ${name}. ${apart}`,
+      msg`${other.folder} has used the same ones, of the project ${name}. ${apart}`,
     );
   if (ours.length > 0)
     return name === usual || name === released || own.remote === undefined || !isOfRepository(name)
@@ -162,7 +164,7 @@ async function withVolumes(
       : warned(
           name,
           "project-renamed",
-          `they are older than this repository's remote. Its clones find them only with \`project: ${name}\`.`,
+          msg`they are older than this repository's remote. Its clones find them only with ${inTaskFile(`\`project: ${name}\``)}.`,
         );
 
   const label = `${labelOf(own)}-`;
@@ -178,16 +180,16 @@ async function withVolumes(
     return warned(
       name,
       "project-apart",
-      `${first.name} begins empty. For the one of ${maker.folder}, write \`project: ${first.project}\`.`,
+      msg`${first.name} begins empty. For the one of ${maker.folder}, write ${inTaskFile(`\`project: ${first.project}\``)}.`,
     );
   return warned(
     released,
     "project-by-folder",
-    `${first.name} is that of the project ${released}, which only has the name of this folder. If it is another repository's, write \`project: ${usual}\`; else \`project: ${released}\`.`,
+    msg`${first.name} is that of the project ${released}, which only has the name of this folder. If it is another repository's, write ${inTaskFile(`\`project: ${usual}\``)}; else ${inTaskFile(`\`project: ${released}\``)}.`,
   );
 }
 
-const warned = (name: string, kind: string, words: string): Choice => ({
+const warned = (name: string, kind: string, words: Message): Choice => ({
   name,
-  warnings: [{ kind, message: `volumes: ${words}` }],
+  warnings: [taskWarning(kind, msg`volumes: ${words}`)],
 });

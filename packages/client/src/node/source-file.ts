@@ -2,6 +2,7 @@ import { closeSync, constants, openSync, readSync, type Stats } from "node:fs";
 import { open, stat } from "node:fs/promises";
 import { basename } from "node:path";
 import { DekuperError, MAX_PART_BYTES, type SourceFile } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 
 /** Files below this size are read synchronously, which is faster for many small files. */
 const SMALL_BYTES = 64 * 1024;
@@ -112,7 +113,7 @@ export async function scriptMode(path: string, { mode, size }: Stats, isNamed: b
   if (isNamed && line.endsWith("\r") && (isShell || /^#!.*\b(ba|da|z)?sh\b/.test(line)))
     throw new DekuperError(
       "PATH_INVALID",
-      `inputs: ${basename(path)} has Windows line ends, which no shell reads.`,
+      msg`${subject("inputs")}${basename(path)} has Windows line ends, which no shell reads.`,
       {
         details: { field: "inputs", path },
         hint: `Save it with Unix line ends, or run: sed -i 's/\\r$//' ${basename(path)}`,

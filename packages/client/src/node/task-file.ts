@@ -12,6 +12,7 @@ import {
   type TaskFile,
   withLine,
 } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 import { readImageConfig, registryOf, resolveImage, threadSealer } from "@dekuper/protocol/node";
 import type { Hex } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
@@ -183,7 +184,7 @@ async function resolveTaskImage(
           const known = Object.keys(network.images).join(", ") || "none";
           throw new DekuperError(
             "IMAGE_NOT_FOUND",
-            `image: there is no image ${named}, and this network only has ${known}.`,
+            msg`${subject("image")}there is no image ${named}, and this network only has ${known}.`,
             {
               details: { field: "image", image: named },
               hint: cause.message,

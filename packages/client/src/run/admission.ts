@@ -1,5 +1,6 @@
 /** From a submitted task to its record: finds the run that it means, or proposes a new one and writes that down. */
 import { DekuperError, taskIdOf } from "@dekuper/protocol";
+import { msg, option } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { closedProblem } from "../account/allowance-return.ts";
 import { providersOf } from "../model/run.ts";
@@ -134,7 +135,7 @@ function lockName(account: Account, name: string, options: RunOptions): Promise<
         return void busyWith(options, `waiting for ${holder}, which has the name ${name} open`);
       throw new DekuperError("RUN_EXISTS", `Another ${holder} is about to order a run called ${name}.`, {
         details: { run: name, pid },
-        hint: "It waits for your answer. Let it finish or end it; --new pays for both.",
+        hint: msg`It waits for your answer. Let it finish or end it; ${option("new")} pays for both.`,
       });
     },
   });

@@ -1,4 +1,5 @@
 import { DekuperError } from "@dekuper/protocol";
+import { msg, setting } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 import { EventQueue } from "../base/event-queue.ts";
 import { poll } from "../base/polling.ts";
@@ -218,7 +219,7 @@ export class RunHandle {
         run.isActive ? "The run has no provider yet." : "The run has ended.",
         {
           hint: run.isActive
-            ? "Stop it, and submit it with a longer `duration`."
+            ? msg`Stop it, and submit it with a longer ${setting("duration")}.`
             : "`dekuper run --resume` continues from any work that it has saved.",
         },
       );

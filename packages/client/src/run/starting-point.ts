@@ -1,5 +1,6 @@
 /** What a new run can start from: a machine that its project keeps, or the saved work of an earlier run. */
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { msg, option } from "@dekuper/protocol/internal";
 import { poll } from "../base/polling.ts";
 import { whyNotKept } from "../lease/order/rerun.ts";
 import { type ResumeFacts, resumeTask } from "../lease/resume/resume-task.ts";
@@ -120,7 +121,7 @@ export async function onSavedWork(
     const why = last === undefined ? "This project has no earlier run of this name." : nothingSaved(last);
     if (typeof named === "string")
       throw new DekuperError("INPUT_MISSING", why, {
-        hint: "Without --resume, the task starts from the beginning.",
+        hint: msg`Without ${option("resume")}, the task starts from the beginning.`,
       });
     const resume = { from: null, checkpointFiles: 0, files: 0, bytes: 0, changedInputs: [], notes: [why] };
     return {

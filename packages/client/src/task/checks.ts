@@ -5,6 +5,7 @@ import {
   type TaskSpec,
   taskSpecSchema,
 } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 import { parentsOf } from "../base/paths.ts";
 import { invalid } from "../model/task-problems.ts";
 
@@ -71,7 +72,7 @@ export function requireDistinct({ files, links = [], folders = [] }: SourceFolde
   for (const { path } of entries) {
     const problem = pathProblem(path);
     if (problem !== undefined)
-      throw new DekuperError("PATH_INVALID", `inputs: ${JSON.stringify(path)}: ${problem}.`);
+      throw new DekuperError("PATH_INVALID", msg`${subject("inputs")}${JSON.stringify(path)}: ${problem}.`);
     if (paths.has(path)) throw invalid("inputs", `${path} twice`, "each path under /input once");
     paths.add(path);
   }

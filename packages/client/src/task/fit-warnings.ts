@@ -1,19 +1,21 @@
 import { formatMiB, type TaskSpec } from "@dekuper/protocol";
+import { inTaskFile, type Message, msg, setting, subject } from "@dekuper/protocol/internal";
 import { SIZE_FIELDS, SIZE_KINDS, type Size } from "../model/default-resources.ts";
 import type { FoundOffer } from "../model/offer.ts";
 import type { Sizing } from "../model/sizing.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
+import { taskWarning } from "../model/task-problems.ts";
 
 const list = new Intl.ListFormat("en");
 
 /** Writes amounts as a task file does, such as `memory: 8Gi`. */
-const settings = (size: Partial<Size>, kinds: readonly (keyof Size)[]): string =>
-  list.format(
-    kinds.map((kind) => {
-      const amount = size[kind] ?? 0;
-      return `\`${SIZE_FIELDS[kind]}: ${kind === "vCpus" ? amount : formatMiB(amount)}\``;
-    }),
-  );
+const settings = (size: Partial<Size>, kinds: readonly (keyof Size)[]): Message =>
+  list.formatToParts(kinds).map(({ type, value }) => {
+    if (type === "literal") return value;
+    const kind = value as keyof Size;
+    const amount = kind === "vCpus" ? `${size[kind] ?? 0}` : formatMiB(size[kind] ?? 0);
+    return setting(SIZE_FIELDS[kind], `\`${SIZE_FIELDS[kind]}: ${amount}\``, [amount]);
+  });
 
 /** Returns what is odd about the way in which a task fits a provider's machines. */
 export function fitWarnings(
@@ -26,25 +28,33 @@ export function fitWarnings(
   const warnings: TaskWarning[] = [];
   const dear = SIZE_KINDS.filter((kind) => (excess?.within[kind] ?? 0) > 0);
   if (excess !== undefined && dear.length > 0)
-    warnings.push({
-      kind: "raised-price",
-      message: `With ${settings(size, dear)} you pay for ${Number(excess.gpus.toFixed(2))} GPUs at ${provider}, ${gpus === 0 ? `which has no machine without them. Up to ${settings(excess.within, dear)} pays for one.` : `not ${gpus}. Up to ${settings(excess.within, dear)} costs the list price.`}`,
-    });
+    warnings.push(
+      taskWarning(
+        "raised-price",
+        msg`With ${settings(size, dear)} you pay for ${Number(excess.gpus.toFixed(2))} GPUs at ${provider}, ${gpus === 0 ? msg`which has no machine without them. Up to ${settings(excess.within, dear)} pays for one.` : msg`not ${gpus}. Up to ${settings(excess.within, dear)} costs the list price.`}`,
+      ),
+    );
   const open = SIZE_KINDS.filter((kind) => sizing?.open[kind] !== undefined);
   if (cramped === "limit")
-    warnings.push({
-      kind: "small-machine",
-      message: `\`rate\` or \`budget\` leaves only ${settings(size, ["vCpus"])} for ${gpus === 1 ? "the GPU, which" : `${gpus} GPUs, which`} may wait for data.`,
-    });
+    warnings.push(
+      taskWarning(
+        "small-machine",
+        msg`${inTaskFile("`rate`")} or ${setting("budget")} leaves only ${settings(size, ["vCpus"])} for ${gpus === 1 ? "the GPU, which" : `${gpus} GPUs, which`} may wait for data.`,
+      ),
+    );
   else if (cramped !== undefined)
-    warnings.push({
-      kind: "small-machine",
-      message: `${provider} has room for only ${settings(size, open)}. Set what the task needs, so that no provider gives less.`,
-    });
+    warnings.push(
+      taskWarning(
+        "small-machine",
+        msg`${provider} has room for only ${settings(size, open)}. Set what the task needs, so that no provider gives less.`,
+      ),
+    );
   if (oldCuda !== undefined)
-    warnings.push({
-      kind: "old-driver",
-      message: `image: it needs a driver for CUDA ${sizing?.cuda}, and ${provider} has ${oldCuda}. If torch then sees no GPU, the run ends.`,
-    });
+    warnings.push(
+      taskWarning(
+        "old-driver",
+        msg`${subject("image")}it needs a driver for CUDA ${sizing?.cuda}, and ${provider} has ${oldCuda}. If torch then sees no GPU, the run ends.`,
+      ),
+    );
   return warnings;
 }

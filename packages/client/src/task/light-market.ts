@@ -1,5 +1,6 @@
 /** What a plan says on a light local market, whose pods are processes of the user. See docs/local-market.md. */
 import { DekuperError, type Network, type TaskSpec } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 import type { TaskWarning } from "../model/task-problems.ts";
 
 const WITH_KUBERNETES = "start the market with --kubernetes, which needs Debian and root";
@@ -11,7 +12,7 @@ export function requireAvailableImage(image: string, { light, images }: Network)
   if (light === undefined || Object.entries(images).flat().includes(image)) return;
   throw new DekuperError(
     "IMAGE_INVALID",
-    `image: a light market cannot run ${image}, because its pods are local processes.`,
+    msg`${subject("image")}a light market cannot run ${image}, because its pods are local processes.`,
     {
       details: { got: image },
       hint: `Use \`template: pytorch\` or \`batch\` in place of the image, or ${WITH_KUBERNETES}.`,
@@ -35,7 +36,10 @@ export function reviewForLightMarket(
   const noApt = "a light market has no system of its own for apt to install into.";
   const hint = `Tasks see the programs in your /usr. For others, ${WITH_KUBERNETES}.`;
   if (ALWAYS_CALLS_APT.test(spec.setup ?? ""))
-    throw new DekuperError("TASK_FILE_INVALID", `setup: ${noApt}`, { details: { field: "setup" }, hint });
+    throw new DekuperError("TASK_FILE_INVALID", msg`${subject("setup")}${noApt}`, {
+      details: { field: "setup" },
+      hint,
+    });
   if (/\bapt(-get)? .*\binstall\b/.test(shellText))
     warnings.push({ kind: "no-apt", message: `The task may call apt, but ${noApt} ${hint}` });
   if (network.light === "namespaces") return warnings;
@@ -43,7 +47,7 @@ export function reviewForLightMarket(
   if (spec.providers !== undefined)
     throw new DekuperError(
       "TASK_FILE_INVALID",
-      "providers: this light market cannot connect workers at several providers, because it has no user namespaces.",
+      msg`${subject("providers")}this light market cannot connect workers at several providers, because it has no user namespaces.`,
       { details: { field: "providers" }, hint: `Use one provider, or ${WITH_KUBERNETES}.` },
     );
   warnings.push({

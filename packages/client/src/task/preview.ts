@@ -35,7 +35,7 @@ export function warningsOf(
   hired: readonly Pick<FoundOffer, "provider" | "features" | "files" | "unreachable" | "fit">[],
 ): TaskWarning[] {
   const own = [
-    ...(task.warnings ?? []).map(({ kind, message }) => ({ kind, message: shown(task, message) })),
+    ...(task.warnings ?? []).map((warning) => maskedWarning(task, warning)),
     ...volumeWarnings(task.project, task.spec),
     ...unreachableWarning(hired),
     ...hired.flatMap((offer) => fitWarnings(task, offer)),
@@ -48,6 +48,12 @@ export function warningsOf(
   const providers = list.format(unmasked.map(({ provider }) => provider));
   const message = `The release at ${providers} does not mask secrets: if the task prints ${list.format(task.secrets)}, the log shows the value.`;
   return [...own, { kind: "secrets-not-masked", message }];
+}
+
+/** A warning whose text had to be masked loses its typed parts, which would show the secret again. */
+function maskedWarning(task: Previewed, warning: TaskWarning): TaskWarning {
+  const message = shown(task, warning.message);
+  return message === warning.message ? warning : { kind: warning.kind, message };
 }
 
 function slowFiles({ provider, files }: Pick<FoundOffer, "provider" | "files">): TaskWarning[] {

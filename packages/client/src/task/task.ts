@@ -30,6 +30,7 @@ import {
   templates,
   type WantedLinks,
 } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 import { bytesToHex, type Hex } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
 import type { CheckpointBucket } from "../data/bucket-checkpoints.ts";
@@ -334,15 +335,19 @@ export function imageOf(file: TaskFile, network: Network): string {
     const names = Object.keys(network.images).join(", ") || "none";
     throw new DekuperError(
       "IMAGE_INVALID",
-      `image: got ${JSON.stringify(image)}, expected host/name@sha256:<64 hex>, or a name that network ${network.name} knows (${names}).`,
+      msg`${subject("image")}got ${JSON.stringify(image)}, expected host/name@sha256:<64 hex>, or a name that network ${network.name} knows (${names}).`,
       { details: { got: image, known: names } },
     );
   }
   const { host } = parseImage(image);
   if (host === "localhost" && !network.local) {
-    throw new DekuperError("IMAGE_INVALID", `image: ${image} exists on a local network only.`, {
-      details: { got: image },
-    });
+    throw new DekuperError(
+      "IMAGE_INVALID",
+      msg`${subject("image")}${image} exists on a local network only.`,
+      {
+        details: { got: image },
+      },
+    );
   }
   return image;
 }

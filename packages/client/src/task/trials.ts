@@ -1,4 +1,5 @@
 import { DekuperError, type TaskFile } from "@dekuper/protocol";
+import { msg, option } from "@dekuper/protocol/internal";
 import { withOverrides } from "./command/task-command.ts";
 
 /** Variables and overrides of one trial, from the command line. */
@@ -48,7 +49,7 @@ export function taskOfTrial(file: TaskFile, number: number, values: TrialValues)
       "USAGE",
       `--sweep: ${fixed} is part of a path or of the image, which all trials share.`,
       {
-        hint: `Start a run for each value, with --env ${fixed}=VALUE --new.`,
+        hint: msg`Start a run for each value, with --env ${fixed}=VALUE ${option("new")}.`,
       },
     );
   const env = Array.isArray(file.env)

@@ -1,3 +1,5 @@
+import { inTaskFile, type Message, msg, option, plainText, setting } from "./message.ts";
+
 /** Every error code with what it means, what to do, and whether waiting may help. `docs/errors.md` is generated from it. */
 export interface ErrorEntry {
   readonly title: string;
@@ -5,7 +7,15 @@ export interface ErrorEntry {
   readonly retryable: boolean;
 }
 
-const entry = (title: string, hint: string, retryable = false): ErrorEntry => ({ title, hint, retryable });
+const typedHints = new Map<ErrorEntry, Message>();
+
+function entry(title: string, hint: Message, retryable = false): ErrorEntry {
+  const plain = { title, hint: plainText(hint), retryable };
+  typedHints.set(plain, hint);
+  return plain;
+}
+
+export const defaultHintOf = (code: ErrorCode): Message => typedHints.get(catalogue[code]) ?? "";
 
 export const catalogue = {
   // User input
@@ -104,7 +114,7 @@ export const catalogue = {
   NO_NODE_FITS: entry("No node can run the task as ordered", "`dekuper plan` shows each provider's reason."),
   RUN_EXISTS: entry(
     "A run of this name is still running",
-    "Give --replace to stop it first, or --new to pay for both.",
+    msg`Give ${option("replace")} to stop it first, or ${option("new")} to pay for both.`,
   ),
   // Peers
   VERSION_UNSUPPORTED: entry(
@@ -127,7 +137,7 @@ export const catalogue = {
   ),
   RESULT_INCOMPLETE: entry(
     "Files of the result were left out",
-    "Raise `output.maxSize` in the task file, or remove it: by default, all that fits into `storage` comes back.",
+    msg`Raise ${inTaskFile("`output.maxSize` in the task file")}, or remove it: by default, all that fits into ${setting("storage")} comes back.`,
   ),
   BLOB_CORRUPT: entry(
     "The data received does not match its digest",

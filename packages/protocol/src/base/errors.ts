@@ -1,4 +1,5 @@
-import { catalogue, type ErrorCode } from "./error-catalogue.ts";
+import { catalogue, defaultHintOf, type ErrorCode } from "./error-catalogue.ts";
+import { type Message, plainText } from "./message.ts";
 
 /** Values that explain the error. They are printed with it and logged as fields. */
 export type ErrorDetails = Readonly<Record<string, string | number | boolean | bigint | null | undefined>>;
@@ -13,17 +14,24 @@ export class DekuperError extends Error {
   readonly details: ErrorDetails;
   readonly hint: string;
   readonly retryable: boolean;
+  readonly #parts: { readonly message: Message; readonly hint: Message };
 
   constructor(
     code: ErrorCode,
-    message: string,
-    options: { details?: ErrorDetails; hint?: string; retryable?: boolean; cause?: unknown } = {},
+    message: Message,
+    options: { details?: ErrorDetails; hint?: Message; retryable?: boolean; cause?: unknown } = {},
   ) {
-    super(message, options.cause === undefined ? undefined : { cause: options.cause });
+    super(plainText(message), options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
     this.details = options.details ?? {};
-    this.hint = options.hint ?? catalogue[code].hint;
+    this.#parts = { message, hint: options.hint ?? defaultHintOf(code) };
+    this.hint = plainText(this.#parts.hint);
     this.retryable = options.retryable ?? catalogue[code].retryable;
+  }
+
+  /** @internal The message and the hint with their typed mentions of settings. */
+  get parts(): { readonly message: Message; readonly hint: Message } {
+    return this.#parts;
   }
 
   /** What `--json` prints. */

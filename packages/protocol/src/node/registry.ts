@@ -4,6 +4,7 @@ import { isIP } from "node:net";
 import { z } from "zod";
 import { tryParseJson } from "../base/canonical-json.ts";
 import { DekuperError, isDekuperError } from "../base/errors.ts";
+import { inTaskFile, msg } from "../base/message.ts";
 import { isImageByDigest, parseImage, parseTag, type RegistryLogin } from "../task/image.ts";
 import { guardedAgent } from "./proxy.ts";
 import { isPublicAddress, openLookup } from "./public-addresses.ts";
@@ -63,7 +64,7 @@ export async function resolveImage(
       `${host} knows no ${login === undefined ? "public " : ""}image ${name}:${tag} (HTTP ${answer.status}).`,
       {
         details: { image: reference, status: answer.status },
-        hint: "Check the name. For a private image, run `docker login` and write `login: true` into the task file.",
+        hint: msg`Check the name. For a private image, run \`docker login\` and write \`login: true\` ${inTaskFile("into the task file")}.`,
       },
     );
   }
@@ -236,7 +237,7 @@ async function bearer(
   const fail = (why: string, retryable = false) =>
     new DekuperError("IMAGE_NOT_FOUND", `The registry of ${reference} asks for a login: ${why}.`, {
       details: { image: reference },
-      hint: "For a private image, run `docker login` and write `login: true` into the task file.",
+      hint: msg`For a private image, run \`docker login\` and write \`login: true\` ${inTaskFile("into the task file")}.`,
       retryable,
     });
   if (!/^Bearer /i.test(challenge) || realm === undefined || !URL.canParse(realm))

@@ -1,4 +1,5 @@
 import { DekuperError } from "../base/errors.ts";
+import { msg, setting } from "../base/message.ts";
 
 /** Maximum size of a task file or a .env file, in bytes. */
 export const MAX_TASK_FILE_BYTES = 2 ** 20;
@@ -7,7 +8,7 @@ export const MAX_TASK_FILE_BYTES = 2 ** 20;
 export function tooLargeError(fileName: string): DekuperError {
   return new DekuperError("TASK_FILE_INVALID", `${fileName} is too large: the limit is 1 MB.`, {
     details: { limit: MAX_TASK_FILE_BYTES },
-    hint: "Move data into a file of its own, and name that file in `inputs`.",
+    hint: msg`Move data into a file of its own, and name that file in ${setting("inputs")}.`,
   });
 }
 

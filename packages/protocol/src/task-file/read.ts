@@ -1,6 +1,7 @@
 import { isMap, isNode, isScalar, isSeq, type Node, visit, YAMLSeq } from "yaml";
 import type { z } from "zod";
 import { DekuperError } from "../base/errors.ts";
+import { locationPrefix, msg } from "../base/message.ts";
 import { adviceFor, fieldNames, hasPluralCommand, placeFields, strangers } from "./fields.ts";
 import { type TaskFileContext, toolOf, translate, withForeignVariables } from "./foreign/translate.ts";
 import { isListOfLines } from "./lines.ts";
@@ -107,9 +108,15 @@ export function withLine(error: DekuperError, text: string, fileName: string): D
   const { root, lineOf } = readYaml(text, fileName);
   placeFields(root);
   const line = lineOf(field.split("."));
-  const { code, message, details, hint, retryable, cause } = error;
+  const {
+    code,
+    details,
+    retryable,
+    cause,
+    parts: { message, hint },
+  } = error;
   const options = { details: { ...details, line }, hint, retryable, cause };
-  return new DekuperError(code, `${fileName}:${line}: ${message}`, options);
+  return new DekuperError(code, msg`${locationPrefix(`${fileName}:${line}`)}${message}`, options);
 }
 
 function asPlainValue({ document }: YamlFile, fileName: string): unknown {

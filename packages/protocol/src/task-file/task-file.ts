@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { DekuperError, isDekuperError } from "../base/errors.ts";
+import { msg, subject } from "../base/message.ts";
 import { ADDRESS, hasWrongChecksum, RIGHT_CHECKSUM } from "../base/typed-address.ts";
 import {
   AMOUNT,
@@ -382,7 +383,7 @@ export function environmentOf(
       if (value !== undefined) return [item, value] as const;
       throw new DekuperError(
         "ENV_MISSING",
-        `env.${item}: got a bare name, expected ${item} to be set in your environment.`,
+        msg`${subject(`env.${item}`)}got a bare name, expected ${item} to be set in your environment.`,
         { details: { field: `env.${item}` } },
       );
     }),

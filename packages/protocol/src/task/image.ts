@@ -1,4 +1,5 @@
 import { DekuperError } from "../base/errors.ts";
+import { msg, subject } from "../base/message.ts";
 
 /** An image by digest: `host/name@sha256:...`. */
 export interface ImageReference {
@@ -48,7 +49,7 @@ export function parseTag(reference: string): { host: string; name: string; tag: 
   if (name === undefined) {
     throw new DekuperError(
       "IMAGE_INVALID",
-      `image: got ${JSON.stringify(reference)}, expected host/name:tag or host/name@sha256:<64 hex>.`,
+      msg`${subject("image")}got ${JSON.stringify(reference)}, expected host/name:tag or host/name@sha256:<64 hex>.`,
       {
         details: { got: reference },
       },

@@ -1,99 +1,105 @@
+import { type Message, msg, plainText, setting } from "../base/message.ts";
 import type { Refusal } from "./run-status.ts";
 
-/**
- * Why a node refuses an order, or ended a lease without a result, as text for people. `{needs}` and `{has}`
- * are placeholders for the values behind the reason.
- */
-const words: Readonly<Record<string, string>> = {
-  // What the task needs
-  isolation: "needs {needs} isolation, the node has {has}",
-  "gpu-model": "needs {needs} GPUs, the node has {has}",
-  gpus: "needs {needs} GPUs, its largest machine has {has}",
-  cuda: "needs CUDA {needs}, the node names {has}",
-  interconnect: "needs the interconnect {needs}, the node has {has}",
-  "whole-machine": "needs {needs} GPUs with RDMA, which the node sells only with all {has} of a machine",
-  vcpus: "needs {needs} vCPUs, its largest machine has {has}",
-  memory: "needs {needs} of memory, its largest machine has {has}",
-  storage: "needs {needs} of storage, its largest machine has {has}",
-  workers: "has room for {has} of your {needs} workers",
-  network: "needs to reach {needs} on the Internet, the node allows {has}",
-  "host-set": "{needs} is neither a host's name nor one of the sets {has}",
-  "no-volumes": "needs volumes, and the node keeps none for this account now",
-  disk: "needs {needs} of the node's own disk, which has {has}; lower `storage`, which counts twice for each worker",
-  "disk-reserved": "the node's disk is reserved for other runs; less `storage` may fit",
-  busy: "all machines that fit are in use",
-  "inputs-too-large": "has {needs} of inputs, the node takes {has}",
-  "inputs-exceed-storage": "has {needs} of inputs, its storage holds {has}",
-  "inputs-unfit": "the inputs cannot be downloaded: {has}",
-  "image-host": "the node takes no images from {needs}",
-  "image-missing": "the image does not exist, or is not public",
-  "image-platform": "the image is not for linux/amd64",
-  "image-too-large": "the image has {needs}, the node takes {has}",
-  "image-unfit": "the image's torch needs {needs}, the node has {has}; name another `image`",
-  "image-unchecked": "the image's registry does not answer",
-  // The order
-  duration: "the order lasts {needs} s, the task takes up to {has} s",
-  prepaid: "{has} s are prepaid, the node wants {needs} s",
-  balance: "the account's free balance is {has}, the prepaid time costs {needs}",
-  "not-served": "the node serves only the accounts that its owner lists",
-  "not-prepared": "the node has not prepared this order",
-  "no-links": "the node does not connect its workers to those of other providers",
-  "busy-measuring": "the node has too many connections to measure",
-  "no-direct-way": "the node cannot connect to {needs}: {has}",
-  // An extension
-  "not-for-sale": "the run's machines are no longer for sale",
-  "not-ready": "the run's pods are not ready yet",
-  "not-running": "the run has ended, or is about to",
-  "price-risen": "its price has risen since the order",
-  "too-long": "the run would go on for {needs}, and {has} is the most",
-  // A kept machine
-  "not-kept": "the machine is no longer kept",
-  "other-pods": "the task's {has} differs from that of the kept machine",
-  "too-short": "the task needs {needs}, and the lease has {has} left",
-  // The node
-  "another-daemon": "the node signs nothing: another daemon uses its key",
-  "chain-unreadable": "the node cannot read the chain",
-  "cluster-unreachable": "the node cannot reach its cluster",
-  "cluster-unauthorized": "the node's cluster does not accept its token",
-  "disk-full": "the node's disk is full",
-  draining: "the node is drained for maintenance",
-  "no-machines": "none of the node's machines is ready",
-  "not-registered": "the node is not registered yet",
-  "test-failed": "the node's cluster has failed its test",
-  untested: "the node is testing its cluster",
-  "gas-too-dear": "gas costs more than the node's owner allows",
-  "no-gas": "the node has too little coin for gas",
-  retired: "the node's owner has retired it",
-  stopping: "the node is stopping",
-  // A run that ended without a result
-  "data-unusable": "the task's data cannot be used: {has}",
-  "lease-over": "the lease was over",
-  "no-key": "the task's key never came",
-  "not-started": "the command did not start in time",
-  "order-vanished": "the chain took the order back",
-  "out-of-money": "no money was left",
-  "output-unreadable": "the output could not be read",
-  "pod-lost": "the pod was lost: {has}",
-  "pod-refused": "the cluster does not run the pod: {has}",
-  "spec-differs": "the task's {has} is not what was announced",
-  "spec-invalid": "the task is not valid: {has}",
-  stopped: "the run was stopped before it began",
-  "task-disk-full": "the task wrote more than its storage holds",
-  "unknown-quote": "the node did not sign this price",
-};
+/** Why a node refuses an order, or ended a lease without a result. `needs` and `has` are the values that decided. */
+const messagesWith = (needs: string, has: string) =>
+  ({
+    // What the task needs
+    isolation: `needs ${needs} isolation, the node has ${has}`,
+    "gpu-model": `needs ${needs} GPUs, the node has ${has}`,
+    gpus: `needs ${needs} GPUs, its largest machine has ${has}`,
+    cuda: `needs CUDA ${needs}, the node names ${has}`,
+    interconnect: `needs the interconnect ${needs}, the node has ${has}`,
+    "whole-machine": `needs ${needs} GPUs with RDMA, which the node sells only with all ${has} of a machine`,
+    vcpus: `needs ${needs} vCPUs, its largest machine has ${has}`,
+    memory: `needs ${needs} of memory, its largest machine has ${has}`,
+    storage: `needs ${needs} of storage, its largest machine has ${has}`,
+    workers: `has room for ${has} of your ${needs} workers`,
+    network: `needs to reach ${needs} on the Internet, the node allows ${has}`,
+    "host-set": `${needs} is neither a host's name nor one of the sets ${has}`,
+    "no-volumes": "needs volumes, and the node keeps none for this account now",
+    disk: msg`needs ${needs} of the node's own disk, which has ${has}; lower ${setting("storage")}, which counts twice for each worker`,
+    "disk-reserved": msg`the node's disk is reserved for other runs; less ${setting("storage")} may fit`,
+    busy: "all machines that fit are in use",
+    "inputs-too-large": `has ${needs} of inputs, the node takes ${has}`,
+    "inputs-exceed-storage": `has ${needs} of inputs, its storage holds ${has}`,
+    "inputs-unfit": `the inputs cannot be downloaded: ${has}`,
+    "image-host": `the node takes no images from ${needs}`,
+    "image-missing": "the image does not exist, or is not public",
+    "image-platform": "the image is not for linux/amd64",
+    "image-too-large": `the image has ${needs}, the node takes ${has}`,
+    "image-unfit": msg`the image's torch needs ${needs}, the node has ${has}; name another ${setting("image")}`,
+    "image-unchecked": "the image's registry does not answer",
+    // The order
+    duration: `the order lasts ${needs} s, the task takes up to ${has} s`,
+    prepaid: `${has} s are prepaid, the node wants ${needs} s`,
+    balance: `the account's free balance is ${has}, the prepaid time costs ${needs}`,
+    "not-served": "the node serves only the accounts that its owner lists",
+    "not-prepared": "the node has not prepared this order",
+    "no-links": "the node does not connect its workers to those of other providers",
+    "busy-measuring": "the node has too many connections to measure",
+    "no-direct-way": `the node cannot connect to ${needs}: ${has}`,
+    // An extension
+    "not-for-sale": "the run's machines are no longer for sale",
+    "not-ready": "the run's pods are not ready yet",
+    "not-running": "the run has ended, or is about to",
+    "price-risen": "its price has risen since the order",
+    "too-long": `the run would go on for ${needs}, and ${has} is the most`,
+    // A kept machine
+    "not-kept": "the machine is no longer kept",
+    "other-pods": `the task's ${has} differs from that of the kept machine`,
+    "too-short": `the task needs ${needs}, and the lease has ${has} left`,
+    // The node
+    "another-daemon": "the node signs nothing: another daemon uses its key",
+    "chain-unreadable": "the node cannot read the chain",
+    "cluster-unreachable": "the node cannot reach its cluster",
+    "cluster-unauthorized": "the node's cluster does not accept its token",
+    "disk-full": "the node's disk is full",
+    draining: "the node is drained for maintenance",
+    "no-machines": "none of the node's machines is ready",
+    "not-registered": "the node is not registered yet",
+    "test-failed": "the node's cluster has failed its test",
+    untested: "the node is testing its cluster",
+    "gas-too-dear": "gas costs more than the node's owner allows",
+    "no-gas": "the node has too little coin for gas",
+    retired: "the node's owner has retired it",
+    stopping: "the node is stopping",
+    // A run that ended without a result
+    "data-unusable": `the task's data cannot be used: ${has}`,
+    "lease-over": "the lease was over",
+    "no-key": "the task's key never came",
+    "not-started": "the command did not start in time",
+    "order-vanished": "the chain took the order back",
+    "out-of-money": "no money was left",
+    "output-unreadable": "the output could not be read",
+    "pod-lost": `the pod was lost: ${has}`,
+    "pod-refused": `the cluster does not run the pod: ${has}`,
+    "spec-differs": `the task's ${has} is not what was announced`,
+    "spec-invalid": `the task is not valid: ${has}`,
+    stopped: "the run was stopped before it began",
+    "task-disk-full": "the task wrote more than its storage holds",
+    "unknown-quote": "the node did not sign this price",
+  }) satisfies Record<string, Message>;
 
-const passing: ReadonlySet<string> = new Set([
-  ...[
-    "busy",
-    "disk-full",
-    "disk-reserved",
-    "image-unchecked",
-    "another-daemon",
-    "chain-unreadable",
-    "cluster-unreachable",
-  ],
-  ...["busy-measuring", "no-links", "no-gas", "gas-too-dear", "no-machines"],
-  ...["cluster-unauthorized", "draining", "not-registered", "untested"],
+export type RefusalReason = keyof ReturnType<typeof messagesWith>;
+
+const passing: ReadonlySet<string> = new Set<RefusalReason>([
+  "busy",
+  "disk-full",
+  "disk-reserved",
+  "image-unchecked",
+  "another-daemon",
+  "chain-unreadable",
+  "cluster-unreachable",
+  "busy-measuring",
+  "no-links",
+  "no-gas",
+  "gas-too-dear",
+  "no-machines",
+  "cluster-unauthorized",
+  "draining",
+  "not-registered",
+  "untested",
 ]);
 
 /** Tells whether the node may accept the same order later. */
@@ -102,9 +108,10 @@ export function isPassing({ reason }: Pick<Refusal, "reason">): boolean {
 }
 
 /** Returns a refusal as part of a sentence, such as `needs 8 GPUs, its largest machine has 4`. */
-export function refusalWords({ reason, needs, has }: Refusal): string {
-  const text = Object.hasOwn(words, reason) ? words[reason] : undefined;
-  if (text === undefined) return [reason.replaceAll("-", " "), has].filter(Boolean).join(": ");
-  const values: Readonly<Record<string, string | undefined>> = { needs, has };
-  return text.replace(/\{(needs|has)\}/g, (_, name: string) => values[name] ?? "?");
+export const refusalWords = (refusal: Refusal): string => plainText(refusalMessage(refusal));
+
+export function refusalMessage({ reason, needs = "?", has }: Refusal): Message {
+  const messages = messagesWith(needs, has ?? "?");
+  if (Object.hasOwn(messages, reason)) return messages[reason as RefusalReason];
+  return [reason.replaceAll("-", " "), has].filter(Boolean).join(": ");
 }

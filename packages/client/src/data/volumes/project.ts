@@ -1,4 +1,5 @@
 import { DekuperError, type FolderTree, type TaskFile, type TaskKey } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { FoundOffer } from "../../model/offer.ts";
@@ -86,11 +87,15 @@ export function lacksSaves({ taskId, features, volumes }: HiredLease, project: P
 export const bytesOf = (newest: Volume | undefined): number => (newest?.merge ?? newest)?.bytes ?? 0;
 
 export const silentVolume = (name: string, { node, provider }: Pick<HiredLease, "node" | "provider">) =>
-  new DekuperError("INPUT_MISSING", `volumes: ${name} was last at ${provider}, which does not answer.`, {
-    details: { field: "volumes", node },
-    hint: "Try again later. To begin with an empty volume, give it another name.",
-    retryable: true,
-  });
+  new DekuperError(
+    "INPUT_MISSING",
+    msg`${subject("volumes")}${name} was last at ${provider}, which does not answer.`,
+    {
+      details: { field: "volumes", node },
+      hint: "Try again later. To begin with an empty volume, give it another name.",
+      retryable: true,
+    },
+  );
 
 /**
  * Finds the newest state of each named volume of a task. Throws `INPUT_MISSING` if the node that had one last is silent, unless its
@@ -136,7 +141,7 @@ export async function locateVolumes<Task extends Sized & { readonly project?: Pr
   if (mib > spec.resources.storageMiB && !isStorageOpen(task))
     throw new DekuperError(
       "TASK_FILE_INVALID",
-      `resources.storage: got ${spec.resources.storageMiB}Mi, expected at least ${mib}Mi for the inputs and the volumes.`,
+      msg`${subject("resources.storage")}got ${spec.resources.storageMiB}Mi, expected at least ${mib}Mi for the inputs and the volumes.`,
       { details: { field: "resources.storage" } },
     );
   return { ...withRoomFor(task, bytes, "volumesMiB"), project: { ...project, named, silent } };

@@ -4,7 +4,7 @@ import { withRestore } from "../../data/restore.ts";
 import { withRoomFor } from "../../model/sizing.ts";
 import { fitted, type PreparedTask, sealedWork } from "../../task/task.ts";
 import { findOffers } from "../order/find.ts";
-import { type Preparation, prepareNode } from "../order/prepare.ts";
+import { type Preparation, prepareNode, reasonOf } from "../order/prepare.ts";
 import { leaseOf, noSuccessor, type Succession, type SuccessorOptions } from "../order/successor.ts";
 
 /** Finds the best other provider for a site, and has it make the pods and take the inputs. Nothing is paid. Throws `NO_NODE_FITS`. */
@@ -40,7 +40,7 @@ export async function prepareDestination(
       signal?.throwIfAborted();
       if (!isDekuperError(error) || error.code === "INPUT_CHANGED") throw error;
       const { node, provider } = offer;
-      declined.unshift({ node, provider, words: error.message.replace(`${provider}: `, ""), isForNow: true });
+      declined.unshift({ node, provider, words: reasonOf(error), isForNow: true });
     }
   }
   throw noSuccessor(run, declined, "The run stays where it is.");

@@ -8,7 +8,7 @@ import {
   ranksOfSite,
   savingSeconds,
 } from "@dekuper/protocol";
-import { restartOutputOf } from "@dekuper/protocol/internal";
+import { endedBecause, inTaskFile, msg, restartOutputOf } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { within } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
@@ -122,9 +122,9 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
     if (!isDekuperError(error)) throw error;
     const hint =
       error.code === "WRONG_STATE"
-        ? error.hint
-        : `${error.hint ?? ""} The run stays at ${old.provider}.`.trim();
-    throw new DekuperError(error.code, error.message, {
+        ? error.parts.hint
+        : msg`${error.parts.hint}${error.hint && " "}The run stays at ${old.provider}.`;
+    throw new DekuperError(error.code, error.parts.message, {
       details: { ...error.details, wasPaused: true },
       hint,
       cause: error,
@@ -135,7 +135,7 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
   }
   onStage?.("started");
   // If this fails, the node ends the lease by itself within a minute.
-  await stopRun({ market, links, run: { leases: [old] }, why: { reason: "moved" }, signal }).catch(
+  await stopRun({ market, links, run: { leases: [old] }, why: endedBecause("moved"), signal }).catch(
     () => undefined,
   );
   return moved;
@@ -162,7 +162,7 @@ async function stateOf(options: MoveOptions, status: RunStatus): Promise<Restore
   if (left !== undefined)
     throw new DekuperError(
       "OUTPUT_UNREADABLE",
-      `A move would lose ${JSON.stringify(left.path)}: the run's files are larger than \`output.maxSize\`.`,
+      msg`A move would lose ${JSON.stringify(left.path)}: the run's files are larger than ${inTaskFile("`output.maxSize`")}.`,
       { hint: "Delete some with `dekuper shell`." },
     );
   const [first = 0] = ranksOfSite(run.spec, site);

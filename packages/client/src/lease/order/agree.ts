@@ -4,9 +4,9 @@ import {
   type LeaseRef,
   type Quote,
   quoteSigner,
-  refusalWords,
   taskIdOf,
 } from "@dekuper/protocol";
+import { refusalMessage } from "@dekuper/protocol/internal";
 import { type Address, isAddressEqual } from "viem";
 import { within } from "../../base/clock.ts";
 import type { FoundOffer } from "../../model/offer.ts";
@@ -18,7 +18,7 @@ import { fitted, type PreparedTask } from "../../task/task.ts";
 import { isCut } from "../../transport/retries.ts";
 import { ANSWER_MS } from "../../transport/status.ts";
 import { rateOfAll, tooDear } from "./limits.ts";
-import { keepReady, type Preparation, prepareNode, unready } from "./prepare.ts";
+import { keepReady, type Preparation, prepareNode, reasonOf, unready } from "./prepare.ts";
 import type { StartOptions } from "./start-options.ts";
 import { connect } from "./ways.ts";
 
@@ -102,7 +102,7 @@ export async function agree(options: AgreeOptions): Promise<Run> {
       if (!(error instanceof ProviderFailed)) throw error;
       const { offer, fault } = error;
       last = fault;
-      const words = fault.message.replace(`${offer.provider}: `, ""); // the event names the provider already
+      const words = reasonOf(fault); // the event names the provider already
       onProgress?.({ step: "failed", node: offer.node, provider: offer.provider, words });
       offers = offers.filter((other) => other !== offer);
       before = seats;
@@ -167,7 +167,7 @@ async function quoteOf(
   signal: AbortSignal,
 ): Promise<Quote> {
   const answer = await links.ask(offer.node, "quote", lease, within(ANSWER_MS, signal));
-  if ("refused" in answer) throw unready(offer, refusalWords(answer.refused));
+  if ("refused" in answer) throw unready(offer, refusalMessage(answer.refused));
   const { quote } = answer;
   const signer = await quoteSigner(market.network.deployment, lease, quote);
   if (signer === undefined || !isAddressEqual(signer, offer.node))

@@ -10,8 +10,9 @@ import {
   leaseSeconds,
   lowestRateOf,
   misfitOf,
-  refusalWords,
+  type Refusal,
 } from "@dekuper/protocol";
+import { plainText, refusalMessage } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import type { Market } from "../../chain/market.ts";
 import type { Project } from "../../data/volumes/project.ts";
@@ -181,9 +182,7 @@ async function askForOffers(
         : (misfitOf(resources, fewest, node.offer) ??
           closedTo(destinationsOf(task.spec), node.offer.network) ??
           sizes?.refusal);
-    const reason = misfit
-      ? { words: refusalWords(misfit), isForNow: isPassing(misfit) }
-      : priceRefusal(task, candidate.announcedRate, token);
+    const reason = misfit ? declinedFor(misfit) : priceRefusal(task, candidate.announcedRate, token);
     if (reason === undefined) candidates.push(candidate);
     else declined.push({ node: node.address, provider: candidate.provider, ...reason });
   }
@@ -217,7 +216,7 @@ async function askForOffers(
       const { alive, spareStorageMiB: _, ...answer } = await askWithin(sizes, ask, isTooDear);
       const reason =
         "refused" in answer
-          ? { words: refusalWords(answer.refused), isForNow: isPassing(answer.refused) }
+          ? declinedFor(answer.refused)
           : answer.workers < fewest || answer.workers > workers
             ? { words: `offers ${answer.workers} workers, which was not asked for`, isForNow: false }
             : answer.ratePerHour === 0n
@@ -271,4 +270,13 @@ function affordable({ spec, rateCap, budget }: Limits, envelope: Envelope, rateO
   const limits = [rateCap, budget && (budget * 3600n) / BigInt(leaseSeconds(spec))];
   const counts = limits.flatMap((most) => (most === undefined ? [] : [most / rateOfOne]));
   return Math.max(fewestOf(envelope), Math.min(envelope.workers, ...counts.map(Number)));
+}
+
+function declinedFor(refusal: Refusal): DeclineReason {
+  const parts = refusalMessage(refusal);
+  return {
+    words: plainText(parts),
+    isForNow: isPassing(refusal),
+    ...(typeof parts !== "string" && { parts }),
+  };
 }

@@ -38,7 +38,10 @@ export function priceRefusal(
   before = "",
 ): DeclineReason | undefined {
   const words = tooDear(task, rate, token);
-  return words === undefined ? undefined : { words: before + words, isForNow: false, exceedsLimit: true };
+  const limit = rate > (task.rateCap ?? rate) ? "rate" : "budget";
+  return words === undefined
+    ? undefined
+    : { words: before + words, isForNow: false, exceedsLimit: true, limit };
 }
 
 /** Returns as many of the first offers as the task can pay for together. */

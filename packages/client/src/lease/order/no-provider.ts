@@ -1,4 +1,5 @@
 import { DekuperError } from "@dekuper/protocol";
+import { inTaskFile, msg, option, setting } from "@dekuper/protocol/internal";
 import type { DeclinedOffer } from "../../model/offer.ts";
 import type { PreparedTask } from "../../task/task.ts";
 
@@ -27,18 +28,19 @@ export function noProvider(
         : declined.length === 1
           ? "The only provider on the market cannot run this task."
           : `None of the ${declined.length} providers can run this task.`;
-  const limits = Object.entries({ "`budget`": budget, "`rate`": rateCap }).flatMap(([name, limit]) =>
-    limit === undefined ? [] : name,
-  );
+  const change =
+    budget === undefined
+      ? msg`, or raise ${inTaskFile("`rate`")}`
+      : msg` or ${setting("duration")}, or raise ${setting("budget")}${rateCap === undefined ? "" : " or `rate`"}`;
   const hint =
     busy !== undefined
-      ? "`dekuper run --wait FILE` starts it as soon as a provider is free."
+      ? msg`${option("wait", "`dekuper run --wait FILE`")} starts it as soon as a provider is free.`
       : choice?.only !== undefined && declined.some(({ words }) => words === UNLISTED)
         ? "If the founder has added it since, run `dekuper market join` with the newest network file."
         : choice !== undefined
           ? "Change only, never or region, in the flags or the task file, or lower the task's requirements."
           : budget === undefined && rateCap === undefined
             ? "Lower the task's requirements, or wait for other providers."
-            : `Lower the task's requirements${budget === undefined ? "" : " or `duration`"}, or raise ${limits.join(" or ")}.`;
+            : msg`Lower the task's requirements${change}.`;
   return new DekuperError("NO_NODE_FITS", message, { details, hint, retryable: busy !== undefined });
 }

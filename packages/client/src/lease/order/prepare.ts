@@ -8,8 +8,14 @@ import {
   leaseInputBytes,
   loadingSeconds,
   missingFeatures,
-  refusalWords,
 } from "@dekuper/protocol";
+import {
+  locationPrefix,
+  type Message,
+  msg,
+  refusalMessage,
+  withoutSubject,
+} from "@dekuper/protocol/internal";
 import { pause } from "../../base/clock.ts";
 import { volumesAt } from "../../data/volumes/project.ts";
 import type { SpendingKey } from "../../model/keys.ts";
@@ -164,7 +170,7 @@ async function waitUntilReady(from: Preparation, upload: Upload): Promise<void> 
         await pause(POLL_MS, signal);
         continue;
       }
-      if ("refused" in answer) throw unready(offer, refusalWords(answer.refused));
+      if ("refused" in answer) throw unready(offer, refusalMessage(answer.refused));
       requireMasking(from, answer.features);
       reachedAt = Date.now();
       if (answer.isQueued === true)
@@ -199,5 +205,9 @@ function requireMasking({ offer, task }: Preparation, features: readonly string[
 }
 
 /** Makes the error for a node that fails before the order. */
-export const unready = ({ node, provider }: FoundOffer, why: string) =>
-  new DekuperError("NO_NODE_FITS", `${provider}: ${why}.`, { details: { node } });
+export const unready = ({ node, provider }: FoundOffer, why: Message) =>
+  new DekuperError("NO_NODE_FITS", msg`${locationPrefix(provider)}${why}.`, { details: { node } });
+
+/** Returns why a provider failed, without its name. */
+export const reasonOf = (error: Error): string =>
+  isDekuperError(error, "NO_NODE_FITS") ? withoutSubject(error.parts.message) : error.message;

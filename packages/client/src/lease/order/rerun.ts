@@ -9,6 +9,7 @@ import {
   rerunProblem,
   specDigest,
 } from "@dekuper/protocol";
+import { msg, setting } from "@dekuper/protocol/internal";
 import { within } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import { mostCostOf } from "../../chain/runs.ts";
@@ -174,7 +175,7 @@ export async function rerunCostOf(
     `With this run the kept machine may cost ${formatAmount(atMost, token)} in all, and the budget is ${formatAmount(budget, token)}.`,
     {
       details: { atMost, budget },
-      hint: "Raise `budget` or lower `duration`. After `dekuper stop`, the next run has a budget of its own.",
+      hint: msg`Raise ${setting("budget")} or lower ${setting("duration")}. After \`dekuper stop\`, the next run has a budget of its own.`,
     },
   );
 }

@@ -1,4 +1,5 @@
 import { DekuperError, isImageByDigest, parseTag, refusalWords, type TaskFile } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 import type { Market } from "../../chain/market.ts";
 import { choiceOf } from "../../model/provider-choice.ts";
 import { requireAvailableImage } from "../../task/light-market.ts";
@@ -46,7 +47,7 @@ export async function resolveImageAtNodes(from: {
     const digest = await Promise.any(answers).catch(() => undefined);
     if (digest !== undefined) return withDigest(digest);
   }
-  throw new DekuperError("IMAGE_NOT_FOUND", `image: ${image}: ${why}.`, {
+  throw new DekuperError("IMAGE_NOT_FOUND", msg`${subject("image")}${image}: ${why}.`, {
     details: { field: "image", image },
     hint: `Check the name, or write it by digest. This market also knows ${Object.keys(market.network.images).join(", ") || "no names"}.`,
   });

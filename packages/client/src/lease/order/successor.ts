@@ -1,4 +1,5 @@
 import { costOf, DekuperError, MAX_RUN_SECONDS, needsLinks, type TaskSpec } from "@dekuper/protocol";
+import { inTaskFile, msg, setting } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { mostCostOf, ordersOf, type RunSummary } from "../../chain/runs.ts";
 import { limitOf, timeOf } from "../../chain/time-limit.ts";
@@ -95,7 +96,7 @@ export async function successionOf(
   if (task.budget === undefined && sum(orders.map(({ paid }) => paid)) >= planned)
     throw new DekuperError(
       "WRONG_STATE",
-      "The run has cost as much as was planned. With a `budget`, it can continue.",
+      msg`The run has cost as much as was planned. With a ${setting("budget")}, it can continue.`,
     );
   const rest = run.leases.toSpliced(site, 1);
   // Others may be lost too. The new provider must reach only those that go on.
@@ -107,7 +108,10 @@ export async function successionOf(
       leases: order.leases.map((one) => (one === own ? { ...one, endedAt: one.endedAt ?? paidUntil } : one)),
     });
   const budget = restOf(largerOf(task.budget, run.budget), sum(orders.map(mostCost)));
-  if (budget === 0n) throw new DekuperError("WRONG_STATE", "The run has used up its `budget`.");
+  if (budget === 0n)
+    throw new DekuperError("WRONG_STATE", msg`The run has used up its ${setting("budget")}.`, {
+      details: { limit: "budget" },
+    });
   const mostRate = task.rateCap ?? (task.budget === undefined ? MOST_RISE * firstRate : undefined);
   // Downloads are bounded by the first order's sizes.
   const before = { ...sizeWith((kind) => run.spec.resources[kind]), isOld: old.fit?.oldCuda !== undefined };
@@ -145,9 +149,9 @@ export function noSuccessor({ taskId }: Run, declined: readonly DeclinedOffer[],
     .map(({ provider, words }) => `${provider}: ${words}`)
     .join("; ");
   return new DekuperError("NO_NODE_FITS", `No other provider can take over the run. ${why}`.trim(), {
-    details: { taskId },
+    details: { taskId, ...(declined.some(({ limit }) => limit === "budget") && { limit: "budget" }) },
     hint: declined.some(({ exceedsLimit }) => exceedsLimit)
-      ? `A higher \`rate\` or \`budget\` admits dearer providers, from the next \`dekuper run --resume\` on. Until then, the rest of the first budget counts. ${hint}`
+      ? msg`A higher ${inTaskFile("`rate`")} or ${setting("budget")} admits dearer providers, from the next \`dekuper run --resume\` on. Until then, the rest of the first budget counts. ${hint}`
       : hint,
     retryable: true,
   });

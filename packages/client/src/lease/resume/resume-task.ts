@@ -1,4 +1,5 @@
 import { DekuperError, formatBytes, formatMiB, type TaskSpec } from "@dekuper/protocol";
+import { msg, setting, subject } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import type { Market } from "../../chain/market.ts";
 import {
@@ -171,8 +172,11 @@ function requireRoom({ resources }: TaskSpec, needs: number): void {
   const got = formatMiB(resources.storageMiB);
   throw new DekuperError(
     "TASK_FILE_INVALID",
-    `resources.storage: got ${got}, but the saved files alone take ${formatBytes(needs)}.`,
-    { details: { field: "resources.storage", got, needs }, hint: "Raise `storage` in the task file." },
+    msg`${subject("resources.storage")}got ${got}, but the saved files alone take ${formatBytes(needs)}.`,
+    {
+      details: { field: "resources.storage", got, needs },
+      hint: msg`Raise ${setting("storage", "`storage` in the task file")}.`,
+    },
   );
 }
 

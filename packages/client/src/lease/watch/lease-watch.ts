@@ -5,6 +5,7 @@ import {
   MIN_SECONDS,
   type RunStatus,
 } from "@dekuper/protocol";
+import { endedBecause, type KnownEndReason } from "@dekuper/protocol/internal";
 import { Alarm } from "../../base/clock.ts";
 import { restoresFiles } from "../../data/restore.ts";
 import { drainWords, endWords, isHandedOn, wordsOf } from "../../model/end-messages.ts";
@@ -118,9 +119,9 @@ export class LeaseWatch {
   }
 
   /** Ends the provider's part of the run, in the background. The status shows when it has ended. */
-  stop(reason: string, now = false): void {
+  stop(reason: KnownEndReason, now = false): void {
     const { options, signal } = this.#sites;
-    const why = { reason, by: "follower" };
+    const why = endedBecause(reason, "follower");
     this.why ??= why;
     const stop = async (): Promise<void> => {
       await options.onStop?.(this.lease, why);
@@ -371,4 +372,4 @@ export class LeaseWatch {
   }
 }
 
-const LOST: EndReason = { reason: "lost", by: "follower" };
+const LOST: EndReason = endedBecause("lost", "follower");

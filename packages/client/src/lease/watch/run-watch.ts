@@ -1,4 +1,5 @@
 import type { RunStatus } from "@dekuper/protocol";
+import type { KnownEndReason } from "@dekuper/protocol/internal";
 import { Alarm } from "../../base/clock.ts";
 import { endWords } from "../../model/end-messages.ts";
 import { ENDS } from "../../model/ends.ts";
@@ -87,7 +88,7 @@ export class RunWatch implements Sites {
     if (watch !== undefined) await this.copies.finish(site, watch.lease, watch.health.status);
   }
 
-  stopSites(sites: readonly number[], reason = "other-provider-ended"): void {
+  stopSites(sites: readonly number[], reason: KnownEndReason = "other-provider-ended"): void {
     for (const site of sites) this.#watches[site]?.stop(reason, reason === "lost");
   }
 

@@ -1,4 +1,5 @@
 import { DekuperError } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 
 /** Names and values of the environment. */
 export type Env = Readonly<Record<string, string | undefined>>;
@@ -11,7 +12,7 @@ export function parseBucketAddress(
   const [, name, path = ""] = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:\/(.*))?$/.exec(text) ?? [];
   if (name !== undefined) return { name, path };
   const expected = "s3://bucket/folder";
-  throw new DekuperError("TASK_FILE_INVALID", `${field}: got ${text}, expected ${expected}.`, {
+  throw new DekuperError("TASK_FILE_INVALID", msg`${subject(field)}got ${text}, expected ${expected}.`, {
     details: { field, got: text, expected },
   });
 }

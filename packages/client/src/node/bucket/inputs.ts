@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { DekuperError, MAX_LINK_BYTES, pathProblem } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 import type { PinnedInput, WrittenInput } from "../../task/sources/source.ts";
 import { encodeKey } from "./address.ts";
 import type { Bucket } from "./bucket.ts";
@@ -27,22 +28,26 @@ export async function pinBucketInput(
   // The list is sorted, so an exact match comes first.
   if (files.length === 0) files = (await bucket.list(path, 1)).filter(({ key }) => key === path);
   if (files.length === 0)
-    throw new DekuperError("INPUT_MISSING", `inputs: there is nothing at ${address}.`, {
+    throw new DekuperError("INPUT_MISSING", msg`${subject("inputs")}there is nothing at ${address}.`, {
       details: { field: "inputs", from: address },
       hint: `\`${lister} ${address}\` shows what there is.`,
     });
   if (files.length > MOST_FILES)
-    throw new DekuperError("INPUT_MISSING", `inputs: ${address} has more than ${MOST_FILES} files.`, {
-      details: { field: "inputs", from: address },
-      hint: "Pack them into archives.",
-    });
+    throw new DekuperError(
+      "INPUT_MISSING",
+      msg`${subject("inputs")}${address} has more than ${MOST_FILES} files.`,
+      {
+        details: { field: "inputs", from: address },
+        hint: "Pack them into archives.",
+      },
+    );
   for (const { key } of files) {
     const problem = key === path ? undefined : pathProblem(key.slice(folder.length));
     if (problem === undefined) continue;
     const [scheme] = address.split(":");
     throw new DekuperError(
       "PATH_INVALID",
-      `inputs: ${scheme}://${name}/${key} cannot be a file: ${problem}.`,
+      msg`${subject("inputs")}${scheme}://${name}/${key} cannot be a file: ${problem}.`,
       {
         details: { field: "inputs", path: key },
         hint: "Copy it to another name, or name another folder.",

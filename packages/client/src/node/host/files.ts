@@ -1,6 +1,7 @@
 import { rm } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
+import { msg, option } from "@dekuper/protocol/internal";
 import { threadSealer } from "@dekuper/protocol/node";
 import type { Hex } from "viem";
 import type { Files, RecordStore } from "../../run/host.ts";
@@ -63,7 +64,7 @@ export function filesIn(state: string, store: RecordStore, env: Env): Files {
       `${folder} has the result of run ${later.run?.taskId.slice(0, 10)}.`,
       {
         details: { path: folder },
-        hint: "Give another folder with --to.",
+        hint: msg`Give another folder with ${option("to")}.`,
       },
     );
   };

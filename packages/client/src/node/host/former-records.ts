@@ -4,6 +4,7 @@
  */
 import { join } from "node:path";
 import type { DekuperError, EndReason, Outcome } from "@dekuper/protocol";
+import { endedBecause } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { canBeMined } from "../../lease/order/mining.ts";
 import { endWords, stopWords } from "../../model/end-messages.ts";
@@ -122,7 +123,7 @@ export class FormerRecords {
             id: "former",
             kind: "stop",
             now: false,
-            why: ended ?? { reason: "requested" },
+            why: ended ?? endedBecause("requested"),
             ...((isStopped || isEnded) && { settledAt: 0 }),
           }
         : undefined;

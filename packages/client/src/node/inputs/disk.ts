@@ -5,6 +5,7 @@ import { lstat, opendir, readdir, readFile, readlink, realpath } from "node:fs/p
 import { basename, dirname, join, relative, sep } from "node:path";
 import { getHeapStatistics } from "node:v8";
 import { DekuperError, formatBytes } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 import { contains, type ProjectFileSystem } from "../../task/inputs/file-system.ts";
 import { fileOn, readNow, scriptMode } from "../source-file.ts";
 
@@ -55,7 +56,7 @@ export function requireHeap(entries: number): void {
   const most = Math.floor(has / ENTRY_HEAP_BYTES).toLocaleString("en");
   throw new DekuperError(
     "PATH_INVALID",
-    `inputs: there are more than ${most} files, for which Node's ${formatBytes(has)} of memory are too little.`,
+    msg`${subject("inputs")}there are more than ${most} files, for which Node's ${formatBytes(has)} of memory are too little.`,
     {
       details: { field: "inputs" },
       hint: "Set NODE_OPTIONS=--max-old-space-size=8192, or pack the files into archives.",

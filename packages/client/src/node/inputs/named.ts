@@ -2,6 +2,7 @@ import { glob, readdir, realpath, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, relative, resolve, sep } from "node:path";
 import { DekuperError, pathProblem } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 import type { Named } from "../../task/inputs/walk.ts";
 import { isWithin } from "./disk.ts";
 
@@ -47,7 +48,7 @@ async function missing(from: string, named: string): Promise<DekuperError> {
   const like = names.find(
     (name) => name !== basename(named) && name.toLowerCase() === basename(named).toLowerCase(),
   );
-  return new DekuperError("INPUT_MISSING", `inputs: ${from} does not exist (${named}).`, {
+  return new DekuperError("INPUT_MISSING", msg`${subject("inputs")}${from} does not exist (${named}).`, {
     details: { field: "inputs", from, path: named },
     ...(like && { hint: `There is ${like}: upper and lower case differ.` }),
     ...(volume && {

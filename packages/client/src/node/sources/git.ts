@@ -3,11 +3,12 @@ import { lstat, lutimes, mkdir, mkdtemp, readdir, rename, rm, stat, utimes } fro
 import { homedir } from "node:os";
 import { basename, join, relative } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
+import { decodeText, msg, subject } from "@dekuper/protocol/internal";
 import { invalid } from "../../model/task-problems.ts";
-import { lfsPointersError } from "../../task/inputs/lfs.ts";
+import { isLfsPointer, lfsPointersError, mayBeLfsPointer } from "../../task/inputs/lfs.ts";
 import type { Checkout, SentSource } from "../../task/sources/source.ts";
-import { isPointerFile } from "../inputs/contents.ts";
 import { GitError, runGit } from "../run-git.ts";
+import { readNow } from "../source-file.ts";
 
 /** Matches scheme and host first, so that the `@` in `git@host` is not read as a version. */
 const ADDRESS =
@@ -140,4 +141,10 @@ function commitOf(answer: string, version: string): string | undefined {
 }
 
 const missing = (from: string, why: string, hint: string): DekuperError =>
-  new DekuperError("INPUT_MISSING", `inputs: ${from}: ${why}.`, { details: { field: "inputs", from }, hint });
+  new DekuperError("INPUT_MISSING", msg`${subject("inputs")}${from}: ${why}.`, {
+    details: { field: "inputs", from },
+    hint,
+  });
+
+const isPointerFile = (path: string, size: number): boolean =>
+  mayBeLfsPointer(size) && isLfsPointer(decodeText(readNow(path, size)));

@@ -8,6 +8,7 @@ import {
   MAX_RUN_SECONDS,
   type Network,
 } from "@dekuper/protocol";
+import { inTaskFile, type Message, msg, setting } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { type FoundOffers, findOffers } from "../../lease/order/find.ts";
 import type { FoundOffer } from "../../model/offer.ts";
@@ -52,15 +53,15 @@ export interface ControllerProposal extends ControllerSize {
 /** Throws `USAGE` for a task that needs the user's machine while it runs, or that no allowance limits. */
 export function requireManageable({ spec, budget, copyTo, sources = [] }: PreparedTask): void {
   const source = sources[0]?.from;
-  const refuse = (field: string, why: string, hint: string): never => {
-    throw new DekuperError("USAGE", `A managed run ${why}.`, { details: { field }, hint });
+  const refuse = (field: string, why: Message, hint: Message): never => {
+    throw new DekuperError("USAGE", msg`A managed run ${why}.`, { details: { field }, hint });
   };
   const own = "The controller gets none of your logins and keys.";
   if (budget === undefined)
     refuse(
       "budget",
-      "needs a `budget`",
-      "Give --budget, or write it into the task file. The controller gets only that.",
+      msg`needs a ${setting("budget")}`,
+      msg`Give --budget, or write it ${inTaskFile("into the task file")}. The controller gets only that.`,
     );
   if (spec.keep !== undefined)
     refuse(
@@ -69,7 +70,11 @@ export function requireManageable({ spec, budget, copyTo, sources = [] }: Prepar
       "It has a key of its own, so no next run could use that. Give --keep 0.",
     );
   if (spec.volumes !== undefined)
-    refuse("volumes", "cannot have `volumes`", "Only your own key opens them. Upload the files as `inputs`.");
+    refuse(
+      "volumes",
+      "cannot have `volumes`",
+      msg`Only your own key opens them. Upload the files as ${setting("inputs")}.`,
+    );
   if (spec.checkpoints !== undefined)
     refuse(
       "checkpoints",

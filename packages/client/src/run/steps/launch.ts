@@ -1,4 +1,5 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { endedBecause } from "@dekuper/protocol/internal";
 import { ordersOf } from "../../chain/runs.ts";
 import type { Restoring } from "../../data/restore.ts";
 import { locateVolumes } from "../../data/volumes/project.ts";
@@ -118,7 +119,7 @@ export async function settle(doing: Doing): Promise<void> {
     const leases = (await ordersOf(market, run.orders))
       .flatMap((order) => order.leases)
       .filter((lease) => lease.state === "running" && !current.has(leaseKey(lease)));
-    const why = isMoved ? { reason: "moved" } : undefined;
+    const why = isMoved ? endedBecause("moved") : undefined;
     if (leases.length > 0) await stopRun({ ...access, run: { leases }, now: !isMoved, why, signal });
   }
   await doing.update((now) => {

@@ -1,4 +1,5 @@
 import { closedTo, destinationSets, type SourceFolder, type TaskSpec } from "@dekuper/protocol";
+import { type Message, msg, plainText, setting } from "@dekuper/protocol/internal";
 import { certainCommands, PACKAGES, pythonSigns, type Surroundings, shellSigns } from "./network-signs.ts";
 
 /** A sign that a task needs the Internet although its file does not allow it. */
@@ -12,9 +13,12 @@ export interface MissingNetwork {
 }
 
 /** Tells the user which line to add to the task file. */
-export function networkWords({ place, sign, add }: MissingNetwork): string {
+export const networkWords = (missing: MissingNetwork): string => plainText(networkMessage(missing));
+
+export function networkMessage({ place, sign, add }: MissingNetwork): Message {
   const names = add.map((name) => (name.startsWith("*") ? JSON.stringify(name) : name));
-  return `${place}: \`${sign}\` needs the Internet. Add to the task file: network: [${names.join(", ")}]`;
+  const hosts = setting("network", `to the task file: network: [${names.join(", ")}]`, add);
+  return msg`${place}: \`${sign}\` needs the Internet. Add ${hosts}`;
 }
 
 /** Maximum size of a script to search, in bytes. */

@@ -1,4 +1,5 @@
 import { DekuperError, isListOfLines, type TaskFile, templates } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 import { argumentsOf, readShell, shellQuoted } from "../../base/shell-syntax.ts";
 import { scriptCommand, shebangOf } from "./interpreter.ts";
 
@@ -114,7 +115,7 @@ function placed(
 }
 
 const misplaced = (expected: string): DekuperError =>
-  new DekuperError("TASK_FILE_INVALID", `onRestart: expected ${expected}.`, {
+  new DekuperError("TASK_FILE_INVALID", msg`${subject("onRestart")}expected ${expected}.`, {
     details: { field: "onRestart", expected },
   });
 

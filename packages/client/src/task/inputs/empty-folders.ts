@@ -12,7 +12,7 @@ const EMPTY_LEVELS = 3;
 /** A folder with more subfolders holds a data set or many runs. It gets none of them. */
 const MOST_SUBFOLDERS = 32;
 /** Maximum number of empty folders in a task. */
-const MOST_EMPTY = 1_000;
+export const MOST_EMPTY = 1_000;
 const MODE = 0o755;
 
 /** A tool would take the empty shell of its own folder for the whole, and Python would import `wandb` from it. */

@@ -1,7 +1,7 @@
 /** Ignore rules in the syntax of .gitignore, which decide what the project reader excludes. */
 
 import { DekuperError } from "@dekuper/protocol";
-import { decodeText } from "@dekuper/protocol/internal";
+import { decodeText, msg, subject } from "@dekuper/protocol/internal";
 import ignore, { type Ignore } from "ignore";
 import { contains, type ProjectFileSystem, slashPath } from "./file-system.ts";
 
@@ -39,7 +39,7 @@ export class RuleFiles {
   /** Adds the rules of a file, if it exists. Throws `PATH_INVALID` if it cannot be read. */
   async withFile(path: string, base: string): Promise<RuleFiles> {
     const bytes = await this.fs.read(path).catch((cause: unknown) => {
-      throw new DekuperError("PATH_INVALID", `inputs: the rules in ${path} cannot be read.`, {
+      throw new DekuperError("PATH_INVALID", msg`${subject("inputs")}the rules in ${path} cannot be read.`, {
         details: { field: "inputs", path },
         hint: "Change the file's permissions.",
         cause,

@@ -1,4 +1,5 @@
 import { DekuperError } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 
 /** A pointer of Git LFS is smaller than this, in bytes. Its three lines alone make it larger than `MIN_POINTER_BYTES`. */
 const MAX_POINTER_BYTES = 1024;
@@ -20,7 +21,7 @@ export function lfsPointersError(paths: readonly string[], hint: string): Dekupe
     paths.length === 1
       ? `${first} is a Git LFS pointer, not the file`
       : `${first} and ${paths.length - 1} more are Git LFS pointers, not the files`;
-  return new DekuperError("INPUT_MISSING", `inputs: ${what}.`, {
+  return new DekuperError("INPUT_MISSING", msg`${subject("inputs")}${what}.`, {
     details: { field: "inputs", path: first ?? "", pointers: paths.length },
     hint,
   });

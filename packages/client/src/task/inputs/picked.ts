@@ -1,4 +1,5 @@
 import { DekuperError, isRemote, type TaskFile } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 import ignore, { type Ignore } from "ignore";
 import { below, joined, lastNameOf, normalPath, parentsOf } from "../../base/paths.ts";
 import { blobFile } from "../../data/sources.ts";
@@ -88,7 +89,11 @@ export async function layOutPicked(
 }
 
 export const notPicked = (field: string, from: string): DekuperError =>
-  new DekuperError("INPUT_MISSING", `${field}: ${from} is not among the files that you have added.`, {
-    details: { field, from },
-    hint: "Add it, or remove it from the task.",
-  });
+  new DekuperError(
+    "INPUT_MISSING",
+    msg`${subject(field)}${from} is not among the files that you have added.`,
+    {
+      details: { field, from },
+      hint: "Add it, or remove it from the task.",
+    },
+  );

@@ -6,7 +6,7 @@
  */
 
 import { DekuperError, pathProblem, staysInside } from "@dekuper/protocol";
-import { decodeText } from "@dekuper/protocol/internal";
+import { decodeText, msg, subject } from "@dekuper/protocol/internal";
 import { below, lastNameOf } from "../../base/paths.ts";
 import { OWN_FOLDER } from "../../data/sink.ts";
 import { contains, type FileInfo, type ProjectFileSystem, slashPath } from "./file-system.ts";
@@ -282,7 +282,7 @@ const unreadable = (absolute: string, cause: unknown): DekuperError =>
   refused(absolute, "cannot be read", "Change its permissions, or name it in .dekuperignore.", cause);
 
 function refused(path: string, why: string, hint: string, cause?: unknown): DekuperError {
-  return new DekuperError("PATH_INVALID", `inputs: ${path} ${why}.`, {
+  return new DekuperError("PATH_INVALID", msg`${subject("inputs")}${path} ${why}.`, {
     details: { field: "inputs", path },
     hint,
     cause,

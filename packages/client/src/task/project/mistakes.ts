@@ -1,8 +1,10 @@
 /** Finds slips that would make a paid run fail at once, or repeat the same work. It compares a task with the files that it uploads. */
 import { isRemote, type SourceFolder, type TaskFile } from "@dekuper/protocol";
+import { msg, setting } from "@dekuper/protocol/internal";
 import { lastNameOf } from "../../base/paths.ts";
 import { argumentsOf, readShell } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
+import { taskWarning } from "../../model/task-problems.ts";
 import { MAX_SOURCE_BYTES } from "../command/script-search.ts";
 import { sourcesOf } from "../command/sources.ts";
 import { commandOf, type TaskCommand } from "../command/task-command.ts";
@@ -29,10 +31,12 @@ export async function slipsIn(
     !forgotten.includes(first) &&
     !file.inferred?.warnings.some(({ kind }) => kind === "path-missing");
   return [
-    ...forgotten.map((script) => ({
-      kind: "script-not-sent",
-      message: `command: your ${script} is not uploaded. Add it to \`inputs\`.`,
-    })),
+    ...forgotten.map((script) =>
+      taskWarning(
+        "script-not-sent",
+        msg`command: your ${script} is not uploaded. Add it to ${setting("inputs")}.`,
+      ),
+    ),
     ...(isMistyped
       ? [{ kind: "path-missing", message: `command: ${first} is not among the files. Is it mistyped?` }]
       : []),

@@ -1,4 +1,5 @@
 import { DekuperError, environmentOf, type Selection, selectedPath } from "@dekuper/protocol";
+import { inTaskFile, msg, subject } from "@dekuper/protocol/internal";
 import { refusalOf } from "./refusal.ts";
 import { type FetchedSource, lastNameOf, type PinnedInput } from "./source.ts";
 
@@ -10,8 +11,7 @@ const PATTERN = /(^|\/)[^/]*[*?].*/;
 const COMMIT = /^[0-9a-f]{40}$/;
 const ASK_MS = 20_000;
 const MOST_LISTED = 50_000;
-const TOKEN_HINT =
-  "A private or gated one needs `env: [HF_TOKEN]` in the task file. The run's provider gets that token.";
+const TOKEN_HINT = msg`A private or gated one needs \`env: [HF_TOKEN]\` ${inTaskFile("in the task file")}. The run's provider gets that token.`;
 
 /**
  * A repository of Hugging Face. A branch becomes its newest commit. Throws `INPUT_MISSING` if the repository does not exist, or
@@ -70,7 +70,7 @@ async function versionOf(
   const url = `https://huggingface.co/api/${kind}${repository}/revision/${encodeURIComponent(revision)}${token ? "?blobs=true" : ""}`;
   const until = AbortSignal.any([AbortSignal.timeout(ASK_MS), ...(signal ? [signal] : [])]);
   const refuse = (why: string, cause?: unknown, hint = TOKEN_HINT) =>
-    new DekuperError("INPUT_MISSING", `inputs: hf://${repository}@${revision}: ${why}.`, {
+    new DekuperError("INPUT_MISSING", msg`${subject("inputs")}hf://${repository}@${revision}: ${why}.`, {
       details: { field: "inputs", from: `hf://${repository}` },
       hint,
       cause,

@@ -13,6 +13,7 @@ import {
   type TreeIndex,
   type TreePart,
 } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 import { type Address, bytesToHex } from "viem";
 import { listRuns, type NamedRun } from "../../chain/list-runs.ts";
 import type { Market } from "../../chain/market.ts";
@@ -214,7 +215,7 @@ function indexOf(
 }
 
 const missing = (from: string, why: string, more: { hint?: string; cause?: unknown } = {}) =>
-  new DekuperError("INPUT_MISSING", `inputs: ${from}: ${why}.`, {
+  new DekuperError("INPUT_MISSING", msg`${subject("inputs")}${from}: ${why}.`, {
     details: { field: "inputs", from },
     ...more,
   });
