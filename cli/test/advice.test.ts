@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { networkMessage } from "@dekuper/client/internal";
+import { diagnose, networkMessage } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import { inTaskFile, msg, option, plainText, setting, subject } from "@dekuper/protocol/internal";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
@@ -16,7 +16,7 @@ const PYTHON = callerOf({ DEKUPER_CALLER: "python" }, {});
 async function advice(
   kind: string,
   log = "",
-  { caller = COMMAND, file = "task.yaml", spec = {}, words = "" } = {},
+  { caller = COMMAND, file = "task.yaml", spec = {}, details = {} } = {},
 ) {
   const root = scratchFolder({
     log,
@@ -31,11 +31,16 @@ async function advice(
     budget: 2_500_000n,
   };
   const origin = { file: join(root, file), project: root, root, startedIn: root };
-  const record = { origin, run, task: { leftOut: ["data", ".env", "own.py"] }, end: { words } } as never;
+  const record = {
+    origin,
+    run,
+    task: { leftOut: ["data", ".env", "own.py"] },
+    retries: { replace: { error: { details } } },
+  } as never;
   const token = { symbol: "dUSD", decimals: 6 };
   const before = process.cwd();
   process.chdir(root);
-  const found = await adviceFor(caller, { record, kind, logPath: join(root, "log"), token });
+  const found = adviceFor(caller, diagnose({ kind, spec: run.spec, log, record } as never), record, token);
   process.chdir(before);
   return found && `${found.cause} ${found.change}`;
 }
@@ -50,8 +55,8 @@ describe("the advice after a failure", () => {
     assert.equal(await advice("out-of-memory", "", python), `${cause} give \`memory="2Gi"\``);
     assert.match((await advice("disk-full", "", python)) ?? "", /1536Mi of disk.* `storage="3Gi"`$/);
     assert.match((await advice("time-limit", "", python)) ?? "", /45m\. give `duration="1h30m"`$/);
-    const words = "The run has used up its `budget`.";
-    assert.match((await advice("lost", "", { ...python, words })) ?? "", /2\.50? dUSD.* `budget=5`$/);
+    const details = { limit: "budget" };
+    assert.match((await advice("lost", "", { ...python, details })) ?? "", /2\.50? dUSD.* `budget=5`$/);
     assert.match((await advice("out-of-money")) ?? "", /dekuper account deposit/);
   });
 

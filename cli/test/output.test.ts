@@ -263,3 +263,7 @@ it("does not call a node reached at its public address while it waits for a rela
   assert.equal(reachWords(reach, "auto"), "at 11.0.0.1");
   assert.match(reachWords(reach, "always"), /^not yet: .* open TCP port 4001$/);
 });
+
+it("counts two columns for an East Asian character, and none for an accent", () => {
+  assert.deepEqual(["東京", "e\u0301", "\u001b[1mab\u001b[0m"].map(widthOf), [4, 1, 2]);
+});

@@ -2,11 +2,12 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { rankTrials, taskOfTrial, trialsOf } from "@dekuper/client";
+import { metricsOnDisk } from "@dekuper/client/node/internal";
 import { environmentOf, parseTaskFile, readMetrics } from "@dekuper/protocol";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { answerOf } from "../src/consumer/sweep-answer.ts";
 import { drawChart } from "../src/output/chart.ts";
-import { chosenFigures, figuresJson, readFigures } from "../src/output/figures.ts";
+import { chosenFigures, figuresJson } from "../src/output/figures.ts";
 
 describe("the trials of a sweep", () => {
   it("are every combination of the values", () => {
@@ -92,7 +93,7 @@ describe("the trials of a sweep", () => {
     ] as const) {
       const trials = [0.5, 0.75, 0.25].map(async (loss) => ({
         values: {},
-        figures: await readFigures(join(scratchFolder({ [path]: textOf(loss) }), "output")),
+        figures: await metricsOnDisk(join(scratchFolder({ [path]: textOf(loss) }), "output")),
       }));
       const { metric, ranked } = rankTrials(await Promise.all(trials));
       assert.deepEqual([metric, ...ranked.map(({ value }) => value)], ["loss", 0.25, 0.5, 0.75], path);
@@ -130,7 +131,7 @@ it("the curve of a run that has moved goes over all its providers, in their orde
     "earlier-logs/10/worker-0": "step 3 loss 0.7\n",
     log: "step 4 loss 0.6\n",
   });
-  const curve = (await readFigures(join(result, "output"))).get("loss");
+  const curve = (await metricsOnDisk(join(result, "output"))).get("loss");
   assert.deepEqual(
     curve?.map(({ step, value }) => `${step}: ${value}`),
     ["1: 0.9", "2: 0.8", "3: 0.7", "4: 0.6"],

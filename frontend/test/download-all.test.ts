@@ -1,20 +1,21 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { RunReader } from "@dekuper/client/internal";
 import { downloadAll } from "../features/files/transfer.ts";
 
 type Arguments = Parameters<typeof downloadAll>;
 
 const signed = (delivery: string) => ({ result: { statement: { delivery } } });
-const read: Arguments[3] = async (bytes) => void (await new Response(bytes).blob());
+const read: Arguments[2] = async (bytes) => void (await new Response(bytes).blob());
 
 /** Downloads the files of a run at three providers. Returns what the nodes were told. */
-async function toldAfter(view: object, save: Arguments[3]): Promise<unknown[]> {
+async function toldAfter(view: object, save: Arguments[2]): Promise<unknown[]> {
   const told: unknown[] = [];
   const links = { ask: async (...request: unknown[]) => told.push(request.slice(0, 3)) };
   const leases = ["a", "b", "c"].map((node, index) => ({ node, taskId: "task", index }));
-  const watch = { view, record: async () => ({ leases }) } as unknown as Arguments[1];
-  const client = { links } as unknown as Arguments[0];
-  await downloadAll(client, watch, async () => undefined, save).catch(() => undefined);
+  const account = { access: () => ({ links }), host: { store: { load: async () => undefined } } };
+  const reader = new RunReader(account as never, { leases } as never);
+  await downloadAll({ view, reader } as Arguments[0], async () => undefined, save).catch(() => undefined);
   return told;
 }
 
@@ -29,7 +30,7 @@ describe("Download all", () => {
   });
 
   it("confirms nothing when the browser cancels it after the last byte", async () => {
-    const cancel: Arguments[3] = (bytes) => read(bytes).then(() => Promise.reject(new Error("cancelled")));
+    const cancel: Arguments[2] = (bytes) => read(bytes).then(() => Promise.reject(new Error("cancelled")));
     assert.deepEqual(await toldAfter(ended, cancel), []);
   });
 

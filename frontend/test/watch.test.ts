@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { listingSink } from "@dekuper/client/internal";
 import type { UsageSample } from "@dekuper/protocol/internal";
 import { allFiles, oneFile, type Source } from "../features/files/transfer.ts";
-import { listingSink } from "../features/watch/copies.ts";
 import { deletionWords, mayBeDeleted } from "../features/watch/deletion.ts";
 import { figuresIn, joinedFigures } from "../features/watch/figures.ts";
 import { withStatus } from "../features/watch/history.ts";

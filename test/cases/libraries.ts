@@ -3,7 +3,7 @@ import { existsSync, globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import type { Run } from "@dekuper/client";
-import { readFigures } from "../../cli/src/output/figures.ts";
+import { metricsOnDisk } from "@dekuper/client/node/internal";
 import { EXAMPLES } from "../../frontend/features/draft/examples.ts";
 import { writeFiles } from "../../packages/protocol/test/scratch.ts";
 import { followGuide, readmeExamples, runLines } from "../end-to-end/guides.ts";
@@ -60,7 +60,7 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
     writeFiles(cwd, { ...texts, "task.yaml": yaml });
     const index = ["--env", `PIP_INDEX_URL=${INDEX}`, "--env", `PIP_TRUSTED_HOST=${new URL(INDEX).host}`];
     await dekuper("run", "task.yaml", ...ENV_FLAGS, ...index, "--to", "done").output();
-    const loss = (await readFigures(join(cwd, "done/output"))).get("loss") ?? [];
+    const loss = (await metricsOnDisk(join(cwd, "done/output"))).get("loss") ?? [];
     assert.ok((loss.at(-1)?.value ?? 1) < (loss[0]?.value ?? 0) / 2, JSON.stringify(loss));
     assert.ok(existsSync(join(cwd, "done/output/adapter/adapter_model.safetensors")));
   });

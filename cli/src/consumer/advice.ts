@@ -1,9 +1,8 @@
-/** Says why a run has failed, and what to change before the next one. */
-import { createReadStream, existsSync } from "node:fs";
-import { stat } from "node:fs/promises";
+/** Words the SDK's advice after a failure: the cause, and the flag, field or Python argument to change. */
+import { existsSync } from "node:fs";
 import { isAbsolute, join, relative, sep } from "node:path";
-import { text } from "node:stream/consumers";
-import { isKeyPath, type Lack, lackOf, type RunRecord, type TokenInfo } from "@dekuper/client/internal";
+import type { Advice } from "@dekuper/client";
+import { isKeyPath, type RunRecord, type TokenInfo } from "@dekuper/client/internal";
 import type { TaskSpec } from "@dekuper/protocol";
 import { formatUnits } from "viem";
 import {
@@ -18,11 +17,8 @@ import { formatAmount, formatMiB, formatSeconds } from "../output/format.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { typedPath } from "../running/find-run.ts";
 
-/** Bytes at the end of a log that hold a traceback's last line, also with torchrun's report after it. */
-const TAIL_BYTES = 16_384;
-
 /** The keys are documented in docs/json.md. */
-export interface Advice {
+export interface WordedAdvice {
   readonly cause: string;
   /** In the words of the caller. */
   readonly change: string;
@@ -35,24 +31,19 @@ type Found = { readonly cause: string } & (
   | { readonly setting?: undefined; readonly change: string }
 );
 
-export interface Ended {
-  readonly record: Pick<RunRecord, "origin" | "task" | "run" | "end"> | undefined;
-  readonly kind: string | undefined;
-  readonly logPath: string | undefined;
-  readonly token: Pick<TokenInfo, "symbol" | "decimals">;
-}
-
-/** Returns undefined if the run has not failed, or if nothing tells why. */
-export async function adviceFor(given: Caller, ended: Ended): Promise<Advice | undefined> {
-  const { record, kind, logPath } = ended;
+export function adviceFor(
+  given: Caller,
+  advice: Advice | undefined,
+  record: Pick<RunRecord, "origin" | "task" | "run"> | undefined,
+  token: Pick<TokenInfo, "symbol" | "decimals">,
+): WordedAdvice | undefined {
   const { spec } = record?.run ?? record?.task ?? {};
-  if (record === undefined || spec === undefined) return undefined;
+  if (advice === undefined || record === undefined || spec === undefined) return undefined;
   const { file: path, again = "" } = record.origin;
   const file = path !== undefined && existsSync(path) ? typedPath(path) : undefined;
   const flags = [...given.flags, ...(again.replace(/ -- .*/s, "").match(/--[\w-]+/g) ?? [])];
   const caller = { ...given, flags, hasFile: file !== undefined };
-  const lack = kind === "failed" && logPath !== undefined ? lackOf(await tailOf(logPath), spec) : undefined;
-  const found = lack === undefined ? limitOf(ended, spec) : mending(lack, record, spec, caller, file);
+  const found = "had" in advice ? higherLimit(advice, token) : mending(advice, record, spec, caller, file);
   if (found?.setting === undefined)
     return found && { cause: found.cause, change: found.change, setting: null };
   const { cause, setting: name, value } = found;
@@ -75,7 +66,7 @@ function inFile(name: Setting, value: string, { origin }: Pick<RunRecord, "origi
 /** Suggests what to change, the command that tries that, and other commands. */
 export function printNext(
   out: Terminal,
-  advice: Advice | undefined,
+  advice: WordedAdvice | undefined,
   again: string | undefined,
   ...more: string[]
 ): void {
@@ -86,44 +77,37 @@ export function printNext(
   else out.nextAfter(`${change}, ${setting ? "or for one run" : "then"}`, command, ...more);
 }
 
-function limitOf({ kind, record, token }: Ended, { resources, duration }: TaskSpec): Found | undefined {
-  const { memoryMiB, storageMiB } = resources;
-  const budget = record?.run?.budget;
-  if (kind === "out-of-memory")
+function higherLimit(
+  { kind, had, suggested }: Extract<Advice, { had: unknown }>,
+  token: Pick<TokenInfo, "symbol" | "decimals">,
+): Found {
+  if (kind === "budget") {
+    const cause = `Its budget of ${formatAmount(had, token)} does not pay for another provider.`;
+    return { cause, setting: kind, value: formatUnits(suggested, token.decimals) };
+  }
+  if (kind === "duration")
     return {
-      cause: `It needs more than ${formatMiB(memoryMiB)} of memory.`,
-      setting: "memory",
-      value: formatMiB(2 * memoryMiB),
+      cause: `It needs more than ${formatSeconds(had)}.`,
+      setting: kind,
+      value: formatSeconds(suggested).replace(" ", ""),
     };
-  if (kind === "disk-full")
-    return {
-      cause: `It needs more than ${formatMiB(storageMiB)} of disk, with its packages and caches.`,
-      setting: "storage",
-      value: formatMiB(2 * storageMiB),
-    };
-  if (kind === "time-limit")
-    return {
-      cause: `It needs more than ${formatSeconds(duration)}.`,
-      setting: "duration",
-      value: formatSeconds(2 * duration).replace(" ", ""),
-    };
-  if (kind === "out-of-money")
-    return { cause: "Your balance was used up.", change: "add money with `dekuper account deposit AMOUNT`" };
-  if (budget === undefined || !/\bbudget\b/.test(record?.end?.words ?? "")) return undefined;
+  const resource = kind === "memory" ? "memory" : "disk, with its packages and caches";
   return {
-    cause: `Its budget of ${formatAmount(budget, token)} does not pay for another provider.`,
-    setting: "budget",
-    value: formatUnits(2n * budget, token.decimals),
+    cause: `It needs more than ${formatMiB(had)} of ${resource}.`,
+    setting: kind,
+    value: formatMiB(suggested),
   };
 }
 
 function mending(
-  lack: Lack,
+  lack: Exclude<Advice, { had: unknown }>,
   record: Pick<RunRecord, "origin" | "task">,
   { setup, resources }: TaskSpec,
   caller: Caller,
   file: string | undefined,
 ): Found | undefined {
+  if (lack.kind === "balance")
+    return { cause: "Your balance was used up.", change: "add money with `dekuper account deposit AMOUNT`" };
   if (lack.kind === "file") return missingFile(lack.words, record, false);
   if (lack.kind === "host") {
     const cause = `The task may not reach ${lack.host === "*" ? "the Internet" : lack.host}.`;
@@ -201,8 +185,3 @@ function missingFile(
   }
   return undefined;
 }
-
-const tailOf = (path: string): Promise<string> =>
-  stat(path)
-    .then(({ size }) => text(createReadStream(path, { start: Math.max(0, size - TAIL_BYTES) })))
-    .catch(() => "");

@@ -15,7 +15,6 @@ import { withResume } from "../running/resume-words.ts";
 import { warmWords } from "../running/run-view.ts";
 import { adviceFor, printNext } from "./advice.ts";
 import { printResult, resultExitCode, resultJson } from "./result.ts";
-import { countWorkers } from "./worker.ts";
 
 /** Returns the command line that runs a record's task file again. Release 0.1.0 did not store its path. */
 export const runAgain = ({ origin: { file, again } }: RunRecord): string =>
@@ -68,17 +67,13 @@ export async function followToEnd(
   const session = await context.session();
   const { market, token } = session;
   const { id, taskId, leases, ratePerHour, paid, cost, warmUntil } = run;
-  const record = run.record as RunRecord;
+  const record = run.record ?? (await handle.record());
   const node = leases[0]?.node;
   const name = await handleOf(session, run);
   const again = typedAgain ?? runAgain(record);
   const resume = canResume ? withResume(again) : undefined;
-  const advice = await adviceFor(context.out.caller, {
-    record,
-    kind: end.kind,
-    logPath: delivery?.logPath,
-    token,
-  });
+  const diagnosis = await session.dekuper.read(run).advice(end.kind, { isLocalOnly: true });
+  const advice = adviceFor(context.out.caller, diagnosis, record, token);
   const first = advice === undefined ? "" : `${advice.cause} First ${advice.change}. `;
   if (delivery === undefined)
     throw new DekuperError(
@@ -140,6 +135,7 @@ export async function followToEnd(
 }
 
 async function workersElsewhere(context: CommandContext, handle: RunHandle): Promise<number> {
-  const counting = async () => countWorkers(await context.session(), await handle.overview(), context.signal);
+  const counting = async () =>
+    (await context.dekuper()).read(await handle.overview(), context.signal).workerCount();
   return counting().catch(() => 1);
 }

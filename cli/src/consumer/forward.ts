@@ -5,7 +5,7 @@ import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Handler } from "../run.ts";
 import { nameOf, openRun } from "../running/find-run.ts";
 import type { Session } from "../session.ts";
-import { countWorkers, readRank } from "./worker.ts";
+import { readRank } from "./worker.ts";
 
 interface Options {
   readonly worker?: string;
@@ -20,7 +20,7 @@ export const forward: Handler<Options> = async (context, [text = "", ports = ""]
   const { out, progress } = context;
   const { run, session } = await openRun(context, text, { waits: true });
   const { taskId, name } = run;
-  const workers = await countWorkers(session, run, context.signal);
+  const workers = await session.dekuper.read(run, context.signal).workerCount();
   const rank = readRank(worker, workers);
   const { node, rank: place, ...lease } = placeOf(run, rank, workers);
   const words: Readonly<Record<ForwardState, string>> = {

@@ -1,4 +1,4 @@
-import { type HiredLease, moveWords, providersOf, type Run } from "@dekuper/client/internal";
+import { leaseAt, moveWords, providersOf, type Run } from "@dekuper/client/internal";
 import { costOf, DekuperError, HAND_OVER_SECONDS } from "@dekuper/protocol";
 import { checksummed } from "@dekuper/protocol/internal";
 import { type Address, isAddress } from "viem";
@@ -32,7 +32,7 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
           hint: "Move it on the machine that started it. Or stop it, and resume with `dekuper run TASK --resume`.",
         });
   const site = siteOf(run, options.from);
-  const old = run.leases[site] as HiredLease;
+  const old = leaseAt(run, site);
   const reporter = new Reporter(context);
   // The commands rest from the first activity of a move to the second.
   const stages: number[] = [];
@@ -82,14 +82,7 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
     }
     throw error;
   });
-  const {
-    node,
-    provider,
-    ratePerHour,
-    checkpoint,
-    output,
-    restoredBytes = 0,
-  } = moved.leases[site] as HiredLease;
+  const { node, provider, ratePerHour, checkpoint, output, restoredBytes = 0 } = leaseAt(moved, site);
   const pauseSeconds = stages.length < 2 ? 0 : ((stages.at(-1) ?? 0) - (stages.at(-2) ?? 0)) / 1000;
   const bytes = (checkpoint ?? output) === undefined ? 0 : restoredBytes;
   return {

@@ -1,24 +1,18 @@
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
-import { join } from "node:path";
-import type { RunOverview } from "@dekuper/client";
+import type { RunDetails, RunOverview } from "@dekuper/client";
 import {
-  endKindOf,
   endWords,
   isEarlierPassed,
-  type LeaseAt,
   lineWords,
   type PayLine,
   readCommitments,
   shortfallOfRunning,
   shortfallWords,
   stopWords,
-  warningsOfSites,
-  wholeStatus,
 } from "@dekuper/client/internal";
 import {
   type EndReason,
-  isDekuperError,
   type RunStatus,
   ranksOfSite,
   resultTypedData,
@@ -37,15 +31,13 @@ import { withResume } from "../running/resume-words.ts";
 import { runJson, stateOf, warmWords } from "../running/run-view.ts";
 import { type Session, sessionFor } from "../session.ts";
 import { adviceFor, printNext } from "./advice.ts";
-import { figuresOfRun } from "./figures-of-run.ts";
 import { runAgain } from "./follow.ts";
 import { historyOf, type Moment } from "./history.ts";
 import { paymentsOf } from "./payments.ts";
 import { earlierWords } from "./result.ts";
 
-/** Maximum time to wait for the node's answer, in milliseconds. */
-const ASK_MS = 8_000;
-
+/** The Python package sets this while it waits for a run. It asks every few seconds, which must not download the log each time. */
+const POLLING = "DEKUPER_POLLING";
 /** Maximum number of workers to show in separate rows. */
 const SHOWN = 32;
 
@@ -60,23 +52,29 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   const { market, token } = session;
   const { record, supervisor, timeLimitAt, extendedSeconds } = run;
   context.progress.step("asking chain and provider");
-  const [answers, names, { lines: payments, isComplete }] = await Promise.all([
-    Promise.all(
-      run.leases.map((lease) => (run.isSuperseded ? undefined : askStatus(session, lease, context.signal))),
-    ),
+  const reader = session.dekuper.read(run, context.signal);
+  const [details, names, { lines: payments, isComplete }] = await Promise.all([
+    reader.details(),
     Promise.all(run.leases.map(async ({ node }) => (await market.node(node)).offer?.name ?? null)),
     paymentsOf(context, run, options.payments === true),
   ]);
-  const statuses = answers.map((answer) => (answer === "silent" ? undefined : answer));
-  const silent = names.filter((_, site) => answers[site] === "silent").map((name) => name ?? "a provider");
+  const { status, sites: statuses, endKind: kind, warmUntil, warnings } = details;
+  const silent = details.silentSites.map((site) => names[site] ?? "a provider");
   const controllerAt = run.controller && (await market.node(run.controller.node));
-  const status = wholeStatus(statuses);
   const funded = run.leases.flatMap((lease) => lease.fundedUntil ?? []);
   const fundedUntil = funded.length === 0 ? null : Math.min(...funded);
   const wording = { format: formatCost, names: await providerNames(market, payments) };
   const history = historyOf(run, statuses);
   const { metric: wanted = [] } = options;
-  const found = await figuresOfRun(context, session, run, wanted, statuses[0] !== undefined);
+  // A metric that the user names is worth waiting for a slow provider.
+  const isWorthAsking = statuses[0] !== undefined || (wanted.length > 0 && run.isActive);
+  const found = await reader.metrics(wanted, {
+    isLocalOnly: !isWorthAsking || context.env[POLLING] !== undefined,
+    onWarning: (problem) => {
+      context.progress.clear();
+      context.out.warn(`The curves lack what is in the log: ${problem}`);
+    },
+  });
   const figures = wanted.length === 0 ? found : chosenFigures(found, wanted);
   context.progress.clear();
   const timeline = [
@@ -86,34 +84,23 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   const folder = record?.folder;
   const result = status?.result;
   const ended = run.end?.ended ?? status?.ended;
-  // Without a supervisor, only the provider knows how the run has ended.
-  const kind =
-    run.end?.outcome === undefined && (result ?? status?.left) && run.phase === "ended"
-      ? endKindOf({ ...status, ended })
-      : run.end?.kind;
-  const warmUntil = run.isActive ? (status?.keepsUntil ?? run.warmUntil) : undefined;
   const [name, resume, shortfall] = await Promise.all([
     handleOf(session, run),
-    resumeCommandOf(session, run, kind, status),
+    resumeCommandOf(session, details),
     run.state === "running"
       ? readCommitments(market, run.consumer).then((account) => shortfallOfRunning(account, run.leases))
       : undefined,
   ]);
-  const logPath = folder !== undefined && record?.isDelivered ? join(folder, "log") : undefined;
-  const advice = await adviceFor(context.out.caller, { record, kind, logPath, token });
+  const advice = adviceFor(
+    context.out.caller,
+    await reader.advice(kind, { isLocalOnly: true }),
+    record,
+    token,
+  );
   const earlier = statuses.find((one) => one?.earlier)?.earlier;
   const needed = statuses.find(
     (one, site) => one?.earlier && !isEarlierPassed(record?.run ?? run, site, one),
   )?.earlier;
-  const undelivered = record?.isDelivered ? undefined : record?.retries.deliver?.error;
-  const diskProblem =
-    undelivered?.code === "DISK_FULL"
-      ? `${undelivered.message} ${undelivered.hint}`
-      : supervisor && record?.diskProblem;
-  const warnings = [
-    ...warningsOfSites(record?.run ?? run, statuses),
-    ...(diskProblem ? [{ kind: "disk-full", message: diskProblem }] : []),
-  ];
   return {
     json: {
       ...runJson(run),
@@ -148,10 +135,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
         ["run", out.bold(run.name)],
         ["id", run.id],
         ["allowance", run.allowance],
-        [
-          "state",
-          `${stateOf(out, warmUntil ? { ...run, phase: "warm" } : run, kind)}${detailOf(run, status, ended)}`,
-        ],
+        ["state", `${stateOf(out, details, kind)}${detailOf(run, status, ended)}`],
         ["cause", advice?.cause],
         ...run.leases.map(({ node }, site) => {
           const name = `${names[site] ?? "unnamed"} (${shortAddress(node)})`;
@@ -289,18 +273,6 @@ function workerIn(out: Terminal, state: WorkerState): string {
   return state === "failed" || state === "lost" ? out.paint("red", state) : state;
 }
 
-/** Asks the node for the run's status. Returns undefined if it has deleted the run. */
-async function askStatus(
-  { links }: Session,
-  { node, taskId, index }: LeaseAt,
-  signal: AbortSignal,
-): Promise<RunStatus | "silent" | undefined> {
-  const deadline = AbortSignal.any([signal, AbortSignal.timeout(ASK_MS)]);
-  return links
-    .ask(node, "status", { taskId, index }, deadline)
-    .catch((error) => (isDekuperError(error, "NOT_FOUND") ? undefined : "silent"));
-}
-
 function timelineOf(
   run: RunOverview,
   payments: readonly PayLine[],
@@ -348,19 +320,9 @@ const isUnattended = ({ isActive, phase, supervisor, record }: RunOverview): boo
   record.foreign === undefined;
 
 /** Returns the command that goes on from an unfinished run, if it has saved anything. */
-async function resumeCommandOf(
-  session: Session,
-  run: RunOverview,
-  kind: string | undefined,
-  status: RunStatus | undefined,
-): Promise<string | undefined> {
+async function resumeCommandOf(session: Session, run: RunDetails): Promise<string | undefined> {
   const { record } = run;
-  const isRunning = run.isActive && run.phase !== "warm";
-  if (record?.run === undefined || isRunning || kind === "succeeded") return undefined;
-  if (run.allowance !== undefined) return undefined; // only its key can go on
-  const handle = session.dekuper.handle(record.id);
-  const atProvider = status?.checkpoint ?? (record.isDelivered ? undefined : status?.output);
-  if (atProvider === undefined && !(await handle.hasSavedWork())) return undefined;
+  if (record === undefined || !run.canResume) return undefined;
   const records = await session.dekuper.account.records();
   const newest = records.find(
     ({ name, origin, run }) => run && name === record.name && origin.project === record.origin.project,

@@ -7,7 +7,7 @@ import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 import { openRun } from "../running/find-run.ts";
 import type { Session } from "../session.ts";
-import { countWorkers, readRank, untilStarted } from "./worker.ts";
+import { readRank, untilStarted } from "./worker.ts";
 
 interface Options {
   readonly worker?: string;
@@ -29,7 +29,7 @@ export const stats: Handler<Options> = async (context, [text = ""], { worker }) 
   const { out, progress, signal } = context;
   const { run, session } = await openRun(context, text, { waits: true });
   progress.step("asking the workers");
-  const workers = await countWorkers(session, run, signal);
+  const workers = await session.dekuper.read(run, signal).workerCount();
   const ranks = worker === undefined ? [...Array(workers).keys()] : [readRank(worker, workers)];
   const waitMs = Math.max(LOOK_MS, (ranks.length / REQUESTS_PER_SECOND) * 1000);
   const resources = run.record?.run?.spec.resources;

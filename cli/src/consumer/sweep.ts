@@ -1,11 +1,11 @@
 import { join } from "node:path";
 import type { RunHandle } from "@dekuper/client";
 import { goalOf, providersOf, type TrialValues, trialsOf, trialWords } from "@dekuper/client/internal";
+import { metricsOnDisk } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
-import { readFigures } from "../output/figures.ts";
 import { plural } from "../output/format.ts";
 import type { Answer } from "../run.ts";
 import { detach, inForeground } from "../running/background.ts";
@@ -148,7 +148,7 @@ async function followTrial(
     const problem = "It did not succeed last time. Delete its folder to try the same again.";
     return {
       ...known,
-      figures: await readFigures(join(folder, "output"), { wanted }),
+      figures: await metricsOnDisk(join(folder, "output"), wanted),
       endKind: before?.kind ?? known.endKind,
       ...(before?.kind !== "succeeded" && { problem }),
     };
@@ -175,7 +175,7 @@ async function followTrial(
     const measured = {
       ...known,
       folder: delivery.folder,
-      figures: await readFigures(outputPath, { wanted }),
+      figures: await metricsOnDisk(outputPath, wanted),
       endKind: end.kind,
       ...(isLogWithheld && { isLogWithheld }),
     };

@@ -1,9 +1,9 @@
 import type { RunOverview } from "@dekuper/client";
-import { type LeaseAt, placeOf, poll, workersOf } from "@dekuper/client/internal";
+import { type LeaseAt, placeOf, poll } from "@dekuper/client/internal";
 import { DekuperError, MAX_WORKERS, type RequestOf } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { openRun } from "../running/find-run.ts";
-import { type Session, sessionFor } from "../session.ts";
+import type { Session } from "../session.ts";
 
 /** Interval between questions to a node whose workers are starting, in milliseconds. */
 const LOOK_MS = 500;
@@ -21,7 +21,7 @@ export interface Worker {
 export async function reachWorker(context: CommandContext, text: string, worker: string): Promise<Worker> {
   const { run, session } = await openRun(context, text, { waits: true });
   context.progress.step("connecting to the provider");
-  const workers = await countWorkers(session, run, context.signal);
+  const workers = await session.dekuper.read(run, context.signal).workerCount();
   const rank = readRank(worker, workers);
   const { node, ...place } = placeOf(run, rank, workers);
   await untilStarted(context, session, { node, ...place });
@@ -33,21 +33,6 @@ export function readRank(text: string, workers: number = MAX_WORKERS): number {
   const rank = /^\d{1,3}$/.test(text) ? Number(text) : Number.NaN;
   if (rank < workers) return rank;
   throw new DekuperError("USAGE", `--worker: got ${text}, expected a number from 0 to ${workers - 1}.`);
-}
-
-/** Returns the number of a run's workers, from this machine's record or else from the first provider. */
-export async function countWorkers(
-  session: Session,
-  { record, consumer, leases }: RunOverview,
-  signal: AbortSignal,
-): Promise<number> {
-  const known = record?.run;
-  if (known !== undefined) return workersOf(known);
-  const [first] = leases;
-  if (first === undefined) return 1;
-  const lease = { taskId: first.taskId, index: first.index };
-  const { workers } = await sessionFor(session, consumer).links.ask(first.node, "status", lease, signal);
-  return Math.max(1, workers.length) * leases.length;
 }
 
 /** Waits while the commands of a lease are about to start. If the node does not say so, the caller's own request finds out why. */

@@ -1,6 +1,4 @@
-import { readdir, readFile, stat } from "node:fs/promises";
-import { join } from "node:path";
-import { curveNamed, DekuperError, findCurves, METRICS_FILE, readMetrics } from "@dekuper/protocol";
+import { curveNamed, DekuperError, type readMetrics } from "@dekuper/protocol";
 import { drawChart, formatFigure, newestWords, sideBySide } from "./chart.ts";
 import { printFields } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
@@ -10,60 +8,8 @@ export type Figures = ReturnType<typeof readMetrics>;
 const CHART = { width: 38, height: 6 };
 const GAP = 4;
 
-/** File for jobs that write their metrics only once, as one JSON object. */
-const SUMMARY_FILE = "metrics.json";
-
-/** Larger files of curves are left out, in bytes. They hold pictures. */
-const MAX_FILE_BYTES = 256 * 2 ** 20;
-
 /** Maximum number of names of metrics in a message. */
 const MAX_NAMED = 40;
-
-interface Search {
-  /** Metrics to look for in all sources. */
-  readonly wanted?: readonly string[];
-  /** Default: reads the log beside the output. */
-  readonly readLog?: (() => Promise<string>) | undefined;
-}
-
-/**
- * Reads a job's metrics: from metrics.jsonl or metrics.json in its output, from the files of its libraries, and from its log.
- * `outputPath` is undefined if this machine has no copy.
- */
-export async function readFigures(
-  outputPath: string | undefined,
-  { wanted = [], readLog }: Search = {},
-): Promise<Figures> {
-  if (outputPath === undefined)
-    return findCurves([], async () => new Uint8Array(), readLog ?? (async () => ""), { wanted });
-  const read = (name: string) => readFile(join(outputPath, name), "utf8").catch(() => "");
-  const lines = readMetrics(await read(METRICS_FILE));
-  const summary = readMetrics((await read(SUMMARY_FILE)).replaceAll("\n", " ").replace("{", '{"step": 0,'));
-  const own = new Map([...lines, ...[...summary].filter(([name]) => !lines.has(name))]);
-  const entries = await readdir(outputPath, { recursive: true, withFileTypes: true }).catch(() => []);
-  const paths = entries
-    .filter((entry) => entry.isFile())
-    .map(({ parentPath, name }) => join(parentPath, name));
-  const readSmall = async (path: string) =>
-    (await stat(path)).size > MAX_FILE_BYTES ? new Uint8Array() : readFile(path);
-  // The copy of a running task changes meanwhile.
-  return findCurves(
-    paths,
-    (path) => readSmall(path).catch(() => new Uint8Array()),
-    readLog ?? (() => wholeLogIn(join(outputPath, ".."))),
-    { own, wanted },
-  );
-}
-
-/** Reads what the first worker wrote at all its providers, from a result folder. */
-async function wholeLogIn(result: string): Promise<string> {
-  const changes = await readdir(join(result, "earlier-logs")).catch(() => []);
-  const earlier = changes
-    .sort((one, other) => Number(one) - Number(other))
-    .map((change) => join("earlier-logs", change, "worker-0"));
-  const read = (path: string): Promise<string> => readFile(join(result, path), "utf8").catch(() => "");
-  return (await Promise.all([...earlier, "log"].map(read))).join("\n");
-}
 
 /** `There are loss, acc, and lr.` */
 export function metricsWords(names: readonly string[]): string {

@@ -1,8 +1,15 @@
 import { stripVTControlCharacters } from "node:util";
 
-/** A cell's width on a terminal: control sequences take no place. */
+import { eastAsianWidth } from "get-east-asian-width";
+
+const ZERO_WIDTH = /[\p{Mn}\p{Me}\p{Cf}]/u;
+
+/** Counts the terminal columns of a text. Control sequences and accents take none, and East Asian characters take two. */
 export function widthOf(text: string): number {
-  return [...stripVTControlCharacters(text)].length;
+  let width = 0;
+  for (const character of stripVTControlCharacters(text))
+    if (!ZERO_WIDTH.test(character)) width += eastAsianWidth(character.codePointAt(0) ?? 0);
+  return width;
 }
 
 export function padEnd(text: string, width: number): string {

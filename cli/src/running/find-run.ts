@@ -1,6 +1,6 @@
 import { isAbsolute, relative, resolve, sep } from "node:path";
 import type { RunOverview } from "@dekuper/client";
-import { type Namesake, poll, type RunRecord } from "@dekuper/client/internal";
+import { type Namesake, poll, type RunRecord, requireAtProvider } from "@dekuper/client/internal";
 import { originOf } from "@dekuper/client/node/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
@@ -63,14 +63,14 @@ export async function openRun(
   { waits = false } = {},
 ): Promise<{ run: RunOverview; session: Session }> {
   const session = await context.session();
-  const { account } = session.dekuper;
   let run = await findRun(session, text);
   const { record } = run;
   const isOrdered = (): boolean => run.leases.length > 0 || !run.isActive;
   if (waits && record !== undefined && !isOrdered()) {
     context.progress.step("waiting for a free provider");
+    const handle = session.dekuper.handle(record.id);
     const look = async (): Promise<boolean> => {
-      run = await account.overview(await account.load(record.id));
+      run = await handle.overview();
       return isOrdered();
     };
     await poll(look, { everyMs: LOOK_MS, signal: context.signal });
@@ -84,10 +84,7 @@ export async function openRun(
         hint: `\`dekuper show ${name}\` says why.`,
       },
     );
-  if (run.isSuperseded)
-    throw new DekuperError("WRONG_STATE", `A later run has taken the machine of ${idOf(run)}.`, {
-      hint: `Its output and its log are in ${run.record?.folder}.`,
-    });
+  requireAtProvider(run);
   return { run, session: sessionFor(session, run.consumer) };
 }
 

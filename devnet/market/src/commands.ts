@@ -3,13 +3,13 @@ import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readTaskFile } from "@dekuper/client/node";
+import { metricsOnDisk } from "@dekuper/client/node/internal";
 import { DekuperError, parseProviders } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { CommandContext } from "../../../cli/src/context.ts";
 import { stateFolder } from "../../../cli/src/folders.ts";
 import { quoted } from "../../../cli/src/invocation.ts";
 import { LOCAL, usedMarket } from "../../../cli/src/market/known-markets.ts";
-import { readFigures } from "../../../cli/src/output/figures.ts";
 import { printFields, printTable } from "../../../cli/src/output/table.ts";
 import type { Terminal } from "../../../cli/src/output/terminal.ts";
 import { isAlive } from "../../../cli/src/processes.ts";
@@ -102,7 +102,7 @@ export const demo: Handler<DemoOptions> = async (context, _, options) => {
   const result = await runDemo(state, { sample, taskFile, progress, signal }).finally(() =>
     keep && !signal.aborted ? undefined : stopNetwork(state, progress),
   );
-  const figures = await readFigures(result.outputPath);
+  const figures = await metricsOnDisk(result.outputPath);
   return {
     json: result,
     exitCode: result.outcome === "Success" ? 0 : 1,
@@ -128,7 +128,7 @@ export const startUntilInterrupted: Handler<PartOptions> = async (context, _, op
       startDapp(state, progress, signal),
       runDemo(state, { sample: "train", progress, signal }),
     ]);
-    printDemo(out, result, await readFigures(result.outputPath));
+    printDemo(out, result, await metricsOnDisk(result.outputPath));
     out.line(
       `\nFor the command, type this in another terminal:\nalias dekuper=${quoted(quoted(join(repositoryRoot, "cli/bin/dekuper.mjs")))}`,
     );

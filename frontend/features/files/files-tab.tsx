@@ -45,11 +45,13 @@ export function FilesTab({ run, view }: Shown) {
   if (access === undefined || watch === undefined) return null;
 
   const { onProgress, bytes } = saving;
-  const output = outputOf(access, watch, onProgress);
+  const output = outputOf(watch, onProgress);
   const checkpoint: Source = async (sink) =>
-    setHeldBack((await fetchCheckpoint({ ...access, run: await watch.record(), sink, onProgress })).skipped);
+    setHeldBack(
+      (await fetchCheckpoint({ ...access, run: await watch.reader.current(), sink, onProgress })).skipped,
+    );
   const earlier: Source = async (sink) => {
-    const saved = await fetchEarlier({ ...access, run: await watch.record(), sink, onProgress });
+    const saved = await fetchEarlier({ ...access, run: await watch.reader.current(), sink, onProgress });
     setHeldBack(saved.checkpoint?.skipped ?? []);
   };
   const checkpointBytes = sites.reduce((sum, site) => sum + (site?.checkpoint?.size ?? 0), 0);
@@ -151,7 +153,7 @@ export function FilesTab({ run, view }: Shown) {
             // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region has to be reachable by keyboard
             <section className={`stack ${styles.preview}`} aria-label="Preview" tabIndex={0}>
               <h3>{shown.path}</h3>
-              <Preview {...shown} source={outputOf(access, watch)} />
+              <Preview {...shown} source={outputOf(watch)} />
             </section>
           )}
         </div>

@@ -1,8 +1,8 @@
+import type { ListedFile } from "@dekuper/client/internal";
 import { useQuery } from "@tanstack/react-query";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Facts } from "../../ui/facts.tsx";
 import { Skeleton } from "../../ui/page.tsx";
-import type { ListedFile } from "../watch/copies.ts";
 import { figuresIn, MAX_SHOWN_BYTES, textOf } from "./file-content.ts";
 import styles from "./files.module.css";
 import { oneFile, type Source } from "./transfer.ts";

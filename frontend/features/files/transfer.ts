@@ -1,17 +1,8 @@
-import type { Access } from "@dekuper/client/internal";
-import {
-  type ByteSink,
-  fetchLastOutput,
-  fetchRun,
-  logPath,
-  OUTPUT,
-  type ResultFile,
-  type ResultSink,
-} from "@dekuper/client/internal";
+import { type ByteSink, logPath, OUTPUT, type ResultFile, type ResultSink } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import { makeZip } from "client-zip";
 import { zeroHash } from "viem";
-import type { RunWatch } from "../watch/run-watch.ts";
+import type { RunViewStore } from "../watch/view-store.ts";
 
 /** Writes a run's files into a sink. */
 export type Source = (sink: ResultSink) => Promise<unknown>;
@@ -19,8 +10,6 @@ type Bytes = ReadableStream<Uint8Array>;
 /** Takes the bytes of a transfer, as fast as it can store them. */
 type Consumer<Result> = (bytes: Bytes) => Promise<Result>;
 
-/** How long to wait for a node to take the confirmation of a download, in milliseconds. */
-const CONFIRM_MS = 5_000;
 /** The type bits of a symbolic link. */
 const LINK_MODE = 0o120777;
 
@@ -28,21 +17,15 @@ const LINK_MODE = 0o120777;
  * Reads from this browser's copy, from the signed result, or else from the last copy that the providers took. It confirms no
  * download, because a sink's commit does not mean that the browser has saved anything: see `downloadAll`.
  */
-export function outputOf(
-  access: Access,
-  watch: RunWatch,
-  onProgress?: (done: number, total: number) => void,
-): Source {
+export function outputOf(watch: RunViewStore, onProgress?: (done: number, total: number) => void): Source {
   return async (sink) => {
     const { result, status, sites = [status] } = watch.view;
     // This browser's copy lacks the last good snapshot, which the provider has for a day at least.
     const lacksSnapshot = sites.some(
       (site) => site?.newer?.isAtEnd && Date.now() / 1000 < site.newer.takenAt + 86_400,
     );
-    if (result === undefined || lacksSnapshot) {
-      const from = { ...access, run: await watch.record(), sink, onProgress, isPreview: true };
-      return (await (status?.result ? fetchRun(from) : fetchLastOutput(from))) ?? Promise.reject(gone());
-    }
+    if (result === undefined || lacksSnapshot)
+      return (await watch.reader.preview(status, sink, onProgress)) ?? Promise.reject(gone());
     const files = [...result.files].map(([path, bytes]) => [OUTPUT + path, bytes] as const);
     for (const [path, bytes] of [
       ...files,
@@ -59,21 +42,13 @@ export function outputOf(
 
 /** Saves all files as a ZIP archive. Then tells the providers, which keep a signed result for only one more day. */
 export async function downloadAll(
-  { links }: { readonly links: Pick<Access["links"], "ask"> },
-  watch: Pick<RunWatch, "view" | "record" | "noteDelivered">,
+  watch: Pick<RunViewStore, "view" | "reader">,
   source: Source,
   save: Consumer<void>,
 ): Promise<void> {
   const { status, sites = [status] } = watch.view;
   await allFiles(source, save);
-  if (status?.result === undefined) return;
-  const told = (await watch.record()).leases.map(async ({ node, taskId, index }, site) => {
-    const checkpoint = sites[site]?.result?.statement.delivery;
-    if (checkpoint)
-      await links.ask(node, "kept", { taskId, index, checkpoint }, AbortSignal.timeout(CONFIRM_MS));
-  });
-  await Promise.allSettled(told); // a node that does not hear it only keeps the result longer
-  await watch.noteDelivered();
+  if (status?.result !== undefined) await watch.reader.confirmDownload(sites);
 }
 
 const gone = (): DekuperError =>

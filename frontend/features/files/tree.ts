@@ -1,4 +1,4 @@
-import type { ListedFile } from "../watch/copies.ts";
+import type { ListedFile } from "@dekuper/client/internal";
 
 /** A file, or a folder with the number and the size of all files in it. A folder's path ends with a slash. */
 export interface TreeRow extends ListedFile {

@@ -1,7 +1,6 @@
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { saveStream } from "../../ui/save-stream.ts";
-import { useAccess } from "../supervisor/supervision-provider.tsx";
 import { useWatch } from "../supervisor/use-watch.ts";
 import type { Shown } from "../watch/run-view.ts";
 import { downloadAll, outputOf } from "./transfer.ts";
@@ -11,7 +10,8 @@ export const asZip = (name: string, size: number) => (stream: ReadableStream<Uin
 
 /** Runs one download of a run's files at a time, and tells how far it is. */
 export function useDownload({ run, view }: Pick<Shown, "run" | "view">) {
-  const [access, watch, queries] = [useAccess(run), useWatch(run), useQueryClient()];
+  const watch = useWatch(run);
+  const queries = useQueryClient();
   const [percent, setPercent] = useState(0);
   const { mutate, isPending, error } = useMutation({
     mutationFn: (save: () => Promise<void>) => save(),
@@ -21,8 +21,8 @@ export function useDownload({ run, view }: Pick<Shown, "run" | "view">) {
     setPercent(Math.floor((100 * done) / Math.max(1, total)));
   const bytes = view.files.reduce((sum, { size }) => sum + size, 0);
   const all = async (): Promise<void> => {
-    if (access === undefined || watch === undefined) return;
-    await downloadAll(access, watch, outputOf(access, watch, onProgress), asZip(run.name, bytes));
+    if (watch === undefined) return;
+    await downloadAll(watch, outputOf(watch, onProgress), asZip(run.name, bytes));
     void queries.invalidateQueries({ queryKey: ["deletion"] });
   };
   return {

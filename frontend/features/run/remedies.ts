@@ -1,4 +1,4 @@
-import { lackOf } from "@dekuper/client/internal";
+import { diagnose, endKindOf } from "@dekuper/client/internal";
 import { formatMiB, type Machine, type RunStatus, type TaskSpec } from "@dekuper/protocol";
 import { withSetup } from "../draft/add-files.ts";
 import type { Draft } from "../draft/draft.ts";
@@ -11,23 +11,21 @@ export interface Remedy {
   readonly apply: (draft: Draft) => Draft;
 }
 
-/** Guesses from the end of a failed run's log what it lacks. */
+/** Turns the SDK's advice for a failed run into a change of its draft. */
 export function remedyFor(
   log: string,
   status: Pick<RunStatus, "result" | "ended">,
-  spec: Pick<TaskSpec, "resources" | "network">,
+  spec: Pick<TaskSpec, "resources" | "network" | "duration">,
   machines: readonly Machine[],
 ): Remedy | undefined {
-  const { memoryMiB, storageMiB, gpus, gpuModel } = spec.resources;
-  const twice = (field: string, mib: number): Remedy => ({
-    label: `Use ${gigabytes(2 * mib)} of ${field}`,
-    apply: (draft) => withFields(draft, { [`resources.${field}`]: formatMiB(2 * mib) }),
-  });
-  if (status.result?.statement.outcome === "OutOfMemory") return twice("memory", memoryMiB);
-  if (status.ended?.reason === "task-disk-full") return twice("storage", storageMiB);
-
-  const lack = lackOf(log, spec);
-  if (lack?.kind === "gpu-memory") {
+  const { gpus, gpuModel } = spec.resources;
+  const advice = diagnose({ kind: endKindOf(status), spec, log });
+  if (advice?.kind === "memory" || advice?.kind === "storage")
+    return {
+      label: `Use ${gigabytes(advice.suggested)} of ${advice.kind}`,
+      apply: (draft) => withFields(draft, { [`resources.${advice.kind}`]: formatMiB(advice.suggested) }),
+    };
+  if (advice?.kind === "gpu-memory") {
     const said = Number(/total capaci?ty of ([\d.]+) GiB/.exec(log)?.[1]) * 1024;
     const had = said || (machines.find((machine) => machine.gpuModel === gpuModel)?.gpuMemoryMiB ?? 0);
     const sizes = machines.flatMap(({ gpuMemoryMiB = 0 }) =>
@@ -40,14 +38,14 @@ export function remedyFor(
         apply: (draft) => withGpu(draft, { count: gpus, model: `${size}GB+` }),
       };
   }
-  if (lack?.kind === "module")
+  if (advice?.kind === "module")
     return {
-      label: `Install ${lack.package}`,
-      apply: (draft) => withSetup(draft, `pip install ${lack.package}`),
+      label: `Install ${advice.package}`,
+      apply: (draft) => withSetup(draft, `pip install ${advice.package}`),
     };
-  if (lack?.kind !== "host") return undefined;
+  if (advice?.kind !== "host") return undefined;
   return {
-    label: `Allow ${lack.host === "*" ? "the Internet" : lack.host}`,
-    apply: (draft) => withItems(draft, "network", [lack.host]),
+    label: `Allow ${advice.host === "*" ? "the Internet" : advice.host}`,
+    apply: (draft) => withItems(draft, "network", [advice.host]),
   };
 }

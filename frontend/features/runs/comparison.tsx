@@ -24,13 +24,13 @@ interface ComparisonProps {
 /** One metric of some runs in one chart, which stays at the lower edge of the window while the list scrolls. */
 export function Comparison({ runs, entries, preferred, onClear }: ComparisonProps) {
   const supervision = useSupervision();
-  const account = supervision?.dekuper.account;
+  const dekuper = supervision?.dekuper;
   const [chosen, choose] = useState<string>();
   const earlier = useEarlier(runs);
   const ended = useQueries({
     queries: runs.map((run) => ({
       queryKey: ["summary", idOf(run), run.phase],
-      queryFn: account && !run.isActive ? async () => (await summaryOf(account, run)) ?? null : skipToken,
+      queryFn: dekuper && !run.isActive ? async () => (await summaryOf(dekuper, run)) ?? null : skipToken,
       structuralSharing: false,
     })),
   });

@@ -1,11 +1,9 @@
 import type { Dekuper, RunOverview } from "@dekuper/client";
-import { wholeStatus } from "@dekuper/client/internal";
 import { releasedReasonOf } from "../storage/released-records.ts";
 import { entryOf, keepEntry, showEntry } from "../watch/entries.ts";
 import { noteOf, summaryOf } from "../watch/lineage.ts";
 import { idOf } from "../watch/run-states.ts";
 import { endings, endOf } from "../watch/run-view.ts";
-import { askSites } from "../watch/summaries.ts";
 import { readUsage } from "../watch/usage.ts";
 
 /**
@@ -33,13 +31,13 @@ interface Job {
 export class EntryReader {
   /** Number of runs whose `values` are still to be read. */
   valuesLeft = 0;
-  readonly #account: Dekuper["account"];
+  readonly #dekuper: Dekuper;
   readonly #asked = new Set<string>();
   readonly #jobs: Job[] = [];
   #lanes = 0;
 
-  constructor(account: Dekuper["account"]) {
-    this.#account = account;
+  constructor(dekuper: Dekuper) {
+    this.#dekuper = dekuper;
   }
 
   /** Rows come first, because somebody looks at them. */
@@ -75,12 +73,12 @@ export class EntryReader {
 
   /** Returns false if more may be known soon. */
   async #read({ run, wanted }: Job): Promise<boolean> {
-    const [account, id] = [this.#account, idOf(run)];
-    const access = account.access(run.consumer);
+    const [dekuper, id] = [this.#dekuper, idOf(run)];
+    const { access } = dekuper.read(run);
     const entry = await entryOf(id);
     const isSilent = run.leases.some(({ node }) => access.links.isSilent(node));
     const mayAsk = !isSilent || run.record?.run !== undefined;
-    const note = wanted === "values" || !mayAsk ? entry.note : (entry.note ?? (await noteOf(account, run)));
+    const note = wanted === "values" || !mayAsk ? entry.note : (entry.note ?? (await noteOf(dekuper, run)));
     if (wanted === "note") return !run.isActive || Boolean(note);
     const [lease] = run.leases;
     if (wanted === "row" && lease && note?.resources.gpus && !entry.gpu && !isSilent && !run.isSuperseded) {
@@ -90,7 +88,7 @@ export class EntryReader {
     if (run.phase !== "ended" && run.phase !== "warm") return true;
     const hasEnd = entry.end !== undefined || (await this.#readEnd(run, isSilent));
     if (entry.lastLine !== undefined || !mayAsk) return hasEnd;
-    const summary = await summaryOf(account, run, wanted === "row" ? GLANCE_BYTES : undefined);
+    const summary = await summaryOf(dekuper, run, wanted === "row" ? GLANCE_BYTES : undefined);
     return hasEnd && (summary !== undefined || wanted === "row" || run.isSuperseded);
   }
 
@@ -102,7 +100,7 @@ export class EntryReader {
     if (kept === undefined && (isSilent || run.isSuperseded)) return true;
     const status = kept
       ? { result: { statement: kept }, ended: kept.ended ?? releasedReasonOf(run.taskId) }
-      : wholeStatus(await askSites(this.#account.access(run.consumer), run));
+      : await this.#dekuper.read(run).status();
     if (status?.result !== undefined) await keepEntry(id, { end: endOf(status) });
     return status?.result !== undefined;
   }

@@ -58,7 +58,7 @@ const readers = new WeakMap<Dekuper, EntryReader>();
 
 function useReader(): EntryReader | undefined {
   const dekuper = useSupervision()?.dekuper;
-  if (dekuper && !readers.has(dekuper)) readers.set(dekuper, new EntryReader(dekuper.account));
+  if (dekuper && !readers.has(dekuper)) readers.set(dekuper, new EntryReader(dekuper));
   return dekuper && readers.get(dekuper);
 }
 

@@ -1,12 +1,10 @@
 import type { Dekuper } from "@dekuper/client";
-import { type Host, layOutPicked, runInputsOf } from "@dekuper/client/internal";
-import { DekuperError } from "@dekuper/protocol";
+import { filesInMemory, type Host, layOutPicked, type RunCopies } from "@dekuper/client/internal";
 import type { Hex } from "viem";
 import { allFilesOf, taskFileOf } from "../draft/draft.ts";
 import { loadDraft } from "../draft/load.ts";
 import { draftOf } from "../draft/sealed-drafts.ts";
 import { withSecretsApart } from "../draft/secrets.ts";
-import type { RunCopies } from "../watch/copies.ts";
 
 type Files = Host["files"];
 
@@ -15,17 +13,7 @@ const nothing = async (): Promise<void> => undefined;
 /** A run's inputs come from its sealed draft, which stays for "Run again". What it saves is copied into this tab's memory. */
 export function browserFiles(copiesOf: (id: Hex) => RunCopies, account: () => Dekuper["account"]): Files {
   return {
-    arePrivate: true,
-    output: async ({ id }) => copiesOf(id).output,
-    outputCopy: async ({ id }) => copiesOf(id).output.copy?.(),
-    checkpoints: ({ id }) => copiesOf(id).checkpoints,
-    requireCopies: ({ id }) => {
-      if (copiesOf(id).fits) return;
-      throw new DekuperError(
-        "WRONG_STATE",
-        "The run's files were too large for a page to carry them to another provider.",
-      );
-    },
+    ...filesInMemory(copiesOf),
     saveInputs: nothing,
     dropInputs: nothing,
     loadInputs: async (record) => {
@@ -36,11 +24,6 @@ export function browserFiles(copiesOf: (id: Hex) => RunCopies, account: () => De
       const elsewhere = [...remoteInputs, ...runInputs].map(({ to }) => to);
       return layOutPicked({ ...taskFileOf(draft, record.trial?.number), env }, allFilesOf(draft), elsewhere);
     },
-    pinInputs: async ({ file, runs, signal }) => ({
-      remoteInputs: [],
-      runInputs: await runInputsOf(file, runs, signal),
-      signInputs: undefined,
-    }),
     formerTask: async (record, _, signal) => {
       const { run, trial, consumer } = record;
       const access = account().access(consumer);

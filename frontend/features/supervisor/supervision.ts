@@ -7,6 +7,7 @@ import {
   type Market,
   newSpendingKey,
   poll,
+  RunCopies,
   type SpendingKey,
   systemClock,
   walletClientOf,
@@ -14,9 +15,8 @@ import {
 import type { Address, Hex } from "viem";
 import { browserLogs } from "../storage/browser-logs.ts";
 import { browserRecords } from "../storage/browser-records.ts";
-import { RunCopies } from "../watch/copies.ts";
 import { idOf } from "../watch/run-states.ts";
-import { RunWatch } from "../watch/run-watch.ts";
+import { RunViewStore } from "../watch/view-store.ts";
 import { browserFiles } from "./browser-files.ts";
 import { browserLocks } from "./browser-locks.ts";
 import { noteStop, openStops, type Stop, sendStop } from "./stops.ts";
@@ -45,7 +45,7 @@ export class Supervision {
   /** The copies of each run, by `idOf`. */
   readonly copies = new Map<Hex, RunCopies>();
   readonly #keys: Opening["keys"];
-  readonly #watches = new Map<Hex, RunWatch>();
+  readonly #watches = new Map<Hex, RunViewStore>();
   /** The stops that this tab is sending. */
   readonly #sending = new Set<Stop>();
 
@@ -87,8 +87,8 @@ export class Supervision {
     return copies;
   }
 
-  watchOf(run: RunOverview): RunWatch {
-    const watch = this.#watches.get(idOf(run)) ?? new RunWatch(this, run);
+  watchOf(run: RunOverview): RunViewStore {
+    const watch = this.#watches.get(idOf(run)) ?? new RunViewStore(this, run);
     this.#watches.set(idOf(run), watch);
     watch.run = run;
     return watch;

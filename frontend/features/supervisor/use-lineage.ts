@@ -14,10 +14,10 @@ const SILENT_MS = 60_000;
 /** Returns a run's settings and origin. Undefined for a stranger's run, and until they are read. */
 export function useNote(run: RunOverview): RunNote | undefined {
   const supervision = useSupervision();
-  const account = supervision?.accessOf(run.consumer) && supervision.dekuper.account;
+  const dekuper = supervision?.accessOf(run.consumer) && supervision.dekuper;
   const { data } = useQuery({
-    queryKey: ["note", idOf(run), run.tasks.length, account !== undefined],
-    queryFn: account ? () => noteOf(account, run) : skipToken,
+    queryKey: ["note", idOf(run), run.tasks.length, dekuper !== undefined],
+    queryFn: dekuper ? () => noteOf(dekuper, run) : skipToken,
     staleTime: Number.POSITIVE_INFINITY,
     // The node gets it after the order.
     refetchInterval: ({ state }) => run.isActive && !state.data && state.dataUpdateCount < 20 && AGAIN_MS,
@@ -27,12 +27,12 @@ export function useNote(run: RunOverview): RunNote | undefined {
 
 /** Returns what came before the present providers of some runs. They are read again when `stage` changes. */
 export function useEarlier(runs: readonly RunOverview[], stage = ""): (Earlier | undefined)[] {
-  const account = useSupervision()?.dekuper.account;
+  const dekuper = useSupervision()?.dekuper;
   const { data: all, isPending } = useListedRuns();
   return useQueries({
     queries: runs.map((run) => ({
       queryKey: ["earlier", idOf(run), run.tasks.length, stage],
-      queryFn: account && all && !isPending ? () => earlierOf(account, all, run) : skipToken,
+      queryFn: dekuper && all && !isPending ? () => earlierOf(dekuper, all, run) : skipToken,
       staleTime: Number.POSITIVE_INFINITY,
       structuralSharing: false,
       refetchInterval: ({ state }: { state: { data?: Earlier | undefined } }) =>

@@ -1,11 +1,11 @@
 import type { RunOverview } from "@dekuper/client";
 import { useCallback, useEffect, useSyncExternalStore } from "react";
 import { type RunView, UNKNOWN } from "../watch/run-view.ts";
-import type { RunWatch } from "../watch/run-watch.ts";
+import type { RunViewStore } from "../watch/view-store.ts";
 import { useSupervision } from "./supervision-provider.tsx";
 
 /** Undefined for a stranger's run. */
-export function useWatch(run: RunOverview): RunWatch | undefined {
+export function useWatch(run: RunOverview): RunViewStore | undefined {
   const supervision = useSupervision();
   return supervision?.accessOf(run.consumer) && supervision.watchOf(run);
 }

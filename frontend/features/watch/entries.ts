@@ -77,4 +77,3 @@ function subscribe(listener: () => void): () => void {
 }
 
 export const useEntries = (): Entries => useSyncExternalStore(subscribe, () => shown);
-export const useEntry = (id: Hex): Entry | undefined => useSyncExternalStore(subscribe, () => shown.get(id));

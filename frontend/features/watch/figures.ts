@@ -1,12 +1,10 @@
-import { findCurves, isCurveFile, METRICS_FILE, readMetrics } from "@dekuper/protocol";
+import { findMetrics, mayHoldMetrics, outputInMemory } from "@dekuper/client/internal";
+import type { readMetrics } from "@dekuper/protocol";
 import { thinned, tidyCurves } from "@dekuper/protocol/internal";
 import { DRAWN_POINTS, type LogBook } from "./log-book.ts";
 
 export type Figures = ReturnType<typeof readMetrics>;
 type Files = ReadonlyMap<string, Uint8Array>;
-
-/** Tells whether a file of the output may hold curves. */
-export const hasFigures = (path: string): boolean => path === METRICS_FILE || isCurveFile(path);
 
 export const thinnedFigures = (figures: Figures, most: number): Figures =>
   new Map([...figures].map(([name, points]) => [name, thinned(points, most)]));
@@ -19,14 +17,13 @@ export const withOthers = (figures: Figures, others: Figures): Figures =>
 const parsed = new WeakMap<Files, { readonly sources: readonly Uint8Array[]; readonly figures: Figures }>();
 
 async function figuresOfFiles(files: Files): Promise<Figures> {
-  const paths = [...files.keys()].filter(hasFigures);
+  const paths = [...files.keys()].filter(mayHoldMetrics);
   const sources = paths.map((path) => files.get(path) as Uint8Array);
   const known = parsed.get(files);
   if (known?.sources.length === sources.length && known.sources.every((bytes, at) => bytes === sources[at]))
     return known.figures;
-  const own = readMetrics(new TextDecoder().decode(files.get(METRICS_FILE)));
-  const read = async (path: string): Promise<Uint8Array> => files.get(path) ?? new Uint8Array();
-  const figures = thinnedFigures(await findCurves(paths, read, async () => "", { own }), DRAWN_POINTS);
+  const output = outputInMemory(new Map([...files].filter(([path]) => mayHoldMetrics(path))));
+  const figures = thinnedFigures(await findMetrics(output), DRAWN_POINTS);
   parsed.set(files, { sources, figures });
   return figures;
 }

@@ -1,6 +1,5 @@
 /** Where a run comes from: its note, and the curves of what it continues. */
 import type { Dekuper, RunOverview } from "@dekuper/client";
-import { readNote } from "@dekuper/client/internal";
 import type { RunNote, Usage } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { entryOf, keepEntry, lastOf, showEntry } from "./entries.ts";
@@ -9,16 +8,14 @@ import { idOf } from "./run-states.ts";
 import { orderKey, readSummary, type Summary, summaries } from "./summaries.ts";
 import { readUsage } from "./usage.ts";
 
-type Account = Dekuper["account"];
-
 const ANSWER_MS = 20_000;
 
 /** Returns a run's note. A provider is asked once for that of a run that has ended. */
-export async function noteOf(account: Account, run: RunOverview): Promise<RunNote | null> {
+export async function noteOf(dekuper: Dekuper, run: RunOverview): Promise<RunNote | null> {
   const [id, isOwn] = [idOf(run), run.record?.run !== undefined];
   const { note: known } = await entryOf(id);
   if (!isOwn && !run.isActive && known !== undefined) return known;
-  const note = (await readNote(account, run, AbortSignal.timeout(ANSWER_MS))) ?? null;
+  const note = (await dekuper.read(run, AbortSignal.timeout(ANSWER_MS)).note()) ?? null;
   if (isOwn || run.isActive) showEntry(id, { note: note ?? undefined });
   else await keepEntry(id, { note });
   return note;
@@ -26,7 +23,7 @@ export async function noteOf(account: Account, run: RunOverview): Promise<RunNot
 
 /** `readSummary` for a whole run. The list then has its last values. */
 export async function summaryOf(
-  account: Account,
+  dekuper: Dekuper,
   run: RunOverview,
   mostBytes?: number,
 ): Promise<Summary | undefined> {
@@ -34,7 +31,7 @@ export async function summaryOf(
   // The log at a machine that has gone on is that of a later run.
   const summary = await (run.isSuperseded
     ? summaries.get(id)
-    : readSummary(account.access(run.consumer), id, run, mostBytes));
+    : readSummary(dekuper.read(run).access, id, run, mostBytes));
   if (summary) await keepEntry(id, { last: lastOf(summary.figures), lastLine: summary.lastLine });
   return summary;
 }
@@ -63,14 +60,14 @@ export interface Earlier {
 
 /** `later`: the runs that go on from this one. A note can name any run. */
 export async function earlierOf(
-  account: Account,
+  dekuper: Dekuper,
   runs: readonly RunOverview[],
   run: RunOverview,
   later: readonly RunOverview[] = [],
 ): Promise<Earlier> {
-  const access = account.access(run.consumer);
+  const access = dekuper.read(run).access;
   const missing = (): undefined => undefined;
-  const note = await noteOf(account, run).catch(missing);
+  const note = await noteOf(dekuper, run).catch(missing);
   const found = parentOf(runs, run, note);
   const parent = found && !later.some((one) => idOf(one) === idOf(found)) ? found : undefined;
   const former = (note?.former ?? []).flatMap(
@@ -79,7 +76,7 @@ export async function earlierOf(
   const [usage, ...parts] = await Promise.all([
     Promise.all(later.length > 0 ? [] : former.map((lease) => readUsage(access, idOf(run), lease))),
     ...(parent
-      ? [earlierOf(account, runs, parent, [...later, run]), summaryOf(account, parent).catch(missing)]
+      ? [earlierOf(dekuper, runs, parent, [...later, run]), summaryOf(dekuper, parent).catch(missing)]
       : []),
     ...former.map((lease) =>
       readSummary(access, orderKey(lease), { ...lease, leases: [lease] }).catch(missing),

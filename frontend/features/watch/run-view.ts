@@ -1,9 +1,8 @@
-import type { EndKind, Phase, RunOverview } from "@dekuper/client";
-import { endKindOf, endWords, type Skipped } from "@dekuper/client/internal";
+import type { EndKind, RunOverview } from "@dekuper/client";
+import { endKindOf, endWords, type ListedFile, type LiveState, type Skipped } from "@dekuper/client/internal";
 import type { EndReason, ResultStatement, RunStatus, TaskSpec } from "@dekuper/protocol";
 import type { Usage } from "@dekuper/protocol/internal";
 import { browserStore } from "../storage/browser-store.ts";
-import type { ListedFile } from "./copies.ts";
 import type { Figures } from "./figures.ts";
 import type { History, Moment } from "./history.ts";
 import { LogBook } from "./log-book.ts";
@@ -40,7 +39,7 @@ export const endings = browserStore<ResultStatement & { readonly ended?: EndReas
 export const histories = browserStore<History>("histories");
 
 /** Everything that this page knows about a run besides the chain's data. */
-export interface RunView {
+export interface RunView extends LiveState {
   readonly log: LogBook;
   readonly files: readonly ListedFile[];
   readonly leftOut?: Pick<KeptResult, "skipped" | "unnamed">;
@@ -50,19 +49,12 @@ export interface RunView {
   readonly figures: Figures;
   /** Losses of workers, and restarts. */
   readonly moments: readonly Moment[];
-  readonly status?: RunStatus | undefined;
-  /** What the node of each provider said last. */
-  readonly sites?: readonly (RunStatus | undefined)[] | undefined;
   /** The latest message for the user. */
   readonly notice?: string | undefined;
-  /** While this tab follows the run's supervisor, which knows it sooner than the list. */
-  readonly phase?: Phase | undefined;
   /** What the supervisor does to get a provider. */
   readonly doing?: string | undefined;
   readonly end?: End | undefined;
   readonly result?: KeptResult | undefined;
-  /** Unix time since which a provider has not answered. */
-  readonly silentSince?: number | undefined;
   /** This page has what another provider would need. */
   readonly canReplace?: boolean;
   /** Its provider has deleted the files. */

@@ -1,8 +1,14 @@
 import type { Access } from "@dekuper/client/internal";
-import { fetchLastOutput, fetchRun, placeOf, type RunRef, wholeStatus } from "@dekuper/client/internal";
+import {
+  fetchLastOutput,
+  fetchRun,
+  listingSink,
+  placeOf,
+  type RunRef,
+  wholeStatus,
+} from "@dekuper/client/internal";
 import { isDekuperError, type RunStatus } from "@dekuper/protocol";
 import { browserStore } from "../storage/browser-store.ts";
-import { listingSink } from "./copies.ts";
 import { type Figures, figuresIn, thinnedFigures } from "./figures.ts";
 import { LogBook } from "./log-book.ts";
 import { failedRank } from "./run-view.ts";

@@ -1,3 +1,4 @@
+export { DekuperError, isDekuperError } from "@dekuper/protocol";
 export type { Allowances } from "./account/allowances.ts";
 // biome-ignore lint/performance/noReExportAll: legacy.ts lists each name
 export * from "./legacy.ts";
@@ -5,8 +6,11 @@ export type { EndKind } from "./model/ends.ts";
 export { Dekuper } from "./run/dekuper.ts";
 export type { SupervisorEvent } from "./run/events.ts";
 export type { Delivery } from "./run/host.ts";
+export { type BrowserDekuper, connect } from "./run/memory/connect.ts";
 export type { RunOverview } from "./run/overview.ts";
 export type { Proposal } from "./run/proposal.ts";
+export type { Advice } from "./run/read/advice.ts";
+export type { RunDetails } from "./run/read/details.ts";
 export type { Phase } from "./run/record.ts";
 export type { RunHandle, RunResult } from "./run/run-handle.ts";
 export type { RunOptions } from "./run/submission.ts";

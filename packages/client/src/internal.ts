@@ -1,9 +1,8 @@
 /** `@dekuper/client/internal`: what Dekuper's own packages need. Any release may change it. */
 
 export { type Allowance, runningOf } from "./account/allowance-reader.ts";
-export { sendAllCoin } from "./account/allowance-return.ts";
 export { readKeyFile, writeKeyFile } from "./account/key-file.ts";
-export { type MovedBalance, moveBalance } from "./account/move-balance.ts";
+export { type MovedBalance, moveBalance, sendAllCoin } from "./account/move-balance.ts";
 export { isUsed, rotateKey, type SignedIn, signIn } from "./account/sign-in.ts";
 export { isKeyOfEmptySignature } from "./account/signature-key.ts";
 export { lineWords, statementCsv } from "./account/statement-text.ts";
@@ -74,6 +73,7 @@ export { decodeRecord, encodeRecord, isUnreadable, type RecordFormat } from "./m
 export {
   type HiredLease,
   type LeaseAt,
+  leaseAt,
   placeOf,
   providersOf,
   type Run,
@@ -89,11 +89,20 @@ export type { Access } from "./run/account.ts";
 export type { ExtensionProposal } from "./run/extension.ts";
 export { findIn } from "./run/find-run.ts";
 export type { Host } from "./run/host.ts";
+export type { ListedFile } from "./run/memory/copies.ts";
+export { listingSink, RunCopies } from "./run/memory/copies.ts";
+export { filesInMemory } from "./run/memory/host.ts";
 export type { Choice, Namesake } from "./run/namesakes.ts";
 export { readNote } from "./run/note.ts";
-export { type Lack, lackOf } from "./run/read/diagnosis.ts";
+export { newRecord } from "./run/phase.ts";
+export { diagnose } from "./run/read/advice.ts";
 export { type Goodput, goodputOf, goodputWords } from "./run/read/goodput.ts";
-export { newRecord, type RunRecord, stopOf } from "./run/record.ts";
+export type { LiveState } from "./run/read/live-state.ts";
+export { changesOf } from "./run/read/live-state.ts";
+export { type Lack, lackOf } from "./run/read/log-causes.ts";
+export { findMetrics, mayHoldMetrics, outputInMemory } from "./run/read/metrics.ts";
+export { RunReader, requireAtProvider } from "./run/read/reader.ts";
+export { type RunRecord, stopOf } from "./run/record.ts";
 export { recordText } from "./run/record-format.ts";
 export { type RunSpending, type Spending, spendingCsv, spendingOf } from "./run/spending.ts";
 export { scriptStarter } from "./task/command/interpreter.ts";

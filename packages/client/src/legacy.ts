@@ -4,11 +4,11 @@
  */
 
 export { type Allowance, runningOf } from "./account/allowance-reader.ts";
-export { returnAllowance, sendAllCoin } from "./account/allowance-return.ts";
+export { returnAllowance } from "./account/allowance-return.ts";
 export type { ClosedAllowance } from "./account/allowances.ts";
 export { readKeyFile, writeKeyFile } from "./account/key-file.ts";
 export { deriveSpendingKey } from "./account/legacy-key.ts";
-export { type MovedBalance, moveBalance } from "./account/move-balance.ts";
+export { type MovedBalance, moveBalance, sendAllCoin } from "./account/move-balance.ts";
 export { isUsed, rotateKey, type SignedIn, type SignInPlace, signIn } from "./account/sign-in.ts";
 export { lineWords, statementCsv } from "./account/statement-text.ts";
 export { systemClock } from "./base/clock.ts";
@@ -123,9 +123,10 @@ export { findIn } from "./run/find-run.ts";
 export type { Host } from "./run/host.ts";
 export type { Choice, Namesake } from "./run/namesakes.ts";
 export { readNote } from "./run/note.ts";
-export { type Lack, lackOf } from "./run/read/diagnosis.ts";
+export { newRecord } from "./run/phase.ts";
 export { type Goodput, goodputOf, goodputWords } from "./run/read/goodput.ts";
-export { newRecord, type RunRecord, stopOf } from "./run/record.ts";
+export { type Lack, lackOf } from "./run/read/log-causes.ts";
+export { type RunRecord, stopOf } from "./run/record.ts";
 export { recordText } from "./run/record-format.ts";
 export { type RunSpending, type Spending, spendingCsv, spendingOf } from "./run/spending.ts";
 export { scriptStarter } from "./task/command/interpreter.ts";

@@ -7,12 +7,12 @@ import { checkpointFolder, folderSink } from "@dekuper/client/node";
 import type { AttemptTime, BundleInfo, RunStatus } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { copyCheckpoint } from "../src/data/checkpoint.ts";
 import { withSuccessor } from "../src/lease/order/successor.ts";
 import { type HiredLease, withProgress } from "../src/model/run.ts";
 import { setbackOf } from "../src/model/steps.ts";
 import { checkpointsAt } from "../src/node/checkpoint-folder.ts";
 import { address, aRun, aSpec } from "./builders.ts";
+import { copyCheckpoint } from "./memory-stores.ts";
 import { away, key, linksOf, marketOf, outputOf, outputs, over, running, watch } from "./watch-builders.ts";
 
 const { signal } = new AbortController();

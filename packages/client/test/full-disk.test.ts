@@ -5,8 +5,8 @@ import { describe, it } from "node:test";
 import { fetchCheckpoint, type RunEvent, watchRun } from "@dekuper/client";
 import { checkpointFolder, folderSink } from "@dekuper/client/node";
 import type { Digest, RunStatus } from "@dekuper/protocol";
-import { copyCheckpoint } from "../src/data/checkpoint.ts";
 import { address } from "./builders.ts";
+import { copyCheckpoint } from "./memory-stores.ts";
 import { asRoot, smallDisk } from "./small-disk.ts";
 import { key, linksOf, marketOf, outputOf, outputs, over, run, running } from "./watch-builders.ts";
 

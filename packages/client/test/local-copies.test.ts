@@ -6,9 +6,9 @@ import { newRecord, type RunRecord } from "@dekuper/client";
 import { connect, type LocalCopy, runFolder } from "@dekuper/client/node";
 import type { Hex } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { copyCheckpoint } from "../src/data/checkpoint.ts";
 import { dropAtEnd, dropResumed } from "../src/run/superseded.ts";
 import { address, aNetwork, aRun, aSpec } from "./builders.ts";
+import { copyCheckpoint } from "./memory-stores.ts";
 import { key, outputOf, outputs } from "./watch-builders.ts";
 
 const DAY = 86_400;

@@ -26,8 +26,9 @@ import {
 } from "../src/run/managed/proposal.ts";
 import { decodeReport, encodeReport, withReport } from "../src/run/managed/report.ts";
 import { overviewOf } from "../src/run/overview.ts";
+import { newRecord } from "../src/run/phase.ts";
 import { planRun, planWish } from "../src/run/plan.ts";
-import { newRecord, type RunRecord, type Wish } from "../src/run/record.ts";
+import type { RunRecord, Wish } from "../src/run/record.ts";
 import { type PreparedTask, sealedWork } from "../src/task/task.ts";
 import { address, aNetwork, aRun, aSpec, busybox } from "./builders.ts";
 

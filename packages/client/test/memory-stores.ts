@@ -7,6 +7,7 @@ import {
 } from "@dekuper/client";
 import type { Digest } from "@dekuper/protocol";
 import type { Hex } from "viem";
+import { stageCheckpoint } from "../src/data/checkpoint.ts";
 
 /** Runs as text, as every store has them. */
 export function memoryRuns(): RunStore {
@@ -36,4 +37,10 @@ export function memoryCheckpoints(): CheckpointStore {
     },
     newest: async () => newest,
   };
+}
+
+/** Downloads a node's checkpoint. Transfers only parts that are missing here. Refuses more than `mostBytes`. */
+export async function copyCheckpoint(from: Parameters<typeof stageCheckpoint>[0]): Promise<void> {
+  const commit = await stageCheckpoint(from);
+  await commit();
 }

@@ -2,13 +2,15 @@
  * Lists in the token's state, which only grow. Entry n is the approval of the list's key for the address n + 1, and permits write
  * it. So the key's nonce is the list's length, two writers never get one position, and any account can pay the gas.
  */
-import { DekuperError, demoDollarAbi, readNumbers, rpcFaultOf } from "@dekuper/protocol";
+import { DekuperError, demoDollarAbi, readNumbers, rpcFaultOf, voucherOf } from "@dekuper/protocol";
 import { type Address, type ContractFunctionParameters, numberToHex } from "viem";
 import { failedTo } from "../chain/errors.ts";
 import type { Market } from "../chain/market.ts";
 import { signPermitAs } from "../chain/permit.ts";
 import { type Sender, send } from "../chain/send.ts";
 import type { SpendingKey } from "../model/keys.ts";
+import { addressOf, type Signer } from "../transport/signer.ts";
+import { closerOf } from "./allowance-keys.ts";
 
 export type Chain = Pick<Market, "publicClient" | "network" | "wallet">;
 
@@ -70,4 +72,18 @@ export async function append(
     if ((await lengthOf(chain, list)) > position) return false;
     throw error;
   }
+}
+
+/** Lets providers that list the account admit the allowance: see `isOpenAllowance`. */
+export async function vouchFor(parent: Signer, allowance: SpendingKey): Promise<void> {
+  const { market } = parent;
+  const voucher = voucherOf(market.network.deployment, allowance.account.address);
+  const closer = BigInt(closerOf(allowance).account.address);
+  const token = tokenOf(market);
+  const noted = await market.publicClient
+    .readContract({ ...token, functionName: "allowance", args: [addressOf(parent), voucher] })
+    .catch(failedTo("read the allowance", market.network));
+  if (noted === closer) return;
+  const call = { ...token, functionName: "approve", args: [voucher, closer] } as const;
+  await send(senderOf(market), "vouch for the allowance", call);
 }

@@ -1,15 +1,12 @@
-import { DekuperError, isDekuperError, MIN_SECONDS } from "@dekuper/protocol";
+import { DekuperError, MIN_SECONDS } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { readCommitments } from "../chain/balance.ts";
-import { chainError } from "../chain/errors.ts";
 import type { Market } from "../chain/market.ts";
-import { chainOf } from "../chain/network-client.ts";
-import { mined, requireWallet } from "../chain/send.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import { addressOf, type Signer } from "../transport/signer.ts";
 import { closerOf } from "./allowance-keys.ts";
-import { append, lengthOf, senderOf } from "./allowance-lists.ts";
-import { type MovedBalance, moveBalance } from "./move-balance.ts";
+import { append, lengthOf } from "./allowance-lists.ts";
+import { type MovedBalance, moveBalance, sendAllCoin } from "./move-balance.ts";
 
 /** Closes an allowance for ever, unless it is closed. `payer` pays the gas. */
 export async function markClosed(payer: Market, allowance: SpendingKey): Promise<void> {
@@ -41,29 +38,4 @@ export async function returnAllowance(
   // A lease that was stopped in its first minute runs until that is over.
   if (leases.some(({ duration }) => duration > MIN_SECONDS)) return moved;
   return { ...moved, coin: moved.coin + (await sendAllCoin(market, parent)) };
-}
-
-/** Sends all coin that the transfer itself does not need. Returns it, in wei. */
-export async function sendAllCoin(market: Market, to: Address): Promise<bigint> {
-  const what = "return the coin";
-  const { publicClient: client, network } = market;
-  const wallet = requireWallet(market, what);
-  const { address } = wallet.account;
-  const failed = (cause: unknown) => Promise.reject(chainError(cause, what, network));
-  const [coin, price, gas] = await Promise.all([
-    client.getBalance({ address }),
-    client.getGasPrice(),
-    client.estimateGas({ to }),
-  ]).catch(failed);
-  // Rollups add a fee for their data, which the price of gas does not show.
-  for (let fee = 2n * gas * price + 1n; 2n * fee < coin; fee *= 2n) {
-    try {
-      const request = { to, value: coin - fee, gas, chain: chainOf(network) };
-      await mined(senderOf(market), what, await wallet.sendTransaction(request)).catch(failed);
-      return coin - fee;
-    } catch (cause) {
-      if (!isDekuperError(chainError(cause, what, network), "INSUFFICIENT_GAS")) return failed(cause);
-    }
-  }
-  return 0n;
 }

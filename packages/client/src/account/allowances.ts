@@ -1,15 +1,13 @@
-import { DekuperError, formatAmount, inParallel, voucherOf } from "@dekuper/protocol";
+import { DekuperError, formatAmount, inParallel } from "@dekuper/protocol";
 import { ADVISED_ORDERS, endedBecause, formatCoin, formatCoinNeeded } from "@dekuper/protocol/internal";
 import { type Address, bytesToHex } from "viem";
-import { failedTo } from "../chain/errors.ts";
 import type { LogStore } from "../chain/kept-logs.ts";
 import { isOver, lockedIn } from "../chain/runs.ts";
-import { send } from "../chain/send.ts";
 import { stopRun } from "../lease/order/stop.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import { addressOf, payInto, type Signer } from "../transport/signer.ts";
-import { closerOf, listKeyOf, openEntry, type Root, rootOf, sealEntry } from "./allowance-keys.ts";
-import { append, lengthOf, readList, senderOf, tokenOf } from "./allowance-lists.ts";
+import { listKeyOf, openEntry, type Root, rootOf, sealEntry } from "./allowance-keys.ts";
+import { append, lengthOf, readList, vouchFor } from "./allowance-lists.ts";
 import { ALLOWANCE_NAME, type Allowance, AllowanceReader } from "./allowance-reader.ts";
 import { markClosed, returnAllowance } from "./allowance-return.ts";
 
@@ -110,7 +108,7 @@ export class Allowances {
       const missing = amount > has ? amount - has : 0n;
       const coin = await this.#requireFunds(missing, before?.address);
       const { key, address } = before ?? (await this.#create(name));
-      await this.#vouchFor(key);
+      await vouchFor(this.#parent.signers[0], key);
       await payInto(current.market, address, missing, coin);
       const after = (await this.list()).find((one) => one.address === address) as Allowance;
       if (!after.isClosed) return after;
@@ -248,21 +246,6 @@ export class Allowances {
       const entry = sealEntry(reader.root, "names", own.length, new TextEncoder().encode(name));
       await append(market, "make the allowance", reader.names, own.length, entry);
     }
-  }
-
-  /** Lets providers that list the account admit the allowance: see `isOpenAllowance`. */
-  async #vouchFor(allowance: SpendingKey): Promise<void> {
-    const [current] = this.#parent.signers;
-    const { market } = current;
-    const voucher = voucherOf(market.network.deployment, allowance.account.address);
-    const closer = BigInt(closerOf(allowance).account.address);
-    const token = tokenOf(market);
-    const noted = await market.publicClient
-      .readContract({ ...token, functionName: "allowance", args: [addressOf(current), voucher] })
-      .catch(failedTo("read the allowance", market.network));
-    if (noted === closer) return;
-    const call = { ...token, functionName: "approve", args: [voucher, closer] } as const;
-    await send(senderOf(market), "vouch for the allowance", call);
   }
 
   async #closeOne(

@@ -1,7 +1,11 @@
+import { isDekuperError } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { neededBy, readCommitments } from "../chain/balance.ts";
+import { chainError } from "../chain/errors.ts";
 import type { Market } from "../chain/market.ts";
-import { requireWallet } from "../chain/send.ts";
+import { chainOf } from "../chain/network-client.ts";
+import { mined, requireWallet } from "../chain/send.ts";
+import { senderOf } from "./allowance-lists.ts";
 
 /** What has moved to another account. `amount` and `kept` in token base units, `coin` in wei. */
 export interface MovedBalance {
@@ -27,4 +31,29 @@ export async function moveBalance(market: Market, to: Address): Promise<MovedBal
   if (moved.amount === 0n && moved.coin <= reserve) return { amount: 0n, coin: 0n, kept };
   await market.deposit(moved.amount, { to, coin: moved.coin });
   return moved;
+}
+
+/** Sends all coin that the transfer itself does not need. Returns it, in wei. */
+export async function sendAllCoin(market: Market, to: Address): Promise<bigint> {
+  const what = "return the coin";
+  const { publicClient: client, network } = market;
+  const wallet = requireWallet(market, what);
+  const { address } = wallet.account;
+  const failed = (cause: unknown) => Promise.reject(chainError(cause, what, network));
+  const [coin, price, gas] = await Promise.all([
+    client.getBalance({ address }),
+    client.getGasPrice(),
+    client.estimateGas({ to }),
+  ]).catch(failed);
+  // Rollups add a fee for their data, which the price of gas does not show.
+  for (let fee = 2n * gas * price + 1n; 2n * fee < coin; fee *= 2n) {
+    try {
+      const request = { to, value: coin - fee, gas, chain: chainOf(network) };
+      await mined(senderOf(market), what, await wallet.sendTransaction(request)).catch(failed);
+      return coin - fee;
+    } catch (cause) {
+      if (!isDekuperError(chainError(cause, what, network), "INSUFFICIENT_GAS")) return failed(cause);
+    }
+  }
+  return 0n;
 }

@@ -49,12 +49,6 @@ export interface CheckpointStore {
 /** Where a client keeps the checkpoints of each site of a run. */
 export type Checkpoints = (site: number) => CheckpointStore;
 
-/** Downloads a node's checkpoint. Transfers only parts that are missing here. Refuses more than `mostBytes`. */
-export async function copyCheckpoint(from: Parameters<typeof stageCheckpoint>[0]): Promise<void> {
-  const commit = await stageCheckpoint(from);
-  await commit();
-}
-
 /** Downloads it, and returns the function that makes it the store's newest. */
 export async function stageCheckpoint(from: {
   readonly links: Pick<Links, "get">;

@@ -190,3 +190,10 @@ export function providersOf({
   const names = [...new Set(leases.map(({ provider }) => provider))];
   return new Intl.ListFormat("en").format(names);
 }
+
+/** Returns the current lease of a site. Throws a `RangeError` if the run has no such site. */
+export function leaseAt<Lease>({ leases }: { readonly leases: readonly Lease[] }, site: number): Lease {
+  const lease = leases[site];
+  if (lease === undefined) throw new RangeError(`The run has no site ${site}.`);
+  return lease;
+}

@@ -18,6 +18,7 @@ import type { Hex } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
 import { locateVolumes } from "../data/volumes/project.ts";
 import type { SpendingKey } from "../model/keys.ts";
+import { copyTargetOf } from "../task/client-settings.ts";
 import { variablesOf } from "../task/env/task-variables.ts";
 import { cudaInConfig, cudaOfImage } from "../task/image-cuda.ts";
 import { requireAvailableImage } from "../task/light-market.ts";
@@ -96,7 +97,7 @@ export async function loadTask(from: {
   try {
     const envFiles = await readEnvFiles(read, folder, from.env);
     const file = { ...read, env: variablesOf(read, from.env, envFiles) };
-    const copyTo = file.output?.to?.replace(/(?<!\/)\/+$/, "");
+    const copyTo = copyTargetOf(file);
     const isShared = read.project === undefined && (memoFolder ?? read.volumes) !== undefined;
     const volumes = Object.keys(read.volumes ?? {});
     const existing = from.runs && existingVolumes({ ...from.runs, key, signal });
@@ -146,8 +147,6 @@ export async function loadTask(from: {
       inputFacts: factsOf(inputs),
       signInputs,
       ...(file.checkpoints && { bucket: checkpointBucket(file.checkpoints, from.env) }),
-      copyTo,
-      publicLog: file.output?.publicLog,
     };
   } catch (error) {
     if (from.file !== undefined || !isDekuperError(error)) throw error;

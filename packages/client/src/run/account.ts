@@ -11,8 +11,15 @@ import { addressOf, fundFormer, type Signer } from "../transport/signer.ts";
 import type { Host } from "./host.ts";
 import { withControllers } from "./managed/control.ts";
 import { Controllers } from "./managed/controllers.ts";
-import { type Ordered, overviewOf, overviewsOf, type RunOverview } from "./overview.ts";
-import { foreignRecord, ordersIn, type RecordHead, type RunRecord, runOf, withPhase } from "./record.ts";
+import {
+  type Ordered,
+  overviewOf,
+  overviewsOf,
+  type RecordedOverview,
+  type RunOverview,
+} from "./overview.ts";
+import { foreignRecord, withPhase } from "./phase.ts";
+import { ordersIn, type RecordHead, type RunRecord, runOf } from "./record.ts";
 import { type Choose, heirsOf, lastRuns, recordsIn, withOpenOnes } from "./record-heads.ts";
 import { concealRecord, revealRecord } from "./secrets.ts";
 
@@ -252,7 +259,7 @@ export class Account {
   }
 
   /** `list` for one record. It reads only that run's orders. */
-  async overview(stored: RunRecord): Promise<RunOverview> {
+  async overview(stored: RunRecord): Promise<RecordedOverview> {
     const record = stored.parent === undefined ? stored : await this.current(stored.id);
     const owner = this.of(record.consumer);
     if (owner !== this) return owner.overview(record);
@@ -265,7 +272,7 @@ export class Account {
       this.host.locks.supervisorOf(record),
       run?.spec?.keep === undefined ? [] : this.recent(heirsOf(record.id)),
     ]);
-    return overviewOf({ key, tasks, record, supervisor, others, controller }, this.now());
+    return { ...overviewOf({ key, tasks, record, supervisor, others, controller }, this.now()), record };
   }
 
   async #write(

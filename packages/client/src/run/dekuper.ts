@@ -8,6 +8,7 @@ import { findIn } from "./find-run.ts";
 import type { Host } from "./host.ts";
 import { overviewOf, type RunOverview } from "./overview.ts";
 import type { Proposal } from "./proposal.ts";
+import { RunReader } from "./read/reader.ts";
 import { RunHandle } from "./run-handle.ts";
 import { isMachineGone } from "./starting-point.ts";
 import { type RunOptions, type Submission, say } from "./submission.ts";
@@ -95,6 +96,11 @@ export class Dekuper {
     return this.#own(
       await RunHandle.of(account, typeof run === "string" ? await this.find(run) : run, options),
     );
+  }
+
+  /** @internal Reads a listed run. Unlike `attach`, it needs no further answer from the chain, and stores nothing. */
+  read(run: RunOverview, signal?: AbortSignal): RunReader {
+    return new RunReader(this.account, run, signal);
   }
 
   /** @internal Lets the search for a task's providers begin in the round trip of the market's check. */

@@ -3,12 +3,11 @@
 import { KEPT_SECONDS } from "@dekuper/protocol";
 import { wasOrdered } from "../lease/order/mining.ts";
 import { ruleOf } from "../model/ends.ts";
-import type { Run } from "../model/run.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
 import { workOf } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
-import { type RunRecord, stopOf } from "./record.ts";
+import { requireAt, stopOf } from "./record.ts";
 import { type Choose, hasFormerSecrets } from "./record-heads.ts";
 import { hasSavedWork, isOfProject, MOST_RUNS } from "./saved-work.ts";
 import { withoutOrder } from "./steps/context.ts";
@@ -47,7 +46,7 @@ export async function settleOrphans(
   const orphans = runs.filter(
     ({ record, tasks, supervisor }) => record?.pending?.kind === "first" && tasks.length === 0 && !supervisor,
   );
-  for (const { id, pending } of orphans.map(({ record }) => record as RunRecord))
+  for (const { id, pending } of orphans.flatMap(({ record }) => record ?? []))
     if (!(await wasOrdered(account.access().market, pending?.lease, signal)))
       await account.update(id, (now) =>
         now.pending?.lease.orderBefore === pending?.lease.orderBefore ? withoutOrder(now) : now,
@@ -100,13 +99,14 @@ export async function revive(
   { record, leases }: RunOverview,
   task: PreparedTask,
 ): Promise<void> {
-  const { id, consumer } = record as RunRecord;
+  const { id, consumer } = requireAt("launched", record);
   const opened = { end: undefined, isClosed: undefined, isDelivered: undefined, retries: {} };
-  const { run } = await adoptTask(account, await account.update(id, (now) => ({ ...now, ...opened })), task);
-  const { leases: own } = run as Run;
+  const revived = await adoptTask(account, await account.update(id, (now) => ({ ...now, ...opened })), task);
+  const { run } = requireAt("launched", revived);
+  const own = run.leases;
   const lost = own.filter((_, site) => leases[site]?.state !== "completed");
   const doing = { account, access: account.access(consumer), update: account.update.bind(account, id) };
-  await vacate(doing, run as Run, lost.length > 0 ? lost : own, { kind: "lost", isNews: true });
+  await vacate(doing, run, lost.length > 0 ? lost : own, { kind: "lost", isNews: true });
 }
 
 /** Deletes the secrets and inputs of runs that ended while nobody supervised them, and of those that earlier releases have closed. */

@@ -7,8 +7,8 @@ import { type LeaseAt, leaseKey } from "../model/run.ts";
 import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";
 import { provisionFor } from "./managed/extension.ts";
-import type { RunOverview } from "./overview.ts";
-import { budgetOf, type ExtendWish, type RunRecord } from "./record.ts";
+import type { RecordedOverview } from "./overview.ts";
+import { budgetOf, type ExtendWish } from "./record.ts";
 
 /** What an extension costs, and whether the user has allowed for that. */
 export interface ExtensionProposal extends ExtensionCost {
@@ -20,7 +20,7 @@ export interface ExtensionProposal extends ExtensionCost {
 /** Prices an extension, and returns the wish for it once `confirm` has agreed. Without that, it must fit the run's budget. */
 export async function agreeToExtend(
   account: Account,
-  run: RunOverview,
+  run: RecordedOverview,
   seconds: number,
   {
     confirm,
@@ -30,7 +30,7 @@ export async function agreeToExtend(
     readonly signal: AbortSignal;
   },
 ): Promise<ExtendWish> {
-  const record = run.record as RunRecord;
+  const { record } = run;
   const access = account.access(run.consumer);
   const running =
     run.phase === "replacing" ? run.leases : run.leases.filter(({ state }) => state === "running");

@@ -1,16 +1,18 @@
-import type { SourceFolder } from "@dekuper/protocol";
+import type { RunStatus, SourceFolder } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { Clock } from "../base/clock.ts";
 import type { CheckpointBucket } from "../data/bucket-checkpoints.ts";
 import type { Checkpoints } from "../data/checkpoint.ts";
 import type { FetchedRun } from "../data/fetch-result.ts";
 import type { ResultSink } from "../data/sink.ts";
+import type { Run } from "../model/run.ts";
 import type { Sealing } from "../task/input-trees.ts";
 import type { FetchedInputs } from "../task/sources/pin.ts";
 import type { EarlierRuns } from "../task/sources/run-inputs.ts";
 import type { SourceContext } from "../task/sources/source.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { Signer } from "../transport/signer.ts";
+import type { SavedOutput } from "./read/metrics.ts";
 import type { RecordHead, RunRecord } from "./record.ts";
 
 /** What Node, a browser or a test supplies to a supervisor. */
@@ -113,6 +115,17 @@ export interface Files extends Sealing {
     runs: EarlierRuns & Signer,
     signal?: AbortSignal,
   ): Promise<PreparedTask | undefined>;
+  /** Returns the logs from before a run's moves, the oldest first. */
+  earlierLogs?(
+    run: Run,
+    signer: Signer,
+    signal: AbortSignal,
+    onMissing?: (message: string) => void,
+  ): Promise<{ readonly rank: number; read(): Promise<Uint8Array> }[]>;
+  /** Opens the local copy of a run's output for reading. */
+  savedOutput?(record: RunRecord): SavedOutput | undefined;
+  /** Called with each new status of a run's providers, which has the sizes of what they have saved. */
+  onStatus?(record: RunRecord, sites: readonly (RunStatus | undefined)[]): void;
   /** Called after a move, while the former provider still has its logs. */
   onMoved?(record: RunRecord, signer: Signer, signal?: AbortSignal): Promise<unknown>;
   /** Takes the copies that a run's controller has held. `fetch` downloads them, and returns their path in the sink. Returns the run's folder. */

@@ -6,6 +6,7 @@ import { bytesToString, concat, sha256, stringToBytes, toHex } from "viem";
 import { fetchSpec } from "../data/fetch-spec.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { LeaseAt, Run } from "../model/run.ts";
+import { leaseAt } from "../model/run.ts";
 import { hasSecretName, isSecret } from "../task/env/is-secret.ts";
 import { commandWords, setupWords } from "../task/preview.ts";
 import type { Access, Account } from "./account.ts";
@@ -107,7 +108,7 @@ const noteKeyOf = (key: SpendingKey, { taskId }: LeaseAt) =>
 
 /** Returns the note that the node of a site gets with the task's key. */
 export async function sealNote(account: Account, record: RunRecord, run: Run, site: number): Promise<string> {
-  const key = noteKeyOf(account.access(record.consumer).key, run.leases[site] as LeaseAt);
+  const key = noteKeyOf(account.access(record.consumer).key, leaseAt(run, site));
   const { bytes } = await key.seal(bytesOf(fitted(await noteOf(account, record, run, site))));
   return base64.encode(bytes);
 }

@@ -142,6 +142,7 @@ export class Observer {
       canReplace: canHire,
       canMove: canHire,
       onEvent: async (event) => {
+        if (event.kind === "status") files.onStatus?.(record, event.sites);
         await onWatched?.(event);
         if (event.kind === "replaced" && !event.isMoved && isControlled(record) && !rights.mayStop)
           await this.#onEvent({ kind: "message", words: replacedWords(event), isWarning: false });

@@ -3,20 +3,11 @@ import { type Address, type Hex, zeroHash } from "viem";
 import { joinedOrders, type NamedRun } from "../chain/list-runs.ts";
 import { costSoFarOf, mostCostOf, type RunState, type RunSummary } from "../chain/runs.ts";
 import { extensionOf, limitOf } from "../chain/time-limit.ts";
-import { canBeMined } from "../lease/order/mining.ts";
 import { ruleOf } from "../model/ends.ts";
 import { runName, type SpendingKey } from "../model/keys.ts";
 import type { Holder } from "./host.ts";
-import {
-  isOpen,
-  ordersIn,
-  type Phase,
-  type RunEnd,
-  type RunRecord,
-  runOf,
-  stopOf,
-  vacanciesOf,
-} from "./record.ts";
+import { isStopAwaitingOrder, phaseOf } from "./phase.ts";
+import { isOpen, ordersIn, type Phase, type RunEnd, type RunRecord, runOf } from "./record.ts";
 
 /** The task that supervises a managed run, or did. Amounts in token base units. */
 export interface ControllerOverview {
@@ -69,6 +60,9 @@ export interface RunOverview extends Omit<NamedRun, "state"> {
   /** @internal */
   readonly record?: RunRecord | undefined;
 }
+
+/** The overview of a run that this machine has a record of. */
+export type RecordedOverview = RunOverview & { readonly record: RunRecord };
 
 interface Known {
   readonly key: SpendingKey;
@@ -157,15 +151,9 @@ export function overviewOf(known: Known, now: number): RunOverview {
   const stoppedAt = record?.wishes.find((wish) => wish.kind === "stop" && !isOpen(wish))?.settledAt;
   // A stopped run is paid for its first minute. After that, only the chain counts.
   const isPaid = chain.state === "running" && !(stoppedAt !== undefined && now < stoppedAt + 2 * MIN_SECONDS);
-  // A stop is not done while an order is on its way.
-  const { pending } = record ?? {};
-  const isStopping =
-    record?.phase === "stopping" &&
-    stoppedAt === undefined &&
-    pending !== undefined &&
-    canBeMined(pending.lease, now) &&
-    !tasks.some(({ taskId }) => taskId === pending.lease.taskId);
-  const phase = next ? "ended" : isStopping ? "stopping" : phaseOf(known, chain.state, isPaid, now);
+  const observed = { tasks, state: chain.state, isPaid, isSupervised: supervisor !== undefined, now };
+  const isStopping = record !== undefined && isStopAwaitingOrder(record, observed);
+  const phase = next ? "ended" : phaseOf(record, observed);
   // A controller's RPC may know an order sooner than this machine's.
   const isAhead = supervisor?.isController === true && phase === "running";
   const { isFailure, label } = ruleOf(end?.kind ?? "");
@@ -215,31 +203,6 @@ function controllerOf({ record, controller: order }: Known, now: number) {
 }
 
 const HIRING: readonly Phase[] = ["waiting", "hiring", "moving", "replacing"];
-
-/** A record's phase holds while a supervisor tends it. Otherwise the chain may know better. */
-function phaseOf(
-  { record, tasks, supervisor }: Known,
-  state: RunOverview["state"],
-  isPaid: boolean,
-  now: number,
-): Phase {
-  if (record === undefined) return isPaid ? "running" : "ended";
-  const { phase, pending, terms, warmUntil = 0, end } = record;
-  const isStopped = stopOf(record) !== undefined;
-  const isOrdering = pending !== undefined && canBeMined(pending.lease, now);
-  if (phase === "warm") return isPaid && warmUntil > now ? phase : "ended";
-  if (phase === "ended") {
-    if (!isPaid || now < (end?.at ?? 0) + 2 * MIN_SECONDS) return phase;
-    return isStopped ? "stopping" : "running";
-  }
-  if (tasks.length === 0) return supervisor || isOrdering || (terms?.waits && !isStopped) ? phase : "ended";
-  if (isPaid) return phase === "hiring" && supervisor === undefined ? "running" : phase;
-  const isSearching =
-    pending !== undefined || vacanciesOf(record).some((one) => one !== undefined && one.until > now);
-  if (isSearching && !isStopped && end === undefined && pending?.kind !== "first") return phase;
-  if (supervisor === undefined) return "ended";
-  return isStopped || state === "completed" ? "delivering" : phase;
-}
 
 function unordered({
   id,

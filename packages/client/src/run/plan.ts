@@ -2,7 +2,7 @@
 import { KEPT_SECONDS } from "@dekuper/protocol";
 import { backoff } from "../base/polling.ts";
 import { planSites, type SiteChange, type SiteFacts } from "../lease/watch/plan-sites.ts";
-import { type LeaseAt, leaseKey } from "../model/run.ts";
+import { leaseAt, leaseKey } from "../model/run.ts";
 import { isControlled } from "./managed/control.ts";
 import {
   type ExtendWish,
@@ -10,6 +10,7 @@ import {
   type MoveWish,
   type Retry,
   type RunRecord,
+  requireOrdered,
   runOf,
   type StopWish,
   stopOf,
@@ -140,7 +141,7 @@ function planWatched(record: RunRecord, seen: readonly SiteFacts[], now: number)
     if (record.run === undefined || stopOf(record) || isGivenUp(retry) || isLate) return "never";
     return (retry?.againAt ?? 0) > now ? "later" : "now";
   };
-  const step = planSites(runOf(record) as NonNullable<ReturnType<typeof runOf>>, sites, may, now);
+  const step = planSites(requireOrdered(record), sites, may, now);
   if (step.kind === "over") return whenDue(record, { kind: "conclude" }, now);
   if (step.kind === "stop-sites") return { ...step, reason: "other-provider-ended" };
   if (step.kind === "wait" || step.kind === "drain" || vacancies[step.site]) return step;
@@ -167,7 +168,7 @@ export function keyOf(record: RunRecord, step: Step): string {
   if ("wish" in step && step.wish !== undefined) return `wish ${step.wish.id}`;
   if (!("site" in step)) return step.kind;
   const kind = step.kind === "move" ? "replace" : step.kind;
-  return `${kind} ${leaseKey(runOf(record)?.leases[step.site] as LeaseAt)}`;
+  return `${kind} ${leaseKey(leaseAt(requireOrdered(record), step.site))}`;
 }
 
 /** Seconds between two searches for a provider. */

@@ -9,7 +9,7 @@ import { noProvider } from "../lease/order/no-provider.ts";
 import { keptSize, rerunCostOf } from "../lease/order/rerun.ts";
 import type { ResumeFacts } from "../lease/resume/resume-task.ts";
 import type { FoundOffer } from "../model/offer.ts";
-import type { HiredLease, Run } from "../model/run.ts";
+import { leaseAt } from "../model/run.ts";
 import { commonSize, withSize } from "../model/sizing.ts";
 import { type PreparedTask, resized } from "../task/task.ts";
 import { addressOf } from "../transport/signer.ts";
@@ -17,6 +17,7 @@ import { askStatus } from "../transport/status.ts";
 import type { Access, Account } from "./account.ts";
 import type { ControllerProposal } from "./managed/proposal.ts";
 import type { RunOverview } from "./overview.ts";
+import { requireAt } from "./record.ts";
 
 /** A run that waits takes the first of this many providers that becomes free. */
 const AWAITED = 3;
@@ -109,7 +110,8 @@ export async function proposeRerun(
   task: PreparedTask,
   run: RunOverview,
 ): Promise<Proposal> {
-  const lease = run.record?.run?.leases[0] as HiredLease;
+  const launched = requireAt("launched", run.record).run;
+  const lease = leaseAt(launched, 0);
   const { node, provider, workers, ratePerHour, features } = lease;
   const [{ seconds, atMost }, money] = await Promise.all([
     rerunCostOf(access.market, lease, task, ANSWER_SECONDS),
@@ -120,7 +122,7 @@ export async function proposeRerun(
   return {
     ...found,
     ...money,
-    task: await resized(access.key, task, keptSize(run.record?.run as Run)),
+    task: await resized(access.key, task, keptSize(launched)),
     stopped: [],
     trials: 1,
     isWaiting: false,

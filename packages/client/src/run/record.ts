@@ -1,4 +1,5 @@
 import type { EndReason, LeaseRef, Outcome, Reached, TaskSpec } from "@dekuper/protocol";
+import { DekuperError } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { EndKind } from "../model/ends.ts";
 import {
@@ -9,6 +10,7 @@ import {
   type Run,
   type RunRef,
 } from "../model/run.ts";
+import type { ClientSettings } from "../task/client-settings.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { TrialValues } from "../task/trials.ts";
 import type { StoredError } from "./stored-error.ts";
@@ -30,10 +32,8 @@ export type Amount = string;
 
 /** A task as it was submitted. It is enough to order the task again, without its file. */
 export interface StoredTask
-  extends Pick<
-    PreparedTask,
-    "prepaid" | "sizing" | "choice" | "secrets" | "sources" | "notify" | "copyTo" | "publicLog"
-  > {
+  extends ClientSettings,
+    Pick<PreparedTask, "prepaid" | "sizing" | "secrets" | "sources"> {
   readonly spec: TaskSpec;
   readonly rateCap?: Amount | undefined;
   readonly budget?: Amount | undefined;
@@ -241,6 +241,44 @@ export interface RunRecord {
   readonly isClosed?: boolean | undefined;
 }
 
+/** The optional fields that a record is certain to have at each stage of a run's life. The stored form is the same for all. */
+interface StageFields {
+  /** An order has been saved, and is not yet known to be mined. */
+  ordering: { readonly run: Run; readonly pending: PendingOrder };
+  /** This machine has ordered the run, so it knows its leases and its spec. */
+  launched: { readonly run: Run };
+  /** The run is delivering, warm or ended. */
+  ended: { readonly end: RunEnd };
+}
+
+export type RecordAt<Stage extends keyof StageFields> = RunRecord & StageFields[Stage];
+
+export function isAt<Stage extends keyof StageFields>(
+  stage: Stage,
+  record: RunRecord | undefined,
+): record is RecordAt<Stage> {
+  const { run, pending, end } = record ?? {};
+  return { ordering: run && pending, launched: run, ended: end }[stage] !== undefined;
+}
+
+/** Narrows a record that the plan has found to be at a stage. Throws `INTERNAL` if it is not. */
+export function requireAt<Stage extends keyof StageFields>(
+  stage: Stage,
+  record: RunRecord | undefined,
+): RecordAt<Stage> {
+  if (isAt(stage, record)) return record;
+  throw new DekuperError("INTERNAL", `The run's record is not at the stage "${stage}".`, {
+    details: { run: record?.id },
+  });
+}
+
+/** Returns the leases of a run, whichever machine ordered it. Throws `WRONG_STATE` before its first order. */
+export function requireOrdered(record: RunRecord): KnownRun {
+  const run = runOf(record);
+  if (run !== undefined) return run;
+  throw new DekuperError("WRONG_STATE", "The run has no provider yet.", { hint: "Nothing was paid." });
+}
+
 /** What it takes to tell whether a record is worth reading. */
 export interface RecordHead
   extends Pick<
@@ -253,35 +291,6 @@ export interface RecordHead
   readonly hasSucceeded: boolean;
   /** False while a supervisor, or `tidy`, has work with it. */
   readonly isAtRest: boolean;
-}
-
-export function newRecord(
-  fields: Pick<RunRecord, "id" | "consumer" | "name" | "createdAt"> & Partial<RunRecord>,
-): RunRecord {
-  const record = {
-    revision: 0,
-    phase: "waiting",
-    origin: {},
-    vacancies: {},
-    wishes: [],
-    retries: {},
-  } as const;
-  return withPhase({ ...record, ...fields });
-}
-
-/** Makes the record of a run that another machine has ordered. */
-export function foreignRecord(
-  {
-    taskId,
-    consumer,
-    name,
-    orderedAt,
-    leases,
-  }: RunRef & Pick<RunRecord, "consumer" | "name"> & { readonly orderedAt: number },
-  notes?: Partial<RunRecord>,
-): RunRecord {
-  const foreign = { taskId, leases: leases.map(({ taskId, index, node }) => ({ taskId, index, node })) };
-  return newRecord({ ...notes, id: taskId, consumer, name, createdAt: orderedAt * 1000, foreign });
 }
 
 export const runOf = ({ run, foreign }: RunRecord): KnownRun | undefined => run ?? foreign;
@@ -317,23 +326,4 @@ export function budgetOf({ run, wishes }: RunRecord): bigint | undefined {
 export function withWish(record: RunRecord, id: string, change: Partial<Wish>): RunRecord {
   const changed = (wish: Wish) => (wish.id === id && isOpen(wish) ? ({ ...wish, ...change } as Wish) : wish);
   return { ...record, wishes: record.wishes.map(changed) };
-}
-
-export const withPhase = (record: RunRecord): RunRecord => ({ ...record, phase: phaseOf(record) });
-
-function phaseOf(record: RunRecord): Phase {
-  const { pending, isPreparing, wishes, retries } = record;
-  const isStopped = stopOf(record) !== undefined;
-  if (record.isClosed) return record.warmUntil !== undefined && !isStopped ? "warm" : "ended";
-  if (record.end !== undefined) return "delivering";
-  if (isStopped) return "stopping";
-  if (pending !== undefined)
-    return ({ first: "hiring", rerun: "hiring", replace: "replacing", move: "moving" } as const)[
-      pending.kind
-    ];
-  if (runOf(record) === undefined)
-    return isPreparing || !(record.terms?.waits || retries.hire) ? "hiring" : "waiting";
-  const vacancy = vacanciesOf(record).find(Boolean);
-  if (vacancy !== undefined) return vacancy.kind === "moved" ? "moving" : "replacing";
-  return isPreparing || wishes.some((wish) => wish.kind === "move" && isOpen(wish)) ? "moving" : "running";
 }

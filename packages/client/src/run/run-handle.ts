@@ -4,9 +4,11 @@ import type { Address, Hex } from "viem";
 import { EventQueue } from "../base/event-queue.ts";
 import { poll } from "../base/polling.ts";
 import type { Delivered } from "../data/download.ts";
+import { memorySink } from "../data/sink.ts";
 import type { ExtendedRun } from "../lease/order/extend.ts";
 import { fetchLastOutput } from "../lease/resume/fetch-last-output.ts";
-import { type KnownRun, type LeaseAt, leaseKey, type Run } from "../model/run.ts";
+import type { LogEvent } from "../lease/watch/logs.ts";
+import { leaseAt, leaseKey, type Run } from "../model/run.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
@@ -16,8 +18,21 @@ import { isControlled } from "./managed/control.ts";
 import { inheritCopies } from "./managed/held.ts";
 import { placeResult } from "./observer.ts";
 import type { RunOverview } from "./overview.ts";
+import { foreignRecord } from "./phase.ts";
 import type { Proposal } from "./proposal.ts";
-import { foreignRecord, isOpen, type RunRecord, runOf, vacanciesOf, type Wish } from "./record.ts";
+import type { Advice } from "./read/advice.ts";
+import type { RunDetails } from "./read/details.ts";
+import type { Metrics } from "./read/metrics.ts";
+import { type LogOptions, RunReader, requireAtProvider } from "./read/reader.ts";
+import {
+  isOpen,
+  type RunRecord,
+  requireAt,
+  requireOrdered,
+  runOf,
+  vacanciesOf,
+  type Wish,
+} from "./record.ts";
 import { heirsOf } from "./record-heads.ts";
 import { copiesOf, hasSavedWork } from "./saved-work.ts";
 import type { Questions, Submitted } from "./steps/context.ts";
@@ -128,6 +143,64 @@ export class RunHandle {
     return this.#account.overview(await this.record());
   }
 
+  /** Returns the overview together with what the providers say now: workers, restarts, snapshots and warnings. */
+  async details(): Promise<RunDetails> {
+    return (await this.#reader()).details();
+  }
+
+  /**
+   * Yields the workers' logs from their beginning. Unlike `events`, it does not supervise the run. A run without a provider has none yet.
+   *
+   * @example
+   * for await (const event of run.logs({ ranks: [0], follow: true })) if (event.kind === "log") write(event.bytes);
+   */
+  async *logs(options: LogOptions = {}): AsyncGenerator<LogEvent, void, undefined> {
+    const queue = new EventQueue<LogEvent>();
+    const closed = new AbortController();
+    const reader = await this.#reader(AbortSignal.any([this.#signal, closed.signal]));
+    requireAtProvider(reader.run);
+    reader
+      .logs(options, (event) => queue.push(event))
+      .then(
+        () => queue.end(),
+        (error: unknown) => queue.end({ error }),
+      );
+    try {
+      yield* queue.read();
+    } finally {
+      closed.abort();
+      queue.end();
+    }
+  }
+
+  /**
+   * Returns the run's curves so far. They come from `metrics.jsonl`, from TensorBoard, Trainer or Lightning, or from the log. The search
+   * ends once it has a loss and all `wanted` metrics.
+   *
+   * @example
+   * const lastLoss = (await run.metrics()).get("loss")?.at(-1)?.value;
+   */
+  async metrics(wanted: readonly string[] = []): Promise<Metrics> {
+    return (await this.#reader()).metrics(wanted);
+  }
+
+  /** Returns what a failed run was short of. Undefined if it did not fail, if nothing shows why, or if another machine launched it. */
+  async advice(): Promise<Advice | undefined> {
+    const reader = await this.#reader();
+    return reader.advice(reader.run.end?.kind ?? (await reader.details()).endKind);
+  }
+
+  /** Downloads the output into memory, by path: the verified result, or before that the last snapshot. Use `fetch` for large results. */
+  async files(): Promise<ReadonlyMap<string, Uint8Array>> {
+    const reader = await this.#reader();
+    requireAtProvider(reader.run);
+    const sink = memorySink();
+    const status = await reader.status();
+    if (status !== undefined) await reader.preview(status, sink);
+    if (status?.result && this.#account.host.files.deliver === undefined) await reader.markDelivered();
+    return sink.files;
+  }
+
   /** Yields what happens from now on, and the logs from their beginning, until the run has ended and its result is delivered. */
   async *events(): AsyncGenerator<SupervisorEvent, void, undefined> {
     const queue = new EventQueue<SupervisorEvent>();
@@ -180,7 +253,7 @@ export class RunHandle {
       return {
         record,
         folder,
-        copy: await fetchLastOutput({ ...from, run: runOf(record) as KnownRun, sink }),
+        copy: await fetchLastOutput({ ...from, run: requireOrdered(record), sink }),
       };
     };
     let last = await fetchLast(await this.record());
@@ -210,8 +283,8 @@ export class RunHandle {
     seconds: number,
     how: Wishing & { confirm?(proposal: ExtensionProposal): Promise<void> } = {},
   ): Promise<ExtendedRun | undefined> {
-    const run = await this.overview();
-    const record = run.record as RunRecord;
+    const run = await this.#account.overview(await this.record());
+    const { record } = run;
     await this.#account.access().market.requireRevision(2, "extend a run");
     if (!run.isActive || run.leases.length === 0)
       throw new DekuperError(
@@ -247,7 +320,7 @@ export class RunHandle {
         hint: "Move it on the machine that started it. Or stop it, and resume with `dekuper run TASK --resume`.",
       });
     // A move that is on its way may be called off.
-    const from = leaseKey(((pending?.kind === "move" && pending.before) || run).leases[site] as LeaseAt);
+    const from = leaseKey(leaseAt((pending?.kind === "move" && pending.before) || run, site));
     const wish: Wish = {
       id: crypto.randomUUID(),
       kind: "move",
@@ -263,7 +336,7 @@ export class RunHandle {
         await account.update(this.id, (now) => answered(now, wish, account.now()));
       throw error;
     }
-    return (await this.record()).run as Run;
+    return requireAt("launched", await this.record()).run;
   }
 
   /** Ends this program's work on the run, which goes on. Another supervisor can take it over then. */
@@ -271,6 +344,10 @@ export class RunHandle {
     this.#released.abort(new DOMException("The run was released.", "AbortError"));
     await Promise.allSettled([this.#following, this.admission.copying]);
     await this.#supervisor.release();
+  }
+
+  async #reader(signal = this.#signal): Promise<RunReader> {
+    return new RunReader(this.#account, await this.overview(), signal);
   }
 
   /** Then the user may close the laptop. */

@@ -6,7 +6,7 @@ import { whyNotKept } from "../lease/order/rerun.ts";
 import { type ResumeFacts, resumeTask } from "../lease/resume/resume-task.ts";
 import { noEarlierSave } from "../lease/resume/snapshot-picks.ts";
 import { withChoice } from "../model/provider-choice.ts";
-import type { HiredLease, Run } from "../model/run.ts";
+import { leaseAt } from "../model/run.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { addressOf } from "../transport/signer.ts";
 import { askStatus } from "../transport/status.ts";
@@ -15,7 +15,7 @@ import { findIn } from "./find-run.ts";
 import { requireResumable } from "./managed/resume.ts";
 import type { RunOverview } from "./overview.ts";
 import { type Proposal, proposeRerun } from "./proposal.ts";
-import type { RunRecord } from "./record.ts";
+import { requireAt } from "./record.ts";
 import { type FoundWork, hasSavedWork, isOfProject, newestWork, runsCalled, savedBy } from "./saved-work.ts";
 import { revealLike } from "./secrets.ts";
 import { busyWith, type RunOptions, type Submission, say, shortIdOf } from "./submission.ts";
@@ -60,7 +60,7 @@ export async function onWarmMachine(
     if (run === undefined) continue;
     const access = account.access(consumer);
     const task = consumer === addressOf(account.signers[0]) ? read : await submission.load(access, undefined);
-    const problem = whyNotKept(revealLike(run.record?.run as Run, task, access.key), task);
+    const problem = whyNotKept(revealLike(requireAt("launched", run.record).run, task, access.key), task);
     if (problem !== undefined) {
       const fate =
         run.name === task.spec.name
@@ -90,12 +90,10 @@ async function onceWarm(
 ): Promise<RunOverview | undefined> {
   if (run.phase === "warm") return run.record?.isDelivered ? run : undefined;
   if (run.supervisor === undefined) return undefined;
-  const { id, run: ordered } = run.record as RunRecord;
-  const status = await askStatus(
-    account.access(run.consumer).links,
-    ordered?.leases[0] as HiredLease,
-    signal,
-  ).catch(() => undefined);
+  const { id, run: ordered } = requireAt("launched", run.record);
+  const status = await askStatus(account.access(run.consumer).links, leaseAt(ordered, 0), signal).catch(
+    () => undefined,
+  );
   if (status?.phase !== "ending" && status?.keepsUntil === undefined) return undefined;
   await untilClosed(account, run, signal);
   const now = await account.overview(await account.load(id));
@@ -178,7 +176,7 @@ export async function unusedWork(
 ): Promise<RunOverview | undefined> {
   for (const run of runsCalled(runs, name, origin)) {
     if (run.isActive || run.end === undefined || run.end.kind === "succeeded") return undefined;
-    if (await hasSavedWork(account, run.record as RunRecord)) return run;
+    if (run.record && (await hasSavedWork(account, run.record))) return run;
   }
   return undefined;
 }

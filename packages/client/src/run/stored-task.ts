@@ -1,6 +1,7 @@
 import { DekuperError, needsLinks, PREPAID_SECONDS, type TaskFile } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { Run } from "../model/run.ts";
+import { pickClientSettings } from "../task/client-settings.ts";
 import { inputsOf } from "../task/input-trees.ts";
 import { taskOfRun } from "../task/same-work.ts";
 import { type PreparedTask, sealedWork } from "../task/task.ts";
@@ -12,17 +13,14 @@ const STORED_PATHS = 100;
 
 /** `inputs` names the host's copy of the task's files. */
 export function storedTaskOf(task: PreparedTask, inputs: Hex): StoredTask {
-  const { spec, sizing, prepaid, choice, secrets, sources, notify, copyTo, publicLog, project } = task;
+  const { spec, sizing, prepaid, secrets, sources, project } = task;
   return {
+    ...pickClientSettings(task),
     spec,
     sizing,
     prepaid,
-    choice,
     secrets,
     sources,
-    notify,
-    copyTo,
-    publicLog,
     rateCap: task.rateCap?.toString(),
     budget: task.budget?.toString(),
     project: project && { name: project.name, isCached: project.isCached },

@@ -3,7 +3,7 @@ import type { Hex } from "viem";
 import { poll, retry } from "../base/polling.ts";
 import { isOwnDiskFull } from "../data/own-disk.ts";
 import type { ExtendedRun } from "../lease/order/extend.ts";
-import type { HiredLease, Run } from "../model/run.ts";
+import { leaseAt } from "../model/run.ts";
 import type { Account } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
 import { stopUnrecorded, waitingForRoom } from "./full-disk.ts";
@@ -12,7 +12,7 @@ import { catchUp } from "./managed/catch-up.ts";
 import { isControlled, takeoverWords } from "./managed/control.ts";
 import { LOOK_MS, Observer } from "./observer.ts";
 import { keyOf, planRetry, planRun, planWish, type Step } from "./plan.ts";
-import { isOpen, type RunRecord, runOf, stopOf, type Wish } from "./record.ts";
+import { isOpen, type RunRecord, requireAt, runOf, stopOf, type Wish } from "./record.ts";
 import { type Doing, isKeyRefused, type Questions, type Submitted, say } from "./steps/context.ts";
 import { close, conclude, deliver, notify } from "./steps/finish.ts";
 import { hire, settle } from "./steps/launch.ts";
@@ -277,13 +277,13 @@ export class Supervisor {
         return hire(doing, submitted, this.#options.submitted === undefined);
       }
       case "settle":
-        return settle(doing);
+        return settle({ ...doing, record: requireAt("ordering", record) });
       case "catch-up":
         return catchUp(this.#account, record);
       case "vacate": {
         const { end, wasLive = false } = watch?.sites[step.site] ?? {};
-        const run = record.run as Run;
-        return vacate(doing, run, [run.leases[step.site] as HiredLease], {
+        const { run } = requireAt("launched", record);
+        return vacate(doing, run, [leaseAt(run, step.site)], {
           kind: end?.kind ?? "lost",
           isNews: wasLive,
         });
@@ -310,7 +310,7 @@ export class Supervisor {
         this.delivery = await deliver(doing);
         return;
       case "close":
-        return close(doing);
+        return close({ ...doing, record: requireAt("ended", record) });
       case "wait":
       case "done":
     }

@@ -37,12 +37,12 @@ import type { CheckpointBucket } from "../data/bucket-checkpoints.ts";
 import type { Project } from "../data/volumes/project.ts";
 import type { InputFacts } from "../model/input-facts.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
-import { choiceOf, type ProviderChoice } from "../model/provider-choice.ts";
 import { asWritten, type GivenSize, type Sizing, sizeOf, withSize } from "../model/sizing.ts";
 import { spreadOf, spreadOver } from "../model/spread.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
 import { invalid } from "../model/task-problems.ts";
 import { checked, requireApart, requireDistinct } from "./checks.ts";
+import { type ClientSettings, readClientSettings } from "./client-settings.ts";
 import { scriptSetup } from "./command/interpreter.ts";
 import { missingLauncher } from "./command/launcher.ts";
 import { type MissingNetwork, missingNetworkOf } from "./command/missing-network.ts";
@@ -59,10 +59,9 @@ import { unusedPackageFilesOf } from "./project/packages/unused-files.ts";
 import { type ReleasedWork, releasedWorkOf } from "./released-work.ts";
 import type { RunInputs } from "./sources/run-inputs.ts";
 import { torchNeeds } from "./torch-needs.ts";
-import { webhookOf } from "./webhook.ts";
 
 /** A task that is ready to be ordered. Nodes receive only encrypted parts of it. */
-export interface PreparedTask {
+export interface PreparedTask extends ClientSettings {
   readonly spec: TaskSpec;
   readonly order: Order;
   readonly sealedSpec: TreePart;
@@ -78,22 +77,14 @@ export interface PreparedTask {
   readonly project?: Project | undefined;
   /** Summary of the inputs, if they were read from a disk. */
   readonly inputFacts?: InputFacts | undefined;
-  /** Bucket or repository that gets a copy of the result. */
-  readonly copyTo?: string | undefined;
   /** Where its `checkpoints` go. */
   readonly bucket?: CheckpointBucket | undefined;
-  /** URL to call when the run ends, fails or is short of money: see `callWebhook`. */
-  readonly notify?: string | undefined;
-  /** Copies the log too if `copyTo` is public. */
-  readonly publicLog?: boolean | undefined;
   /** Makes links to inputs in buckets, which expire within an hour. Undefined: it has none. */
   readonly signInputs?: ((wanted: WantedLinks) => Promise<InputLinks>) | undefined;
   /** Maximum price per hour, in token base units. */
   readonly rateCap?: bigint | undefined;
   /** Maximum price of the whole run, in token base units. */
   readonly budget?: bigint | undefined;
-  /** Which providers may run it. Default: all. */
-  readonly choice?: ProviderChoice | undefined;
   /** Time to pay ahead, in seconds. Each order cuts it to its own duration. */
   readonly prepaid: number;
   /** Network access that the task seems to need but does not have. Undefined if it has all that it needs. */
@@ -263,8 +254,7 @@ export async function prepareTask(
       ...(file.inputs ?? []).filter(({ from }) => from.startsWith("s3:")),
       ...(from.runInputs?.pinned ?? []),
     ],
-    choice: choiceOf(file),
-    ...(file.notify !== undefined && { notify: webhookOf(file.notify, from.env) }),
+    ...readClientSettings(file, from.env),
     ...limitsOf(file, token),
   };
 }

@@ -1,7 +1,9 @@
 /** `node main.ts REQUEST` plays histories until one fails, and prints a `Report`. Both are JSON. */
+
+import { injectCheapCryptography, injectModelledAllowances } from "./inject.ts";
 import { MISSING_GUARDS } from "./managed/missing-guards.ts";
 import { OLD_FAULTS } from "./old-faults.ts";
-import { CHEAP_CRYPTOGRAPHY, MODELLED_LISTS, withPatches } from "./patches.ts";
+import { withPatches } from "./patches.ts";
 import type { Violation } from "./world.ts";
 
 export interface Request {
@@ -24,12 +26,14 @@ export interface Report {
 }
 
 const { first, last, fault = "", isManaged, enough }: Request = JSON.parse(process.argv[2] ?? "");
-const patches = CHEAP_CRYPTOGRAPHY.concat(
-  isManaged ? MODELLED_LISTS : [],
-  OLD_FAULTS[fault] ?? MISSING_GUARDS[fault] ?? [],
-);
-const { playHistory } = await withPatches(patches, () =>
-  isManaged ? import("./managed/history.ts") : import("./history.ts"),
+const { playHistory } = await withPatches(
+  [OLD_FAULTS[fault] ?? MISSING_GUARDS[fault] ?? []].flat(),
+  async () => {
+    await injectCheapCryptography(isManaged === true);
+    if (!isManaged) return import("./history.ts");
+    await injectModelledAllowances();
+    return import("./managed/history.ts");
+  },
 );
 if (first !== last) Error.stackTraceLimit = 0; // stacks take time, and a replay has them
 const reached = new Set<string>();

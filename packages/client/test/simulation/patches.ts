@@ -1,6 +1,6 @@
 import { registerHooks } from "node:module";
 
-/** A change to a source file while it is loaded. */
+/** A mutation: a fault that is put into a source file while it loads, to prove that the invariants catch it. */
 export interface Patch {
   /** Below `packages/`. */
   readonly file: string;
@@ -10,37 +10,6 @@ export interface Patch {
 }
 
 const PACKAGES = new URL("../../../", import.meta.url).href;
-const STAND_INS = new URL("stand-ins.ts", import.meta.url).href;
-
-function standIn(file: string, name: string, keyword = "function"): Patch {
-  const to = `export { ${name} } from "${STAND_INS}";\n${keyword} ${name}`;
-  return { file: `protocol/src/${file}`, from: `export ${keyword} ${name}`, to };
-}
-
-export const CHEAP_CRYPTOGRAPHY: readonly Patch[] = [
-  standIn("chain/quote.ts", "quoteSigner", "async function"),
-  standIn("chain/result.ts", "resultSigner", "async function"),
-  standIn("chain/order.ts", "taskIdOf"),
-  standIn("sealed/task-key.ts", "TaskKey", "class"),
-  { file: "client/src/model/keys.ts", from: "@noble/hashes/hkdf.js", to: STAND_INS },
-  { file: "protocol/src/chain/order.ts", from: "@noble/hashes/hkdf.js", to: STAND_INS },
-];
-
-const LISTS = new URL("managed/allowance-stand-ins.ts", import.meta.url).href;
-
-/** Allowances keep their rules, and get a model in the place of the token's permits and of the chain's coin. */
-export const MODELLED_LISTS: readonly Patch[] = [
-  ...["allowances", "allowance-return"].map((name) => ({
-    file: `client/src/account/${name}.ts`,
-    from: '"./allowance-lists.ts"',
-    to: `"${LISTS}"`,
-  })),
-  { file: "client/src/account/allowances.ts", from: '"./allowance-reader.ts"', to: `"${LISTS}"` },
-  { file: "client/src/account/allowances.ts", from: "await this.#vouchFor(key);", to: "" },
-  { file: "client/src/account/allowance-return.ts", from: "(await sendAllCoin(market, parent))", to: "0n" },
-  { file: "client/src/model/keys.ts", from: "viem/accounts", to: STAND_INS },
-  { file: "client/src/account/allowance-keys.ts", from: "@noble/hashes/hkdf.js", to: STAND_INS },
-];
 
 /** Loads modules with patches. Throws if a patch does not match its file, or if that file is not loaded. */
 export async function withPatches<Loaded>(

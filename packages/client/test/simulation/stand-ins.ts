@@ -1,4 +1,4 @@
-/** Cheap stand-ins for the protocol's cryptography: see `CHEAP_CRYPTOGRAPHY`. They hide nothing, but a wrong key still fails. */
+/** Cheap stand-ins for the protocol's cryptography: see `injectCheapCryptography`. They hide nothing, but a wrong key still fails. */
 import { hash } from "node:crypto";
 import type { Order, Quote, SealedPart } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";

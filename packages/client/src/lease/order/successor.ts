@@ -9,6 +9,7 @@ import { sizeWith } from "../../model/default-resources.ts";
 import type { DeclinedOffer } from "../../model/offer.ts";
 import { withChoice } from "../../model/provider-choice.ts";
 import type { HiredLease, Run } from "../../model/run.ts";
+import { leaseAt } from "../../model/run.ts";
 import { reachedBy } from "../../model/steps.ts";
 import { taskOfRun } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
@@ -44,9 +45,7 @@ export interface Succession {
 }
 
 export function leaseOf({ run, site = 0 }: Pick<SuccessorOptions, "run" | "site">): HiredLease {
-  const lease = run.leases[site];
-  if (lease === undefined) throw new RangeError(`The run has no site ${site}.`);
-  return lease;
+  return leaseAt(run, site);
 }
 
 /** Returns the task with the newest copies of its volumes. Throws `INPUT_CHANGED` if it is not the run's any more. `lost`: see `locateVolumes`. */

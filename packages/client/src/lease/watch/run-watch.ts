@@ -3,7 +3,7 @@ import type { KnownEndReason } from "@dekuper/protocol/internal";
 import { Alarm } from "../../base/clock.ts";
 import { endWords } from "../../model/end-messages.ts";
 import { ENDS } from "../../model/ends.ts";
-import { isOwn, type LeaseAt, leaseKey, type Run, withProgress } from "../../model/run.ts";
+import { isOwn, type LeaseAt, leaseAt, leaseKey, type Run, withProgress } from "../../model/run.ts";
 import { wholeStatus } from "../../model/whole-status.ts";
 import { giveKey } from "../order/hand-over.ts";
 import { Copies } from "./copies.ts";
@@ -71,7 +71,7 @@ export class RunWatch implements Sites {
       if (end === undefined || this.#isCurrent(site) || !isOwn(run)) continue;
       const isMoved = run.former?.findLast((lease) => lease.site === site)?.isMoved === true;
       await this.emit({ kind: "replaced", run, site, ...(isMoved && { isMoved }) });
-      this.#watches[site] = this.#watch(run.leases[site] as LeaseAt, site);
+      this.#watches[site] = this.#watch(leaseAt(run, site), site);
       for (const other of run.leases.keys()) if (other !== site) this.#giveKey(other); // they must know the new one
     }
   }

@@ -2,7 +2,7 @@ import { isDekuperError } from "@dekuper/protocol";
 import { systemClock } from "../../base/clock.ts";
 import { EventQueue } from "../../base/event-queue.ts";
 import { wordsOf } from "../../model/end-messages.ts";
-import { isOwn, type LeaseAt, leaseKey, type Run } from "../../model/run.ts";
+import { isOwn, leaseAt, leaseKey } from "../../model/run.ts";
 import { planSites, type SiteChange } from "./plan-sites.ts";
 import { RunWatch } from "./run-watch.ts";
 import type { RunEvent, WatchOptions } from "./watch-options.ts";
@@ -41,7 +41,7 @@ export async function* watchRun(options: WatchOptions): AsyncGenerator<RunEvent,
 /** Takes the steps of `planSites` with the caller's functions. Only the move from a drain is tried more than once. */
 async function follow(watch: RunWatch, { replace, move }: WatchOptions): Promise<void> {
   const failures = new Map<string, { readonly words: string; readonly againAt: number }>();
-  const keyOf = ({ kind, site }: SiteChange) => `${kind} ${leaseKey(watch.run.leases[site] as LeaseAt)}`;
+  const keyOf = ({ kind, site }: SiteChange) => `${kind} ${leaseKey(leaseAt(watch.run, site))}`;
   const hireFor = ({ kind }: SiteChange) => (kind === "replace" ? replace : move);
   const may = (change: SiteChange) => {
     const { againAt = 0 } = failures.get(keyOf(change)) ?? {};
@@ -63,8 +63,9 @@ async function follow(watch: RunWatch, { replace, move }: WatchOptions): Promise
     }
     try {
       if (step.kind === "replace") await watch.copies.preserve();
-      const hire = hireFor(step) as NonNullable<typeof move>;
-      await watch.update(await hire(watch.withProgress(watch.run as Run, step.site), step.site));
+      const hire = hireFor(step);
+      if (hire && isOwn(watch.run))
+        await watch.update(await hire(watch.withProgress(watch.run, step.site), step.site));
     } catch (error) {
       watch.signal.throwIfAborted();
       const words = wordsOf(error);

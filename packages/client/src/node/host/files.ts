@@ -1,4 +1,4 @@
-import { rm } from "node:fs/promises";
+import { readFile, rm } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
@@ -17,6 +17,7 @@ import { readOutputCopy } from "../output-copy.ts";
 import { partMemo } from "../part-memo.ts";
 import { releasedProjectOf } from "../project-name.ts";
 import { copyResult } from "../results.ts";
+import { outputOnDisk } from "../saved-output.ts";
 import { fetchedInputsOf } from "../sources/fetched-inputs.ts";
 import { loadTask, readTaskFile } from "../task-file.ts";
 import { checkpointsFolder, removeCopy } from "./copy-folders.ts";
@@ -114,6 +115,12 @@ export function filesIn(state: string, store: RecordStore, env: Env): Files {
       const inputs = await readInputsCopy(inputsAt(run.taskId));
       return loadTask({ ...from, inputs, network: market.network, token: await market.token() });
     },
+    savedOutput: ({ folder }) => (folder === undefined ? undefined : outputOnDisk(join(folder, "output"))),
+    earlierLogs: async (run, { links }, signal, onMissing) =>
+      (await earlierLogs({ folder: state, links }, run, signal, onMissing)).map(({ rank, path }) => ({
+        rank,
+        read: () => readFile(path),
+      })),
     onMoved: async ({ run }, { links }, signal) => run && earlierLogs({ folder: state, links }, run, signal),
     inherit: async (record, fetch) => {
       const folder = record.folder ?? defaultFolder(record);

@@ -6,7 +6,7 @@ import { type LeaseSummary, ordersOf, type RunSummary } from "../../chain/runs.t
 import { fetchSpec } from "../../data/fetch-spec.ts";
 import { withSuccessor } from "../../lease/order/successor.ts";
 import { runName } from "../../model/keys.ts";
-import { type HiredLease, leaseKey, type Run } from "../../model/run.ts";
+import { type HiredLease, leaseAt, leaseKey, type Run } from "../../model/run.ts";
 import { spreadOver } from "../../model/spread.ts";
 import { addressOf, type Signer } from "../../transport/signer.ts";
 import { ANSWER_MS, askStatus } from "../../transport/status.ts";
@@ -158,7 +158,7 @@ function withOrder(
   }
   if (isCalledOff) return { ...next, run: { ...run, orders: [...run.orders, order.taskId] } };
   const isMoved = old?.state === "completed" || old?.state === "running";
-  return { ...next, run: withSuccessor(run, site, hired[0] as HiredLease, isMoved) };
+  return { ...next, run: withSuccessor(run, site, leaseAt({ leases: hired }, 0), isMoved) };
 }
 
 /** The last look, once no order can be on its way. It stops the leases that the run has left, and lets the record hire again. */

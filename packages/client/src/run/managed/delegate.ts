@@ -2,7 +2,8 @@
 import { DekuperError } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
 import { startRun } from "../../lease/order/order.ts";
-import type { HiredLease, Run } from "../../model/run.ts";
+import type { Run } from "../../model/run.ts";
+import { leaseAt } from "../../model/run.ts";
 import { type PreparedTask, prepareTask, sealedWork } from "../../task/task.ts";
 import { addressOf } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
@@ -110,7 +111,7 @@ async function hire(account: Account, hiring: Hiring, { onEvent, signal }: RunOp
   const interrupt = (): void => interrupted.abort(signal?.reason);
   const save = async ({ leases }: Run): Promise<void> => {
     signal?.removeEventListener("abort", interrupt);
-    const { taskId, index, orderBefore } = leases[0] as HiredLease;
+    const { taskId, index, orderBefore } = leaseAt({ leases }, 0);
     const ordered = { lease: { taskId, index, node, orderBefore }, waitsUntil: account.now() + waitSeconds };
     for (const id of ids)
       await account.update(id, (now) => ({

@@ -24,11 +24,11 @@ export interface Submitted {
 }
 
 /** What a step works with. */
-export interface Doing extends Questions {
+export interface Doing<Planned extends RunRecord = RunRecord> extends Questions {
   readonly account: Account;
   readonly access: Access;
   /** As it was when the step was planned. */
-  readonly record: RunRecord;
+  readonly record: Planned;
   readonly watch?: RunWatch | undefined;
   /** It fires when the run is stopped, too. */
   readonly signal: AbortSignal;

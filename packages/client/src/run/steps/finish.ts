@@ -11,7 +11,15 @@ import { type KnownRun, leaseKey } from "../../model/run.ts";
 import { reachedBy } from "../../model/steps.ts";
 import { callWebhook, type RunNews } from "../../task/webhook.ts";
 import type { Delivery } from "../host.ts";
-import { type RunEnd, type RunRecord, runOf, stopOf, vacanciesOf } from "../record.ts";
+import {
+  type RecordAt,
+  type RunEnd,
+  type RunRecord,
+  requireOrdered,
+  runOf,
+  stopOf,
+  vacanciesOf,
+} from "../record.ts";
 import { dropAtEnd } from "../superseded.ts";
 import { type Doing, say } from "./context.ts";
 
@@ -45,7 +53,7 @@ export async function conclude(doing: Doing): Promise<void> {
 
 /** Tells whether the chain has a result of one of the run's present leases. */
 async function isCompleted({ access, record }: Doing): Promise<boolean> {
-  const { leases } = runOf(record) as KnownRun;
+  const { leases } = requireOrdered(record);
   const orders = await ordersOf(
     access.market,
     leases.map(({ taskId }) => taskId),
@@ -92,7 +100,7 @@ export async function deliver(doing: Doing, folder?: string): Promise<Delivery |
   const onProgress = (what: string, done: number, total: number) =>
     doing.emit({ kind: "activity", doing: what, detail: `${formatBytes(done)} of ${formatBytes(total)}` });
   doing.emit({ kind: "activity", doing: FETCHING });
-  const run = runOf(record) as KnownRun;
+  const run = requireOrdered(record);
   const delivery = await account.host.files
     .deliver?.(record, {
       signer: access,
@@ -187,9 +195,9 @@ async function tellConflicts(doing: Doing): Promise<void> {
 }
 
 /** Tells of the end, and deletes what only another provider would have needed. */
-export async function close(doing: Doing): Promise<void> {
+export async function close(doing: Doing<RecordAt<"ended">>): Promise<void> {
   const { account, record } = doing;
-  const { kind, words } = record.end as RunEnd;
+  const { kind, words } = record.end;
   const problem = record.isDelivered ? undefined : record.retries.deliver?.error.message;
   await tellConflicts(doing);
   // The user has just seen a run fail that had no order yet, unless it has waited.

@@ -12,11 +12,11 @@ import { rerun, rerunCostOf } from "../../lease/order/rerun.ts";
 import { isClockStopped, stopRun } from "../../lease/order/stop.ts";
 import { resumeTask } from "../../lease/resume/resume-task.ts";
 import type { FoundOffer } from "../../model/offer.ts";
-import { type HiredLease, leaseKey, type Run } from "../../model/run.ts";
+import { leaseAt, leaseKey, type Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { askStatus } from "../../transport/status.ts";
 import { namesakesOf, RunExists } from "../namesakes.ts";
-import { type PendingOrder, type RunRecord, stopOf } from "../record.ts";
+import { type RecordAt, type RunRecord, stopOf } from "../record.ts";
 import { heirsOf } from "../record-heads.ts";
 import { savedById } from "../saved-work.ts";
 import { revealLike } from "../secrets.ts";
@@ -93,7 +93,7 @@ async function reuse(doing: Doing, task: PreparedTask, before: RunRecord, isHeir
       details: { reason: "not-kept" },
     });
   // The later the run starts, the more time its lease needs.
-  const cost = isHeir && (await rerunCostOf(access.market, before.run.leases[0] as HiredLease, task));
+  const cost = isHeir && (await rerunCostOf(access.market, leaseAt(before.run, 0), task));
   if (cost && cost.seconds > 0 && cost.atMost > BigInt(record.terms?.atMost ?? cost.atMost))
     throw new DekuperError("NOT_ALLOWED", "By now the kept machine may cost more than you agreed to.", {
       hint: "Submit the task again.",
@@ -106,10 +106,10 @@ async function reuse(doing: Doing, task: PreparedTask, before: RunRecord, isHeir
 }
 
 /** Finds out what has become of the pending order. Then it stops the lease that a move has left, or has called off. */
-export async function settle(doing: Doing): Promise<void> {
+export async function settle(doing: Doing<RecordAt<"ordering">>): Promise<void> {
   const { access, record, signal } = doing;
   const { market } = access;
-  const [pending, run] = [record.pending as PendingOrder, record.run as Run];
+  const { pending, run } = record;
   const isMined = await (pending.kind === "rerun"
     ? hasRerun(doing, run)
     : wasOrdered(market, pending.lease, signal));
@@ -130,10 +130,10 @@ export async function settle(doing: Doing): Promise<void> {
 
 /** Tells whether a kept machine has taken a run. */
 async function hasRerun(
-  { access: { market, links }, record, signal }: Doing,
+  { access: { market, links }, record, signal }: Doing<RecordAt<"ordering">>,
   { round }: Run,
 ): Promise<boolean> {
-  const { lease } = record.pending as PendingOrder;
+  const { lease } = record.pending;
   try {
     return (await askStatus(links, lease, signal)).round === round;
   } catch (error) {

@@ -7,10 +7,10 @@ import { recordedInputs } from "../../lease/order/order.ts";
 import { replaceRun } from "../../lease/order/replace.ts";
 import { listedPaths } from "../../lease/resume/resume-task.ts";
 import type { EndKind } from "../../model/ends.ts";
-import { type HiredLease, leaseKey, type Run } from "../../model/run.ts";
+import { type HiredLease, leaseAt, leaseKey, type Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { inheritCopies } from "../managed/held.ts";
-import { budgetOf, type MoveWish, type RunRecord, withWish } from "../record.ts";
+import { budgetOf, type MoveWish, type RunRecord, requireAt, withWish } from "../record.ts";
 import { copiesOf } from "../saved-work.ts";
 import { restoreTask } from "../stored-task.ts";
 import { type Doing, ordering, say } from "./context.ts";
@@ -53,10 +53,9 @@ async function prepare(doing: Doing, site: number): Promise<{ run: Run; task: Pr
   const { account, watch, signal } = doing;
   const record = await account.reveal(doing.record);
   const task = await restoreTask(account, record, signal);
-  const own = record.run as Run;
+  const own = requireAt("launched", record).run;
   // The chain does not name the inputs of an order that was adopted.
-  const inputs =
-    own.inputs ?? (record.controller && (await recordedInputs(task, own.leases[site] as HiredLease)));
+  const inputs = own.inputs ?? (record.controller && (await recordedInputs(task, leaseAt(own, site))));
   const run = { ...own, ...(inputs && { inputs }), budget: budgetOf(record) };
   return { run: watch?.withProgress(run, site) ?? run, task };
 }
@@ -108,7 +107,7 @@ export async function replace(doing: Doing, site: number, isFirstTry: boolean): 
   const options = ordering(doing, "replace", task, () => requireNewest(doing));
   const replaced = await replaceRun({ ...options, run, site, checkpoints, output });
   await doing.update((now) => ({ ...now, pending: undefined }));
-  const lease = replaced.leases[site] as HiredLease;
+  const lease = leaseAt(replaced, site);
   if (hasFiles) say(doing, filesWords(lease));
   for (const { name, missed, savedAt } of lease.volumes?.named ?? [])
     if (missed !== undefined) say(doing, missedWords(name, missed, savedAt !== undefined), true);
@@ -133,7 +132,7 @@ export async function move(doing: Doing, site: number, wish?: MoveWish): Promise
   const { account, access, signal } = doing;
   const { run, task } = await prepare(doing, site);
   const options = ordering(doing, "move", task, () => requireNewest(doing));
-  const { provider } = run.leases[site] as HiredLease;
+  const { provider } = leaseAt(run, site);
   await moveRun({
     ...options,
     run,

@@ -3,13 +3,14 @@ import { ordersOf } from "../../chain/runs.ts";
 import { type ExtendedRun, extendRun } from "../../lease/order/extend.ts";
 import { wasOrdered } from "../../lease/order/mining.ts";
 import { isClockStopped, stopRun } from "../../lease/order/stop.ts";
-import { type KnownRun, leaseKey } from "../../model/run.ts";
+import { leaseKey } from "../../model/run.ts";
 import { catchUp } from "../managed/catch-up.ts";
 import {
   budgetOf,
   type ExtendWish,
   isOpen,
   type RunRecord,
+  requireOrdered,
   runOf,
   type StopWish,
   type Wish,
@@ -80,7 +81,7 @@ export async function extend(doing: Doing, wish: ExtendWish): Promise<ExtendedRu
     ends = signed;
     await doing.update((now) => withWish(now, wish.id, { ends }));
   };
-  const run = { ...(runOf(record) as KnownRun), budget: budgetOf(record) };
+  const run = { ...requireOrdered(record), budget: budgetOf(record) };
   const extending = {
     ...access,
     run,

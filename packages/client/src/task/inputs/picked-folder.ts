@@ -1,5 +1,6 @@
 /** Reads a folder that was picked in a browser, with the same reader and the same rules as the command uses on disk. */
 
+import { cached } from "../../base/cached.ts";
 import { below, folderOf, lastNameOf } from "../../base/paths.ts";
 import { blobFile } from "../../data/sources.ts";
 import { placeholdersFor } from "./empty-folders.ts";
@@ -196,10 +197,4 @@ function pickedFileSystem(root: PickedFolder): ProjectFileSystem & { blob(path: 
       (await isFile(path)) ? new Uint8Array(await (await blob(path)).arrayBuffer()) : undefined,
     open: async (path, as) => blobFile(as, await blob(path)),
   };
-}
-
-function cached<Value>(cache: Map<string, Value>, key: string, make: () => Value): Value {
-  const value = cache.get(key) ?? make();
-  cache.set(key, value);
-  return value;
 }

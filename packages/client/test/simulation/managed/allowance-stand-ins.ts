@@ -1,4 +1,4 @@
-/** Stands in for what reads and writes the token's lists: see `MODELLED_LISTS`. */
+/** Stands in for what reads and writes the token's lists: see `injectModelledAllowances`. */
 import { isDekuperError } from "@dekuper/protocol";
 import {
   allowanceKeyOf,
@@ -12,9 +12,6 @@ import type { Market } from "../../../src/chain/market.ts";
 import { costSoFarOf, isOver, lockedIn } from "../../../src/chain/runs.ts";
 import type { SpendingKey } from "../../../src/model/keys.ts";
 import type { Lists } from "../market.ts";
-
-export { senderOf, tokenOf } from "../../../src/account/allowance-lists.ts";
-export { ALLOWANCE_NAME } from "../../../src/account/allowance-reader.ts";
 
 type Chain = Market & { readonly lists: Lists };
 

@@ -63,6 +63,9 @@ export function boundsOf(versions: string): { readonly sign: string; readonly ve
 }
 
 export const allows = (versions: string, version: string): boolean =>
+  ![...(versions.split("|").at(-1) ?? "").matchAll(/!=\s*([\d.]+\*?)(?![\w.+])/g)].some(([, excluded]) =>
+    allows(`==${excluded}`, version),
+  ) &&
   boundsOf(versions).every(({ sign, version: bound }) => {
     const order = compareVersions(version, bound);
     return order === 0 ? sign.includes("=") : sign.includes(order < 0 ? "<" : ">");

@@ -1,6 +1,7 @@
-import { setTimeout as sleep } from "node:timers/promises";
-import type { LeaseAt, Links, LogPiece, RunRef } from "@dekuper/client/internal";
 import { inParallel, ranksOfSite } from "@dekuper/protocol";
+import { pause } from "../../base/clock.ts";
+import type { LeaseAt, RunRef } from "../../model/run.ts";
+import type { Links, LogPiece } from "../../transport/links.ts";
 
 /** Maximum number of logs to follow at the same time, slightly fewer than a node's limit for one consumer. */
 const MOST_FOLLOWED = 32;
@@ -20,7 +21,7 @@ export async function readLogs(
     readonly workers: number;
     readonly follow: boolean;
     readonly signal: AbortSignal;
-    readonly onPiece: (rank: number, piece: LogPiece) => Promise<void>;
+    readonly onPiece: (rank: number, piece: LogPiece, skippedBytes: number) => Promise<void>;
   },
   successorOf?: (lease: LeaseAt, site: number, isCut: boolean) => Promise<LeaseAt | undefined>,
 ): Promise<void> {
@@ -32,7 +33,7 @@ export async function readLogs(
     const read = async (rank: number, follow: boolean) => {
       const request = { taskId, index, rank: all.indexOf(rank), offset: ends.get(rank) ?? 0, follow };
       for await (const piece of links.logs(node, request, signal)) {
-        await onPiece(rank, piece);
+        await onPiece(rank, piece, piece.offset - (ends.get(rank) ?? 0));
         ends.set(rank, piece.offset + piece.bytes.length);
       }
     };
@@ -41,7 +42,7 @@ export async function readLogs(
     } else if (own.length <= MOST_FOLLOWED) {
       await Promise.all(own.map((rank) => read(rank, true)));
     } else {
-      for (let isOver = false; !isOver; await sleep(isOver ? 0 : TURN_MS, undefined, { signal })) {
+      for (let isOver = false; !isOver; await pause(isOver ? 0 : TURN_MS, signal)) {
         isOver = (await links.ask(node, "status", { taskId, index }, signal)).phase === "over";
         await inParallel(own, MOST_FOLLOWED, (rank) => read(rank, false));
       }
@@ -57,7 +58,7 @@ export async function readLogs(
         follow && !signal.aborted ? await successorOf?.(lease, site, failure !== undefined) : undefined;
       if (next === undefined && failure !== undefined) throw failure.error;
       if (next === undefined) return;
-      if (next === lease) await sleep(TURN_MS, undefined, { signal });
+      if (next === lease) await pause(TURN_MS, signal);
       else [lease, ends] = [next, new Map()];
     }
   };

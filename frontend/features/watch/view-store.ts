@@ -1,21 +1,21 @@
+/**
+ * The React store behind a run's pages. The SDK reads the run; this turns its events into lines, curves and notices, limits how often pages
+ * render, and caches small results in the browser, because providers delete theirs after some days.
+ */
+
 import type { Dekuper, RunOverview, SupervisorEvent } from "@dekuper/client";
-import type { Access } from "@dekuper/client/internal";
 import {
+  changesOf,
   FOLLOWED_LOGS,
-  fetchLastOutput,
-  fetchRun,
+  listingSink,
   moveWords,
-  placeOf,
-  type Run,
-  type RunRecord,
-  type RunRef,
-  watchRun,
+  type RunCopies,
+  type RunReader,
 } from "@dekuper/client/internal";
 import { isDekuperError, type RunStatus } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { pause } from "../../ui/pause.ts";
 import { releasedReasonOf } from "../storage/released-records.ts";
-import { listingSink, type RunCopies } from "./copies.ts";
 import { mayBeDeleted } from "./deletion.ts";
 import { entryOf, keepEntry, lastOf, showEntry } from "./entries.ts";
 import { figuresIn, mainFigure, withOthers } from "./figures.ts";
@@ -27,7 +27,6 @@ import { endingWords } from "./run-headline.ts";
 import { idOf, isOpen } from "./run-states.ts";
 import {
   endings,
-  endOf,
   failedRank,
   histories,
   type KeptResult,
@@ -45,9 +44,6 @@ const TELL_MS = 200;
 const FIGURES_MS = 1_000;
 const USAGE_MS = 10_000;
 const AGAIN_MS = 5_000;
-/** The SDK calls a node unreachable after this many seconds. */
-const AWAY_SECONDS = 15;
-
 const now = (): number => Math.floor(Date.now() / 1000);
 
 /** What the watches of a tab share. */
@@ -61,13 +57,12 @@ export interface Tab {
 }
 
 /** Holds what the pages show of one run. While the run is open, that comes from its supervisor. */
-export class RunWatch {
+export class RunViewStore {
   /** As it was last listed. */
   run: RunOverview;
   view: RunView = UNKNOWN;
   readonly listeners = new Set<() => void>();
   readonly #tab: Tab;
-  readonly #access: Access;
   readonly #id: Hex;
   readonly #signal: AbortSignal;
   readonly #scheduled = new Set<string>();
@@ -75,11 +70,13 @@ export class RunWatch {
   readonly #read = new Set<number>();
   #files: ReadonlyMap<string, Uint8Array> = new Map();
   #isFollowing = false;
-  #silent = 0;
 
   constructor(tab: Tab, run: RunOverview) {
     [this.#tab, this.run, this.#id, this.#signal] = [tab, run, idOf(run), tab.signal];
-    this.#access = tab.dekuper.account.access(run.consumer);
+  }
+
+  get reader(): RunReader {
+    return this.#tab.dekuper.read(this.run, this.#signal);
   }
 
   /** Safe to repeat. After a failure it begins again, by itself unless the run is over. */
@@ -95,36 +92,16 @@ export class RunWatch {
 
   /** Follows the log of a worker beyond the first `FOLLOWED_LOGS`, which are followed anyway. Safe to repeat. */
   readLog(rank: number): void {
-    const { result, status, log } = this.view;
+    const { result } = this.view;
     if (rank < FOLLOWED_LOGS || result !== undefined || this.#read.has(rank)) return;
     this.#read.add(rank);
-    const read = async (): Promise<void> => {
-      const { node, ...worker } = placeOf(await this.record(), rank, status?.workers.length ?? 1);
-      for await (const { bytes } of this.#access.links.logs(
-        node,
-        { ...worker, offset: 0, follow: true },
-        this.#signal,
-      )) {
-        log.write(rank, bytes);
-        this.#update({});
-      }
-    };
-    read().catch(() => this.#read.delete(rank));
+    this.reader
+      .logs({ ranks: [rank], follow: true }, (event) => this.#take(event))
+      .catch(() => this.#read.delete(rank));
   }
 
   warn(notice: string): void {
     this.#update({ notice });
-  }
-
-  /** Returns this browser's record of the run, or else the chain's. */
-  async record(): Promise<RunRef & Partial<Omit<Run, keyof RunRef>>> {
-    return (await this.#stored())?.run ?? { taskId: this.run.taskId, leases: this.run.leases };
-  }
-
-  /** Notes that the user has the result. Only then may the next run take its machine, whose provider then deletes it. */
-  async noteDelivered(): Promise<void> {
-    if ((await this.#stored())?.warmUntil === undefined) return;
-    await this.#tab.dekuper.account.update(this.#id, (record) => ({ ...record, isDelivered: true }));
   }
 
   /** A run on a kept machine counts as active only once a tab supervises it. */
@@ -132,27 +109,23 @@ export class RunWatch {
     return this.run.isActive || this.run.tasks.length === 0;
   }
 
-  #stored(): Promise<RunRecord | undefined> {
-    return this.#tab.dekuper.account.host.store.load(this.#id);
-  }
-
   async #follow(): Promise<void> {
     const [result, history] = await Promise.all([results.get(this.#id), histories.get(this.#id)]);
     this.#read.clear();
-    this.#silent = 0;
     this.view = { ...UNKNOWN, log: new LogBook(), moments: history?.moments ?? [], usage: this.view.usage };
     if (isOpen(this.run)) await this.#supervise();
-    const run = await this.record();
+    const run = await this.reader.current();
     void this.#readUsage(false);
     if (result) {
-      await this.#end({ ...result.status, ended: result.status.ended ?? releasedReasonOf(this.#id) });
+      const ended = result.status.ended ?? releasedReasonOf(this.#id);
+      this.#update({ end: await this.reader.end({ ...result.status, ended }) });
       this.#show(result, (rank) => this.view.log.newest(rank) === "");
     } else if (run.leases.length > 0 && !this.run.isSuperseded && this.run.end?.error === undefined) {
       // A supervisor tells nothing of a run that had ended before.
       if (this.view.end === undefined) {
         const { output } = this.#tab.copiesOf(this.#id);
         this.#update({ log: new LogBook() });
-        await this.#watch(watchRun({ ...this.#access, run, output, signal: this.#signal }));
+        await this.#watch(this.reader.replay(output));
       }
       await this.#fetch();
     }
@@ -189,13 +162,11 @@ export class RunWatch {
     const signal = AbortSignal.any([this.#signal, over.signal]);
     const copies = this.#tab.copiesOf(this.#id);
     const { record } = this.run;
-    const isWanted = this.#isLive() && record !== undefined && !record.foreign && !record.controller;
-    copies.measure([], isWanted);
+    copies.isWanted = this.#isLive() && record !== undefined && !record.foreign && !record.controller;
     this.#files = copies.output.files;
     this.#sample(signal).catch(() => undefined); // it ends with the signal
     try {
       for await (const event of events) {
-        if (event.kind === "status") copies.measure(event.sites, isWanted);
         await this.#take(event);
         this.#update({ files: copies.output.listing(), canReplace: copies.fits });
         if (event.kind === "log" || event.kind === "output")
@@ -213,16 +184,16 @@ export class RunWatch {
   }
 
   async #take(event: SupervisorEvent): Promise<void> {
+    this.#update(changesOf(this.view, event, now()));
     switch (event.kind) {
       case "log":
         return this.view.log.write(event.rank, event.bytes);
       case "gap":
         return this.view.log.gap(event.rank, event.bytes);
       case "status":
-        this.#update({ status: event.status, sites: event.sites });
         return this.#remember(event.status);
       case "phase":
-        this.#update({ phase: event.phase, doing: undefined });
+        this.#update({ doing: undefined });
         return this.#tab.onChange();
       case "progress":
         if (event.progress.step === "ordered") this.#tab.onChange();
@@ -234,8 +205,7 @@ export class RunWatch {
       case "news":
         return showNotification(event.news);
       case "notice":
-        if (event.notice === "unreachable" || event.notice === "reachable")
-          return this.#countSilent(event.notice === "reachable" ? -1 : 1);
+        if (event.notice === "unreachable" || event.notice === "reachable") return;
         // The history and the balance have places of their own.
         if (event.notice === "money-short")
           for (const listener of this.#tab.newsListeners) listener(`${this.run.name}: The balance is short`);
@@ -243,8 +213,7 @@ export class RunWatch {
         return;
       case "replaced": {
         const { provider, output, checkpoint } = event.run.leases[event.site] ?? {};
-        if (!event.isMoved) this.#countSilent(-1);
-        this.#update({ notice: undefined, status: undefined });
+        this.#update({ notice: undefined });
         const left = event.run.former?.findLast(({ site }) => site === event.site);
         if (left?.site === 0) {
           // A lost provider gives its log to nobody.
@@ -261,23 +230,8 @@ export class RunWatch {
         );
       }
       case "over":
-        this.#update({ notice: undefined, status: event.status ?? this.view.status });
-        return this.#end(event.status, event.words);
+        return this.#update({ notice: undefined, end: await this.reader.end(event.status, event.words) });
     }
-  }
-
-  /** The record knows most, but not what another machine has done with the run since. */
-  async #end(status: RunStatus | undefined, words?: string): Promise<void> {
-    const { end, foreign } = (await this.#stored()) ?? {};
-    const isKnown = end?.words && (foreign === undefined || status?.result === undefined);
-    this.#update({ end: isKnown ? end : { ...endOf(status), ...(words && { words }) } });
-  }
-
-  #countSilent(change: number): void {
-    this.#silent = Math.max(0, this.#silent + change);
-    this.#update({
-      silentSince: this.#silent === 0 ? undefined : (this.view.silentSince ?? now() - AWAY_SECONDS),
-    });
   }
 
   /** Records losses and restarts, because a node reports only the current state. */
@@ -303,12 +257,12 @@ export class RunWatch {
   }
 
   async #readUsage(isRunning: boolean): Promise<void> {
-    const [lease] = (await this.record()).leases;
+    const [lease] = (await this.reader.current()).leases;
     if (lease === undefined) return;
     if (this.view.usage === undefined) this.#update({ usage: await keptUsage(this.#id, lease) });
     // On a machine that has gone on, the provider's is that of a later run.
     if (!this.run.isSuperseded)
-      this.#update({ usage: await readUsage(this.#access, this.#id, lease, isRunning) });
+      this.#update({ usage: await readUsage(this.reader.access, this.#id, lease, isRunning) });
     const gpu = this.view.usage?.gpu?.name;
     if (gpu !== undefined && gpu !== (await entryOf(this.#id)).gpu) await keepEntry(this.#id, { gpu });
   }
@@ -317,7 +271,7 @@ export class RunWatch {
   async #fetch(): Promise<void> {
     const { status, sites = [status], silentSince } = this.view;
     if (status === undefined || (status.result === undefined && silentSince !== undefined)) return;
-    const run = await this.record();
+    const run = await this.reader.current();
     // Up to release 0.2.0, a provider that has given the whole result deletes it a day later. Such a one names no date.
     const isHarmless = sites.every((site) => site?.result === undefined || site.deletesAt !== undefined);
     // A machine that another client keeps may deliver another result. On one's own, the next run deletes it anyway.
@@ -325,13 +279,10 @@ export class RunWatch {
       (status.keepsUntil === undefined ? isHarmless : run.spec !== undefined) &&
       (status.result?.deliveryBytes ?? Number.POSITIVE_INFINITY) <= SMALL_RESULT;
     const sink = listingSink(() => isKept);
-    const from = { ...this.#access, run, sink, signal: this.#signal, isPreview: true };
-    const delivered = await (status.result ? fetchRun(from) : fetchLastOutput(from)).catch(
-      (error: unknown) => {
-        if (!isDekuperError(error, "BLOB_NOT_FOUND") || !mayBeDeleted(sites, now())) throw error;
-        return void this.#update({ isDeleted: true });
-      },
-    );
+    const delivered = await this.reader.preview(status, sink).catch((error: unknown) => {
+      if (!isDekuperError(error, "BLOB_NOT_FOUND") || !mayBeDeleted(sites, now())) throw error;
+      return void this.#update({ isDeleted: true });
+    });
     if (delivered === undefined) return;
     const { skipped, unnamed } = delivered;
     this.#files = sink.files;
@@ -348,7 +299,7 @@ export class RunWatch {
     };
     await results.put(this.#id, result);
     void navigator.storage?.persist?.().catch(() => undefined); // else the browser may clear it at any time
-    await this.noteDelivered();
+    await this.reader.markDelivered();
     this.#show(result, (rank) => this.view.log.newest(rank) === "");
   }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Links } from "@dekuper/client";
-import { readLogs } from "../src/consumer/read-logs.ts";
+import { readLogs } from "../src/run/read/logs.ts";
 
 const WORKERS = 100;
 const node = `0x${"1".repeat(40)}` as const;

@@ -1,12 +1,7 @@
-import {
-  type CheckpointStore,
-  type HeldCheckpoint,
-  type MemorySink,
-  memorySink,
-  OUTPUT,
-} from "@dekuper/client/internal";
 import { DekuperError, type Digest, type RunStatus } from "@dekuper/protocol";
-import { hasFigures } from "./figures.ts";
+import type { CheckpointStore, HeldCheckpoint } from "../../data/checkpoint.ts";
+import { type MemorySink, memorySink, OUTPUT } from "../../data/sink.ts";
+import { mayHoldMetrics } from "../read/metrics.ts";
 
 /** What a page holds of one run's files, in bytes. */
 const COPIED_BYTES = 256 * 2 ** 20;
@@ -20,7 +15,8 @@ export interface ListedFile {
 /** What this tab holds of one run, for another provider. */
 export class RunCopies {
   /** False for a run that this tab cannot give to another provider. Then it takes only files with curves. */
-  fits = true;
+  isWanted = true;
+  #savedBytes = 0;
   readonly output = listingSink(() => this.fits);
   readonly #stores: CheckpointStore[] = [];
 
@@ -30,9 +26,14 @@ export class RunCopies {
   };
 
   /** Takes what the providers say that they have saved. */
-  measure(sites: readonly (RunStatus | undefined)[], isWanted: boolean): void {
+  measure(sites: readonly (RunStatus | undefined)[]): void {
     const sizes = sites.map((site) => (site?.output?.size ?? 0) + (site?.checkpoint?.size ?? 0));
-    this.fits = isWanted && sizes.reduce((sum, size) => sum + size, 0) <= COPIED_BYTES;
+    this.#savedBytes = sizes.reduce((sum, size) => sum + size, 0);
+  }
+
+  /** True while this page holds everything that another provider would need. */
+  get fits(): boolean {
+    return this.isWanted && this.#savedBytes <= COPIED_BYTES;
   }
 }
 
@@ -52,7 +53,7 @@ export function listingSink(wantsAll: () => boolean): MemorySink & { listing(): 
       const { size = 0 } = file;
       const path = file.path.slice(OUTPUT.length);
       if (file.path.startsWith(OUTPUT)) next.listing.push({ path, size });
-      const isTaken = size <= next.room && (wantsAll() || hasFigures(path));
+      const isTaken = size <= next.room && (wantsAll() || mayHoldMetrics(path));
       next.isWhole &&= isTaken;
       next.room -= isTaken ? size : 0;
       return !isTaken || sink.has(file);

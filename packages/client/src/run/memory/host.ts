@@ -1,0 +1,77 @@
+/** A supervisor's host that needs neither a disk nor a database. Everything in it ends with the page. */
+import { DekuperError, type Hex, type SourceFolder } from "@dekuper/protocol";
+import { cached } from "../../base/cached.ts";
+import { systemClock } from "../../base/clock.ts";
+import { runInputsOf } from "../../task/sources/run-inputs.ts";
+import type { Files, Holder, Host, Locks, Release } from "../host.ts";
+import type { RunRecord } from "../record.ts";
+import { RunCopies } from "./copies.ts";
+
+/** The part of a host that copies each run's output and checkpoints into memory, so that the run can outlive its provider. */
+export const filesInMemory = (
+  copiesOf: (id: Hex) => RunCopies,
+): Omit<Files, "saveInputs" | "loadInputs" | "dropInputs"> => ({
+  arePrivate: true,
+  output: async ({ id }) => copiesOf(id).output,
+  outputCopy: async ({ id }) => copiesOf(id).output.copy?.(),
+  checkpoints: ({ id }) => copiesOf(id).checkpoints,
+  onStatus: ({ id }, sites) => copiesOf(id).measure(sites),
+  requireCopies: ({ id }) => {
+    if (copiesOf(id).fits) return;
+    throw new DekuperError(
+      "WRONG_STATE",
+      "The run's files were too large for a page to carry them to another provider.",
+    );
+  },
+  pinInputs: async ({ file, runs, signal }) => ({
+    remoteInputs: [],
+    runInputs: await runInputsOf(file, runs, signal),
+    signInputs: undefined,
+  }),
+});
+
+export function memoryHost(): Host {
+  const records = new Map<Hex, RunRecord>();
+  const inputs = new Map<Hex, SourceFolder>();
+  const copies = new Map<Hex, RunCopies>();
+  return {
+    clock: systemClock,
+    locks: memoryLocks(),
+    store: {
+      load: async (id) => records.get(id),
+      save: async (record) => void records.set(record.id, record),
+      all: async () => [...records.values()],
+    },
+    files: {
+      ...filesInMemory((id) => cached(copies, id, () => new RunCopies())),
+      saveInputs: async (id, folder) => void inputs.set(id, folder),
+      loadInputs: async ({ task }) => task?.inputs && inputs.get(task.inputs),
+      dropInputs: async (id) => void inputs.delete(id),
+    },
+  };
+}
+
+const LOCK_POLL_MS = 20;
+
+function memoryLocks(): Locks {
+  const holders = new Map<string, Holder>();
+  const tryTake = (name: string): Release | undefined => {
+    if (holders.has(name)) return undefined;
+    const holder = {};
+    holders.set(name, holder);
+    return () => void (holders.get(name) === holder && holders.delete(name));
+  };
+  return {
+    async take(name, { signal, onHeld } = {}) {
+      for (;;) {
+        const release = tryTake(name);
+        if (release !== undefined) return release;
+        onHeld?.({});
+        await systemClock.sleep(LOCK_POLL_MS, signal);
+      }
+    },
+    holderOf: async (name) => holders.get(name),
+    supervise: async ({ id }) => tryTake(`supervisor ${id}`),
+    supervisorOf: async ({ id }) => holders.get(`supervisor ${id}`),
+  };
+}

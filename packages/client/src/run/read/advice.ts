@@ -1,0 +1,50 @@
+/** Works out why a run failed and what to change. The answer is data: the command turns it into a flag, and the app into a button. */
+
+import type { TaskSpec } from "@dekuper/protocol";
+import { type EndKind, ruleOf } from "../../model/ends.ts";
+import type { RunRecord } from "../record.ts";
+import { type Lack, lackOf } from "./log-causes.ts";
+
+/**
+ * What a failed run was short of. Memory and storage are in MiB, the duration in seconds, and the budget in the token's base units.
+ * Later releases may add kinds.
+ *
+ * @example
+ * const advice = await run.advice();
+ * if (advice?.kind === "memory") console.log(`Try ${advice.suggested} MiB.`);
+ */
+export type Advice =
+  | { readonly kind: "memory" | "storage" | "duration"; readonly had: number; readonly suggested: number }
+  | { readonly kind: "budget"; readonly had: bigint; readonly suggested: bigint }
+  | { readonly kind: "balance" }
+  | Lack;
+
+export interface Failure {
+  readonly kind: EndKind | undefined;
+  readonly spec: Pick<TaskSpec, "resources" | "network" | "duration">;
+  /** The end of the log. */
+  readonly log: string;
+  readonly record?: Pick<RunRecord, "run" | "retries"> | undefined;
+}
+
+/** Returns undefined if the run did not fail, or if nothing shows why. */
+export function diagnose({ kind, spec, log, record }: Failure): Advice | undefined {
+  const doubled = (kind: "memory" | "storage" | "duration", had: number): Advice => ({
+    kind,
+    had,
+    suggested: 2 * had,
+  });
+  if (kind === undefined || !ruleOf(kind).isFailure) return undefined;
+  if (kind === "out-of-memory") return doubled("memory", spec.resources.memoryMiB);
+  if (kind === "disk-full") return doubled("storage", spec.resources.storageMiB);
+  if (kind === "time-limit") return doubled("duration", spec.duration);
+  if (kind === "out-of-money") return { kind: "balance" };
+  if (kind === "failed") return lackOf(log, spec);
+  const budget = record?.run?.budget;
+  const isOverBudget = Object.values(record?.retries ?? {}).some(
+    ({ error }) => error.details.limit === "budget",
+  );
+  return budget !== undefined && isOverBudget
+    ? { kind: "budget", had: budget, suggested: 2n * budget }
+    : undefined;
+}

@@ -1,0 +1,89 @@
+/** Combines what the chain and the local record know about a run with what its providers say right now. */
+
+import { isDekuperError, type RunStatus } from "@dekuper/protocol";
+import { warningsOfSites } from "../../lease/watch/warnings.ts";
+import { type EndKind, endKindOf } from "../../model/ends.ts";
+import { wholeStatus } from "../../model/whole-status.ts";
+import { askStatus } from "../../transport/status.ts";
+import type { Account } from "../account.ts";
+import type { RunOverview } from "../overview.ts";
+import { hasSavedWork } from "../saved-work.ts";
+
+/**
+ * A run's overview, checked with its providers.
+ *
+ * @example
+ * const { phase, cost, status, warnings } = await run.details();
+ */
+export interface RunDetails extends RunOverview {
+  /** The status of the whole run, with its workers and attempts. Undefined if no provider answered. */
+  readonly status: RunStatus | undefined;
+  /** Each provider's own status, in the order of `leases`. */
+  readonly sites: readonly (RunStatus | undefined)[];
+  /** The positions in `leases` of the providers that did not answer. */
+  readonly silentSites: readonly number[];
+  /** How the run ended. Unlike `end`, it is also known for a run that nobody supervised. */
+  readonly endKind: EndKind | undefined;
+  /** Current dangers to the run's saved work. */
+  readonly warnings: readonly { readonly kind: string; readonly message: string }[];
+  /** True if the work is unfinished, and this machine can resume it. */
+  readonly canResume: boolean;
+}
+
+const STATUS_TIMEOUT_MS = 8_000;
+
+export async function readDetails(
+  account: Account,
+  run: RunOverview,
+  signal?: AbortSignal,
+): Promise<RunDetails> {
+  const { links } = account.access(run.consumer);
+  // A warm machine that a later run has taken reports that run's status.
+  const answers = await Promise.allSettled(
+    run.leases.map(async (lease) =>
+      run.isSuperseded ? undefined : askStatus(links, lease, signal, STATUS_TIMEOUT_MS),
+    ),
+  );
+  const sites = answers.map((answer) => (answer.status === "fulfilled" ? answer.value : undefined));
+  const silentSites = answers.flatMap((answer, site) =>
+    answer.status === "rejected" && !isDekuperError(answer.reason, "NOT_FOUND") ? site : [],
+  );
+  const status = wholeStatus(sites);
+  const isEndUnrecorded =
+    run.phase === "ended" && run.end?.outcome === undefined && (status?.result ?? status?.left);
+  const endKind = isEndUnrecorded
+    ? endKindOf({ ...status, ended: run.end?.ended ?? status?.ended })
+    : run.end?.kind;
+  const warmUntil = run.isActive ? (status?.keepsUntil ?? run.warmUntil) : undefined;
+  return {
+    ...run,
+    phase: warmUntil ? "warm" : run.phase,
+    warmUntil,
+    status,
+    sites,
+    silentSites,
+    endKind,
+    warnings: [...warningsOfSites(run.record?.run ?? run, sites), ...diskWarnings(run)],
+    canResume: endKind !== "succeeded" && (await canResume(account, run, status)),
+  };
+}
+
+function diskWarnings({ record, supervisor }: RunOverview): RunDetails["warnings"] {
+  const error = record?.isDelivered ? undefined : record?.retries.deliver?.error;
+  const message =
+    error?.code === "DISK_FULL" ? `${error.message} ${error.hint}` : supervisor && record?.diskProblem;
+  return message ? [{ kind: "disk-full", message }] : [];
+}
+
+async function canResume(
+  account: Account,
+  run: RunOverview,
+  status: RunStatus | undefined,
+): Promise<boolean> {
+  const { record, allowance } = run;
+  const isRunning = run.isActive && run.phase !== "warm";
+  // An allowance's run can be resumed only with the allowance's key.
+  if (record?.run === undefined || isRunning || allowance !== undefined) return false;
+  const atProvider = status?.checkpoint ?? (record.isDelivered ? undefined : status?.output);
+  return atProvider !== undefined || hasSavedWork(account, record);
+}

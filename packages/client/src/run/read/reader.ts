@@ -1,0 +1,272 @@
+/**
+ * The one place that reads a run: its state, logs, metrics, advice and files.
+ *
+ * `RunHandle` offers these to programs, and the command and the app display the same answers. The knowledge is spread over the chain, the
+ * local record, local copies and the providers, and any of them may be missing; the reader knows which to ask. It works for the runs of
+ * other machines too, creates no record, and never becomes a run's supervisor.
+ */
+
+import { DekuperError, isDekuperError, type RunStatus } from "@dekuper/protocol";
+import type { RunNote } from "@dekuper/protocol/internal";
+import { within } from "../../base/clock.ts";
+import { poll } from "../../base/polling.ts";
+import type { Delivered } from "../../data/download.ts";
+import { fetchRun } from "../../data/fetch-result.ts";
+import type { ResultSink } from "../../data/sink.ts";
+import { fetchLastOutput } from "../../lease/resume/fetch-last-output.ts";
+import type { LogEvent } from "../../lease/watch/logs.ts";
+import { watchRun } from "../../lease/watch/watch.ts";
+import type { RunEvent } from "../../lease/watch/watch-options.ts";
+import { endWords } from "../../model/end-messages.ts";
+import { type EndFacts, type EndKind, endKindOf } from "../../model/ends.ts";
+import { type KnownRun, type LeaseAt, leaseAt, workersOf } from "../../model/run.ts";
+import { wholeStatus } from "../../model/whole-status.ts";
+import type { LogPiece } from "../../transport/links.ts";
+import { askStatus } from "../../transport/status.ts";
+import type { Access, Account } from "../account.ts";
+import { listingSink } from "../memory/copies.ts";
+import { readNote } from "../note.ts";
+import type { RunOverview } from "../overview.ts";
+import type { RunEnd, RunRecord } from "../record.ts";
+import { shortIdOf } from "../submission.ts";
+import { type Advice, diagnose } from "./advice.ts";
+import { type RunDetails, readDetails } from "./details.ts";
+import { readLogs } from "./logs.ts";
+import { findMetrics, type Metrics, outputInMemory, type SavedOutput } from "./metrics.ts";
+
+/** Enough of a log's end to hold a traceback's last line, even with torchrun's report after it. */
+const LOG_TAIL_BYTES = 16_384;
+const RECORD_POLL_MS = 250;
+const CONFIRM_TIMEOUT_MS = 5_000;
+
+export interface LogOptions {
+  /** The workers whose logs to read. Default: all. */
+  readonly ranks?: readonly number[] | undefined;
+  /** Keeps reading until the run has ended, also at the providers that it moves to. */
+  readonly follow?: boolean | undefined;
+  /** Called if a part of the log is unavailable. */
+  readonly onWarning?: ((message: string) => void) | undefined;
+}
+
+interface SourceOptions extends Pick<LogOptions, "onWarning"> {
+  /** Reads only this machine's copies, and asks no provider. */
+  readonly isLocalOnly?: boolean | undefined;
+}
+
+export class RunReader {
+  /** The run as it was when the reader was made. */
+  readonly run: RunOverview;
+  /** The key that ordered the run, with its connections. Providers answer only that key. */
+  readonly access: Access;
+  readonly #account: Account;
+  readonly #signal: AbortSignal;
+  #workerCount: number | undefined;
+
+  constructor(account: Account, run: RunOverview, signal = new AbortController().signal) {
+    this.run = run;
+    this.access = account.access(run.consumer);
+    this.#account = account;
+    this.#signal = signal;
+  }
+
+  details(): Promise<RunDetails> {
+    return readDetails(this.#account, this.run, this.#signal);
+  }
+
+  /** Returns the status of the whole run. Unlike `details`, it throws if a provider does not answer. */
+  async status(): Promise<RunStatus | undefined> {
+    return wholeStatus(
+      await Promise.all(this.run.leases.map((lease) => askStatus(this.access.links, lease, this.#signal))),
+    );
+  }
+
+  /** Returns the run's settings and origin, without its secrets. */
+  note(): Promise<RunNote | undefined> {
+    return readNote(this.#account, this.run, this.#signal);
+  }
+
+  /** Returns the run with its current leases, which change when it moves. */
+  async current(): Promise<KnownRun> {
+    return (await this.#record())?.run ?? { taskId: this.run.taskId, leases: this.run.leases };
+  }
+
+  async workerCount(): Promise<number> {
+    const { record, leases } = this.run;
+    if (record?.run !== undefined) return workersOf(record.run);
+    if (leases.length === 0) return 1;
+    const { node, taskId, index } = leaseAt(this.run, 0);
+    this.#workerCount ??=
+      leases.length *
+      Math.max(
+        1,
+        (await this.access.links.ask(node, "status", { taskId, index }, this.#signal)).workers.length,
+      );
+    return this.#workerCount;
+  }
+
+  /** Reads the logs from their beginning, including those from before a move. It waits for `onEvent`, so a slow reader uses no memory. */
+  async logs(
+    { ranks: wanted, follow = false, onWarning }: LogOptions,
+    onEvent: (event: LogEvent) => unknown,
+  ): Promise<void> {
+    const { run, access } = this;
+    const signal = this.#signal;
+    const workers = await this.workerCount();
+    const ranks = wanted ?? [...Array(workers).keys()];
+    const unknown = ranks.find((rank) => !Number.isInteger(rank) || rank < 0 || rank >= workers);
+    if (unknown !== undefined)
+      throw new DekuperError("USAGE", `The run has no worker ${unknown}.`, {
+        hint: `Its ranks are 0 to ${workers - 1}.`,
+      });
+    const launched = run.record?.run;
+    const earlier =
+      launched && (await this.#account.host.files.earlierLogs?.(launched, access, signal, onWarning));
+    for (const { rank, read } of earlier ?? [])
+      if (ranks.includes(rank)) await onEvent({ kind: "log", rank, offset: 0, bytes: await read() });
+    const onPiece = async (rank: number, piece: LogPiece, skipped: number): Promise<void> => {
+      if (skipped > 0) await onEvent({ kind: "gap", rank, bytes: skipped });
+      await onEvent({ kind: "log", rank, ...piece });
+    };
+    await readLogs(access.links, run, { ranks, workers, follow, signal, onPiece }, (...args) =>
+      this.#nextLease(...args),
+    );
+  }
+
+  /** Finds the curves in the local copy of the output, and in the log. */
+  async metrics(wanted: readonly string[] = [], options: SourceOptions = {}): Promise<Metrics> {
+    const output = this.#account.host.files.savedOutput ? this.#savedOutput() : await this.#metricsFiles();
+    return findMetrics({ ...output, log: () => this.#firstLog(options) }, wanted);
+  }
+
+  async advice(kind: EndKind | undefined, options: SourceOptions = {}): Promise<Advice | undefined> {
+    const { record } = this.run;
+    const { spec } = record?.run ?? record?.task ?? {};
+    if (spec === undefined) return undefined;
+    return diagnose({
+      kind,
+      spec,
+      record,
+      log: kind === "failed" ? await this.#firstLog(options, LOG_TAIL_BYTES) : "",
+    });
+  }
+
+  /** Yields the status and the logs of a run that has ended. A supervisor reports nothing about those. */
+  async *replay(output: ResultSink): AsyncGenerator<RunEvent, void, undefined> {
+    yield* watchRun({ ...this.access, run: await this.current(), output, signal: this.#signal });
+  }
+
+  /** Says how the run ended. The record knows best, unless another machine ordered the run and its provider has a result. */
+  async end(status: EndFacts | undefined, message?: string): Promise<Pick<RunEnd, "kind" | "words">> {
+    const { end, foreign } = (await this.#record()) ?? {};
+    if (end?.words && (foreign === undefined || status?.result === undefined)) return end;
+    return { kind: endKindOf(status), words: message || endWords(status) };
+  }
+
+  /**
+   * Downloads the signed result, or the last snapshot of the output if `status` has no result. Returns undefined if there is neither.
+   * The providers keep their copies for the full time, until `confirmDownload`.
+   */
+  async preview(
+    status: RunStatus | undefined,
+    sink: ResultSink,
+    onProgress?: (done: number, total: number) => void,
+  ): Promise<Delivered | undefined> {
+    const options = {
+      ...this.access,
+      run: await this.current(),
+      sink,
+      onProgress,
+      signal: this.#signal,
+      isPreview: true,
+    };
+    return status?.result ? fetchRun(options) : fetchLastOutput(options);
+  }
+
+  /** Tells the providers that the user has saved the result, after which they keep it for only one more day. */
+  async confirmDownload(sites: readonly (RunStatus | undefined)[]): Promise<void> {
+    const requests = (await this.current()).leases.map(async ({ node, taskId, index }, site) => {
+      const checkpoint = sites[site]?.result?.statement.delivery;
+      if (checkpoint)
+        await this.access.links.ask(node, "kept", { taskId, index, checkpoint }, within(CONFIRM_TIMEOUT_MS));
+    });
+    await Promise.allSettled(requests); // A provider that misses this only keeps the result longer.
+    await this.markDelivered();
+  }
+
+  /** Records that the user has the result. Only then may the next run take the warm machine, which deletes the result there. */
+  async markDelivered(): Promise<void> {
+    const record = await this.#record();
+    if (record?.warmUntil !== undefined)
+      await this.#account.update(record.id, (latest) => ({ ...latest, isDelivered: true }));
+  }
+
+  #record(): Promise<RunRecord | undefined> {
+    return this.#account.host.store.load(this.run.record?.id ?? this.run.taskId);
+  }
+
+  #savedOutput(): SavedOutput {
+    const { record } = this.run;
+    return (record && this.#account.host.files.savedOutput?.(record)) ?? outputInMemory(new Map());
+  }
+
+  /** Downloads only the files that may hold curves, for a host that has no result folders. */
+  async #metricsFiles(): Promise<SavedOutput> {
+    requireAtProvider(this.run);
+    const sink = listingSink(() => false);
+    const status = await this.status();
+    if (status !== undefined) await this.preview(status, sink);
+    return outputInMemory(sink.files);
+  }
+
+  /** Reads the first worker's log from the delivered result, or else from the providers. */
+  async #firstLog({ isLocalOnly, onWarning }: SourceOptions, lastBytes?: number): Promise<string> {
+    const { record, isSuperseded } = this.run;
+    const saved = this.#savedOutput();
+    if (isLocalOnly || isSuperseded || (record?.isDelivered && saved.log))
+      return (await saved.log?.(lastBytes)) ?? "";
+    const decoder = new TextDecoder();
+    let text = "";
+    try {
+      await this.logs({ ranks: [0] }, (event) => {
+        if (event.kind !== "log") return;
+        // An offset of 0 begins the log of the next provider.
+        text += (event.offset === 0 ? "\n" : "") + decoder.decode(event.bytes, { stream: true });
+        if (lastBytes !== undefined) text = text.slice(-lastBytes);
+      });
+    } catch (error) {
+      if (this.#signal.aborted || onWarning === undefined || !isDekuperError(error)) throw error;
+      onWarning(error.message);
+    }
+    // The last line may end in the middle of a number.
+    return text.slice(0, Math.max(0, text.lastIndexOf("\n"), text.lastIndexOf("\r")));
+  }
+
+  /** Waits while the supervisor may still give a site another lease. Returns the same lease if its interrupted log should be read again. */
+  async #nextLease(old: LeaseAt, site: number, isInterrupted: boolean): Promise<LeaseAt | undefined> {
+    const account = this.#account;
+    const known = this.run.record;
+    if (known?.run === undefined) return undefined;
+    const check = async (): Promise<{ readonly next?: LeaseAt } | undefined> => {
+      const record = await account.current(known.id);
+      const next = record.pending ? old : record.run?.leases[site];
+      if (next === undefined) return {};
+      if (next.taskId !== old.taskId) return { next };
+      if (record.end !== undefined || !(record.pending || (await account.host.locks.supervisorOf(record))))
+        return {};
+      return isInterrupted ? { next: old } : undefined;
+    };
+    return (await poll(check, { everyMs: RECORD_POLL_MS, signal: this.#signal }))?.next;
+  }
+}
+
+/** Throws `WRONG_STATE` if the provider now has the logs and files of a later run on the same warm machine. */
+export function requireAtProvider(run: RunOverview): void {
+  if (!run.isSuperseded) return;
+  const { folder } = run.record ?? {};
+  throw new DekuperError("WRONG_STATE", `A later run has taken the machine of ${shortIdOf(run)}.`, {
+    hint:
+      folder === undefined
+        ? "Its provider no longer has its files."
+        : `Its output and its log are in ${folder}.`,
+  });
+}

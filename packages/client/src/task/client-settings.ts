@@ -1,0 +1,42 @@
+/**
+ * The settings of a task that only the client acts on. Providers never see them.
+ *
+ * To add one, put it into the task file's schema and into this file, and read it from `record.task` where it takes effect. It then reaches
+ * every prepared task and every run record, and survives moves and restarts. Values must be plain JSON.
+ */
+
+import type { TaskFile } from "@dekuper/protocol";
+import { choiceOf, type ProviderChoice } from "../model/provider-choice.ts";
+import { webhookOf } from "./webhook.ts";
+
+export interface ClientSettings {
+  /** Which providers may run the task. Default: all. */
+  readonly choice?: ProviderChoice | undefined;
+  /** The bucket or repository that gets a copy of the result. */
+  readonly copyTo?: string | undefined;
+  /** Copies the log too, even if `copyTo` is public. */
+  readonly publicLog?: boolean | undefined;
+  /** The URL to call when the run ends, fails or is short of money. */
+  readonly notify?: string | undefined;
+}
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+export const copyTargetOf = ({ output }: TaskFile): string | undefined =>
+  output?.to?.replace(/(?<!\/)\/+$/, "");
+
+const READERS: {
+  readonly [Name in keyof ClientSettings]-?: (file: TaskFile, env?: Environment) => ClientSettings[Name];
+} = {
+  choice: (file) => choiceOf(file),
+  copyTo: copyTargetOf,
+  publicLog: ({ output }) => output?.publicLog,
+  notify: ({ notify }, env) => (notify === undefined ? undefined : webhookOf(notify, env)),
+};
+
+export const readClientSettings = (file: TaskFile, env?: Environment): ClientSettings =>
+  Object.fromEntries(Object.entries(READERS).map(([name, read]) => [name, read(file, env)]));
+
+/** Returns a task's client settings without its other fields. */
+export const pickClientSettings = (task: ClientSettings): ClientSettings =>
+  Object.fromEntries(Object.entries(task).filter(([name]) => Object.hasOwn(READERS, name)));
