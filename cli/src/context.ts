@@ -75,7 +75,9 @@ export class CommandContext {
   private opened: Promise<Session> | undefined;
 
   constructor(options: GlobalOptions, { streams, env, signal, holdRuns, standby, held }: Runtime) {
-    [this.holdRuns, this.standby, this.held] = [holdRuns, standby, held];
+    this.holdRuns = holdRuns;
+    this.standby = standby;
+    this.held = held;
     this.options = options;
     this.out = new Terminal(
       streams,

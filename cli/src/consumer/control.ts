@@ -11,7 +11,9 @@ export const control: Handler = async (context) => {
     last.set(name, words);
   };
   await runController({
-    ...{ network, env, signal },
+    network,
+    env,
+    signal,
     onEvent: (name, event) => {
       if (event.kind === "phase") tell(name, event.phase);
       else if (event.kind === "activity") tell(name, event.doing);

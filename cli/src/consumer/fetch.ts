@@ -143,7 +143,10 @@ async function saveSnapshot(
   const skipped = [...(output?.skipped ?? []), ...(checkpoint?.skipped ?? [])];
   return {
     json: {
-      ...{ ...json, step: step ?? null, path, files: output?.files ?? [] },
+      ...json,
+      step: step ?? null,
+      path,
+      files: output?.files ?? [],
       checkpoint: checkpoint ? { path: checkpointPath, files: checkpoint.files } : null,
       skipped: skippedJson({ skipped }),
     },
@@ -174,7 +177,13 @@ async function saveLastOutput(
   const problem = leftOutProblem(copy);
   return {
     json: {
-      ...{ ...namesOf(run), outcome: null, exitCode: null, isLastCopy: true, outputPath, files, skipped },
+      ...namesOf(run),
+      outcome: null,
+      exitCode: null,
+      isLastCopy: true,
+      outputPath,
+      files,
+      skipped,
       ...(problem && { problem: problem.toJSON() }),
     },
     exitCode: problem === undefined ? 0 : 1,

@@ -94,15 +94,19 @@ export async function followToEnd(
   const payees = own ? ` to ${providersOf({ leases: [...(own.former ?? []), ...own.leases] })}` : "";
   return {
     json: {
-      ...{
-        name: run.name,
-        taskId,
-        id,
-        node,
-        provider: own ? providersOf(own) : null,
-        workers: reporter.workers,
-      },
-      ...{ ratePerHour, paid, cost, keptUntil, ...told, ended: end.ended ?? null, canResume },
+      name: run.name,
+      taskId,
+      id,
+      node,
+      provider: own ? providersOf(own) : null,
+      workers: reporter.workers,
+      ratePerHour,
+      paid,
+      cost,
+      keptUntil,
+      ...told,
+      ended: end.ended ?? null,
+      canResume,
       advice: advice ?? null,
       ...resultJson(delivery, market.network),
     },

@@ -49,7 +49,10 @@ export function resultJson(result: Delivery, { deployment }: Network) {
     signature,
     ...(results.length > 1 && {
       results: results.map(({ node, statement, signature }) => ({
-        ...{ node, outcome: statement.outcome, exitCode: statement.exitCode, signature },
+        node,
+        outcome: statement.outcome,
+        exitCode: statement.exitCode,
+        signature,
         statement: resultTypedData(deployment, statement),
       })),
     }),

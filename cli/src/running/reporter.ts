@@ -105,7 +105,8 @@ export class Reporter {
       if (state === "lost" && this.#states[rank] !== "lost")
         this.#note(`worker-${rank} is lost. A new pod replaces it.`);
     if (this.#state !== `${phase} ${workers}`) out.event("status", { phase, workers });
-    [this.#states, this.#state] = [workers, `${phase} ${workers}`];
+    this.#states = workers;
+    this.#state = `${phase} ${workers}`;
     if (phase !== "running" || lastLogAt === undefined) this.#merged?.clear();
     if (pause === undefined) progress.step(WORDS[phase]);
   }

@@ -34,7 +34,8 @@ export class Listener {
   #isEnding = false;
 
   constructor(place: Place, service: Service) {
-    [this.#place, this.#service] = [place, service];
+    this.#place = place;
+    this.#service = service;
   }
 
   get isBusy(): boolean {

@@ -45,12 +45,10 @@ export function Plot({ series, isLog, marks, cursor, onPoint }: PlotProps) {
       resolved("var(--warning)"),
     ];
     const axis: uPlot.Axis = {
-      ...{
-        stroke: text,
-        font: `11px ${getComputedStyle(parent).fontFamily}`,
-        ticks: { show: false },
-        grid: { stroke: grid, width: 1 },
-      },
+      stroke: text,
+      font: `11px ${getComputedStyle(parent).fontFamily}`,
+      ticks: { show: false },
+      grid: { stroke: grid, width: 1 },
       values: (_, ticks) => ticks.map((tick) => (tick === null ? "" : formatFigure(tick))),
     };
     const drawMarks = (chart: uPlot) => {
@@ -63,7 +61,9 @@ export function Plot({ series, isLog, marks, cursor, onPoint }: PlotProps) {
     };
     const size = () => ({ width: parent.clientWidth, height: parent.clientHeight });
     const lines = Array.from({ length: count }, (_, at) => ({
-      ...{ stroke: resolved(colourOf(at)), width: 1.75, spanGaps: true },
+      stroke: resolved(colourOf(at)),
+      width: 1.75,
+      spanGaps: true,
       points: { show: ({ data }: uPlot) => data[0].length < 3 },
     }));
     const chart = new uPlot(

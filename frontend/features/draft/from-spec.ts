@@ -39,26 +39,20 @@ export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">)
     workers: range(spec.workers, spec.minWorkers),
     providers: spec.providers && range(spec.providers, spec.minProviders),
     resources: {
-      ...{
-        gpu: gpuText({ count: gpus, model: gpuModel }),
-        cpu: vCpus,
-        memory: formatMiB(memoryMiB),
-        storage: formatMiB(storageMiB),
-      },
-      ...{
-        shm: shmMiB ? formatMiB(shmMiB) : undefined,
-        isolation,
-        cuda,
-        interconnect,
-        duration: time(spec.duration),
-      },
+      gpu: gpuText({ count: gpus, model: gpuModel }),
+      cpu: vCpus,
+      memory: formatMiB(memoryMiB),
+      storage: formatMiB(storageMiB),
+      shm: shmMiB ? formatMiB(shmMiB) : undefined,
+      isolation,
+      cuda,
+      interconnect,
+      duration: time(spec.duration),
     },
-    ...{
-      grace: time(spec.longGrace ?? spec.grace),
-      shards: spec.ownShards && "own",
-      idle: time(spec.idle),
-      keep: time(spec.keep),
-    },
+    grace: time(spec.longGrace ?? spec.grace),
+    shards: spec.ownShards && "own",
+    idle: time(spec.idle),
+    keep: time(spec.keep),
     output:
       spec.output.maxBytes === storageMiB * 2 ** 20
         ? undefined

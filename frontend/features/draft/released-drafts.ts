@@ -61,12 +61,19 @@ function converted({ template, forms, files = [] }: ReleasedDraft): Draft {
   const inputs = [...new Set([...Object.keys(texts), ...files.map((file) => file.name)])];
   const gpu = gpuText({ count: Number(form.gpus) || 0, model: form.gpuModel ?? "" });
   const file = {
-    ...{ name, template, image, command: template === "pytorch" ? undefined : script },
+    name,
+    template,
+    image,
+    command: template === "pytorch" ? undefined : script,
     inputs: inputs.length > 0 ? inputs : undefined,
     env: form.env?.trim().split(/\s*\n\s*/),
     network: form.network?.split(/[\s,]+/).filter(Boolean),
     resources: { gpu, cpu, memory, storage, isolation, duration },
-    ...{ workers, budget, prepaid, idle, output: form.maxOutput && { maxSize: form.maxOutput } },
+    workers,
+    budget,
+    prepaid,
+    idle,
+    output: form.maxOutput && { maxSize: form.maxOutput },
   };
   return withSecretsApart(
     newDraft({

@@ -28,7 +28,11 @@ export async function sealDraft(key: SpendingKey, draft: Draft): Promise<Hex> {
     sweep,
     duration,
     resume,
-    ...{ start, taskDigest, inferred, fitted, editedHere },
+    start,
+    taskDigest,
+    inferred,
+    fitted,
+    editedHere,
     files: await Promise.all(secretFiles),
   };
   const files = nameOf(

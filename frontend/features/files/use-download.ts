@@ -26,7 +26,11 @@ export function useDownload({ run, view }: Pick<Shown, "run" | "view">) {
     void queries.invalidateQueries({ queryKey: ["deletion"] });
   };
   return {
-    ...{ start: mutate, startAll: () => mutate(all), isPending, onProgress, bytes },
+    start: mutate,
+    startAll: () => mutate(all),
+    isPending,
+    onProgress,
+    bytes,
     words: isPending ? `Downloading: ${percent} %. Keep this site open.` : undefined,
     error: error?.name === "AbortError" ? null : error,
   };

@@ -112,7 +112,11 @@ async function recordOfRun(run: Run, order: ReleasedOrder | undefined): Promise<
     ? { kind: endKindOf(status), words: endWords(status), outcome: statement.outcome, ended, at: 0 }
     : { kind: "unknown", words: "", at: 0 };
   return newRecord({
-    ...{ id: taskId, consumer, name: spec.name, createdAt: lease.orderBefore * 1000, run },
+    id: taskId,
+    consumer,
+    name: spec.name,
+    createdAt: lease.orderBefore * 1000,
+    run,
     ...(order && fieldsOf(order)),
     ...(order?.state === "open" && { pending: { kind: "first", lease } }),
     ...(statement !== undefined || told.some(Boolean) ? { end, isClosed: true } : releasedNotesOf(taskId)),

@@ -105,7 +105,11 @@ export function usePlan(typed: Draft): Plan {
     (part) => loaded.data?.draft[part] === typed[part],
   );
   return {
-    ...{ file, logins, runs, task, found },
+    file,
+    logins,
+    runs,
+    task,
+    found,
     ratePerHour: found?.hires
       ? rateOfAll(found.offers.slice(0, found.hires))
       : mayWait

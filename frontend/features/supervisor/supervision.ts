@@ -50,7 +50,9 @@ export class Supervision {
   readonly #sending = new Set<Stop>();
 
   constructor({ market, links, keys, onChange, signal }: Opening) {
-    [this.#keys, this.onChange, this.signal] = [keys, onChange, signal];
+    this.#keys = keys;
+    this.onChange = onChange;
+    this.signal = signal;
     const { network, publicClient, directory } = market;
     // Nothing is sent before the sign-in, so any key will do.
     const [key = newSpendingKey(), ...former] = keys;

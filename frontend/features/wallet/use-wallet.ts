@@ -40,7 +40,10 @@ export function useWallet(): WalletOfPage {
     return (await getWalletClient(config, { chainId })) as MarketWallet;
   };
   return {
-    ...{ address, connector, open, disconnect: disconnectAll },
+    address,
+    connector,
+    open,
+    disconnect: disconnectAll,
     market: async () => createMarket({ network, publicClient, wallet: await open() }),
   };
 }

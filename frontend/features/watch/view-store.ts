@@ -72,7 +72,10 @@ export class RunViewStore {
   #isFollowing = false;
 
   constructor(tab: Tab, run: RunOverview) {
-    [this.#tab, this.run, this.#id, this.#signal] = [tab, run, idOf(run), tab.signal];
+    this.#tab = tab;
+    this.run = run;
+    this.#id = idOf(run);
+    this.#signal = tab.signal;
   }
 
   get reader(): RunReader {

@@ -180,7 +180,11 @@ export class Downloads {
     const id = ++this.lastId;
     const job: Job = {
       pin: `${SPARE}download-${id}`,
-      ...{ from, startedAt, askedAt: startedAt, done: 0, total: 0 },
+      from,
+      startedAt,
+      askedAt: startedAt,
+      done: 0,
+      total: 0,
       ended: new AbortController(),
       loose: new Map(),
     };

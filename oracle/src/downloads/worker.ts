@@ -182,7 +182,10 @@ async function sealFiles(
     version: 1,
     parts: contents,
     files: files.map(({ path, size, pieces }) => ({
-      ...{ path, size, mtime, mode: 0o644 },
+      path,
+      size,
+      mtime,
+      mode: 0o644,
       parts: pieces.map(([part, offset, length]) => [numbers.get(part) ?? 0, offset, length]),
     })),
     links: [],

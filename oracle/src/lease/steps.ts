@@ -8,7 +8,7 @@ import { type ChainLease, leaseName } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { TransactionQueue } from "../chain/transactions.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
-import type { Links } from "../mesh/links.ts";
+import type { Links } from "../mesh/mesh.ts";
 import type { LeaseFacts } from "../plan/facts.ts";
 import { bytesAtStart, planLease } from "../plan/lease.ts";
 import { isClaimDue, moneyOf } from "../plan/money.ts";

@@ -3,7 +3,7 @@ import type { Address } from "viem";
 import type { Clock } from "../chain/clock.ts";
 import type { NodeDirectory } from "../market/directory.ts";
 import { printable } from "../service/log.ts";
-import type { Door } from "./door.ts";
+import type { Door } from "./relay.ts";
 
 type Answer = AnswerOf<"measure">;
 

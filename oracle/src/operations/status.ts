@@ -48,7 +48,11 @@ export interface LeaseStatus extends LeaseRef {
 export function leaseStatusOf(record: LeaseRecord): LeaseStatus {
   const { taskId, index, consumer, envelope, quote, hiredAt } = record;
   return {
-    ...{ taskId, index, phase: phaseOf(record), consumer, hiredAt },
+    taskId,
+    index,
+    phase: phaseOf(record),
+    consumer,
+    hiredAt,
     gpus: envelope.resources.gpus * envelope.workers,
     model: modelOf(record),
     ratePerHour: quote?.ratePerHour.toString(),

@@ -42,7 +42,9 @@ export function readEarnings(stateDir: string, period: Period): Earning[] {
       const key = [day, model, consumer].join();
       const { gpuSeconds = 0, earned = 0n, fee = 0n } = sums.get(key) ?? {};
       sums.set(key, {
-        ...{ day, model, consumer },
+        day,
+        model,
+        consumer,
         gpuSeconds: gpuSeconds + Number(row.gpus) * (to - from),
         earned: earned + partOf(row.amount) - partOf(row.fee),
         fee: fee + partOf(row.fee),

@@ -6,7 +6,7 @@ import { TransactionQueue } from "../chain/transactions.ts";
 import { NodeDirectory } from "../market/directory.ts";
 import { GasWatch } from "../market/gas-watch.ts";
 import { untilReachable } from "../service/start.ts";
-import type { Base, Chain } from "./parts.ts";
+import type { Base, Chain } from "./components.ts";
 
 /** Waits for an RPC that serves the right chain. */
 export async function connectChain(base: Base): Promise<Chain> {
@@ -22,7 +22,10 @@ export async function connectChain(base: Base): Promise<Chain> {
   );
   const maxFeePerGas = BigInt(config.gas.maxFeePerGas);
   const gas = new GasWatch({
-    ...{ ...base, reader, maxFeePerGas, pollMs: config.pollInterval },
+    ...base,
+    reader,
+    maxFeePerGas,
+    pollMs: config.pollInterval,
     leases: () => state.leases.live(),
     onReserve: (wei) => base.metrics.gasReserve.set(Number(formatEther(wei))),
   });

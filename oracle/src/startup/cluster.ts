@@ -12,7 +12,7 @@ import { ClusterView } from "../lease/cluster-view.ts";
 import { FormerKeyWatch } from "../operations/former-key-watch.ts";
 import { SelfTest } from "../operations/self-test.ts";
 import { untilReachable } from "../service/start.ts";
-import type { Base, Chain, Cluster } from "./parts.ts";
+import type { Base, Chain, Cluster } from "./components.ts";
 
 /** Time limit for a machine to pull the market's PyTorch image. The next test goes on with the layers that it has. */
 const PULL_SECONDS = 4 * 3_600;

@@ -20,9 +20,9 @@ import { CopyProgress } from "../progress/copy-progress.ts";
 import { UsageMeter } from "../progress/usage-meter.ts";
 import { errorFields } from "../service/log.ts";
 import { LeaseVolumes } from "../volumes/lease-volumes.ts";
-import type { NodeLinks } from "./links.ts";
+import type { Base, Chain, Cluster } from "./components.ts";
 import type { Market } from "./market.ts";
-import type { Base, Chain, Cluster } from "./parts.ts";
+import type { NodeLinks } from "./mesh.ts";
 
 /** Starts the loop that handles all leases. */
 export function runLeases(
@@ -122,7 +122,9 @@ export function runLeases(
   life.run(loop.run(signal));
   life.run(keepUp({ ...shared, logs: state.logs, holders: [volumeService, downloads.files] }, signal));
   const asked = {
-    ...{ ...shared, material, logs },
+    ...shared,
+    material,
+    logs,
     termsOf: (lease: LeaseRef) => leases.termsOf(lease),
     hurry: () => loop.hurry(),
   };

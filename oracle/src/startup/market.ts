@@ -16,8 +16,8 @@ import { printable } from "../service/log.ts";
 import { diskLimitsOf, readDisk } from "../store/disk-limits.ts";
 import { DiskRoom } from "../store/disk-room.ts";
 import { VolumeService } from "../volumes/volume-service.ts";
-import type { NodeLinks } from "./links.ts";
-import type { Base, Chain, Cluster } from "./parts.ts";
+import type { Base, Chain, Cluster } from "./components.ts";
+import type { NodeLinks } from "./mesh.ts";
 
 export type Market = ReturnType<typeof openMarket>;
 

@@ -18,10 +18,10 @@ import type { PeerNode } from "../peer/peer-node.ts";
 import { createPeerNode } from "../peer/peer-node.ts";
 import { isLoopback } from "../peer/reach/addresses.ts";
 import { Witness } from "../peer/witness.ts";
+import type { Base, Chain, Cluster } from "./components.ts";
 import type { runLeases } from "./leases.ts";
-import type { NodeLinks } from "./links.ts";
 import { allowedBy, type Market } from "./market.ts";
-import type { Base, Chain, Cluster } from "./parts.ts";
+import type { NodeLinks } from "./mesh.ts";
 
 /** Opens the node to its peers and to consumers. */
 export async function openPeer(

@@ -4,8 +4,8 @@ import { leaseStatusOf, type NodeStatus } from "../operations/status.ts";
 import type { PeerNode } from "../peer/peer-node.ts";
 import { FIXES } from "../service/health.ts";
 import { startHttpServer } from "../service/http-server.ts";
+import type { Base, Chain, Cluster } from "./components.ts";
 import type { Market } from "./market.ts";
-import type { Base, Chain, Cluster } from "./parts.ts";
 
 /** Serves health checks, metrics and status over HTTP. Returns the URL. */
 export async function serve(

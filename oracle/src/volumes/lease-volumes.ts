@@ -217,7 +217,8 @@ export class LeaseVolumes {
         copies,
         ...(hasOneKey ? [startOfVolume(lease, id)] : []),
       ],
-      ...{ arriving: `${copies}arriving`, trees: copies },
+      arriving: `${copies}arriving`,
+      trees: copies,
       onMoved: (parts) => {
         limit.touch();
         progress.note(lease, parts);

@@ -6,9 +6,9 @@ import { buildAgent, defaultCacheDir } from "@dekuper/kubernetes";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import type { DirectoryNode } from "@dekuper/protocol";
 import { systemClock } from "../../src/chain/clock.ts";
-import { Door } from "../../src/mesh/door.ts";
-import type { DoorLink } from "../../src/mesh/door-lines.ts";
 import { Measures } from "../../src/mesh/measures.ts";
+import { Door } from "../../src/mesh/relay.ts";
+import type { DoorLink } from "../../src/mesh/relay-messages.ts";
 import { address } from "../journal/builders.ts";
 import { eventually } from "../peer/network.ts";
 

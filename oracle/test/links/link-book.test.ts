@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { doorAddresses } from "../../src/mesh/addresses.ts";
-import { LinkBook } from "../../src/mesh/link-book.ts";
+import { LinkBook } from "../../src/mesh/connection-cache.ts";
 
 const link = { site: 1, up: true, since: 0, sent: 0, received: 0 };
 

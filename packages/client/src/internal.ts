@@ -20,7 +20,7 @@ export {
 } from "./chain/balance.ts";
 export { chainError } from "./chain/errors.ts";
 export type { MarketFacts } from "./chain/inspect.ts";
-export type { LogStore, ScanOptions } from "./chain/kept-logs.ts";
+export type { LogStore, ScanOptions } from "./chain/log-cache.ts";
 export { createMarket, type Market } from "./chain/market.ts";
 export {
   chainOf,
@@ -38,6 +38,7 @@ export type { Delivered } from "./data/download.ts";
 export { type FetchedRun, fetchRun } from "./data/fetch-result.ts";
 export { fetchSpec } from "./data/fetch-spec.ts";
 export type { Skipped } from "./data/layout.ts";
+export { skipWords } from "./data/layout.ts";
 export {
   type ByteSink,
   logPath,
@@ -47,10 +48,8 @@ export {
   type ResultFile,
   type ResultSink,
 } from "./data/sink.ts";
-export { skipWords } from "./data/skip-words.ts";
 export { conflictWords } from "./data/volumes/conflicts.ts";
 export { listVolumes, removeVolumes, type Volume } from "./data/volumes/list.ts";
-export { moveWords } from "./lease/move/words.ts";
 export { type FoundOffers, findOffers } from "./lease/order/find.ts";
 export { affordableSeconds, rateOfAll } from "./lease/order/limits.ts";
 export { loadPickedTask, loginsOf } from "./lease/order/picked-task.ts";
@@ -63,7 +62,7 @@ export { listedPaths, type ResumeFacts } from "./lease/resume/resume-task.ts";
 export { FOLLOWED_LOGS } from "./lease/watch/logs.ts";
 export { warningsOfSites } from "./lease/watch/warnings.ts";
 export { watchRun } from "./lease/watch/watch.ts";
-export { endMessage, endWords, stopWords } from "./model/end-messages.ts";
+export { endMessage, endWords, moveWords, stopWords } from "./model/end-messages.ts";
 export { endKindOf, ruleOf } from "./model/ends.ts";
 export type { InputFacts } from "./model/input-facts.ts";
 export { newSpendingKey, type SpendingKey, spendingKeyOf, taskKeyOf } from "./model/keys.ts";
@@ -129,4 +128,4 @@ export { runInputsOf } from "./task/sources/run-inputs.ts";
 export type { PreparedTask } from "./task/task.ts";
 export { type TrialValues, taskOfTrial, trialsOf, trialWords } from "./task/trials.ts";
 export type { RunNews } from "./task/webhook.ts";
-export { createLinks, type Links, type LogPiece } from "./transport/links.ts";
+export { createLinks, type Links, type LogPiece } from "./transport/connections.ts";

@@ -30,9 +30,9 @@ export {
 export type { DepositOptions } from "./chain/deposit.ts";
 export { chainError } from "./chain/errors.ts";
 export type { MarketFacts } from "./chain/inspect.ts";
-export type { LogStore, ScanOptions } from "./chain/kept-logs.ts";
 export type { LeaseState, TaskState } from "./chain/leases.ts";
 export { listRuns, type NamedRun } from "./chain/list-runs.ts";
+export type { LogStore, ScanOptions } from "./chain/log-cache.ts";
 export { createMarket, type Market, type MarketOptions } from "./chain/market.ts";
 export {
   chainOf,
@@ -54,6 +54,7 @@ export type { Delivered } from "./data/download.ts";
 export { type FetchedRun, fetchRun, type SignedResult } from "./data/fetch-result.ts";
 export { fetchSpec } from "./data/fetch-spec.ts";
 export type { Skipped } from "./data/layout.ts";
+export { skipWords } from "./data/layout.ts";
 export type { Origin, OutputCopy } from "./data/output-copy.ts";
 export type { Restore, Restoring } from "./data/restore.ts";
 export {
@@ -66,13 +67,11 @@ export {
   type ResultFile,
   type ResultSink,
 } from "./data/sink.ts";
-export { skipWords } from "./data/skip-words.ts";
 export { blobFile, bytesFile } from "./data/sources.ts";
 export { conflictWords } from "./data/volumes/conflicts.ts";
 export { type FoundVolumes, listVolumes, removeVolumes, type Volume } from "./data/volumes/list.ts";
 export { locateVolumes, type Project } from "./data/volumes/project.ts";
 export { type MoveOptions, moveRun } from "./lease/move/move.ts";
-export { moveWords } from "./lease/move/words.ts";
 export { type ExtendedRun, type ExtendOptions, type ExtensionCost, extendRun } from "./lease/order/extend.ts";
 export { type FoundOffers, findOffers } from "./lease/order/find.ts";
 export { affordableSeconds, rateOfAll } from "./lease/order/limits.ts";
@@ -82,9 +81,9 @@ export { loadPickedTask, loginsOf } from "./lease/order/picked-task.ts";
 export { type ReplaceOptions, replaceRun } from "./lease/order/replace.ts";
 export { type RerunOptions, rerun, whyNotKept } from "./lease/order/rerun.ts";
 export { resolveImageAtNodes } from "./lease/order/resolve-image.ts";
+export type { Way } from "./lease/order/routes.ts";
 export type { StartOptions, StartProgress } from "./lease/order/start-options.ts";
 export { stopRun } from "./lease/order/stop.ts";
-export type { Way } from "./lease/order/ways.ts";
 export { fetchCheckpoint } from "./lease/resume/fetch-checkpoint.ts";
 export { type EarlierSave, fetchEarlier } from "./lease/resume/fetch-earlier.ts";
 export { fetchLastOutput } from "./lease/resume/fetch-last-output.ts";
@@ -95,7 +94,7 @@ export { warningsOfSites } from "./lease/watch/warnings.ts";
 export { watchRun } from "./lease/watch/watch.ts";
 export type { Notice, RunEvent, WatchOptions } from "./lease/watch/watch-options.ts";
 export { resourcesFor } from "./model/default-resources.ts";
-export { endWords, stopWords } from "./model/end-messages.ts";
+export { endWords, moveWords, stopWords } from "./model/end-messages.ts";
 export { endKindOf, ruleOf } from "./model/ends.ts";
 export type { InputFacts } from "./model/input-facts.ts";
 export { newSpendingKey, runName, type SpendingKey, spendingKeyOf, taskKeyOf } from "./model/keys.ts";
@@ -165,4 +164,4 @@ export {
   type LinksOptions,
   type LogPiece,
   type SessionKind,
-} from "./transport/links.ts";
+} from "./transport/connections.ts";

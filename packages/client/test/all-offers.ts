@@ -1,5 +1,5 @@
 import { after, before, mock } from "node:test";
-import { Grace } from "../src/lease/order/grace.ts";
+import { Grace } from "../src/lease/order/asking.ts";
 
 /**
  * Lets each search of this process wait for all nodes that it asks, as long as the enclosing `describe` lasts. Otherwise it ends

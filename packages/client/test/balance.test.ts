@@ -9,7 +9,7 @@ import {
 } from "@dekuper/client";
 import type { Hex } from "viem";
 import { costSoFarOf } from "../src/chain/runs.ts";
-import { Money } from "../src/lease/watch/money.ts";
+import { Money } from "../src/lease/watch/balance-watch.ts";
 import { address } from "./builders.ts";
 
 const HOUR = 3_600;

@@ -21,8 +21,8 @@ import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { checkpointBytesOf, leaseDataOf } from "../src/data/restore.ts";
 import { openTree } from "../src/data/saved-tree.ts";
 import { taskKeyOf } from "../src/model/keys.ts";
+import { partMemo } from "../src/node/chunk-cache.ts";
 import { copyInputs, readInputsCopy } from "../src/node/inputs-copy.ts";
-import { partMemo } from "../src/node/part-memo.ts";
 import { aNetwork } from "./builders.ts";
 
 const settings = { network: aNetwork(), token: { symbol: "USDC", decimals: 6 }, key: newSpendingKey() };

@@ -5,7 +5,7 @@ import { checkpointFolder } from "@dekuper/client/node";
 import { DekuperError, type Digest, type RunStatus } from "@dekuper/protocol";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { Copies } from "../src/lease/watch/copies.ts";
-import type { Links } from "../src/transport/links.ts";
+import type { Links } from "../src/transport/connections.ts";
 import { aRun } from "./builders.ts";
 import { key, outputOf, outputs } from "./watch-builders.ts";
 

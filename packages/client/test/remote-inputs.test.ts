@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { closedTo, destinationsOf, parseTaskFile, remoteInputsSchema } from "@dekuper/protocol";
-import { fetchedInputsOf } from "../src/node/sources/fetched-inputs.ts";
+import { fetchedInputsOf } from "../src/node/sources/table.ts";
 
 const commit = "0123456789abcdef0123456789abcdef01234567";
 const digest = "ab".repeat(32);

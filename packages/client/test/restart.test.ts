@@ -7,7 +7,7 @@ import { fetchCheckpoint, memorySink, watchRun } from "@dekuper/client";
 import { checkpointFolder, folderSink } from "@dekuper/client/node";
 import { DekuperError, type RunStatus } from "@dekuper/protocol";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { restartWords } from "../src/lease/watch/restart-words.ts";
+import { restartWords } from "../src/lease/watch/warnings.ts";
 import {
   away,
   key,

@@ -12,7 +12,7 @@ import { ranked } from "../src/lease/order/ranking.ts";
 import { newSpendingKey } from "../src/model/keys.ts";
 import type { FoundOffer } from "../src/model/offer.ts";
 import { volumeKeyOf, volumeKeysOf, volumeNameOf } from "../src/model/volume-keys.ts";
-import { partMemo } from "../src/node/part-memo.ts";
+import { partMemo } from "../src/node/chunk-cache.ts";
 import { fileOn } from "../src/node/source-file.ts";
 import { warningsOf } from "../src/task/preview.ts";
 import { aSpec } from "./builders.ts";

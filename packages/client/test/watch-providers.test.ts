@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { DekuperError } from "@dekuper/protocol";
-import { isMoveDue } from "../src/lease/watch/drain.ts";
+import { isMoveDue } from "../src/lease/watch/plan-sites.ts";
 import { address } from "./builders.ts";
 import { quickly } from "./fast-clock.ts";
 import { away, linksOf, marketOf, run, running, taskId, watch } from "./watch-builders.ts";

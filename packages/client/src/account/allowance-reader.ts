@@ -3,7 +3,7 @@ import { type Address, type Hex, toHex } from "viem";
 import { hasBlock, runOfStored, type StoredRun, storedText } from "../chain/ended-runs.ts";
 import { failedTo } from "../chain/errors.ts";
 import { readHead } from "../chain/head.ts";
-import type { LogStore } from "../chain/kept-logs.ts";
+import type { LogStore } from "../chain/log-cache.ts";
 import type { Market } from "../chain/market.ts";
 import { costSoFarOf, isOver, lockedIn, type RunSummary } from "../chain/runs.ts";
 import { readRunsOfAll } from "../chain/task-book.ts";
@@ -71,7 +71,10 @@ export class AllowanceReader {
   #settled: Settled | undefined;
 
   constructor(market: Market, root: Root, isOfFormerKey: boolean, store?: LogStore) {
-    [this.#market, this.root, this.#isOfFormerKey, this.#store] = [market, root, isOfFormerKey, store];
+    this.#market = market;
+    this.root = root;
+    this.#isOfFormerKey = isOfFormerKey;
+    this.#store = store;
     this.names = listKeyOf(root, "names");
   }
 

@@ -1,7 +1,7 @@
 import { DekuperError, formatAmount, inParallel } from "@dekuper/protocol";
 import { ADVISED_ORDERS, endedBecause, formatCoin, formatCoinNeeded } from "@dekuper/protocol/internal";
 import { type Address, bytesToHex } from "viem";
-import type { LogStore } from "../chain/kept-logs.ts";
+import type { LogStore } from "../chain/log-cache.ts";
 import { isOver, lockedIn } from "../chain/runs.ts";
 import { stopRun } from "../lease/order/stop.ts";
 import type { SpendingKey } from "../model/keys.ts";

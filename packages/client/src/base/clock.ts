@@ -57,7 +57,8 @@ export class Alarm {
       await this.#clock.sleep(ms, this.#sleeping.signal).catch(() => undefined);
       signal?.removeEventListener("abort", this.ring);
     }
-    [this.#hasRung, this.#sleeping] = [false, undefined];
+    this.#hasRung = false;
+    this.#sleeping = undefined;
     signal?.throwIfAborted();
   }
 }

@@ -2,7 +2,7 @@ import { tryParseJson } from "@dekuper/protocol";
 import { type Address, type Hex, toHex } from "viem";
 import { isRefusal } from "./errors.ts";
 import { readHead } from "./head.ts";
-import type { LogStore } from "./kept-logs.ts";
+import type { LogStore } from "./log-cache.ts";
 import type { ChainAccess } from "./logs.ts";
 import { isOver, type RunSummary } from "./runs.ts";
 import { readRuns, readRunsOf } from "./task-book.ts";
@@ -29,7 +29,8 @@ export class EndedRuns {
   readonly #known = new Map<Address, Known | undefined>();
 
   constructor(access: ChainAccess, store?: LogStore) {
-    [this.#access, this.#store] = [access, store];
+    this.#access = access;
+    this.#store = store;
   }
 
   /** Returns all runs, oldest first. Throws as `readRunsOf` does. */

@@ -1,5 +1,5 @@
 import type { Address, Hex } from "viem";
-import type { ScanOptions } from "./kept-logs.ts";
+import type { ScanOptions } from "./log-cache.ts";
 import type { RunSummary } from "./runs.ts";
 import type { Period, Statement } from "./statement.ts";
 

@@ -4,8 +4,8 @@ import { failedTo } from "./errors.ts";
 import { decodeEvents, type LeaseEvent, type MarketEvent, type TaskCreated, topicFor } from "./events.ts";
 import { readHead } from "./head.ts";
 import type { History } from "./history.ts";
-import type { KeptLogs, LogQuery, ScanOptions } from "./kept-logs.ts";
 import { type LeaseState, readLease, readTask } from "./leases.ts";
+import type { KeptLogs, LogQuery, ScanOptions } from "./log-cache.ts";
 import type { ChainAccess } from "./logs.ts";
 import { clockOf, endOf, type LeaseSummary, type RunSummary, totalOf } from "./runs.ts";
 import { makeStatement, type Period, type Statement } from "./statement.ts";
@@ -113,7 +113,10 @@ function leaseSummary(
   const end = events.find((event) => event.name === "LeaseCompleted");
   const stop = events.findLast((event) => event.name === "LeaseStopped");
   const summary = {
-    ...{ taskId, index: Number(index), node, ratePerHour },
+    taskId,
+    index: Number(index),
+    node,
+    ratePerHour,
     checkpoint: claims.findLast(({ args }) => args.checkpoint !== zeroHash)?.args.checkpoint,
     paid: payments.reduce((sum, { args }) => sum + args.amount, 0n),
   };

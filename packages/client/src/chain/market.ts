@@ -17,7 +17,6 @@ import { failedTo } from "./errors.ts";
 import { type Head, readHead } from "./head.ts";
 import type { History } from "./history.ts";
 import { inspectMarket, type MarketFacts } from "./inspect.ts";
-import { KeptLogs, type LogStore, type ScanOptions } from "./kept-logs.ts";
 import {
   coinFor,
   draftTask,
@@ -28,6 +27,7 @@ import {
   stopLeases,
   type TaskState,
 } from "./leases.ts";
+import { KeptLogs, type LogStore, type ScanOptions } from "./log-cache.ts";
 import { LogHistory } from "./log-history.ts";
 import { type MarketWallet, publicClientOf } from "./network-client.ts";
 import { type MarketNode, type NodeDirectory, NodeReader } from "./nodes.ts";
@@ -147,7 +147,14 @@ export function createMarket(options: MarketOptions): Market {
   const withSuccessors = () => requireRevision(2, "have successors");
 
   return {
-    ...{ network, publicClient: client, wallet, directory, token, revision, requireRevision, runs },
+    network,
+    publicClient: client,
+    wallet,
+    directory,
+    token,
+    revision,
+    requireRevision,
+    runs,
     check: async () => {
       // The constants share the check's round trip, and count only if it passes: another chain may have other contracts there.
       for (const constant of [token, revision]) constant().catch(() => undefined);

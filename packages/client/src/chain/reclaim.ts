@@ -37,7 +37,8 @@ export async function reclaim(
     encodeFunctionData({ abi, functionName: "stop", args: [taskId, [BigInt(index)]] }),
   );
   const sent = await send(sender, "take back unclaimed money", {
-    ...{ address: sender.network.deployment.taskRegistry, abi },
+    address: sender.network.deployment.taskRegistry,
+    abi,
     functionName: "multicall",
     args: [calls],
   });

@@ -5,7 +5,7 @@ import { failedTo, isRefusal } from "./errors.ts";
 import { decodeEvents, topicFor, topicOf } from "./events.ts";
 import { readHead } from "./head.ts";
 import type { History } from "./history.ts";
-import type { KeptLogs, LogQuery, LogStore, ScanOptions } from "./kept-logs.ts";
+import type { KeptLogs, LogQuery, LogStore, ScanOptions } from "./log-cache.ts";
 import { type ChainAccess, type DatedLog, dated, getLogs, inOrder, type TopicFilter } from "./logs.ts";
 import { lockedIn, type RunSummary } from "./runs.ts";
 import { makeStatement, type Period, type Statement } from "./statement.ts";

@@ -99,7 +99,11 @@ export async function readRuns({ client, network }: ChainAccess, ids: readonly H
 function summaryOf({ taskId, consumer, startedAt, order, leases }: BookRun, now: number): RunSummary {
   const summaries = leases.map(
     (lease, index): LeaseSummary => ({
-      ...{ taskId, index, node: lease.node, ratePerHour: lease.ratePerHour, paid: lease.paid },
+      taskId,
+      index,
+      node: lease.node,
+      ratePerHour: lease.ratePerHour,
+      paid: lease.paid,
       checkpoint: lease.checkpoint === zeroHash ? undefined : lease.checkpoint,
       ...(lease.extended > 0 && { extendedSeconds: lease.extended }),
       ...(lease.stage === OVER ? endOf(lease.endsAt, lease.result) : clockOf(lease, now)),

@@ -20,7 +20,7 @@ import {
   workersOfSite,
 } from "@dekuper/protocol";
 import { type HiredLease, type LeaseAt, leasesAt, type Run, type RunRef } from "../model/run.ts";
-import type { Links } from "../transport/links.ts";
+import type { Links } from "../transport/connections.ts";
 
 /** The folder of a task's `checkpoints`, opened with the consumer's login: see `checkpointBucket`. Paths are relative to it. */
 export interface CheckpointBucket {

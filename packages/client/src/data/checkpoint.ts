@@ -10,9 +10,9 @@ import {
   sealedSalt,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { AT_ONCE } from "../base/parallel.ts";
+import { AT_ONCE } from "../base/prefetch.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
-import type { Links } from "../transport/links.ts";
+import type { Links } from "../transport/connections.ts";
 
 /** A checkpoint of all workers. This client has its parts. */
 export interface HeldCheckpoint extends BundleInfo {

@@ -1,7 +1,7 @@
 import { type AnswerOf, type Digest, inParallel, type LeaseRef, type TreePart } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { AT_ONCE } from "../base/parallel.ts";
-import type { Links } from "../transport/links.ts";
+import { AT_ONCE } from "../base/prefetch.ts";
+import type { Links } from "../transport/connections.ts";
 
 /** A part that lies at another node. */
 export type FarPart = Pick<TreePart, "name" | "rank"> & { readonly at: NonNullable<TreePart["at"]> };

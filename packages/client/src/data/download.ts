@@ -13,13 +13,12 @@ import {
   type TreeIndex,
   workersOfSite,
 } from "@dekuper/protocol";
-import { AT_ONCE, readAhead } from "../base/parallel.ts";
+import { AT_ONCE, readAhead } from "../base/prefetch.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
-import type { OpenPart } from "../transport/open-part.ts";
+import type { OpenPart } from "../transport/chunk-connections.ts";
 import { saltOf } from "./checkpoint.ts";
 import { layoutOf, type PlacedFile, type Skipped, type WorkerData } from "./layout.ts";
-import { isOwnDiskFull } from "./own-disk.ts";
-import { OUTPUT, type ResultSink } from "./sink.ts";
+import { isOwnDiskFull, OUTPUT, type ResultSink } from "./sink.ts";
 
 /** What one site of a run has written. */
 export interface SiteBundle {

@@ -16,7 +16,7 @@ import type { SpendingKey } from "../model/keys.ts";
 import type { HiredLease, LeaseAt, Run, RunRef } from "../model/run.ts";
 import { isEarlierPassed } from "../model/steps.ts";
 import { decisive } from "../model/whole-status.ts";
-import type { Links } from "../transport/links.ts";
+import type { Links } from "../transport/connections.ts";
 import { isCut } from "../transport/retries.ts";
 import { type Delivered, download } from "./download.ts";
 import { type ResultSink, SNAPSHOT, sinkBelow } from "./sink.ts";

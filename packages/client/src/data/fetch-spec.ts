@@ -1,7 +1,7 @@
 import { decodeSpec, isDekuperError, type Order, type TaskSpec } from "@dekuper/protocol";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { LeaseAt } from "../model/run.ts";
-import type { Links } from "../transport/links.ts";
+import type { Links } from "../transport/connections.ts";
 import { saltOf } from "./checkpoint.ts";
 
 /**

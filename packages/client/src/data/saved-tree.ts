@@ -107,7 +107,11 @@ export async function changeTree(
     parts: file.parts.map(([part, offset, length]) => [numbers.get(part) as number, offset, length]),
   });
   const next: TreeIndex = {
-    ...{ version: 1, parts: contents.map(({ name }) => name), ...kept, skipped: [], unnamed: 0 },
+    version: 1,
+    parts: contents.map(({ name }) => name),
+    ...kept,
+    skipped: [],
+    unnamed: 0,
     files: kept.files.map(renumbered),
     shadowed: kept.shadowed && { ...kept.shadowed, files: kept.shadowed.files.map(renumbered) },
   };

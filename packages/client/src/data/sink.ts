@@ -1,4 +1,5 @@
 import type { Digest } from "@dekuper/protocol";
+import { type DekuperError, isDekuperError } from "@dekuper/protocol";
 import { concatBytes, type Hex } from "viem";
 import type { Origin, OutputCopy } from "./output-copy.ts";
 import { bytesFile } from "./sources.ts";
@@ -118,7 +119,9 @@ export function memorySink(): MemorySink {
           .filter(({ path }) => path.startsWith(folder))
           .map(({ path, bytes, mode, mtime, origin }) => ({
             ...bytesFile(path.slice(folder.length), bytes),
-            ...{ mode, mtime, origin },
+            mode,
+            mtime,
+            origin,
           }));
       return (
         salt && {
@@ -178,3 +181,7 @@ export function logPath(rank: number): string {
 
 /** Subfolder for the state and for incomplete files. */
 export const OWN_FOLDER = ".dekuper";
+
+/** Tells whether an error is about a full disk of this machine. That of a node names no path. */
+export const isOwnDiskFull = (error: unknown): error is DekuperError =>
+  isDekuperError(error, "DISK_FULL") && error.details.path !== undefined;

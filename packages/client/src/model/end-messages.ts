@@ -8,6 +8,7 @@ import {
   setting,
 } from "@dekuper/protocol/internal";
 import { ENDS, type EndFacts, endKindOf, entryOf, kindOfReason } from "./ends.ts";
+import { leasesAt, type Run } from "./run.ts";
 
 /** Who stopped a run, by `EndReason.by`. */
 const ACTORS: Readonly<Record<KnownStopper, string>> = {
@@ -73,3 +74,18 @@ export const isHandedOn = (status: EndFacts | undefined): boolean =>
   status?.left === undefined && ENDS[kindOfReason(status?.ended) ?? "stopped"].next === "move";
 
 export const wordsOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+
+/** Says where a site has moved, and with what. */
+export function moveWords(run: Run, site: number): string {
+  const { provider, checkpoint, output } = run.leases[site] ?? {};
+  const what = [checkpoint && "checkpoint", output && "files"].filter(Boolean).join(" and ");
+  const old = leasesAt(run, site).at(-2);
+  const moved = `The run has moved from ${old?.provider} to ${provider}`;
+  const killed = old?.progress?.wasKilled
+    ? " The command had not ended within its `grace`, so it may repeat steps."
+    : "";
+  return (
+    (what === "" ? `${moved}. It had saved nothing, so it begins again.` : `${moved}, with its ${what}.`) +
+    killed
+  );
+}

@@ -99,7 +99,9 @@ export function volumeKeysOf(
       const own = volumeKeyOf(key, node, volume);
       const { from, parents, hasConflicts } = volumes.named[at] ?? {};
       return {
-        ...{ id: own.salt, seed: seedOf(own), folder: volume.folder },
+        id: own.salt,
+        seed: seedOf(own),
+        folder: volume.folder,
         label: bytesToHex((await own.seal(encoded(volume))).bytes),
         ...(from && {
           from: { root: from.root, ...secretOf(from), keys: from.keys?.map(secretOf), by: from.by },

@@ -6,7 +6,7 @@ import { decodeText } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { readKeyFile } from "../account/key-file.ts";
 import { systemClock } from "../base/clock.ts";
-import type { ScanOptions } from "../chain/kept-logs.ts";
+import type { ScanOptions } from "../chain/log-cache.ts";
 import { createMarket } from "../chain/market.ts";
 import { parseNetwork, walletClientOf } from "../chain/network-client.ts";
 import type { SpendingKey } from "../model/keys.ts";
@@ -21,12 +21,12 @@ import { type RunOptions, type Submission, say } from "../run/submission.ts";
 import { taskOfTrial, trialsOf } from "../task/trials.ts";
 import type { Signer } from "../transport/signer.ts";
 import type { Env } from "./bucket/address.ts";
+import { createNodeLinks } from "./connections.ts";
 import { filesIn } from "./host/files.ts";
 import { FormerRecords } from "./host/former-records.ts";
 import { FileLocks } from "./host/locks.ts";
 import { recordFolder } from "./host/record-folder.ts";
 import { RecordIndex } from "./host/record-index.ts";
-import { createNodeLinks } from "./links.ts";
 import { LocalCopies } from "./local-copies.ts";
 import { logFolder } from "./log-folder.ts";
 import { chooseProject, type KnownProjects } from "./project-name.ts";
@@ -158,7 +158,9 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     ]
   ) {
     super(host, signers, allowances);
-    [this.folder, this.index, this.#env] = [folder, index, env];
+    this.folder = folder;
+    this.index = index;
+    this.#env = env;
     this.copies = new LocalCopies(this.account, folder);
   }
 

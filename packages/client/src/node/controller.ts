@@ -57,7 +57,10 @@ export async function runController(options: {
   const account = new Account({ ...host, files }, signers);
   const path = join(saves, REPORT_FILE);
   const pod: ControllerPod = {
-    ...{ taskId, onEvent, serve, isRestart: ATTEMPT !== "1" },
+    taskId,
+    onEvent,
+    serve,
+    isRestart: ATTEMPT !== "1",
     report: await readFile(path, "utf8").catch(() => undefined),
     save: async (report) => replaceFile(path, report, false),
     folderOf: (id) => join(stateFolder, "results", id),

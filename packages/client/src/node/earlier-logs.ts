@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { ranksOfSite } from "@dekuper/protocol";
 import { within } from "../base/clock.ts";
 import { type Run, workersOf } from "../model/run.ts";
-import type { Links } from "../transport/links.ts";
+import type { Links } from "../transport/connections.ts";
 import { replaceFile } from "./record-file.ts";
 
 /** What a worker wrote at a provider from which its run has moved. */

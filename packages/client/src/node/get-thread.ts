@@ -7,7 +7,7 @@ import type { TLSSocket } from "node:tls";
 import { parentPort, workerData } from "node:worker_threads";
 import { DekuperError, type PartServerWay } from "@dekuper/protocol/thread";
 import { unreachable } from "../transport/retries.ts";
-import { IDLE_MS, ticketOf, tlsOf } from "./part-server-agent.ts";
+import { IDLE_MS, ticketOf, tlsOf } from "./chunk-server-agent.ts";
 import { connectTls, tunnelTo } from "./tunnel.ts";
 
 /** A part that is wanted. `memory` has room for any part. */

@@ -85,7 +85,10 @@ export async function copyToHub(options: ResultCopy): Promise<CopiedResult> {
   }));
   const commitTitle = `Result of ${path.split("/").at(-1) || "a run"}`;
   await uploadFiles({
-    ...{ repo, files: entries, commitTitle, ...login },
+    repo,
+    files: entries,
+    commitTitle,
+    ...login,
     ...(signal && { abortSignal: signal }),
   }).catch((error: unknown) => {
     signal?.throwIfAborted();

@@ -15,8 +15,7 @@ import { folderRulesOf, type RulesContext, unreadRulesOf } from "./inputs/folder
 import { ignoredFilesOf } from "./inputs/git-rules.ts";
 import { leftOutOf } from "./inputs/left-out.ts";
 import { namedBy } from "./inputs/named.ts";
-import { fetchedPlaceOf } from "./sources/fetched-inputs.ts";
-import { sourceOf } from "./sources/table.ts";
+import { fetchedPlaceOf, sourceOf } from "./sources/table.ts";
 
 /** The inputs of a task, and the files that are not sent. */
 export interface FoundInputs extends SourceFolder, Pick<InputFacts, "leftOut" | "commits"> {

@@ -34,7 +34,8 @@ export class LocalCopies {
 
   /** @internal */
   constructor(account: Account, folder: string) {
-    [this.#account, this.#folder] = [account, folder];
+    this.#account = account;
+    this.#folder = folder;
   }
 
   /** Returns them, the newest run first. */

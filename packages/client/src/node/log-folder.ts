@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { LogStore } from "../chain/kept-logs.ts";
+import type { LogStore } from "../chain/log-cache.ts";
 import { replaceFile } from "./record-file.ts";
 
 /** Keeps a deployment's logs in a folder, for `createMarket`. The folder can be deleted at any time. */

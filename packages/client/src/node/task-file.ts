@@ -27,15 +27,15 @@ import { slipsIn } from "../task/project/mistakes.ts";
 import type { EarlierRuns } from "../task/sources/run-inputs.ts";
 import { imageNameOf, imageOf, type PreparedTask, prepareTask } from "../task/task.ts";
 import { checkCheckpointBucket, checkpointBucket } from "./bucket/checkpoints.ts";
+import { partMemo } from "./chunk-cache.ts";
 import { dockerLogin } from "./docker-login.ts";
 import { readEnvFiles } from "./env-files.ts";
 import { factsOf, readInputs } from "./inputs.ts";
 import { indexHostsOf } from "./package-index.ts";
-import { partMemo } from "./part-memo.ts";
 import { chooseProject, existingVolumes, type KnownProjects } from "./project-name.ts";
 import { checkTarget } from "./results.ts";
 import { readSettingsFile, whyUnreadable } from "./settings-file.ts";
-import { fetchedInputsOf } from "./sources/fetched-inputs.ts";
+import { fetchedInputsOf } from "./sources/table.ts";
 
 /** File names that say nothing about a task. The folder's name is used instead. */
 const GENERIC = /^(task|dekuper|job|config)$/i;

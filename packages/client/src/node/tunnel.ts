@@ -102,8 +102,12 @@ async function throughProxy(proxy: URL, { host, port }: Target, signal: AbortSig
   const hostname = proxy.hostname.replace(/^\[|\]$/g, "");
   const isSecure = proxy.protocol === "https:";
   const request = (isSecure ? secureRequest : plainRequest)({
-    ...{ hostname, port: proxy.port, servername: isIP(hostname) ? "" : hostname, agent: false },
-    ...{ method: "CONNECT", path },
+    hostname,
+    port: proxy.port,
+    servername: isIP(hostname) ? "" : hostname,
+    agent: false,
+    method: "CONNECT",
+    path,
     headers: {
       host: path,
       connection: "keep-alive",

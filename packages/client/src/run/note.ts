@@ -42,7 +42,9 @@ function settingsOf(task: Pick<Run, "spec" | "secrets">): RunNote {
     );
   const setup = setupWords({ spec: task.spec, secrets });
   return {
-    ...{ workers, resources, ...(network && { network: [...network] }) },
+    workers,
+    resources,
+    ...(network && { network: [...network] }),
     image: image.replace(/@.*/, ""),
     command: masked(commandWords({ spec: task.spec, secrets })),
     ...(setup !== undefined && { setup: masked(setup) }),

@@ -32,7 +32,10 @@ export class Observer {
 
   /** `isNew`: this program has submitted the run. */
   constructor(account: Account, id: Hex, onEvent: (event: SupervisorEvent) => Promise<void>, isNew = false) {
-    [this.#account, this.#id, this.#onEvent, this.#owesLog] = [account, id, onEvent, isNew];
+    this.#account = account;
+    this.#id = id;
+    this.#onEvent = onEvent;
+    this.#owesLog = isNew;
   }
 
   async tellPhase({ phase }: RunRecord): Promise<void> {
@@ -66,7 +69,8 @@ export class Observer {
       });
     };
     while (this.#hasMissed(record) && !(await this.lookOn(record, signal))) await this.wait(LOOK_MS, signal);
-    [this.#saved, this.#owesLog] = [record.saved, false];
+    this.#saved = record.saved;
+    this.#owesLog = false;
     if (this.watch === undefined && record.diskProblem !== undefined) await this.#noteDisk(undefined);
     await this.#sync(record, signal, { mayStop: record.run !== undefined, onStop }, true, async (event) => {
       if (event.kind === "status") await this.#noteSaved(event.sites);

@@ -94,7 +94,10 @@ export class RunHandle {
 
   /** @internal */
   constructor(account: Account, id: Hex, options: RunOptions, admission: Admission = { isNew: false }) {
-    [this.#account, this.id, this.#options, this.admission] = [account, id, options, admission];
+    this.#account = account;
+    this.id = id;
+    this.#options = options;
+    this.admission = admission;
     this.#signal = AbortSignal.any([this.#released.signal, ...(options.signal ? [options.signal] : [])]);
     const { isNew, submitted } = admission;
     this.#supervisor = this.#supervisorWith({ ...options, isNew, submitted });

@@ -1,7 +1,7 @@
 import { isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { poll, retry } from "../base/polling.ts";
-import { isOwnDiskFull } from "../data/own-disk.ts";
+import { isOwnDiskFull } from "../data/sink.ts";
 import type { ExtendedRun } from "../lease/order/extend.ts";
 import { leaseAt } from "../model/run.ts";
 import type { Account } from "./account.ts";
@@ -50,7 +50,9 @@ export class Supervisor {
   #lastError: unknown;
 
   constructor(account: Account, id: Hex, options: SupervisorOptions) {
-    [this.#account, this.#id, this.#options] = [account, id, options];
+    this.#account = account;
+    this.#id = id;
+    this.#options = options;
     this.#submitted = options.submitted;
     this.#observer = new Observer(account, id, options.onEvent, options.isNew);
   }
@@ -65,7 +67,8 @@ export class Supervisor {
   async release(): Promise<void> {
     await this.#observer.close();
     for (const release of [this.#turn, this.#lock]) release?.();
-    [this.#turn, this.#lock] = [undefined, undefined];
+    this.#turn = undefined;
+    this.#lock = undefined;
   }
 
   /** Takes steps without watching the run, until it has a provider, has to wait for one, or is closed. */

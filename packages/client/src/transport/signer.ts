@@ -3,7 +3,7 @@ import { type Demand, readCommitments, shortfallOf } from "../chain/balance.ts";
 import type { Market } from "../chain/market.ts";
 import { requireWallet } from "../chain/send.ts";
 import type { SpendingKey } from "../model/keys.ts";
-import type { Links } from "./links.ts";
+import type { Links } from "./connections.ts";
 
 /** One key of an account, with the market and the links that act for it. */
 export interface Signer {

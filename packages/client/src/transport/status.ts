@@ -1,7 +1,8 @@
 import type { RunStatus } from "@dekuper/protocol";
+import { type DekuperError, isDekuperError } from "@dekuper/protocol";
 import { within } from "../base/clock.ts";
 import type { LeaseAt } from "../model/run.ts";
-import type { Links } from "./links.ts";
+import type { Links } from "./connections.ts";
 
 /** Time for a node to answer a request that needs no work, in milliseconds. */
 export const ANSWER_MS = 10_000;
@@ -14,4 +15,16 @@ export function askStatus(
   answerMs = ANSWER_MS,
 ): Promise<RunStatus> {
   return links.ask(node, "status", { taskId, index }, within(answerMs, signal));
+}
+
+/** Tells whether a node has sent something that this client cannot read. */
+export function isUnreadable(error: unknown): boolean {
+  return isAnswer(error) && error.details.from !== "node";
+}
+
+/** Tells whether an error proves that the node is there: it sent the error itself, or an answer that cannot be read. */
+export function isAnswer(error: unknown): error is DekuperError {
+  if (!isDekuperError(error)) return false;
+  const { code, details } = error;
+  return details.from === "node" || code === "MESSAGE_INVALID" || code === "VERSION_UNSUPPORTED";
 }

@@ -12,7 +12,7 @@ import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { encodeKey } from "../../src/node/bucket/address.ts";
 import { Bucket, placeOf } from "../../src/node/bucket/bucket.ts";
 import { checkTarget, copyResult } from "../../src/node/results.ts";
-import { fetchedInputsOf } from "../../src/node/sources/fetched-inputs.ts";
+import { fetchedInputsOf } from "../../src/node/sources/table.ts";
 import { type S3Server, startS3 } from "../s3-server.ts";
 
 const skip = unless("python-venv");

@@ -1,6 +1,6 @@
 import { DekuperError, type Digest, type RequestOf, type TreePart } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import type { Links } from "../../src/transport/links.ts";
+import type { Links } from "../../src/transport/connections.ts";
 import type { Program } from "./program.ts";
 import type { Provider } from "./provider.ts";
 

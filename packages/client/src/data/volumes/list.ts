@@ -4,7 +4,7 @@ import { within } from "../../base/clock.ts";
 import type { Market } from "../../chain/market.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import { type VolumeName, volumeKeyOf, volumeNameOf } from "../../model/volume-keys.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import { contentsOf } from "../saved-tree.ts";
 import { conflictsIn, type VolumeConflict } from "./conflicts.ts";
 import { type History, historyOf, type Ordered, type Replica, releasedReplica } from "./history.ts";

@@ -48,7 +48,9 @@ export function projectOf(
   const named = Object.keys(volumes).map((name) => ({ name }));
   const trees = new Map<Address, FolderTree>();
   return {
-    ...{ name, named, isCached: cache },
+    name,
+    named,
+    isCached: cache,
     idsAt: (node) =>
       foldersOf({ project: name, named, isCached: cache }).map((one) => volumeKeyOf(key, node, one).salt),
     inputsAt: (node) => {

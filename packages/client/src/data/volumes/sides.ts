@@ -1,7 +1,7 @@
 /** Reads the indexes of a volume's saves from their nodes. */
 import type { Digest, TaskKey, TreeIndex } from "@dekuper/protocol";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import { openTree, type SavedTree } from "../saved-tree.ts";
 import type { Save, VolumePlace } from "./history.ts";
 import { Merge } from "./merge.ts";

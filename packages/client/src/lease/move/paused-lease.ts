@@ -3,7 +3,7 @@ import { within } from "../../base/clock.ts";
 import { poll, retry } from "../../base/polling.ts";
 import { endWords, isHandedOn } from "../../model/end-messages.ts";
 import type { LeaseAt } from "../../model/run.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import { isCut } from "../../transport/retries.ts";
 import { ANSWER_MS, askStatus } from "../../transport/status.ts";
 

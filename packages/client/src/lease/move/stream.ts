@@ -1,7 +1,7 @@
 import { pause } from "../../base/clock.ts";
 import { NodeCopy } from "../../data/copy.ts";
 import type { LeaseAt } from "../../model/run.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import type { Preparation } from "../order/prepare.ts";
 
 const POLL_MS = 100;

@@ -19,8 +19,8 @@ import { isCut } from "../../transport/retries.ts";
 import { ANSWER_MS } from "../../transport/status.ts";
 import { rateOfAll, tooDear } from "./limits.ts";
 import { keepReady, type Preparation, prepareNode, reasonOf, unready } from "./prepare.ts";
+import { connect } from "./routes.ts";
 import type { StartOptions } from "./start-options.ts";
-import { connect } from "./ways.ts";
 
 /** A provider that has the task ready, and its signed price. */
 export interface Agreed {

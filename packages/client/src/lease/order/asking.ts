@@ -1,7 +1,7 @@
 import type { Address } from "viem";
 import { pause } from "../../base/clock.ts";
 import type { MarketNode } from "../../chain/nodes.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 
 /** Number of nodes to ask first. */
 const FIRST_WAVE = 8;
@@ -103,4 +103,33 @@ const byAnnouncedRate = <Node extends Candidate>(nodes: readonly Node[]): Node[]
 /** Splits items into those that match and the others. */
 export function split<Item>(items: readonly Item[], belongs: (item: Item) => boolean): [Item[], Item[]] {
   return [items.filter(belongs), items.filter((item) => !belongs(item))];
+}
+
+/** How long to wait for more offers after the first one, in milliseconds. It passes in ticks, so that a stall of this process does not use it up. */
+const GRACE_MS = 800;
+const TICK_MS = 20;
+
+/** The time that a search gives slower nodes once it has an offer. */
+export class Grace {
+  readonly #onOver: () => void;
+  #timer: ReturnType<typeof setInterval> | undefined;
+  #ticks = 0;
+
+  constructor(onOver: () => void) {
+    this.#onOver = onOver;
+  }
+
+  /** Safe to repeat. */
+  begin(): void {
+    this.#timer ??= setInterval(() => ++this.#ticks * TICK_MS >= GRACE_MS && this.#onOver(), TICK_MS);
+  }
+
+  /** Gives the whole time again. */
+  renew(): void {
+    this.#ticks = 0;
+  }
+
+  end(): void {
+    clearInterval(this.#timer);
+  }
 }

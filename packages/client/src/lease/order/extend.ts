@@ -5,7 +5,7 @@ import type { Market } from "../../chain/market.ts";
 import { type LeaseSummary, mostCostOf, ordersOf } from "../../chain/runs.ts";
 import type { SentTransaction } from "../../chain/send.ts";
 import type { LeaseAt, Run, RunRef } from "../../model/run.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
 import { rateOfAll } from "./limits.ts";
 import type { StartOptions } from "./start-options.ts";

@@ -21,16 +21,15 @@ import type { ProviderChoice } from "../../model/provider-choice.ts";
 import { type GivenSize, type Sizing, withSize } from "../../model/sizing.ts";
 import { type Shape, shapesOf, spreadOver } from "../../model/spread.ts";
 import { neededHosts } from "../../task/needed-hosts.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import { isCut } from "../../transport/retries.ts";
-import { type Candidate as Asked, askInWaves, askingOrder, split } from "./asking.ts";
+import { type Candidate as Asked, askInWaves, askingOrder, Grace, split } from "./asking.ts";
 import { chosenNodes, type NodeSource } from "./chosen-nodes.ts";
 import { askWithin, isLastResort, type SizeRange, sizeRangeAt, smallestSpec } from "./fit.ts";
-import { Grace } from "./grace.ts";
 import { type Limits, payable, priceRefusal, rateOfAll } from "./limits.ts";
 import { readProviderRecords } from "./provider-records.ts";
 import { isPassedOver, ranked } from "./ranking.ts";
-import { connect, type Way } from "./ways.ts";
+import { connect, type Way } from "./routes.ts";
 
 /** Ask more nodes if there are fewer offers than this. */
 const ENOUGH = 3;

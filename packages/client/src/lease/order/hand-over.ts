@@ -6,8 +6,7 @@ import { grantBucket } from "../../data/bucket-checkpoints.ts";
 import { taskKeyOf } from "../../model/keys.ts";
 import { type HiredLease, type LeaseAt, membersFor, type Run } from "../../model/run.ts";
 import { type OtherKeys, volumeKeysOf } from "../../model/volume-keys.ts";
-import { isUnreadable } from "../../transport/answers.ts";
-import { ANSWER_MS, askStatus } from "../../transport/status.ts";
+import { ANSWER_MS, askStatus, isUnreadable } from "../../transport/status.ts";
 import type { StartOptions } from "./start-options.ts";
 
 /** Time for a hired node to accept the key, in milliseconds. */
@@ -66,7 +65,10 @@ export async function handOverOf(
   const { taskId, index, node, sealedSpec, volumes, inputs = run.inputs?.root } = lease;
   const { salt } = run.spec;
   return {
-    ...{ taskId, index, salt, spec: sealedSpec },
+    taskId,
+    index,
+    salt,
+    spec: sealedSpec,
     key: bytesToHex(taskKeyOf(key, salt).reveal()),
     ...(inputs && { inputs }),
     ...(run.secrets && { secrets: [...run.secrets] }),

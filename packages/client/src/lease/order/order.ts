@@ -135,7 +135,14 @@ async function leaseOf(
   const { ratePerHour, expiry: orderBefore } = quote;
   const { duration } = spec;
   return {
-    ...{ ...lease, node, provider, workers, duration, ratePerHour, orderBefore, sealedSpec: sealedSpec.name },
+    ...lease,
+    node,
+    provider,
+    workers,
+    duration,
+    ratePerHour,
+    orderBefore,
+    sealedSpec: sealedSpec.name,
     ...(checkpoint && { checkpoint }),
     ...(output && { output }),
     ...(fallback && { fallback }),

@@ -22,7 +22,7 @@ import type { SpendingKey } from "../../model/keys.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import type { LeaseVolumes } from "../../model/volume-keys.ts";
 import type { PreparedTask } from "../../task/task.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import { isCut } from "../../transport/retries.ts";
 import { sendTask } from "../upload/inputs.ts";
 import { type Sending, sendProject } from "../upload/volumes.ts";

@@ -4,7 +4,7 @@ import type { Market } from "../../chain/market.ts";
 import { choiceOf } from "../../model/provider-choice.ts";
 import { requireAvailableImage } from "../../task/light-market.ts";
 import { imageNameOf, imageOf } from "../../task/task.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import { chosenNodes, type NodeSource } from "./chosen-nodes.ts";
 
 /** Nodes to ask at once, and in all. */

@@ -6,7 +6,7 @@ import type { SpendingKey } from "../../model/keys.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import type { HiredLease, Run, RunStore } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
 
 interface AtNode {

@@ -3,7 +3,7 @@ import { within } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { Market } from "../../chain/market.ts";
 import type { LeaseAt, RunRef } from "../../model/run.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import { ANSWER_MS } from "../../transport/status.ts";
 
 /** Time without progress after which the client sends the transaction `stop`, in milliseconds. */

@@ -1,7 +1,6 @@
 import { DekuperError } from "@dekuper/protocol";
 import { type Delivered, download, type SiteBundle } from "../../data/download.ts";
-import { isOwnDiskFull } from "../../data/own-disk.ts";
-import { sinkBelow } from "../../data/sink.ts";
+import { isOwnDiskFull, sinkBelow } from "../../data/sink.ts";
 import type { KnownRun } from "../../model/run.ts";
 import type { fetchCheckpoint } from "./fetch-checkpoint.ts";
 import { SnapshotList } from "./snapshot-list.ts";

@@ -9,7 +9,7 @@ import type { ResultSink } from "../../data/sink.ts";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
 import type { KnownRun, LeaseAt } from "../../model/run.ts";
 import { reachedBy } from "../../model/steps.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import { type Snapshot, SnapshotList } from "./snapshot-list.ts";
 import { forRestart, pickEarlier } from "./snapshot-picks.ts";
 

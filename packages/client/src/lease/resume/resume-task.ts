@@ -15,7 +15,7 @@ import { withChoice } from "../../model/provider-choice.ts";
 import { isStorageOpen, withRoomFor } from "../../model/sizing.ts";
 import { type PreparedTask, sealedWork } from "../../task/task.ts";
 import { withTorchOf } from "../../task/torch-needs.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import { findOffers } from "../order/find.ts";
 import { changedInputs } from "./changed-inputs.ts";
 import type { SavedWork } from "./find-saved.ts";

@@ -9,7 +9,7 @@ import type { Checkpoints, HeldCheckpoint } from "../../data/checkpoint.ts";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
 import { type KnownRun, type LeaseAt, leasesAt } from "../../model/run.ts";
 import { lastStepOf } from "../../model/steps.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
 
 /** A node that is slow still has the newest state. In milliseconds. */

@@ -10,11 +10,11 @@ import {
   type UnnamedPart,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { AT_ONCE } from "../../base/parallel.ts";
+import { AT_ONCE } from "../../base/prefetch.ts";
 import { type FarPart, NodeCopy } from "../../data/copy.ts";
 import { leaseDataOf, type Restoring } from "../../data/restore.ts";
 import type { PreparedTask } from "../../task/task.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 
 /** Without `ask`, parts of earlier runs' outputs pass through this machine. */
 type Sender = Pick<Links, "put"> & Partial<Pick<Links, "ask">>;

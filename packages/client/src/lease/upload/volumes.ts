@@ -5,7 +5,7 @@ import { namesOf, type Project, silentVolume } from "../../data/volumes/project.
 import type { SpendingKey } from "../../model/keys.ts";
 import { foldersOf, type LeaseVolumes, volumeKeyOf } from "../../model/volume-keys.ts";
 import type { PreparedTask } from "../../task/task.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
 import { contentsAt, type SendOptions, sendParts, sendTask } from "./inputs.ts";
 import { beginVolume, reuseParts } from "./volume-base.ts";

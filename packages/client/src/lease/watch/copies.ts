@@ -9,12 +9,12 @@ import {
 import { isFallbackBetter, restartOutputOf } from "@dekuper/protocol/internal";
 import { type Checkpoints, stageCheckpoint } from "../../data/checkpoint.ts";
 import { download, type SiteBundle } from "../../data/download.ts";
-import { isOwnDiskFull } from "../../data/own-disk.ts";
 import type { NewStart, ResultSink } from "../../data/sink.ts";
+import { isOwnDiskFull } from "../../data/sink.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { LeaseAt, Run, RunRef } from "../../model/run.ts";
 import { lastStepOf } from "../../model/steps.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import { isFinal } from "./plan-sites.ts";
 import { largeCheckpointWords, ownDiskWords } from "./warnings.ts";
 
@@ -193,7 +193,8 @@ export class Copies {
         commits.set(site, await stage().catch((error: unknown) => this.unpair(site, error)));
       this.signal.throwIfAborted();
       await sink.commit();
-      [this.outputAt, this.shown] = [Date.now(), bundles];
+      this.outputAt = Date.now();
+      this.shown = bundles;
       for (const [site, { digest }] of paired) {
         if (this.paired.get(site)?.digest === digest) this.paired.delete(site);
         const isCopied = await commits.get(site)?.();

@@ -12,19 +12,17 @@ import { drainWords, endWords, isHandedOn, wordsOf } from "../../model/end-messa
 import { ENDS, type EndKind, endKindOf } from "../../model/ends.ts";
 import type { HiredLease, LeaseAt } from "../../model/run.ts";
 import { setbackOf } from "../../model/steps.ts";
-import { isAnswer } from "../../transport/answers.ts";
-import { askStatus } from "../../transport/status.ts";
+import { askStatus, isAnswer } from "../../transport/status.ts";
 import { canBeMined } from "../order/mining.ts";
 import { endClock, isClockStopped, stopRun } from "../order/stop.ts";
 import { BucketWatch } from "./bucket-watch.ts";
 import type { Copies } from "./copies.ts";
 import * as rules from "./lease-health.ts";
 import { Logs } from "./logs.ts";
+import { Witnesses } from "./peer-probes.ts";
 import type { LeaseEnd } from "./plan-sites.ts";
-import { restartWords } from "./restart-words.ts";
-import { beganAgainWords, providerDiskWords } from "./warnings.ts";
+import { beganAgainWords, providerDiskWords, restartWords } from "./warnings.ts";
 import type { Notice, RunEvent, Watching } from "./watch-options.ts";
-import { Witnesses } from "./witnesses.ts";
 
 /** Time after which to retry a failed stop, in milliseconds. */
 const STOP_AGAIN_MS = 30_000;
@@ -77,7 +75,9 @@ export class LeaseWatch {
   constructor(sites: Sites, site: number, lease: LeaseWatch["lease"]) {
     const { options, signal } = sites;
     const { links, clock } = options;
-    [this.#sites, this.#site, this.lease] = [sites, site, lease];
+    this.#sites = sites;
+    this.#site = site;
+    this.lease = lease;
     this.health = rules.unseen(clock.now());
     this.#logs = new Logs({ links, lease, site, signal, onEvent: (event) => sites.emit(event) });
     this.#bucket = new BucketWatch({ ...options, run: sites.run }, (words) =>

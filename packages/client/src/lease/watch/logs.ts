@@ -1,6 +1,6 @@
 import { pause } from "../../base/clock.ts";
 import type { LeaseAt } from "../../model/run.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 
 /** Number of workers whose logs are followed: the first ones. */
 export const FOLLOWED_LOGS = 16;

@@ -1,8 +1,7 @@
 import type { DekuperError, RunStatus } from "@dekuper/protocol";
 import { isHandedOn } from "../../model/end-messages.ts";
 import { ENDS, type EndKind } from "../../model/ends.ts";
-import type { KnownRun } from "../../model/run.ts";
-import { isMoveDue } from "./drain.ts";
+import type { HiredLease, KnownRun } from "../../model/run.ts";
 
 /** How a lease ended. */
 export interface LeaseEnd {
@@ -83,4 +82,21 @@ export function planSites(
   // Another site may have ended the run, without this client knowing yet.
   if (!sites.every(({ wasAsked }) => wasAsked)) return { kind: "wait" };
   return changes.find((change) => change !== undefined && may(change) === "now") ?? { kind: "wait" };
+}
+
+/** A run without a checkpoint stays until this long before the drain, in seconds. It may end by then, and would begin anew elsewhere. */
+const LEAD_SECONDS = 1_800;
+
+/** Tells whether to move a lease now, because its provider will end it before its time limit. `now` is Unix time. */
+export function isMoveDue(
+  { duration }: Pick<HiredLease, "duration">,
+  status: RunStatus | undefined,
+  now: number,
+): boolean {
+  const { drainAt, phase, pause, ended, checkpoint, startedAt = now, extendedSeconds = 0 } = status ?? {};
+  if (drainAt === undefined || phase !== "running" || (pause ?? ended) !== undefined) return false;
+  return (
+    startedAt + duration + extendedSeconds > drainAt &&
+    (checkpoint !== undefined || now >= drainAt - LEAD_SECONDS)
+  );
 }

@@ -6,12 +6,12 @@ import { ENDS } from "../../model/ends.ts";
 import { isOwn, type LeaseAt, leaseAt, leaseKey, type Run, withProgress } from "../../model/run.ts";
 import { wholeStatus } from "../../model/whole-status.ts";
 import { giveKey } from "../order/hand-over.ts";
+import { Money } from "./balance-watch.ts";
 import { Copies } from "./copies.ts";
-import { isHeldUp } from "./held-up.ts";
 import { isUnclear, wasAsked } from "./lease-health.ts";
 import { LeaseWatch, type Sites } from "./lease-watch.ts";
-import { Money } from "./money.ts";
 import type { SiteFacts } from "./plan-sites.ts";
+import { isHeldUp } from "./standstill.ts";
 import type { RunEvent, Watching } from "./watch-options.ts";
 
 /** A partner's word on its links counts for this long, in milliseconds. */

@@ -4,7 +4,7 @@ import type { Market } from "../../chain/market.ts";
 import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { KnownRun, LeaseAt, Run } from "../../model/run.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import type { CopyOptions } from "./copies.ts";
 import type { LogEvent } from "./logs.ts";
 

@@ -77,7 +77,8 @@ export class FormerRecords {
   readonly #onUnreadable: ((error: DekuperError) => void) | undefined;
 
   constructor(folder: string, onUnreadable?: (error: DekuperError) => void) {
-    [this.#folder, this.#onUnreadable] = [folder, onUnreadable];
+    this.#folder = folder;
+    this.#onUnreadable = onUnreadable;
   }
 
   /** Returns the record of a run that only an earlier release has stored. Throws as `readRecord` does. */

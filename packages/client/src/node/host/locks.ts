@@ -40,7 +40,9 @@ export class FileLocks implements Locks {
 
   /** `logFile`: where this process prints, if it runs in the background. */
   constructor(folder: string, former: FormerRecords, logFile?: string) {
-    [this.#folder, this.#former, this.#logFile] = [folder, former, logFile];
+    this.#folder = folder;
+    this.#former = former;
+    this.#logFile = logFile;
   }
 
   async take(name: string, { signal, onHeld }: Parameters<Locks["take"]>[1] = {}): Promise<Release> {

@@ -29,7 +29,8 @@ export class RecordIndex {
 
   constructor(folder: string) {
     this.#folders = { own: `${folder}/records`, former: folder };
-    [this.#path, this.#mark] = [`${folder}/records/index`, `${folder}/records/changed`];
+    this.#path = `${folder}/records/index`;
+    this.#mark = `${folder}/records/changed`;
   }
 
   /** Calls `walk` with a function that gives a record's head. That calls `read` unless it knows the head. */

@@ -27,8 +27,14 @@ export const BRIEF: RecordFormat<Brief> = {
   name: "brief of a controller",
   version: 1,
   fields: {
-    ...{ allowance: "string", key: "string", parent: "string", records: "array", earlier: "string?" },
-    ...{ waitSeconds: "number", roomBytes: "number", pages: "number?" },
+    allowance: "string",
+    key: "string",
+    parent: "string",
+    records: "array",
+    earlier: "string?",
+    waitSeconds: "number",
+    roomBytes: "number",
+    pages: "number?",
   },
 };
 

@@ -150,8 +150,15 @@ function withOrder(
   if (run === undefined || foreign !== undefined) {
     const { secrets, choice, sizing, budget } = task;
     const first: Run = {
-      ...{ taskId: order.taskId, leases: hired, orders: [order.taskId], consumer: record.consumer },
-      ...{ order: order.order, spec: sent, secrets, choice, sizing },
+      taskId: order.taskId,
+      leases: hired,
+      orders: [order.taskId],
+      consumer: record.consumer,
+      order: order.order,
+      spec: sent,
+      secrets,
+      choice,
+      sizing,
       budget: budget === undefined ? undefined : BigInt(budget),
     };
     return { ...next, run: first, foreign: undefined };

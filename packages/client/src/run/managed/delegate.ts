@@ -96,13 +96,19 @@ async function hire(account: Account, hiring: Hiring, { onEvent, signal }: RunOp
   const records = await Promise.all(ids.map((id) => account.load(id)));
   const textOf = (record: RunRecord) => recordText.encode({ ...record, origin: {}, folder: undefined });
   const brief = {
-    ...{ allowance: name, parent: addressOf(access), waitSeconds, roomBytes },
+    allowance: name,
+    parent: addressOf(access),
+    waitSeconds,
+    roomBytes,
     key: bytesToHex(account.access(records[0]?.consumer).key.reveal()),
     records: records.map(textOf),
     earlier: resumes && textOf({ ...resumes, controller: undefined, isClosed: true }),
   };
   const prepared = await prepareTask({
-    ...{ network, key, token: await market.token(), sealer: account.host.files.sealer },
+    network,
+    key,
+    token: await market.token(),
+    sealer: account.host.files.sealer,
     file: controllerFile(network, name, proposal),
     inputs: filesOf(brief, own.inputs?.folder),
   });

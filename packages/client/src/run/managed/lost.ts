@@ -3,10 +3,9 @@ import type { Address } from "viem";
 import { type Clock, secondsOf } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { LeaseSummary, RunSummary } from "../../chain/runs.ts";
-import { Witnesses } from "../../lease/watch/witnesses.ts";
-import { isAnswer } from "../../transport/answers.ts";
+import { Witnesses } from "../../lease/watch/peer-probes.ts";
 import type { Signer } from "../../transport/signer.ts";
-import { askStatus } from "../../transport/status.ts";
+import { askStatus, isAnswer } from "../../transport/status.ts";
 
 /** A controller that lacks its key after this time never gets it, in seconds. */
 const KEY_SECONDS = 240;

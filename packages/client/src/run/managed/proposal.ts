@@ -190,8 +190,18 @@ export async function proposeManaged<Proposal extends Proposed>(
       `The controller ends after ${formatSeconds(time.seconds)}, perhaps before the run. Your next command then takes the run over.`,
   ].filter((words) => words !== false);
   const controller = {
-    ...{ ...time, memoryMiB, storageMiB, roomBytes: roomMiB * MIB, node, provider, ratePerHour, offer },
-    ...{ atMost, allowance, total: allowance + atMost, warnings },
+    ...time,
+    memoryMiB,
+    storageMiB,
+    roomBytes: roomMiB * MIB,
+    node,
+    provider,
+    ratePerHour,
+    offer,
+    atMost,
+    allowance,
+    total: allowance + atMost,
+    warnings,
   };
   const { free } = run.account;
   const isShort = run.offers.length > 0 && free < controller.total;

@@ -66,7 +66,15 @@ export function withReport(record: RunRecord, reported: RunRecord): RunRecord {
     return known === undefined || isOpen(known) ? wish : known;
   });
   return {
-    ...{ ...record, run, pending, isPreparing, vacancies, saved, diskProblem, retries, isClosed },
+    ...record,
+    run,
+    pending,
+    isPreparing,
+    vacancies,
+    saved,
+    diskProblem,
+    retries,
+    isClosed,
     foreign: run === undefined ? record.foreign : undefined,
     end: end ?? (runOf(record) && record.isDelivered ? record.end : undefined),
     wishes: [...theirs, ...own.values()],

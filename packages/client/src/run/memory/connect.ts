@@ -7,7 +7,7 @@ import { parseNetwork, walletClientOf } from "../../chain/network-client.ts";
 import { loadPickedTask } from "../../lease/order/picked-task.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { PickedFile } from "../../task/inputs/picked-folder.ts";
-import { createLinks, type LinksOptions } from "../../transport/links.ts";
+import { createLinks, type LinksOptions } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
 import { Dekuper } from "../dekuper.ts";
 import type { Proposal } from "../proposal.ts";

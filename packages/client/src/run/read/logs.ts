@@ -1,7 +1,7 @@
 import { inParallel, ranksOfSite } from "@dekuper/protocol";
 import { pause } from "../../base/clock.ts";
 import type { LeaseAt, RunRef } from "../../model/run.ts";
-import type { Links, LogPiece } from "../../transport/links.ts";
+import type { Links, LogPiece } from "../../transport/connections.ts";
 
 /** Maximum number of logs to follow at the same time, slightly fewer than a node's limit for one consumer. */
 const MOST_FOLLOWED = 32;

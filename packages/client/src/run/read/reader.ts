@@ -21,7 +21,7 @@ import { endWords } from "../../model/end-messages.ts";
 import { type EndFacts, type EndKind, endKindOf } from "../../model/ends.ts";
 import { type KnownRun, type LeaseAt, leaseAt, workersOf } from "../../model/run.ts";
 import { wholeStatus } from "../../model/whole-status.ts";
-import type { LogPiece } from "../../transport/links.ts";
+import type { LogPiece } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
 import type { Access, Account } from "../account.ts";
 import { listingSink } from "../memory/copies.ts";

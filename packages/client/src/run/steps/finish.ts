@@ -2,7 +2,7 @@ import { DekuperError, formatBytes, isDekuperError, KEPT_SECONDS } from "@dekupe
 import { within } from "../../base/clock.ts";
 import { ordersOf } from "../../chain/runs.ts";
 import { fetchRun } from "../../data/fetch-result.ts";
-import { isOwnDiskFull } from "../../data/own-disk.ts";
+import { isOwnDiskFull } from "../../data/sink.ts";
 import { conflictsAfter } from "../../data/volumes/warnings.ts";
 import type { RunEvent } from "../../lease/watch/watch-options.ts";
 import { endWords, stopWords } from "../../model/end-messages.ts";

@@ -21,7 +21,13 @@ const COMMENT = new RegExp(`[${BLANK}]#`);
 const LAST_BLANKS = new RegExp(`(?<![${BLANK}])[${BLANK}]+$`);
 
 const ESCAPES: Readonly<Record<string, string>> = {
-  ...{ a: "\x07", b: "\b", f: "\f", n: "\n", r: "\r", t: "\t", v: "\v" },
+  a: "\x07",
+  b: "\b",
+  f: "\f",
+  n: "\n",
+  r: "\r",
+  t: "\t",
+  v: "\v",
 };
 
 /**

@@ -1,7 +1,7 @@
 import { DekuperError, environmentOf, type Selection, selectedPath } from "@dekuper/protocol";
 import { inTaskFile, msg, subject } from "@dekuper/protocol/internal";
-import { refusalOf } from "./refusal.ts";
 import { type FetchedSource, lastNameOf, type PinnedInput } from "./source.ts";
+import { refusalOf } from "./web.ts";
 
 /** `hf://[TYPE/]ID[@REVISION][/PATH]`, as Hugging Face writes it. */
 const HUB =

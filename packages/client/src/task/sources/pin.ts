@@ -1,7 +1,7 @@
 import { DekuperError, isRemote, needsLinks, type RemoteInput } from "@dekuper/protocol";
-import { refusalOf } from "./refusal.ts";
 import type { RunInputs } from "./run-inputs.ts";
 import type { InputSource, PinnedInput, SignLinks, SourceContext, WrittenInput } from "./source.ts";
+import { refusalOf } from "./web.ts";
 
 /** The inputs of a task that the provider gets by itself. */
 export interface FetchedInputs {

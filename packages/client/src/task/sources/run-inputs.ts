@@ -24,7 +24,7 @@ import { contentsOf } from "../../data/saved-tree.ts";
 import { OUTPUT } from "../../data/sink.ts";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
 import type { RunStore } from "../../model/run.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
 
 /** Where earlier runs are found. */
@@ -197,19 +197,21 @@ function indexOf(
   const piecesOf = ({ pieces }: PlacedFile) =>
     pieces.map(({ name, offset, length = 0 }): [number, number, number] => [numberOf(name), offset, length]);
   const found = moved(files).map((file) => ({
-    ...{ path: file.path, mode: file.mode, mtime: file.mtime, size: file.size },
+    path: file.path,
+    mode: file.mode,
+    mtime: file.mtime,
+    size: file.size,
     parts: piecesOf(file),
   }));
   const names = [...numbers.keys()];
   const index: TreeIndex = {
-    ...{
-      version: 1,
-      parts: names,
-      files: found,
-      links: moved(links).map(({ path, target }) => ({ path, target })),
-    },
+    version: 1,
+    parts: names,
+    files: found,
+    links: moved(links).map(({ path, target }) => ({ path, target })),
     folders: moved(folders).map(({ path, mode }) => ({ path, mode })),
-    ...{ skipped: [], unnamed: 0 },
+    skipped: [],
+    unnamed: 0,
   };
   return { index, names };
 }

@@ -104,7 +104,10 @@ export function fromDstack(task: Fields, to: Translation): Fields {
   const duration =
     task.max_duration === "off" ? undefined : task.max_duration?.toString().replace(/^\d+$/, "$&s");
   return {
-    ...{ name: task.name, workers: task.nodes, rate, resources: { ...resources, duration } },
+    name: task.name,
+    workers: task.nodes,
+    rate,
+    resources: { ...resources, duration },
     ...to.finish({ variables, run: run.join("\n"), image }),
   };
 }

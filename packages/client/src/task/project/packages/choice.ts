@@ -5,11 +5,11 @@ import { type Project, projectIn, scriptDeclaration, tableIn } from "./declarati
 import { hasUvMember } from "./lock-files.ts";
 import { poetryRecipe, uvRecipe } from "./lock-recipe.ts";
 import { pipRecipe, type RequirementGroup, requirementGroupOf } from "./pip-recipe.ts";
+import type { Wishes } from "./requests.ts";
 import { requirementFilesIn } from "./requirement-files.ts";
 import { GET_UV, type Recipe } from "./setup-script.ts";
 import { readText, valueAt } from "./text.ts";
 import { cudaOf, isTorch } from "./torch.ts";
-import type { Wishes } from "./wishes.ts";
 
 /**
  * Chooses among a project's package files. A script's own metadata comes first. Then the nearest folder with any decides: the tool

@@ -4,6 +4,7 @@ import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import { addressesIn } from "./addresses.ts";
 import { buildOptions, type Project } from "./declaration.ts";
+import { valuesOf, type Wishes } from "./requests.ts";
 import { type RequirementList, RequirementReader } from "./requirement-files.ts";
 import {
   cleanUp,
@@ -21,7 +22,6 @@ import {
 import { readText, stringsOf, type Table, tableOf, tablesOf } from "./text.ts";
 import { cudaOf, isTorch, torchPinOf } from "./torch.ts";
 import { normalName, type Requirement } from "./versions.ts";
-import { valuesOf, type Wishes } from "./wishes.ts";
 
 /** An environment of conda, as a file describes it. */
 export interface CondaFile {

@@ -3,10 +3,10 @@ import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
 import { type Address, addressesIn } from "./addresses.ts";
+import { chooseExtras, type Wishes } from "./requests.ts";
 import { PIP, pathWord, say, within } from "./setup-script.ts";
 import { parseToml, readText, stringsOf, type Table, tableOf, tablesOf, valueAt } from "./text.ts";
 import { boundsOf, normalName, type Requirement, requirementsIn } from "./versions.ts";
-import { chooseExtras, type Wishes } from "./wishes.ts";
 
 /** A file that describes a project or a script, with its dependencies. */
 export interface Declaration {

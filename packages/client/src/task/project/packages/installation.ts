@@ -3,11 +3,11 @@ import type { TaskWarning } from "../../../model/task-problems.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
 import { type Address, isGit, loginWarnings, networkOf, sshHostsOf } from "./addresses.ts";
 import { recipeFor } from "./choice.ts";
+import { wishesOf } from "./requests.ts";
 import { HEADLESS_OPENCV, IMAGE_TORCH, PIP, preamble, usesCondaForge } from "./setup-script.ts";
 import { readText } from "./text.ts";
 import { linesForOldTorch, torchWarnings } from "./torch.ts";
 import { unlistedImports } from "./unlisted-imports.ts";
-import { wishesOf } from "./wishes.ts";
 
 /** What decides which packages a new task installs. */
 export interface PackageSearch {

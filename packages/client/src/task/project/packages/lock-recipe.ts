@@ -4,6 +4,7 @@ import { addressesIn } from "./addresses.ts";
 import type { Project } from "./declaration.ts";
 import { type Locked, poetryLocked, uvLocked } from "./lock-files.ts";
 import { pythonFor } from "./python.ts";
+import { valuesOf, type Wishes } from "./requests.ts";
 import {
   cleanUp,
   GET_POETRY,
@@ -23,7 +24,6 @@ import {
 import { pathIn, readText, stringsOf, type Table, tableOf, valueAt } from "./text.ts";
 import { cudaOf, isTorch } from "./torch.ts";
 import { normalName } from "./versions.ts";
-import { valuesOf, type Wishes } from "./wishes.ts";
 
 /** How uv or Poetry installs a project. */
 interface Sync extends Locked {

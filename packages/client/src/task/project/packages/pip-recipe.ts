@@ -3,6 +3,7 @@ import type { TaskWarning } from "../../../model/task-problems.ts";
 import { isGit } from "./addresses.ts";
 import { buildOptions, DEPENDENCIES, type Declaration, type Project } from "./declaration.ts";
 import { type PythonWish, pythonFor } from "./python.ts";
+import type { Wishes } from "./requests.ts";
 import { type RequirementList, RequirementReader } from "./requirement-files.ts";
 import {
   cleanUp,
@@ -23,7 +24,6 @@ import {
 } from "./setup-script.ts";
 import { cudaOf, torchPinOf } from "./torch.ts";
 import { boundsOf, compareVersions, type Requirement } from "./versions.ts";
-import type { Wishes } from "./wishes.ts";
 
 /** Files of requirements that one call of pip installs. */
 export interface RequirementGroup {

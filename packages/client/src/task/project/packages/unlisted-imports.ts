@@ -1,10 +1,10 @@
 /** Packages that a project's code imports and its files do not list: at home, somebody has installed them by hand. */
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import { distributionOf, isStandard } from "./import-names.ts";
+import type { Wishes } from "./requests.ts";
 import { IMAGE_TORCH, PIP, type Recipe } from "./setup-script.ts";
 import { readText } from "./text.ts";
 import { normalName } from "./versions.ts";
-import type { Wishes } from "./wishes.ts";
 
 /** Every image of PyTorch has these, and every pod the last. */
 const OF_THE_IMAGE = /^(torch|torchvision|triton|numpy|setuptools|pip|typing_extensions|dekuper)$/;

@@ -1,8 +1,8 @@
 import { holdDataChannels, openInThread, useProxy } from "@dekuper/protocol/node";
-import { createLinks, type Links, type LinksOptions } from "../transport/links.ts";
+import { createLinks, type Links, type LinksOptions } from "../transport/connections.ts";
 import type { LoadWebRtc } from "../transport/webrtc.ts";
+import { openPartLine } from "./chunk-connection.ts";
 import { owningSockets } from "./owned-sockets.ts";
-import { openPartLine } from "./part-line.ts";
 import { proxiedTcp, proxiedWebSockets } from "./proxied-transports.ts";
 
 const webRtc: LoadWebRtc = async () => {

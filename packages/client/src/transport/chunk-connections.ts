@@ -1,4 +1,4 @@
-import type { AnswerOf, Digest, RequestOf } from "@dekuper/protocol";
+import type { AnswerOf, Digest, RequestOf, TaskKey } from "@dekuper/protocol";
 import type { Address } from "viem";
 
 /** A TLS connection to a node's part server, which is faster than libp2p. */
@@ -81,3 +81,6 @@ export class PartLines {
     }
   }
 }
+
+/** Decrypts a part. `memory` may hold the result: see `TaskKey.open`. */
+export type OpenPart = (key: TaskKey, sealed: Uint8Array, memory?: Uint8Array) => Promise<Uint8Array>;

@@ -29,12 +29,12 @@ import type { NodeDirectory } from "../chain/nodes.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import type { FileRoute } from "../model/offer.ts";
 import { openChannel } from "./channel-stream.ts";
+import type { OpenPart } from "./chunk-connections.ts";
+import { type OpenPartLine, type PartLine, PartLines, type Way } from "./chunk-connections.ts";
 import type { Dialer } from "./dialer.ts";
 import { FileRoutes } from "./file-routes.ts";
 import { LastingStream } from "./lasting-stream.ts";
 import type { TransportFactory } from "./libp2p.ts";
-import type { OpenPart } from "./open-part.ts";
-import { type OpenPartLine, type PartLine, PartLines, type Way } from "./part-lines.ts";
 import { isCut, Retries, unreachable } from "./retries.ts";
 import type { LoadWebRtc } from "./webrtc.ts";
 

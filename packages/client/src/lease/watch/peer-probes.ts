@@ -1,6 +1,6 @@
 import type { Address } from "viem";
 import { within } from "../../base/clock.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 
 const PROBE_MS = 8_000;
 /** Witnesses must miss a node for this long, in milliseconds. They begin to 10 seconds after its last heartbeat. */

@@ -3,13 +3,13 @@ import type { LinksOffer } from "@dekuper/protocol";
 import { readLeases } from "../chain/leases.ts";
 import type { LeaseRecord } from "../journal/leases.ts";
 import { doorAddresses } from "../mesh/addresses.ts";
-import { Door } from "../mesh/door.ts";
-import { LinkBook } from "../mesh/link-book.ts";
-import { Links } from "../mesh/links.ts";
+import { LinkBook } from "../mesh/connection-cache.ts";
 import { Measures } from "../mesh/measures.ts";
+import { Links } from "../mesh/mesh.ts";
+import { Door } from "../mesh/relay.ts";
 import type { PeerNode } from "../peer/peer-node.ts";
 import { PACKED_PROGRAM } from "../service/program.ts";
-import type { Base, Chain, Cluster } from "./parts.ts";
+import type { Base, Chain, Cluster } from "./components.ts";
 
 /** The links between this provider's workers and those of others. */
 export interface NodeLinks {

@@ -1,10 +1,10 @@
 import { extname } from "node:path";
 import { type AnswerOf, DekuperError, decodeAnswer, requireName } from "@dekuper/protocol";
 import { Threads } from "@dekuper/protocol/node";
-import { AT_ONCE } from "../base/parallel.ts";
-import type { PartLine } from "../transport/part-lines.ts";
+import { AT_ONCE } from "../base/prefetch.ts";
+import type { PartLine } from "../transport/chunk-connections.ts";
+import { PartServerAgent } from "./chunk-server-agent.ts";
 import type { GetWork, Got } from "./get-thread.ts";
-import { PartServerAgent } from "./part-server-agent.ts";
 
 /** Time limit for connecting to a part server, in milliseconds. */
 const CONNECT_MS = 3_000;

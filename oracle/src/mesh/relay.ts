@@ -9,7 +9,7 @@ import {
   type DoorMeasured,
   doorLineSchema,
   NEEDED_FEATURES,
-} from "./door-lines.ts";
+} from "./relay-messages.ts";
 
 export interface DoorOptions {
   /** Path of the program `internet`. */

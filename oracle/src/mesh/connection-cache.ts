@@ -1,6 +1,6 @@
 import type { SiteLink } from "@dekuper/protocol";
 import { printable } from "../service/log.ts";
-import type { DoorLink } from "./door-lines.ts";
+import type { DoorLink } from "./relay-messages.ts";
 
 /** A pause of this length separates two exchanges. The door reports once a second while bytes move. In milliseconds. */
 const STILL_MS = 3_000;

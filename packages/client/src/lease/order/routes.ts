@@ -2,7 +2,7 @@ import { isDekuperError, type Measured, refusalWords } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { TokenInfo } from "../../chain/account.ts";
 import type { DeclineReason, FoundOffer } from "../../model/offer.ts";
-import type { Links } from "../../transport/links.ts";
+import type { Links } from "../../transport/connections.ts";
 import { type Limits, payable, priceRefusal, rateOfAll } from "./limits.ts";
 
 /** The measured connection between two providers of a run. */

@@ -16,9 +16,9 @@ import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
 import type { Caller } from "../peer/peer.ts";
 import { mayGoOn, type SiteState } from "../plan/sites.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
-import type { Door } from "./door.ts";
+import type { LinkBook } from "./connection-cache.ts";
 import type { LinkKeys } from "./keys.ts";
-import type { LinkBook } from "./link-book.ts";
+import type { Door } from "./relay.ts";
 
 /** Asks another node how to reach the workers of its lease. */
 export type AskNode = (
