@@ -13,7 +13,7 @@ import { isControlled, takeoverWords } from "./managed/control.ts";
 import { LOOK_MS, Observer } from "./observer.ts";
 import { keyOf, planRetry, planRun, planWish, type Step } from "./plan.ts";
 import { isOpen, type RunRecord, requireAt, runOf, stopOf, type Wish } from "./record.ts";
-import { type Doing, isKeyRefused, type Questions, type Submitted, say } from "./steps/context.ts";
+import { isKeyRefused, type Questions, type StepContext, type Submitted, say } from "./steps/context.ts";
 import { close, conclude, deliver, notify } from "./steps/finish.ts";
 import { hire, settle } from "./steps/launch.ts";
 import { move, moveEnded, replace, vacate } from "./steps/relocate.ts";
@@ -270,7 +270,7 @@ export class Supervisor {
       .catch(() => undefined); // the step has ended
   }
 
-  async #act(step: Step, doing: Doing, isFirstTry: boolean): Promise<unknown> {
+  async #act(step: Step, doing: StepContext, isFirstTry: boolean): Promise<unknown> {
     const { record, watch } = doing;
     if (step.kind === "stop" ? runOf(record) : CHANGES.includes(step.kind)) await this.#account.check();
     switch (step.kind) {
@@ -361,7 +361,7 @@ export class Supervisor {
     void notify(doing, { event: "money-short", words: event.words }).catch(() => undefined);
   }
 
-  #doing(record: RunRecord, signal: AbortSignal): Doing {
+  #doing(record: RunRecord, signal: AbortSignal): StepContext {
     const { confirmRate, confirmProvider } = this.#options;
     return {
       account: this.#account,

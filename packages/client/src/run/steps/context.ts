@@ -24,7 +24,7 @@ export interface Submitted {
 }
 
 /** What a step works with. */
-export interface Doing<Planned extends RunRecord = RunRecord> extends Questions {
+export interface StepContext<Planned extends RunRecord = RunRecord> extends Questions {
   readonly account: Account;
   readonly access: Access;
   /** As it was when the step was planned. */
@@ -36,7 +36,7 @@ export interface Doing<Planned extends RunRecord = RunRecord> extends Questions 
   emit(event: SupervisorEvent): void;
 }
 
-export const say = ({ emit }: Pick<Doing, "emit">, words: string, isWarning = false): void =>
+export const say = ({ emit }: Pick<StepContext, "emit">, words: string, isWarning = false): void =>
   emit({ kind: "message", words, isWarning });
 
 /** Undoes a pending order that will never be mined. */
@@ -51,7 +51,7 @@ export function withoutOrder(record: RunRecord): RunRecord {
  * sent, and refuses it once the run is stopped. `guard` may refuse it too.
  */
 export function ordering(
-  doing: Doing,
+  doing: StepContext,
   kind: PendingOrder["kind"],
   task: PreparedTask,
   guard?: () => Promise<void>,

@@ -21,7 +21,7 @@ import {
   vacanciesOf,
 } from "../record.ts";
 import { dropAtEnd } from "../superseded.ts";
-import { type Doing, say } from "./context.ts";
+import { type StepContext, say } from "./context.ts";
 
 type Over = RunEvent & { readonly kind: "over" };
 
@@ -31,7 +31,7 @@ const SILENT_SECONDS = 600;
 const CONFLICTS_MS = 10_000;
 
 /** Records how a run has ended. */
-export async function conclude(doing: Doing): Promise<void> {
+export async function conclude(doing: StepContext): Promise<void> {
   const over = await doing.watch?.conclude();
   const at = doing.account.now();
   const isUnseen =
@@ -52,7 +52,7 @@ export async function conclude(doing: Doing): Promise<void> {
 }
 
 /** Tells whether the chain has a result of one of the run's present leases. */
-async function isCompleted({ access, record }: Doing): Promise<boolean> {
+async function isCompleted({ access, record }: StepContext): Promise<boolean> {
   const { leases } = requireOrdered(record);
   const orders = await ordersOf(
     access.market,
@@ -95,7 +95,7 @@ function endOf(record: RunRecord, over: Over | undefined, at: number): RunEnd {
 }
 
 /** Downloads the result and checks it, and copies it to the task's `output.to` unless that is done. */
-export async function deliver(doing: Doing, folder?: string): Promise<Delivery | undefined> {
+export async function deliver(doing: StepContext, folder?: string): Promise<Delivery | undefined> {
   const { account, access, record, signal } = doing;
   const onProgress = (what: string, done: number, total: number) =>
     doing.emit({ kind: "activity", doing: what, detail: `${formatBytes(done)} of ${formatBytes(total)}` });
@@ -173,7 +173,7 @@ function unlessOfOtherRun(cause: unknown, { end }: RunRecord): never {
 
 /** Tells the task's webhook. One that fails gives a warning, and changes nothing else. */
 export async function notify(
-  doing: Pick<Doing, "account" | "record" | "emit">,
+  doing: Pick<StepContext, "account" | "record" | "emit">,
   news: Pick<RunNews, "event" | "words">,
 ): Promise<void> {
   const { account, record } = doing;
@@ -185,7 +185,7 @@ export async function notify(
 }
 
 /** The next run and the list of volumes tell of them too, so this may fail. */
-async function tellConflicts(doing: Doing): Promise<void> {
+async function tellConflicts(doing: StepContext): Promise<void> {
   const { access, record, signal } = doing;
   const [lease] = record.run?.leases ?? [];
   if (!record.run || !lease?.volumes?.named.length) return;
@@ -195,7 +195,7 @@ async function tellConflicts(doing: Doing): Promise<void> {
 }
 
 /** Tells of the end, and deletes what only another provider would have needed. */
-export async function close(doing: Doing<RecordAt<"ended">>): Promise<void> {
+export async function close(doing: StepContext<RecordAt<"ended">>): Promise<void> {
   const { account, record } = doing;
   const { kind, words } = record.end;
   const problem = record.isDelivered ? undefined : record.retries.deliver?.error.message;

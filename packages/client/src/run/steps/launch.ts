@@ -21,10 +21,14 @@ import { heirsOf } from "../record-heads.ts";
 import { savedById } from "../saved-work.ts";
 import { revealLike } from "../secrets.ts";
 import { restoreTask } from "../stored-task.ts";
-import { type Doing, ordering, type Submitted, withoutOrder } from "./context.ts";
+import { ordering, type StepContext, type Submitted, withoutOrder } from "./context.ts";
 
 /** Sends a run's first order, or starts it on a kept machine. `isHeir`: another process has shown the price. */
-export async function hire(doing: Doing, submitted: Submitted | undefined, isHeir: boolean): Promise<void> {
+export async function hire(
+  doing: StepContext,
+  submitted: Submitted | undefined,
+  isHeir: boolean,
+): Promise<void> {
   const { account, access, record, signal } = doing;
   let task =
     submitted?.task ??
@@ -50,7 +54,7 @@ export async function hire(doing: Doing, submitted: Submitted | undefined, isHei
 }
 
 /** Gives the task of a resumed run the saved work that it begins with. Throws `INPUT_MISSING` if that is gone. */
-export async function resumed(doing: Doing, task: PreparedTask): Promise<PreparedTask & Restoring> {
+export async function resumed(doing: StepContext, task: PreparedTask): Promise<PreparedTask & Restoring> {
   const { account, access, record, signal } = doing;
   if (record.resumes === undefined) return task;
   const saved = await savedById(account, record.resumes, { earlier: record.terms?.isEarlier, signal });
@@ -68,7 +72,7 @@ function withAgreedRate<Task extends PreparedTask>(task: Task, { terms }: RunRec
   return task.rateCap !== undefined && task.rateCap < agreed ? task : { ...task, rateCap: agreed };
 }
 
-async function offersFor(doing: Doing, task: PreparedTask): Promise<readonly FoundOffer[]> {
+async function offersFor(doing: StepContext, task: PreparedTask): Promise<readonly FoundOffer[]> {
   const { access, record, signal } = doing;
   const found = await findOffers({ ...access, task, signal });
   const [first] = found.offers;
@@ -83,7 +87,12 @@ async function offersFor(doing: Doing, task: PreparedTask): Promise<readonly Fou
   return found.offers;
 }
 
-async function reuse(doing: Doing, task: PreparedTask, before: RunRecord, isHeir: boolean): Promise<void> {
+async function reuse(
+  doing: StepContext,
+  task: PreparedTask,
+  before: RunRecord,
+  isHeir: boolean,
+): Promise<void> {
   const { account, access, record } = doing;
   const others = (await account.recent(heirsOf(before.id))).filter(
     ({ id, reuses, run }) => id !== record.id && reuses === before.id && run,
@@ -106,7 +115,7 @@ async function reuse(doing: Doing, task: PreparedTask, before: RunRecord, isHeir
 }
 
 /** Finds out what has become of the pending order. Then it stops the lease that a move has left, or has called off. */
-export async function settle(doing: Doing<RecordAt<"ordering">>): Promise<void> {
+export async function settle(doing: StepContext<RecordAt<"ordering">>): Promise<void> {
   const { access, record, signal } = doing;
   const { market } = access;
   const { pending, run } = record;
@@ -130,7 +139,7 @@ export async function settle(doing: Doing<RecordAt<"ordering">>): Promise<void> 
 
 /** Tells whether a kept machine has taken a run. */
 async function hasRerun(
-  { access: { market, links }, record, signal }: Doing<RecordAt<"ordering">>,
+  { access: { market, links }, record, signal }: StepContext<RecordAt<"ordering">>,
   { round }: Run,
 ): Promise<boolean> {
   const { lease } = record.pending;

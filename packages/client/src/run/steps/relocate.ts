@@ -13,7 +13,7 @@ import { inheritCopies } from "../managed/held.ts";
 import { budgetOf, type MoveWish, type RunRecord, requireAt, withWish } from "../record.ts";
 import { copiesOf } from "../saved-work.ts";
 import { restoreTask } from "../stored-task.ts";
-import { type Doing, ordering, say } from "./context.ts";
+import { ordering, type StepContext, say } from "./context.ts";
 import { resumed } from "./launch.ts";
 
 /** A search for another provider lasts as long as the run had left, and at least this many seconds. */
@@ -24,7 +24,7 @@ const LEAST_SEARCH_SECONDS = 600;
  * that a run which was lost long ago hires nobody.
  */
 export async function vacate(
-  { account, access, update }: Pick<Doing, "account" | "access" | "update">,
+  { account, access, update }: Pick<StepContext, "account" | "access" | "update">,
   run: Run,
   leases: readonly HiredLease[],
   { kind, isNews }: { readonly kind: EndKind; readonly isNews: boolean },
@@ -49,7 +49,7 @@ export async function vacate(
 }
 
 /** Returns the run and its task as a successor needs them: with their secrets, the raised budget, and the site's last progress. */
-async function prepare(doing: Doing, site: number): Promise<{ run: Run; task: PreparedTask }> {
+async function prepare(doing: StepContext, site: number): Promise<{ run: Run; task: PreparedTask }> {
   const { account, watch, signal } = doing;
   const record = await account.reveal(doing.record);
   const task = await restoreTask(account, record, signal);
@@ -61,7 +61,7 @@ async function prepare(doing: Doing, site: number): Promise<{ run: Run; task: Pr
 }
 
 /** Refuses a successor if the user has started the name anew, while this run counted as ended. */
-async function requireNewest({ account, record }: Doing): Promise<void> {
+async function requireNewest({ account, record }: StepContext): Promise<void> {
   const isNewer = ({ name, createdAt, terms, reuses }: RunRecord) =>
     name === record.name && createdAt > record.createdAt && terms && !terms.isAdded && reuses === undefined;
   for (const other of (await account.records()).filter(isNewer)) {
@@ -75,7 +75,7 @@ async function requireNewest({ account, record }: Doing): Promise<void> {
 }
 
 /** Hires another provider for a lost one. `isFirstTry`: the user has not heard of the loss yet. */
-export async function replace(doing: Doing, site: number, isFirstTry: boolean): Promise<void> {
+export async function replace(doing: StepContext, site: number, isFirstTry: boolean): Promise<void> {
   const { account, record, watch } = doing;
   account.host.files.requireCopies?.(record);
   if (record.controller?.goneAt !== undefined) await inheritCopies(account, record, doing.signal);
@@ -128,7 +128,7 @@ function filesWords({ provider, checkpoint, output }: HiredLease): string {
 }
 
 /** Moves a site with its state, from node to node. The order stays pending until `settle` has seen the old lease end. */
-export async function move(doing: Doing, site: number, wish?: MoveWish): Promise<void> {
+export async function move(doing: StepContext, site: number, wish?: MoveWish): Promise<void> {
   const { account, access, signal } = doing;
   const { run, task } = await prepare(doing, site);
   const options = ordering(doing, "move", task, () => requireNewest(doing));
@@ -153,7 +153,7 @@ export async function move(doing: Doing, site: number, wish?: MoveWish): Promise
 }
 
 /** Moves a site whose lease has ended. Its provider may be gone for its maintenance by now, and then this machine's copies count. */
-export async function moveEnded(doing: Doing, site: number, isFirstTry: boolean): Promise<void> {
+export async function moveEnded(doing: StepContext, site: number, isFirstTry: boolean): Promise<void> {
   try {
     await move(doing, site);
   } catch (error) {

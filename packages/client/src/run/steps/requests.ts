@@ -17,10 +17,10 @@ import {
   withWish,
 } from "../record.ts";
 import type { StoredError } from "../stored-error.ts";
-import type { Doing } from "./context.ts";
+import type { StepContext } from "./context.ts";
 
 /** Ends every lease of a run, also one whose order is still on its way. It waits for no other step. */
-export async function stop(doing: Doing, wish: StopWish): Promise<void> {
+export async function stop(doing: StepContext, wish: StopWish): Promise<void> {
   const { account, record, signal } = doing;
   await stopLeases(doing, wish);
   if (record.unsureUntil !== undefined) {
@@ -33,7 +33,7 @@ export async function stop(doing: Doing, wish: StopWish): Promise<void> {
   await doing.update((latest) => ({ ...latest, wishes: latest.wishes.map(settled) }));
 }
 
-async function stopLeases({ access, record, signal }: Doing, { why, now }: StopWish): Promise<void> {
+async function stopLeases({ access, record, signal }: StepContext, { why, now }: StopWish): Promise<void> {
   const { market } = access;
   const { pending } = record;
   const run = runOf(record);
@@ -60,7 +60,7 @@ async function stopLeases({ access, record, signal }: Doing, { why, now }: StopW
 }
 
 /** Adds time at all providers, once. Returns undefined if an earlier try has done so. */
-export async function extend(doing: Doing, wish: ExtendWish): Promise<ExtendedRun | undefined> {
+export async function extend(doing: StepContext, wish: ExtendWish): Promise<ExtendedRun | undefined> {
   const { access, record, signal } = doing;
   let { ends } = wish;
   const isMined = async (): Promise<boolean> => {
