@@ -3,7 +3,7 @@ import { DekuperError, MAX_RUN_SECONDS, parseSeconds } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatCost, formatSeconds, formatTime } from "../output/format.ts";
 import type { Handler } from "../run.ts";
-import { PATIENCE_MS, withWishes } from "../running/background.ts";
+import { PATIENCE_MS, withRequests } from "../running/background.ts";
 import { findRun, handleOf, nameOf } from "../running/find-run.ts";
 
 /** `dekuper extend RUN TIME` */
@@ -25,7 +25,7 @@ export const extend: Handler = async (context, [text = "", time = ""]) => {
     await agree(context, `${name} by ${formatSeconds(seconds)}`, name, proposal);
     context.progress.step(`extending ${name}`);
   };
-  const extended = await withWishes(context, [handle], () =>
+  const extended = await withRequests(context, [handle], () =>
     handle.extend(seconds, { confirm, patienceMs: PATIENCE_MS }),
   );
   const run = await handle.overview();

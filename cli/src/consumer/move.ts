@@ -5,7 +5,7 @@ import { type Address, isAddress } from "viem";
 import { formatBytes, formatCost, formatSeconds } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Handler } from "../run.ts";
-import { PATIENCE_MS, withWishes } from "../running/background.ts";
+import { PATIENCE_MS, withRequests } from "../running/background.ts";
 import { findRun, handleOf } from "../running/find-run.ts";
 import { hiringQuestions } from "../running/questions.ts";
 import { Reporter } from "../running/reporter.ts";
@@ -66,7 +66,7 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
     await context.confirm(
       "Let the controller move it, within its budget? The command starts again from what it saves.",
     );
-  const moved = await withWishes(context, [handle], () =>
+  const moved = await withRequests(context, [handle], () =>
     handle.move({ site, to, confirmProvider, patienceMs: PATIENCE_MS }),
   ).catch(async (error: unknown) => {
     const { pending, run: now } = await handle.record();

@@ -5,7 +5,7 @@ import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
 import type { Answer } from "../run.ts";
-import { detach, inForeground, PATIENCE_MS, withWishes } from "../running/background.ts";
+import { detach, inForeground, PATIENCE_MS, withRequests } from "../running/background.ts";
 import { typedPath } from "../running/find-run.ts";
 import { commandTask, projectAt } from "../running/find-task.ts";
 import { inFlags, questionsOf } from "../running/questions.ts";
@@ -67,7 +67,7 @@ export async function newShell(
     });
     progress.step("ending the run and saving its files");
     const own = session.dekuper.handle(started.id, { by: "command" });
-    await withWishes(context, [own], () => own.stop({ patienceMs: PATIENCE_MS }));
+    await withRequests(context, [own], () => own.stop({ patienceMs: PATIENCE_MS }));
     progress.clear();
     out.note(`The machine is returned. What you have saved comes to ${typedPath(record?.folder ?? ".")}.`);
     return answer;

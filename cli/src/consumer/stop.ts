@@ -6,7 +6,7 @@ import { endedBecause } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../context.ts";
 import { plural } from "../output/format.ts";
 import type { Answer, Handler } from "../run.ts";
-import { PATIENCE_MS, withWishes } from "../running/background.ts";
+import { PATIENCE_MS, withRequests } from "../running/background.ts";
 import { findRun, findRuns, handleOf, idOf, nameOf, runLine } from "../running/find-run.ts";
 import { type Session, sessionFor } from "../session.ts";
 
@@ -176,7 +176,7 @@ function stopAll(
   runs: readonly RunHandle[],
   how: Parameters<RunHandle["stop"]>[0],
 ): Promise<void> {
-  return withWishes(context, runs, async () => {
+  return withRequests(context, runs, async () => {
     const stops = runs.map((run) => run.stop(how));
     await Promise.allSettled(stops);
     await Promise.all(stops);

@@ -66,9 +66,9 @@ export async function leaveStandby(context: CommandContext, { id, admission }: R
 }
 
 /** Tells whether a run is open, or has a wish that is. */
-export const needsSupervisor = (record: RunRecord): boolean => !record.isClosed || hasOpenWish(record);
+export const needsSupervisor = (record: RunRecord): boolean => !record.isClosed || hasOpenRequest(record);
 
-const hasOpenWish = ({ wishes }: RunRecord): boolean =>
+const hasOpenRequest = ({ wishes }: RunRecord): boolean =>
   wishes.some(({ settledAt }) => settledAt === undefined);
 
 /** Hands runs to a background supervisor, unless they have one, and returns once it has them all. Throws if it ends before. */
@@ -88,7 +88,8 @@ export async function detach(
   const records = await Promise.all(runs.map(({ id }) => account.load(id)));
   // Somebody must bring a wish to a controller.
   const orphans = runs.filter(
-    (_, at) => before[at] === undefined || (before[at].isController && hasOpenWish(records[at] as RunRecord)),
+    (_, at) =>
+      before[at] === undefined || (before[at].isController && hasOpenRequest(records[at] as RunRecord)),
   );
   const child = started ?? (orphans.length > 0 ? await startSupervisor(context, orphans) : undefined);
   const look = async () => {
@@ -126,7 +127,9 @@ async function stopAll(context: CommandContext, runs: readonly RunHandle[]): Pro
   context.progress.step("stopping");
   const own = runs.map(({ id }) => dekuper.handle(id, { by: "command" }));
   await Promise.all(runs.map((run) => run.release()));
-  await withWishes(context, own, () => Promise.all(own.map((run) => run.stop({ patienceMs: PATIENCE_MS }))));
+  await withRequests(context, own, () =>
+    Promise.all(own.map((run) => run.stop({ patienceMs: PATIENCE_MS }))),
+  );
   context.progress.clear();
 }
 
@@ -195,7 +198,7 @@ export async function inForeground<Result>(
 }
 
 /** Does work that records wishes. If one gets no answer, or the user interrupts, a background supervisor goes on with it. */
-export async function withWishes<Result>(
+export async function withRequests<Result>(
   context: CommandContext,
   runs: readonly RunHandle[],
   work: () => Promise<Result>,

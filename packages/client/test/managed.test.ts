@@ -27,8 +27,8 @@ import {
 import { decodeReport, encodeReport, withReport } from "../src/run/managed/report.ts";
 import { overviewOf } from "../src/run/overview.ts";
 import { newRecord } from "../src/run/phase.ts";
-import { planRun, planWish } from "../src/run/plan.ts";
-import type { RunRecord, Wish } from "../src/run/record.ts";
+import { planRequest, planRun } from "../src/run/plan.ts";
+import type { RunRecord, RunRequest } from "../src/run/record.ts";
 import { type PreparedTask, sealedWork } from "../src/task/task.ts";
 import { address, aNetwork, aRun, aSpec, busybox } from "./builders.ts";
 
@@ -155,12 +155,12 @@ describe("a managed run's plan", () => {
       [NOW - 1, NOW].map((now) => planRun(record, facts, now).kind),
       ["wait", "catch-up"],
     );
-    const wishes: Wish[] = [
+    const wishes: RunRequest[] = [
       { id: "a", kind: "extend", seconds: 60 },
       { id: "b", kind: "stop", now: true, why: { reason: "requested" } },
     ];
     deepEqual(
-      wishes.map((wish) => planWish({ ...record, run }, wish, NOW - 1).kind),
+      wishes.map((wish) => planRequest({ ...record, run }, wish, NOW - 1).kind),
       ["wait", "stop"],
     );
   });
@@ -205,9 +205,9 @@ describe("a controller's report", () => {
   });
 
   it("leaves a wish that the controller lacks, and an answer that it has forgotten", () => {
-    const [first, second] = ["a", "b"].map((id): Wish => ({ id, kind: "extend", seconds: 60 })) as [
-      Wish,
-      Wish,
+    const [first, second] = ["a", "b"].map((id): RunRequest => ({ id, kind: "extend", seconds: 60 })) as [
+      RunRequest,
+      RunRequest,
     ];
     const wishes = [{ ...first, settledAt: NOW }, second];
     deepEqual(withReport(aRecord({ wishes }), aRecord({ wishes: [first] })).wishes, wishes);

@@ -7,8 +7,8 @@ import { endKindOf } from "../src/model/ends.ts";
 import type { HiredLease } from "../src/model/run.ts";
 import { overviewOf } from "../src/run/overview.ts";
 import { newRecord, withPhase } from "../src/run/phase.ts";
-import { planRetry, planRun, planWish } from "../src/run/plan.ts";
-import type { RunRecord, Wish } from "../src/run/record.ts";
+import { planRequest, planRetry, planRun } from "../src/run/plan.ts";
+import type { RunRecord, RunRequest } from "../src/run/record.ts";
 import { answered } from "../src/run/steps/requests.ts";
 import { storedError } from "../src/run/stored-error.ts";
 import { aRun } from "./builders.ts";
@@ -21,15 +21,15 @@ const aRecord = (change: Partial<RunRecord>): RunRecord =>
 
 describe("a supervisor's plan", () => {
   it("finishes an extension that may be on its way before the next one", () => {
-    const sent: Wish = { id: "a", kind: "extend", seconds: 60, ends: [{ ...lease, endsAt: 2_000 }] };
-    const next: Wish = { id: "b", kind: "extend", seconds: 120 };
-    deepEqual(planWish(aRecord({ wishes: [sent, next] }), next, NOW), { kind: "extend", wish: sent });
+    const sent: RunRequest = { id: "a", kind: "extend", seconds: 60, ends: [{ ...lease, endsAt: 2_000 }] };
+    const next: RunRequest = { id: "b", kind: "extend", seconds: 120 };
+    deepEqual(planRequest(aRecord({ wishes: [sent, next] }), next, NOW), { kind: "extend", wish: sent });
     const settled = aRecord({ wishes: [{ ...sent, settledAt: NOW }, next] });
-    deepEqual(planWish(settled, next, NOW), { kind: "extend", wish: next });
+    deepEqual(planRequest(settled, next, NOW), { kind: "extend", wish: next });
   });
 
   it("lets a run be running again after a move that was interrupted", () => {
-    const wish: Wish = { id: "a", kind: "move", site: 0, from: "" };
+    const wish: RunRequest = { id: "a", kind: "move", site: 0, from: "" };
     const record = aRecord({ wishes: [wish], isPreparing: true });
     deepEqual([record.phase, withPhase(answered(record, wish, NOW)).phase], ["moving", "running"]);
   });
@@ -60,7 +60,7 @@ describe("a kept machine that never got its next run", () => {
 
 describe("a stopped run", () => {
   it("is active for as long as its order can be mined", () => {
-    const stop: Wish = { id: "a", kind: "stop", why: { reason: "requested" }, now: false };
+    const stop: RunRequest = { id: "a", kind: "stop", why: { reason: "requested" }, now: false };
     const record = aRecord({ wishes: [stop], pending: { kind: "first", lease } });
     const isActive = (now: number) => overviewOf({ key: newSpendingKey(), tasks: [], record }, now).isActive;
     deepEqual([NOW, NOW + 600].map(isActive), [true, false]);

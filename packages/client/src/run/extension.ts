@@ -8,7 +8,7 @@ import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";
 import { provisionFor } from "./managed/extension.ts";
 import type { RecordedOverview } from "./overview.ts";
-import { budgetOf, type ExtendWish } from "./record.ts";
+import { budgetOf, type ExtendRequest } from "./record.ts";
 
 /** What an extension costs, and whether the user has allowed for that. */
 export interface ExtensionProposal extends ExtensionCost {
@@ -29,7 +29,7 @@ export async function agreeToExtend(
     readonly confirm?: ((proposal: ExtensionProposal) => Promise<void>) | undefined;
     readonly signal: AbortSignal;
   },
-): Promise<ExtendWish> {
+): Promise<ExtendRequest> {
   const { record } = run;
   const access = account.access(run.consumer);
   const running =

@@ -1,7 +1,7 @@
 /** What a supervisor does while it cannot write a run's record. No step counts before it is recorded, so it can wait and repeat it. */
 import { DekuperError } from "@dekuper/protocol";
 import type { SupervisorEvent } from "./events.ts";
-import { runOf, type StopWish } from "./record.ts";
+import { runOf, type StopRequest } from "./record.ts";
 import type { StepContext } from "./steps/context.ts";
 import { stop } from "./steps/requests.ts";
 
@@ -12,7 +12,11 @@ export const waitingForRoom = ({ message, hint }: DekuperError): SupervisorEvent
 });
 
 /** Ends the pay of a run whose wish to stop cannot be recorded. Throws all the same, because nothing keeps it from hiring again. */
-export async function stopUnrecorded(doing: StepContext, wish: StopWish, full: DekuperError): Promise<never> {
+export async function stopUnrecorded(
+  doing: StepContext,
+  wish: StopRequest,
+  full: DekuperError,
+): Promise<never> {
   if (runOf(doing.record) === undefined) throw full;
   await stop({ ...doing, update: async () => doing.record }, wish);
   throw new DekuperError(

@@ -5,17 +5,17 @@ import { planSites, type SiteChange, type SiteFacts } from "../lease/watch/plan-
 import { leaseAt, leaseKey } from "../model/run.ts";
 import { isControlled } from "./managed/control.ts";
 import {
-  type ExtendWish,
+  type ExtendRequest,
   isOpen,
-  type MoveWish,
+  type MoveRequest,
   type Retry,
   type RunRecord,
+  type RunRequest,
   requireOrdered,
   runOf,
-  type StopWish,
+  type StopRequest,
   stopOf,
   vacanciesOf,
-  type Wish,
 } from "./record.ts";
 import type { StoredError } from "./stored-error.ts";
 
@@ -29,16 +29,16 @@ export type Step =
   | { readonly kind: "catch-up" }
   /** Records that a site needs another provider, and for how long the search lasts. */
   | { readonly kind: "vacate"; readonly site: number }
-  | (SiteChange & { readonly wish?: MoveWish })
+  | (SiteChange & { readonly wish?: MoveRequest })
   | {
       readonly kind: "stop-sites";
       readonly sites: readonly number[];
       readonly reason: "lost" | "other-provider-ended";
     }
-  | { readonly kind: "stop"; readonly wish: StopWish }
-  | { readonly kind: "extend"; readonly wish: ExtendWish }
+  | { readonly kind: "stop"; readonly wish: StopRequest }
+  | { readonly kind: "extend"; readonly wish: ExtendRequest }
   /** Settles a wish without an effect: it has come true already, or is refused. */
-  | { readonly kind: "answer"; readonly wish: Wish; readonly refusal?: StoredError | undefined }
+  | { readonly kind: "answer"; readonly wish: RunRequest; readonly refusal?: StoredError | undefined }
   /** Records how the run has ended. */
   | { readonly kind: "conclude" }
   | { readonly kind: "deliver" }
@@ -61,10 +61,10 @@ const WAIT: Step = { kind: "wait" };
 export function planRun(record: RunRecord, facts: Facts, now: number): Step {
   if (isControlled(record)) return WAIT;
   // A stop comes first, and the one that stops the clock at once before the others.
-  const rank = (wish: Wish) => (wish.kind !== "stop" ? 2 : wish.now ? 0 : 1);
+  const rank = (wish: RunRequest) => (wish.kind !== "stop" ? 2 : wish.now ? 0 : 1);
   const wishes = record.wishes.filter(isOpen).toSorted((one, other) => rank(one) - rank(other));
   for (const wish of wishes) {
-    const step = facts.taken.has(wish.id) ? WAIT : planWish(record, wish, now);
+    const step = facts.taken.has(wish.id) ? WAIT : planRequest(record, wish, now);
     if (step.kind !== "wait") return step;
   }
   const first = planDoubts(record, now);
@@ -87,7 +87,7 @@ export function planRun(record: RunRecord, facts: Facts, now: number): Step {
 }
 
 /** Decides the next step towards one wish. */
-export function planWish(record: RunRecord, wish: Wish, now: number): Step {
+export function planRequest(record: RunRecord, wish: RunRequest, now: number): Step {
   const answer = (refusal?: StoredError): Step => ({ kind: "answer", wish, refusal });
   const refuse = (message: string) =>
     answer({ code: "WRONG_STATE", message, hint: "", details: {}, retryable: false });
@@ -108,7 +108,7 @@ export function planWish(record: RunRecord, wish: Wish, now: number): Step {
   if (wish.kind === "extend" ? vacancies.some(Boolean) : vacancies[wish.site]) return WAIT;
   // An extension that may be on its way comes first. It would take the time of a later one for its own.
   const sent = record.wishes.find((other) => other.kind === "extend" && isOpen(other) && other.ends);
-  if (sent !== undefined && sent.id !== wish.id) return planWish(record, sent, now);
+  if (sent !== undefined && sent.id !== wish.id) return planRequest(record, sent, now);
   if (wish.kind === "extend") return whenDue(record, { kind: "extend", wish }, now);
   return whenDue(record, { kind: "drain", site: wish.site, wish }, now);
 }

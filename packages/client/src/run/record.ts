@@ -100,20 +100,20 @@ export interface Vacancy {
   readonly until: number;
 }
 
-interface AnyWish {
+interface BaseRequest {
   readonly id: string;
   /** Set when a provider or the chain has confirmed or refused it. Unix time. */
   readonly settledAt?: number | undefined;
   readonly refusal?: StoredError | undefined;
 }
 
-export interface StopWish extends AnyWish {
+export interface StopRequest extends BaseRequest {
   readonly kind: "stop";
   readonly why: EndReason;
   readonly now: boolean;
 }
 
-export interface ExtendWish extends AnyWish {
+export interface ExtendRequest extends BaseRequest {
   readonly kind: "extend";
   readonly seconds: number;
   /** The run's budget with the extension, if the user has raised it. */
@@ -124,7 +124,7 @@ export interface ExtendWish extends AnyWish {
   readonly ends?: readonly (LeaseRef & { readonly endsAt: number })[] | undefined;
 }
 
-export interface MoveWish extends AnyWish {
+export interface MoveRequest extends BaseRequest {
   readonly kind: "move";
   readonly site: number;
   /** The lease to leave: see `leaseKey`. */
@@ -134,7 +134,7 @@ export interface MoveWish extends AnyWish {
   readonly needsConsent?: boolean | undefined;
 }
 
-export type Wish = StopWish | ExtendWish | MoveWish;
+export type RunRequest = StopRequest | ExtendRequest | MoveRequest;
 
 /** A step that has failed. */
 export interface Retry {
@@ -223,7 +223,7 @@ export interface RunRecord {
   readonly isPreparing?: boolean | undefined;
   /** By `leaseKey`. */
   readonly vacancies: Readonly<Record<string, Vacancy>>;
-  readonly wishes: readonly Wish[];
+  readonly wishes: readonly RunRequest[];
   /** By `keyOf` the step. */
   readonly retries: Readonly<Record<string, Retry>>;
   /** What its providers have said that it has saved. */
@@ -306,10 +306,10 @@ const LABEL_BYTES = 32;
 export const labelOf = (name: string): string =>
   name.slice(0, new TextEncoder().encodeInto(name, new Uint8Array(LABEL_BYTES)).read);
 
-export const isOpen = ({ settledAt }: Wish): boolean => settledAt === undefined;
+export const isOpen = ({ settledAt }: RunRequest): boolean => settledAt === undefined;
 
 /** Returns the first wish to stop. A run that has one never hires again. */
-export const stopOf = ({ wishes }: RunRecord): StopWish | undefined =>
+export const stopOf = ({ wishes }: RunRecord): StopRequest | undefined =>
   wishes.find((wish) => wish.kind === "stop");
 
 /** Returns the vacancy of each site. */
@@ -323,7 +323,8 @@ export function budgetOf({ run, wishes }: RunRecord): bigint | undefined {
 }
 
 /** Changes one wish, unless it is settled. */
-export function withWish(record: RunRecord, id: string, change: Partial<Wish>): RunRecord {
-  const changed = (wish: Wish) => (wish.id === id && isOpen(wish) ? ({ ...wish, ...change } as Wish) : wish);
+export function withRequest(record: RunRecord, id: string, change: Partial<RunRequest>): RunRecord {
+  const changed = (wish: RunRequest) =>
+    wish.id === id && isOpen(wish) ? ({ ...wish, ...change } as RunRequest) : wish;
   return { ...record, wishes: record.wishes.map(changed) };
 }

@@ -27,11 +27,11 @@ import { type LogOptions, RunReader, requireAtProvider } from "./read/reader.ts"
 import {
   isOpen,
   type RunRecord,
+  type RunRequest,
   requireAt,
   requireOrdered,
   runOf,
   vacanciesOf,
-  type Wish,
 } from "./record.ts";
 import { heirsOf } from "./record-heads.ts";
 import { copiesOf, hasSavedWork } from "./saved-work.ts";
@@ -50,7 +50,7 @@ export interface RunResult {
   readonly canResume: boolean;
 }
 
-interface Wishing {
+interface RequestOptions {
   /**
    * For how long to repeat the wish while provider or chain do not answer, in milliseconds. After that, the call throws an error
    * with `details.isRecorded`, and the run's supervisor repeats the wish. Default: no limit.
@@ -274,7 +274,9 @@ export class RunHandle {
   }
 
   /** Ends the run, and returns when it costs nothing more. With `now`, the pay stops at once, and the last output is lost. */
-  stop(how: Wishing & { readonly now?: boolean | undefined; readonly reason?: string } = {}): Promise<void> {
+  stop(
+    how: RequestOptions & { readonly now?: boolean | undefined; readonly reason?: string } = {},
+  ): Promise<void> {
     return this.#stop(how, this.#signal);
   }
 
@@ -284,7 +286,7 @@ export class RunHandle {
    */
   async extend(
     seconds: number,
-    how: Wishing & { confirm?(proposal: ExtensionProposal): Promise<void> } = {},
+    how: RequestOptions & { confirm?(proposal: ExtensionProposal): Promise<void> } = {},
   ): Promise<ExtendedRun | undefined> {
     const run = await this.#account.overview(await this.record());
     const { record } = run;
@@ -311,7 +313,7 @@ export class RunHandle {
 
   /** Moves the run, or one `site` of it, to another provider: see `moveRun`. If the signal fires, the run stays where it is. */
   async move(
-    how: Wishing &
+    how: RequestOptions &
       Pick<Questions, "confirmProvider"> & { readonly site?: number; readonly to?: Address | undefined } = {},
   ): Promise<Run> {
     const account = this.#account;
@@ -324,7 +326,7 @@ export class RunHandle {
       });
     // A move that is on its way may be called off.
     const from = leaseKey(leaseAt((pending?.kind === "move" && pending.before) || run, site));
-    const wish: Wish = {
+    const wish: RunRequest = {
       id: crypto.randomUUID(),
       kind: "move",
       site,
@@ -397,8 +399,8 @@ export class RunHandle {
 
   async #fulfil(
     supervisor: Supervisor,
-    wish: Wish,
-    { patienceMs = Number.POSITIVE_INFINITY }: Wishing,
+    wish: RunRequest,
+    { patienceMs = Number.POSITIVE_INFINITY }: RequestOptions,
     signal: AbortSignal,
   ): Promise<void> {
     const { settledAt, refusal } = await supervisor.fulfil(wish, patienceMs, signal);

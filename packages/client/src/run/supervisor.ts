@@ -11,8 +11,8 @@ import type { Delivery, Release } from "./host.ts";
 import { catchUp } from "./managed/catch-up.ts";
 import { isControlled, takeoverWords } from "./managed/control.ts";
 import { LOOK_MS, Observer } from "./observer.ts";
-import { keyOf, planRetry, planRun, planWish, type Step } from "./plan.ts";
-import { isOpen, type RunRecord, requireAt, runOf, stopOf, type Wish } from "./record.ts";
+import { keyOf, planRequest, planRetry, planRun, type Step } from "./plan.ts";
+import { isOpen, type RunRecord, type RunRequest, requireAt, runOf, stopOf } from "./record.ts";
 import { isKeyRefused, type Questions, type StepContext, type Submitted, say } from "./steps/context.ts";
 import { close, conclude, deliver, notify } from "./steps/finish.ts";
 import { hire, settle } from "./steps/launch.ts";
@@ -114,7 +114,7 @@ export class Supervisor {
    * Records a wish, and takes the steps towards it, beside the run's supervisor if it has one. Returns the wish, which is still
    * open if it could not come true within `patienceMs`. Then, and after a crash, the supervisor goes on with it.
    */
-  async fulfil<Kind extends Wish>(wish: Kind, patienceMs: number, signal: AbortSignal): Promise<Kind> {
+  async fulfil<Kind extends RunRequest>(wish: Kind, patienceMs: number, signal: AbortSignal): Promise<Kind> {
     const account = this.#account;
     const { clock, locks } = account.host;
     let release: Release | undefined;
@@ -133,7 +133,7 @@ export class Supervisor {
         isControlled(recorded) && (await account.controllers.forward(this.#id, wish.id, until, signal));
       if (forwarded && isControlled(forwarded)) return wishIn(forwarded);
       const plan = async (record: RunRecord, now: number): Promise<Step> =>
-        isOpen(wishIn(record)) ? planWish(record, wishIn(record), now) : { kind: "done" };
+        isOpen(wishIn(record)) ? planRequest(record, wishIn(record), now) : { kind: "done" };
       const isReached = (_: RunRecord, { kind }: Step) =>
         kind === "done" || (kind === "wait" && clock.now() >= until);
       return wishIn(await this.#drive(plan, isReached, signal));
@@ -260,7 +260,7 @@ export class Supervisor {
       const { wishes } = await this.#account.load(planned.id);
       const stops = wishes.filter((wish) => wish.kind === "stop");
       if (step.kind !== "stop") return stops.length > 0;
-      const isNew = ({ id }: Wish) => !planned.wishes.some((wish) => wish.id === id);
+      const isNew = ({ id }: RunRequest) => !planned.wishes.some((wish) => wish.id === id);
       return stops.some((wish) => (wish.id === step.wish.id ? !isOpen(wish) : wish.now && isNew(wish)));
     };
     clock
@@ -389,6 +389,6 @@ export class Supervisor {
 }
 
 /** Whoever records a wish holds this lock while it works on it. */
-const lockOf = ({ id }: Wish): string => `wish ${id}`;
+const lockOf = ({ id }: RunRequest): string => `wish ${id}`;
 
 const isPassing = (error: unknown): boolean => isDekuperError(error) && error.retryable;

@@ -13,7 +13,7 @@ import { encodeRecord, isUnreadable, type RecordFormat } from "../../model/recor
 import type { Run } from "../../model/run.ts";
 import { RUN_RECORD, recordOf, runOf as runOfStored, type StoredRun } from "../../model/stored-run.ts";
 import { newRecord, withPhase } from "../../run/phase.ts";
-import { type RunRecord, runOf, type StopWish, stopOf } from "../../run/record.ts";
+import { type RunRecord, runOf, type StopRequest, stopOf } from "../../run/record.ts";
 import { isConcealed } from "../../run/secrets.ts";
 import type { ProcessIdentity } from "../processes.ts";
 import { readRecord, tryReadRecord, writeRecord } from "../record-file.ts";
@@ -119,7 +119,7 @@ export class FormerRecords {
     // Release 0.1.0 wrote no notes, but it put the result into the user's folder by default.
     const startedIn = notes?.startedIn ?? (folder ? join(folder, "..") : undefined);
     const isEnded = outcome !== undefined || isSettled === true;
-    const stop: StopWish | undefined =
+    const stop: StopRequest | undefined =
       isStopped || ended?.by === "command"
         ? {
             id: "former",

@@ -13,7 +13,7 @@ import type { Brief } from "./brief.ts";
 import { adoptOrders, requirePaid } from "./catch-up.ts";
 import { QUIET_SECONDS } from "./control.ts";
 import { areFinished } from "./money.ts";
-import { decodeReport, encodeReport, type Wishes, withReport, withWishes } from "./report.ts";
+import { decodeReport, encodeReport, type ForwardedRequests, withReport, withRequests } from "./report.ts";
 
 const SAVE_MS = 1_000;
 const AGAIN_MS = 5_000;
@@ -68,8 +68,8 @@ export async function control(
   const over = new AbortController();
   const until = AbortSignal.any([signal, over.signal]);
   const answer = async (request: string): Promise<string> => {
-    const wishes = tryParseJson<Wishes>(request) ?? {};
-    for (const id of ids) await account.update(id, (record) => withWishes(record, wishes[id]));
+    const wishes = tryParseJson<ForwardedRequests>(request) ?? {};
+    for (const id of ids) await account.update(id, (record) => withRequests(record, wishes[id]));
     return report();
   };
   const follow = async ({ id, name }: RunRecord): Promise<void> => {

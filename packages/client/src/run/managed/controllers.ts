@@ -11,7 +11,7 @@ import { addressOf } from "../../transport/signer.ts";
 import { ANSWER_MS, askStatus } from "../../transport/status.ts";
 import { harmless } from "../overview.ts";
 import { newRecord } from "../phase.ts";
-import { isOpen, labelOf, type RunRecord, stopOf, vacanciesOf, type Wish } from "../record.ts";
+import { isOpen, labelOf, type RunRecord, type RunRequest, stopOf, vacanciesOf } from "../record.ts";
 import { adoptOrders, ordersBetween } from "./catch-up.ts";
 import { hiringLockOf, isControlled, isManagedName, QUIET_SECONDS } from "./control.ts";
 import { isControllerLost } from "./lost.ts";
@@ -310,7 +310,7 @@ function postOf({ controller, consumer, parent }: RunRecord): Post {
   };
 }
 
-const isOpenStop = (wish: Wish): boolean => wish.kind === "stop" && isOpen(wish);
+const isOpenStop = (wish: RunRequest): boolean => wish.kind === "stop" && isOpen(wish);
 
 const textOf = (record: RunRecord): string =>
   JSON.stringify(

@@ -6,7 +6,7 @@ import { fetchCheckpoint } from "../../lease/resume/fetch-checkpoint.ts";
 import { newerRecord } from "../../model/record-format.ts";
 import type { LeaseAt } from "../../model/run.ts";
 import type { Signer } from "../../transport/signer.ts";
-import { isOpen, ordersIn, type RunRecord, runOf, type Wish } from "../record.ts";
+import { isOpen, ordersIn, type RunRecord, type RunRequest, runOf } from "../record.ts";
 import { RECORD, recordText } from "../record-format.ts";
 
 /** The controller answers at this port of its pod, which only its consumer can dial. */
@@ -22,7 +22,7 @@ export interface Report {
 }
 
 /** By the id of their record. */
-export type Wishes = Readonly<Record<Hex, readonly Wish[]>>;
+export type ForwardedRequests = Readonly<Record<Hex, readonly RunRequest[]>>;
 
 /** A report has no task and no secrets. */
 export function encodeReport({ at, records }: Report): string {
@@ -82,7 +82,7 @@ export function withReport(record: RunRecord, reported: RunRecord): RunRecord {
 }
 
 /** Returns a record with the wishes that it does not know yet. */
-export function withWishes(record: RunRecord, wishes: readonly Wish[] = []): RunRecord {
+export function withRequests(record: RunRecord, wishes: readonly RunRequest[] = []): RunRecord {
   const news = wishes.filter(({ id }) => !record.wishes.some((wish) => wish.id === id));
   return news.length === 0 ? record : { ...record, wishes: [...record.wishes, ...news] };
 }
@@ -91,7 +91,7 @@ export function withWishes(record: RunRecord, wishes: readonly Wish[] = []): Run
 export async function askController(
   { links }: Pick<Signer, "links">,
   { node, taskId, index }: LeaseAt,
-  wishes: Wishes,
+  wishes: ForwardedRequests,
   signal: AbortSignal,
 ): Promise<Report> {
   const session = await links.dial(node, { taskId, index, rank: 0, port: CONTROL_PORT }, signal);

@@ -10,7 +10,7 @@ import type { EndKind } from "../../model/ends.ts";
 import { type HiredLease, leaseAt, leaseKey, type Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { inheritCopies } from "../managed/held.ts";
-import { budgetOf, type MoveWish, type RunRecord, requireAt, withWish } from "../record.ts";
+import { budgetOf, type MoveRequest, type RunRecord, requireAt, withRequest } from "../record.ts";
 import { copiesOf } from "../saved-work.ts";
 import { restoreTask } from "../stored-task.ts";
 import { ordering, type StepContext, say } from "./context.ts";
@@ -128,7 +128,7 @@ function filesWords({ provider, checkpoint, output }: HiredLease): string {
 }
 
 /** Moves a site with its state, from node to node. The order stays pending until `settle` has seen the old lease end. */
-export async function move(doing: StepContext, site: number, wish?: MoveWish): Promise<void> {
+export async function move(doing: StepContext, site: number, wish?: MoveRequest): Promise<void> {
   const { account, access, signal } = doing;
   const { run, task } = await prepare(doing, site);
   const options = ordering(doing, "move", task, () => requireNewest(doing));
@@ -141,7 +141,7 @@ export async function move(doing: StepContext, site: number, wish?: MoveWish): P
     confirmProvider: async (offer) => {
       await options.confirmProvider(offer);
       if (wish?.needsConsent)
-        await doing.update((record) => withWish(record, wish.id, { to: offer.node, needsConsent: false }));
+        await doing.update((record) => withRequest(record, wish.id, { to: offer.node, needsConsent: false }));
     },
     onStage: (stage) =>
       doing.emit({

@@ -7,20 +7,20 @@ import { leaseKey } from "../../model/run.ts";
 import { catchUp } from "../managed/catch-up.ts";
 import {
   budgetOf,
-  type ExtendWish,
+  type ExtendRequest,
   isOpen,
   type RunRecord,
+  type RunRequest,
   requireOrdered,
   runOf,
-  type StopWish,
-  type Wish,
-  withWish,
+  type StopRequest,
+  withRequest,
 } from "../record.ts";
 import type { StoredError } from "../stored-error.ts";
 import type { StepContext } from "./context.ts";
 
 /** Ends every lease of a run, also one whose order is still on its way. It waits for no other step. */
-export async function stop(doing: StepContext, wish: StopWish): Promise<void> {
+export async function stop(doing: StepContext, wish: StopRequest): Promise<void> {
   const { account, record, signal } = doing;
   await stopLeases(doing, wish);
   if (record.unsureUntil !== undefined) {
@@ -28,12 +28,12 @@ export async function stop(doing: StepContext, wish: StopWish): Promise<void> {
     await account.host.clock.sleep(Math.max(0, record.unsureUntil - account.now()) * 1_000, signal);
     await stopLeases({ ...doing, record: await catchUp(account, record) }, wish);
   }
-  const settled = (one: Wish) =>
+  const settled = (one: RunRequest) =>
     one.kind === "stop" && isOpen(one) ? { ...one, settledAt: account.now() } : one;
   await doing.update((latest) => ({ ...latest, wishes: latest.wishes.map(settled) }));
 }
 
-async function stopLeases({ access, record, signal }: StepContext, { why, now }: StopWish): Promise<void> {
+async function stopLeases({ access, record, signal }: StepContext, { why, now }: StopRequest): Promise<void> {
   const { market } = access;
   const { pending } = record;
   const run = runOf(record);
@@ -60,7 +60,7 @@ async function stopLeases({ access, record, signal }: StepContext, { why, now }:
 }
 
 /** Adds time at all providers, once. Returns undefined if an earlier try has done so. */
-export async function extend(doing: StepContext, wish: ExtendWish): Promise<ExtendedRun | undefined> {
+export async function extend(doing: StepContext, wish: ExtendRequest): Promise<ExtendedRun | undefined> {
   const { access, record, signal } = doing;
   let { ends } = wish;
   const isMined = async (): Promise<boolean> => {
@@ -75,11 +75,11 @@ export async function extend(doing: StepContext, wish: ExtendWish): Promise<Exte
       order.orderedAt + order.order.duration + extendedSeconds >= first.endsAt
     );
   };
-  const onSigned = async (signed: NonNullable<ExtendWish["ends"]>): Promise<void> => {
+  const onSigned = async (signed: NonNullable<ExtendRequest["ends"]>): Promise<void> => {
     // The transaction of an earlier try may have been mined while the nodes signed.
     if (await isMined()) throw new DekuperError("WRONG_STATE", "The run has been extended already.");
     ends = signed;
-    await doing.update((now) => withWish(now, wish.id, { ends }));
+    await doing.update((now) => withRequest(now, wish.id, { ends }));
   };
   const run = { ...requireOrdered(record), budget: budgetOf(record) };
   const extending = {
@@ -110,9 +110,14 @@ export const UNANSWERED: StoredError = {
 };
 
 /** Settles a wish. Of those before it, the record keeps the last few. */
-export function answered(record: RunRecord, wish: Wish, settledAt: number, refusal?: StoredError): RunRecord {
-  const next = withWish(record, wish.id, { settledAt, refusal });
-  const isRecent = (one: Wish, at: number) =>
+export function answered(
+  record: RunRecord,
+  wish: RunRequest,
+  settledAt: number,
+  refusal?: StoredError,
+): RunRecord {
+  const next = withRequest(record, wish.id, { settledAt, refusal });
+  const isRecent = (one: RunRequest, at: number) =>
     isOpen(one) || one.kind === "stop" || at >= next.wishes.length - 16;
   // The budget of an extension that is still open counts through `budgetOf` alone, because it may be refused.
   const budget = budgetOf({ ...next, wishes: next.wishes.filter((one) => !isOpen(one)) });

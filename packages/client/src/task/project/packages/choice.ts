@@ -5,7 +5,7 @@ import { type Project, projectIn, scriptDeclaration, tableIn } from "./declarati
 import { hasUvMember } from "./lock-files.ts";
 import { poetryRecipe, uvRecipe } from "./lock-recipe.ts";
 import { pipRecipe, type RequirementGroup, requirementGroupOf } from "./pip-recipe.ts";
-import type { Wishes } from "./requests.ts";
+import type { PackageRequests } from "./requests.ts";
 import { requirementFilesIn } from "./requirement-files.ts";
 import { GET_UV, type Recipe } from "./setup-script.ts";
 import { readText, valueAt } from "./text.ts";
@@ -16,7 +16,7 @@ import { cudaOf, isTorch } from "./torch.ts";
  * that the command names, or else uv.lock, poetry.lock, requirements, environment.yml and the project's own list, in this order.
  */
 export async function recipeFor(
-  wishes: Wishes,
+  wishes: PackageRequests,
   { folders, script: path }: { readonly folders: readonly string[]; readonly script?: string | undefined },
   warnings: TaskWarning[],
 ): Promise<Recipe> {
@@ -75,7 +75,7 @@ export async function recipeFor(
 }
 
 async function lockRecipe(
-  wishes: Wishes,
+  wishes: PackageRequests,
   project: Project,
   hasRequirements: boolean,
   warnings: TaskWarning[],

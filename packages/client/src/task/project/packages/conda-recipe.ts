@@ -4,7 +4,7 @@ import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import { addressesIn } from "./addresses.ts";
 import { buildOptions, type Project } from "./declaration.ts";
-import { valuesOf, type Wishes } from "./requests.ts";
+import { type PackageRequests, valuesOf } from "./requests.ts";
 import { type RequirementList, RequirementReader } from "./requirement-files.ts";
 import {
   cleanUp,
@@ -48,7 +48,7 @@ const ROOT = "/tmp/conda";
 
 /** Undefined if the file lists no packages of conda. */
 export async function condaFileAt(
-  { files }: Wishes,
+  { files }: PackageRequests,
   file: string,
   warnings: TaskWarning[],
 ): Promise<CondaFile | undefined> {
@@ -91,7 +91,7 @@ export async function condaFileAt(
 
 /** Creates the environment with micromamba. It sees the image's packages if it has the same Python, and no torch of its own. */
 export async function condaRecipe(
-  wishes: Wishes,
+  wishes: PackageRequests,
   conda: CondaFile,
   project: Project | undefined,
 ): Promise<Recipe> {

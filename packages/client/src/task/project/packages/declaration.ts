@@ -3,7 +3,7 @@ import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
 import { type Address, addressesIn } from "./addresses.ts";
-import { chooseExtras, type Wishes } from "./requests.ts";
+import { chooseExtras, type PackageRequests } from "./requests.ts";
 import { PIP, pathWord, say, within } from "./setup-script.ts";
 import { parseToml, readText, stringsOf, type Table, tableOf, tablesOf, valueAt } from "./text.ts";
 import { boundsOf, normalName, type Requirement, requirementsIn } from "./versions.ts";
@@ -61,7 +61,7 @@ export async function scriptDeclaration(
 
 /** Reads pyproject.toml, setup.py and setup.cfg. Undefined if they only have the settings of tools. */
 export async function projectIn(
-  wishes: Wishes,
+  wishes: PackageRequests,
   folder: string,
   warnings: TaskWarning[],
 ): Promise<Project | undefined> {
@@ -140,7 +140,7 @@ const listed = (lines: readonly string[], file: string) => ({
 const printToml = (before: string, list: string): string =>
   `python3 -c 'import sys, tomllib; t = tomllib.loads(sys.stdin.read()); ${before}; print(*${list}, sep="\\n")'`;
 
-function byStandard(wishes: Wishes, project: Table, file: string): Declaration {
+function byStandard(wishes: PackageRequests, project: Table, file: string): Declaration {
   const optional = new Map(
     Object.entries(tableOf(project["optional-dependencies"])).map(([name, lines]) => [
       name,
@@ -180,7 +180,7 @@ function byStandard(wishes: Wishes, project: Table, file: string): Declaration {
   };
 }
 
-function byPoetry(wishes: Wishes, poetry: Table, file: string, folder: string): Declaration {
+function byPoetry(wishes: PackageRequests, poetry: Table, file: string, folder: string): Declaration {
   const { python, ...packages } = tableOf(poetry.dependencies);
   const all = Object.entries(packages).map(([name, value]) => {
     const [table = {}] = tablesOf(value);

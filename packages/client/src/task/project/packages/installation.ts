@@ -3,7 +3,7 @@ import type { TaskWarning } from "../../../model/task-problems.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
 import { type Address, isGit, loginWarnings, networkOf, sshHostsOf } from "./addresses.ts";
 import { recipeFor } from "./choice.ts";
-import { wishesOf } from "./requests.ts";
+import { packageRequestsOf } from "./requests.ts";
 import { HEADLESS_OPENCV, IMAGE_TORCH, PIP, preamble, usesCondaForge } from "./setup-script.ts";
 import { readText } from "./text.ts";
 import { linesForOldTorch, torchWarnings } from "./torch.ts";
@@ -44,7 +44,10 @@ export interface Installation {
 export async function installationOf(search: PackageSearch): Promise<Installation> {
   const { files, script, extra, gpus } = search;
   const own = script === undefined ? undefined : await readText(files, script);
-  const wishes = wishesOf(search, search.sources ?? (own ? [{ path: script ?? "", text: own.text }] : []));
+  const wishes = packageRequestsOf(
+    search,
+    search.sources ?? (own ? [{ path: script ?? "", text: own.text }] : []),
+  );
   const warnings: TaskWarning[] = [];
   const recipe = await recipeFor(wishes, search, warnings);
   const { addresses, torch, cuda } = recipe;

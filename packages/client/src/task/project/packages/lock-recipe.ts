@@ -4,7 +4,7 @@ import { addressesIn } from "./addresses.ts";
 import type { Project } from "./declaration.ts";
 import { type Locked, poetryLocked, uvLocked } from "./lock-files.ts";
 import { pythonFor } from "./python.ts";
-import { valuesOf, type Wishes } from "./requests.ts";
+import { type PackageRequests, valuesOf } from "./requests.ts";
 import {
   cleanUp,
   GET_POETRY,
@@ -38,7 +38,7 @@ interface Sync extends Locked {
 
 /** `lock`: that of the project's workspace, in `folder`. Without one, uv resolves the project's sources in the pod. */
 export async function uvRecipe(
-  wishes: Wishes,
+  wishes: PackageRequests,
   project: Project,
   folder: string,
   lock: Table | undefined,
@@ -79,7 +79,7 @@ export async function uvRecipe(
   return { ...recipe, isLocked: lock !== undefined };
 }
 
-export function poetryRecipe(wishes: Wishes, project: Project, lock: Table): Promise<Recipe> {
+export function poetryRecipe(wishes: PackageRequests, project: Project, lock: Table): Promise<Recipe> {
   const { folder, extras } = project;
   const file = joined(folder, "poetry.lock");
   const optional = extras.flatMap((extra) =>
@@ -100,7 +100,11 @@ export function poetryRecipe(wishes: Wishes, project: Project, lock: Table): Pro
 }
 
 /** Installs into `.venv` as at home, which never comes back. It sees the image's packages, unless it has a torch of its own. */
-async function syncRecipe({ files, imports }: Wishes, project: Project, sync: Sync): Promise<Recipe> {
+async function syncRecipe(
+  { files, imports }: PackageRequests,
+  project: Project,
+  sync: Sync,
+): Promise<Recipe> {
   const {
     file,
     folder,

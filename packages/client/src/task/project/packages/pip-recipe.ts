@@ -2,8 +2,8 @@ import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import { isGit } from "./addresses.ts";
 import { buildOptions, DEPENDENCIES, type Declaration, type Project } from "./declaration.ts";
-import { type PythonWish, pythonFor } from "./python.ts";
-import type { Wishes } from "./requests.ts";
+import { type PythonRequest, pythonFor } from "./python.ts";
+import type { PackageRequests } from "./requests.ts";
 import { type RequirementList, RequirementReader } from "./requirement-files.ts";
 import {
   cleanUp,
@@ -42,7 +42,7 @@ const LOG = "/tmp/pip.log";
 
 /** Undefined if the files name no package. */
 export async function requirementGroupOf(
-  { files }: Wishes,
+  { files }: PackageRequests,
   folder: string,
   paths: readonly string[],
 ): Promise<RequirementGroup | undefined> {
@@ -61,7 +61,7 @@ export async function requirementGroupOf(
  * of their own: the image's torchvision and CUDA libraries would break another torch.
  */
 export async function pipRecipe(
-  wishes: Wishes,
+  wishes: PackageRequests,
   groups: readonly RequirementGroup[],
   { project, script }: { readonly project?: Project | undefined; readonly script?: Declaration | undefined },
 ): Promise<Recipe> {
@@ -133,7 +133,7 @@ export async function pipRecipe(
 }
 
 interface Attempted {
-  readonly python: PythonWish | undefined;
+  readonly python: PythonRequest | undefined;
   readonly pin: Requirement | undefined;
   /** Parts of torch that only the image has. */
   readonly unlisted: readonly string[];
@@ -165,7 +165,7 @@ function attempts(calls: (...more: string[]) => string[], attempted: Attempted):
 }
 
 /** pip does not know which Python the project's code needs. */
-function pythonCheck(python: PythonWish | undefined): string[] {
+function pythonCheck(python: PythonRequest | undefined): string[] {
   const least = boundsOf(python?.versions ?? "").find(
     ({ sign, version }) => sign !== "<" && sign !== "<=" && compareVersions(version, "3.12") >= 0,
   );
@@ -178,7 +178,7 @@ const withoutLimit = (): string[] => [
   `: >${IMAGE_TORCH}`,
 ];
 
-function ownEnvironment(python: PythonWish | undefined, pin: Requirement | undefined): string[] {
+function ownEnvironment(python: PythonRequest | undefined, pin: Requirement | undefined): string[] {
   const what = python ? `Python ${python.best} and torch` : "torch";
   const start = [
     say(`The packages did not install beside the image's. They get an environment with its own ${what}.`),
@@ -196,7 +196,7 @@ function ownEnvironment(python: PythonWish | undefined, pin: Requirement | undef
 
 /** Installs the project itself. `withDependencies`: they are not installed yet. */
 async function ownLines(
-  { files }: Wishes,
+  { files }: PackageRequests,
   project: Project,
   isOffline: boolean,
   withDependencies: boolean,
@@ -222,7 +222,7 @@ async function ownLines(
 }
 
 /** Makes `uv run` and `poetry run` use the installed packages. They insist on a virtual environment. */
-function runnerLines({ callsOf }: Wishes): string[] {
+function runnerLines({ callsOf }: PackageRequests): string[] {
   const [hasUv, hasPoetry] = ["uv", "poetry"].map((program) => callsOf(program).length > 0);
   const tools = [...(hasUv || hasPoetry ? [GET_UV] : []), ...(hasPoetry ? [GET_POETRY] : [])];
   if (![...callsOf("uv"), ...callsOf("poetry")].some((words) => words.includes("run"))) return tools;
@@ -235,7 +235,7 @@ function runnerLines({ callsOf }: Wishes): string[] {
   ];
 }
 
-function oldPinWarnings(python: PythonWish | undefined): TaskWarning[] {
+function oldPinWarnings(python: PythonRequest | undefined): TaskWarning[] {
   const [oldest] = python?.old ?? [];
   if (!python?.isRare || oldest === undefined) return [];
   const message = `${oldest.file} asks for ${oldest.name}${oldest.versions}, which is too old for the image's Python. Setup then installs Python ${python.best}, without the image's torch and other packages.`;

@@ -23,7 +23,7 @@ const FIRST_WHEELS: ReadonlyMap<string, string> = new Map([
 const FIRST_PYTHON = 7;
 
 /** A Python that an image may lack. */
-export interface PythonWish {
+export interface PythonRequest {
   /** Such as `>=3.9,<3.11`, for uv and conda. */
   readonly versions: string;
   /** The one to install, such as `3.10`. */
@@ -35,7 +35,7 @@ export interface PythonWish {
 }
 
 /** Returns the Python that a project's own words and its pins ask for. Undefined if that of any image will do. */
-export function pythonFor(declared: string, requirements: readonly Requirement[]): PythonWish | undefined {
+export function pythonFor(declared: string, requirements: readonly Requirement[]): PythonRequest | undefined {
   const limits = requirements
     .map((one) => {
       const lacking = FIRST_WHEELS.get(one.name)

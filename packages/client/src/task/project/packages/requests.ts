@@ -4,7 +4,7 @@ import { distributionOf } from "./import-names.ts";
 import { normalName } from "./versions.ts";
 
 /** What a command and its code say about packages. */
-export interface Wishes {
+export interface PackageRequests {
   readonly files: ProjectFiles;
   readonly gpus: number;
   /** The modules that the code seems to need. */
@@ -26,10 +26,10 @@ const importsIn = (text: string): string[] =>
     ([, from, plain = ""]) => from ?? plain.match(/(?<=^|, *)\w+/g) ?? [],
   );
 
-export function wishesOf(
+export function packageRequestsOf(
   { files, gpus, command }: { files: ProjectFiles; gpus: number; command: string },
   sources: readonly { readonly path: string; readonly text: string }[],
-): Wishes {
+): PackageRequests {
   const scripts = [command, ...sources.filter(({ path }) => path.endsWith(".sh")).map(({ text }) => text)];
   const calls = scripts.flatMap((script) =>
     readShell(script).commands.map((one) => argumentsOf(one).map(({ text }) => text)),
@@ -70,7 +70,7 @@ export const valuesOf = (calls: readonly (readonly string[])[], ...options: stri
  * training, and the smallest that has each package which the code imports and `base` lacks. torch comes from the image.
  */
 export function chooseExtras(
-  { imports, callsOf }: Wishes,
+  { imports, callsOf }: PackageRequests,
   extras: ReadonlyMap<string, readonly string[]>,
   base: readonly string[],
 ): string[] {

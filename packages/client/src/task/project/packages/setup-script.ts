@@ -3,7 +3,7 @@ import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
 import type { Address } from "./addresses.ts";
-import type { PythonWish } from "./python.ts";
+import type { PythonRequest } from "./python.ts";
 import type { Requirement } from "./versions.ts";
 
 /** How one installer installs a project's packages. */
@@ -94,7 +94,7 @@ export const pathWord = (path: string): string => (path === "" ? "." : shellQuot
 export const within = (folder: string, command: string): string =>
   folder === "" ? command : `(cd ${pathWord(folder)} && ${command})`;
 
-export const getPython = ({ versions, best }: PythonWish): string =>
+export const getPython = ({ versions, best }: PythonRequest): string =>
   `conda_install ${OWN_PYTHON} 'python ${versions},${best}.*' pip`;
 
 /** The image's programs name the image's Python in their first line. These start the environment's instead. */

@@ -1,7 +1,7 @@
 /** Packages that a project's code imports and its files do not list: at home, somebody has installed them by hand. */
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import { distributionOf, isStandard } from "./import-names.ts";
-import type { Wishes } from "./requests.ts";
+import type { PackageRequests } from "./requests.ts";
 import { IMAGE_TORCH, PIP, type Recipe } from "./setup-script.ts";
 import { readText } from "./text.ts";
 import { normalName } from "./versions.ts";
@@ -18,7 +18,7 @@ interface Unlisted extends Pick<Recipe, "names" | "lines"> {
  * warning. `own`: the names of the project's modules.
  */
 export async function unlistedImports(
-  { files, modules }: Wishes,
+  { files, modules }: PackageRequests,
   recipe: Recipe,
   own: ReadonlySet<string>,
 ): Promise<Unlisted> {
