@@ -3,13 +3,13 @@ import { commandWords, setupWords, warningsOf } from "@dekuper/client/internal";
 import { type Caller, inCallersWords } from "../output/callers-words.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { controllerJson } from "./managed.ts";
-import { hiredOf, shortfallWith } from "./offers.ts";
+import { chosenOffersOf, shortfallWith } from "./offers.ts";
 import { taskFields, warningWords } from "./print-plan.ts";
 import { shortFields, titleOf } from "./short-plan.ts";
 
 /** What the user must know before a hire, as JSON. The keys are documented in docs/json.md. */
 export function briefingJson(caller: Caller, task: Parameters<typeof warningsOf>[0], found?: Proposal) {
-  const warnings = warningsOf(task, (found && hiredOf(found)?.chosen) ?? []);
+  const warnings = warningsOf(task, (found && chosenOffersOf(found)?.chosen) ?? []);
   return {
     command: commandWords(task),
     setup: setupWords(task) ?? null,

@@ -11,7 +11,7 @@ import { costOf } from "@dekuper/protocol";
 import { syncsOf } from "./link-fields.ts";
 
 /** Returns the providers that the run would hire, with their workers and their price together. Undefined if there are too few. */
-export function hiredOf({ offers, hires }: FoundOffers) {
+export function chosenOffersOf({ offers, hires }: FoundOffers) {
   const chosen = offers.slice(0, hires);
   if (chosen.length === 0) return undefined;
   const workers = chosen.reduce((sum, offer) => sum + offer.workers, 0);
@@ -32,14 +32,14 @@ export function costWith({ ratePerHour }: Pick<FoundOffer, "ratePerHour">, { tas
 /** Tells whether the balance ends before the run does, or before all its trials do. */
 export function shortfallWith(found: Proposal): Shortfall | undefined {
   const { task, account, trials } = found;
-  const hired = hiredOf(found);
+  const hired = chosenOffersOf(found);
   return hired && shortfallOf(account, { ...task.order, ratePerHour: hired.ratePerHour * BigInt(trials) });
 }
 
 /** The keys are documented in docs/json.md. */
 export function offersJson(found: Proposal): Record<string, unknown> {
   const { task, offers, declined, account } = found;
-  const hired = hiredOf(found);
+  const hired = chosenOffersOf(found);
   const { name, image, resources, workers, minWorkers = workers, duration } = task.spec;
   const cost = hired && { ...costWith(hired, found), ...(found.warm && { atMost: found.price?.atMost }) };
   const { ratePerHour = null, atMost = null, prepaid = null, lastsSeconds = null } = cost ?? {};

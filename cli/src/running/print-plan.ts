@@ -22,7 +22,7 @@ import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { linkFields } from "./link-fields.ts";
 import { controllerFields } from "./managed.ts";
-import { costWith, hiredOf, shortfallWith } from "./offers.ts";
+import { chosenOffersOf, costWith, shortfallWith } from "./offers.ts";
 import { projectFields, silenceWarning } from "./project-fields.ts";
 import { resumeFields, unusedWords } from "./resume-words.ts";
 import { type Field, fetchFields, secretFields, shortFields, titleOf } from "./short-plan.ts";
@@ -79,7 +79,7 @@ export function warningWords({ caller }: Terminal, found: Proposal): string[] {
   const { task } = found;
   return [
     task.missingNetwork && networkMessage(task.missingNetwork),
-    ...warningsOf(task, hiredOf(found)?.chosen ?? []).map(({ message, parts }) => parts ?? message),
+    ...warningsOf(task, chosenOffersOf(found)?.chosen ?? []).map(({ message, parts }) => parts ?? message),
     silenceWarning(task),
     unusedWords(found),
     balanceWarning(found),
@@ -112,7 +112,7 @@ export function taskFields(found: Proposal): Field[] {
     ...resumeFields(found.resume),
     ...(task.inputFacts === undefined ? [] : inputFields(task.inputFacts)),
     ...fetchFields(found),
-    ...projectFields(task, hiredOf(found)?.chosen[0]),
+    ...projectFields(task, chosenOffersOf(found)?.chosen[0]),
     ["reaches", spec.network?.join(", ")],
     [
       "output",
@@ -127,7 +127,7 @@ export function taskFields(found: Proposal): Field[] {
 /** Says in short who is hired, and for how much. */
 function termFields(out: Terminal, found: Proposal): Field[] {
   const { offers, hires, token, warm, task } = found;
-  const hired = hiredOf(found);
+  const hired = chosenOffersOf(found);
   if (hired === undefined) return [];
   const { chosen, providers, workers } = hired;
   const { ratePerHour, atMost } =
@@ -169,7 +169,7 @@ function recordWords({ runs, failed }: ProviderRecord): string {
 function printOffers(out: Terminal, found: Proposal): void {
   const { task, offers, account, token } = found;
   const isElastic = task.spec.minWorkers !== undefined;
-  const hired = hiredOf(found);
+  const hired = chosenOffersOf(found);
   if (hired === undefined) return;
   out.line();
   printTable(

@@ -10,7 +10,7 @@ import { askText } from "../output/prompt.ts";
 import type { Session } from "../session.ts";
 import { printBriefing } from "./briefing.ts";
 import { nameOf, namesakeWords } from "./find-run.ts";
-import { hiredOf, shortfallWith } from "./offers.ts";
+import { chosenOffersOf, shortfallWith } from "./offers.ts";
 import { printPlan } from "./print-plan.ts";
 import type { Reporter } from "./reporter.ts";
 
@@ -44,7 +44,7 @@ export function questionsOf(
         ? "both"
         : (found, preset) => choose(context, session, found, preset),
     confirm: async (proposal) => {
-      reporter.together = proposal.hires > 1 ? hiredOf(proposal)?.providers : undefined;
+      reporter.together = proposal.hires > 1 ? chosenOffersOf(proposal)?.providers : undefined;
       reporter.hasWarnedOfBalance = shortfallWith(proposal) !== undefined;
       await agree(context, proposal, more(proposal));
     },
@@ -76,7 +76,7 @@ export function hiringQuestions(
 async function agree(context: CommandContext, proposal: Proposal, lines: readonly string[]): Promise<void> {
   const { out } = context;
   const { problem, price, warm, stopped, trials, isWaiting, token, controller } = proposal;
-  const hired = hiredOf(proposal);
+  const hired = chosenOffersOf(proposal);
   // A run that fits into a kept machine's lease spends nothing that the user has not agreed to.
   const isAsked = out.isInteractive && warm?.seconds !== 0;
   context.progress.clear();

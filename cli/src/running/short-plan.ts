@@ -8,7 +8,7 @@ import { LEAST_ROOM } from "../output/table.ts";
 import { widthOf } from "../output/width.ts";
 import { linkFields } from "./link-fields.ts";
 import { controllerFields } from "./managed.ts";
-import { hiredOf } from "./offers.ts";
+import { chosenOffersOf } from "./offers.ts";
 import { projectFields } from "./project-fields.ts";
 import { resumeFields } from "./resume-words.ts";
 
@@ -28,7 +28,7 @@ export function titleOf(found: Proposal): string {
   const count = spec.minWorkers === undefined ? spec.workers : `${spec.minWorkers} to ${spec.workers}`;
   const workers =
     found.hires > 1
-      ? `${hiredOf(found)?.workers ?? count} workers at ${found.hires} providers`
+      ? `${chosenOffersOf(found)?.workers ?? count} workers at ${found.hires} providers`
       : `${count} workers`;
   return `${spec.workers === 1 ? needs : `${workers} with ${needs} each`}, ${formatSeconds(spec.duration)} at most`;
 }
@@ -74,7 +74,7 @@ export function shortFields(
   const { task } = found;
   const { image, network } = task.spec;
   const [fetches, paidTime] = fetchFields(found);
-  const shared = projectFields(task, hiredOf(found)?.chosen[0]);
+  const shared = projectFields(task, chosenOffersOf(found)?.chosen[0]);
   const whole = [
     paidTime,
     ...resumeFields(found.resume),

@@ -70,9 +70,9 @@ export type { FoundOffer, ProviderRecord } from "./model/offer.ts";
 export type { ProviderChoice } from "./model/provider-choice.ts";
 export { decodeRecord, encodeRecord, isUnreadable, type RecordFormat } from "./model/record-format.ts";
 export {
-  type HiredLease,
   type LeaseAt,
   leaseAt,
+  type OrderedLease,
   placeOf,
   providersOf,
   type Run,

@@ -102,8 +102,8 @@ export type { DeclinedOffer, FoundOffer, ProviderRecord } from "./model/offer.ts
 export { type ProviderChoice, withChoice } from "./model/provider-choice.ts";
 export { decodeRecord, encodeRecord, isUnreadable, type RecordFormat } from "./model/record-format.ts";
 export {
-  type HiredLease,
   type LeaseAt,
+  type OrderedLease as HiredLease,
   placeOf,
   providersOf,
   type Run,

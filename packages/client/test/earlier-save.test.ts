@@ -8,7 +8,7 @@ import type { AttemptTime, BundleInfo, RunStatus } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { withSuccessor } from "../src/lease/order/successor.ts";
-import { type HiredLease, withProgress } from "../src/model/run.ts";
+import { type OrderedLease, withProgress } from "../src/model/run.ts";
 import { setbackOf } from "../src/model/steps.ts";
 import { checkpointsAt } from "../src/node/checkpoint-folder.ts";
 import { address, aRun, aSpec } from "./builders.ts";
@@ -30,7 +30,7 @@ function moved(run: Run, ...spans: (readonly [number, number])[]): Run {
   const number = run.orders.length + 2;
   const next = aRun({ taskId: `0x${`${number}`.repeat(64)}`, node: address(number), output: run.taskId });
   const before = withProgress(run, 0, { ...running, attempts: attemptsOf(...spans) });
-  return withSuccessor(before, 0, next.leases[0] as HiredLease, true);
+  return withSuccessor(before, 0, next.leases[0] as OrderedLease, true);
 }
 
 describe("the steps have begun again", () => {

@@ -4,7 +4,7 @@ import { newSpendingKey } from "@dekuper/client";
 import { DekuperError, type RunStatus } from "@dekuper/protocol";
 import { statusOfRound } from "../src/lease/watch/lease-health.ts";
 import { endKindOf } from "../src/model/ends.ts";
-import type { HiredLease } from "../src/model/run.ts";
+import type { OrderedLease } from "../src/model/run.ts";
 import { overviewOf } from "../src/run/overview.ts";
 import { newRecord, withPhase } from "../src/run/phase.ts";
 import { planRequest, planRetry, planRun } from "../src/run/plan.ts";
@@ -15,7 +15,7 @@ import { aRun } from "./builders.ts";
 
 const NOW = 1_000;
 const run = aRun({ orderBefore: NOW + 60 });
-const lease = run.leases[0] as HiredLease;
+const lease = run.leases[0] as OrderedLease;
 const aRecord = (change: Partial<RunRecord>): RunRecord =>
   newRecord({ id: run.taskId, consumer: run.consumer, name: "train", createdAt: 0, run, ...change });
 

@@ -2,7 +2,7 @@ import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Delivery, RunHandle } from "@dekuper/client";
-import { type HiredLease, providersOf, type Run, spendingKeyOf, workersOf } from "@dekuper/client/internal";
+import { type OrderedLease, providersOf, type Run, spendingKeyOf, workersOf } from "@dekuper/client/internal";
 import { connect, type NodeDekuper } from "@dekuper/client/node";
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
@@ -34,7 +34,7 @@ export async function runDemo(
   await using dekuper = await connect({ network: record.network, key, stateFolder: state.dir });
   const { handle, transaction, createdAt } = await order(dekuper, options);
   const run = (await handle.record()).run as Run;
-  const [{ node }] = run.leases as readonly [HiredLease];
+  const [{ node }] = run.leases as readonly [OrderedLease];
   const pod = await podOf(providerOf(record, node).kubeconfig, run.taskId);
   const { fetched, ...times } = await follow(handle, run, createdAt, options.progress);
   const timelineMs = { created: 0, ...times, fetched: Date.now() - createdAt };

@@ -1,7 +1,7 @@
-import type { HiredLease, Run } from "../model/run.ts";
+import type { OrderedLease, Run } from "../model/run.ts";
 import type { RunSummary } from "./runs.ts";
 
-type Timed = Pick<HiredLease, "index" | "duration">;
+type Timed = Pick<OrderedLease, "index" | "duration">;
 
 /** On a kept machine, the time and the extensions before a run's own start do not count. */
 function startOf({ rerun }: Pick<Run, "rerun">, order: RunSummary) {

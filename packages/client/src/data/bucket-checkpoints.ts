@@ -19,7 +19,7 @@ import {
   type TreePart,
   workersOfSite,
 } from "@dekuper/protocol";
-import { type HiredLease, type LeaseAt, leasesAt, type Run, type RunRef } from "../model/run.ts";
+import { type LeaseAt, leasesAt, type OrderedLease, type Run, type RunRef } from "../model/run.ts";
 import type { Links } from "../transport/connections.ts";
 
 /** The folder of a task's `checkpoints`, opened with the consumer's login: see `checkpointBucket`. Paths are relative to it. */
@@ -67,7 +67,7 @@ export async function grantBucket(
   extendedSeconds = 0,
 ): Promise<void> {
   const seconds = Math.min(MAX_LINK_SECONDS, (run.order?.duration ?? 0) + extendedSeconds + AFTER_SECONDS);
-  const lease: (LeaseAt & Pick<HiredLease, "features">) | undefined = run.leases.find(
+  const lease: (LeaseAt & Pick<OrderedLease, "features">) | undefined = run.leases.find(
     (one) => one.node === node,
   );
   const slots =

@@ -13,7 +13,7 @@ import { pause } from "../base/clock.ts";
 import type { Market } from "../chain/market.ts";
 import { endWords } from "../model/end-messages.ts";
 import type { SpendingKey } from "../model/keys.ts";
-import type { HiredLease, LeaseAt, Run, RunRef } from "../model/run.ts";
+import type { LeaseAt, OrderedLease, Run, RunRef } from "../model/run.ts";
 import { isEarlierPassed } from "../model/steps.ts";
 import { decisive } from "../model/whole-status.ts";
 import type { Links } from "../transport/connections.ts";
@@ -240,7 +240,7 @@ async function resultsOf(
 
 async function requireSigned(
   { network }: Pick<Market, "network">,
-  lease: LeaseAt & Pick<HiredLease, "inputs">,
+  lease: LeaseAt & Pick<OrderedLease, "inputs">,
   run: Partial<Pick<Run, "inputs" | "spec" | "specDigest" | "round">>,
   { statement, signature }: Result,
   round: number | undefined,

@@ -53,7 +53,7 @@ export interface FormerLease extends LeaseAt {
 }
 
 /** A lease that this client ordered. */
-export interface HiredLease extends LeaseAt {
+export interface OrderedLease extends LeaseAt {
   /** The provider's name. */
   readonly provider: string;
   /** Token base units per hour. */
@@ -69,7 +69,7 @@ export interface HiredLease extends LeaseAt {
   /** Name of the output whose files the workers find again. */
   readonly output?: Digest | undefined;
   /** What the workers get instead if they fail with these. */
-  readonly fallback?: Pick<HiredLease, "checkpoint" | "output"> | undefined;
+  readonly fallback?: Pick<OrderedLease, "checkpoint" | "output"> | undefined;
   /** How far the run had come when it saved these. */
   readonly reached?: Reached | undefined;
   /** Sealed bytes of both, and of its volumes. */
@@ -89,7 +89,7 @@ export interface HiredLease extends LeaseAt {
 
 /** A client's record of its own run, saved before an order is sent. */
 export interface Run extends RunRef {
-  readonly leases: readonly HiredLease[];
+  readonly leases: readonly OrderedLease[];
   /** Ids of all tasks that were ordered for the run: the first one, and one for each provider that was replaced. */
   readonly orders: readonly Hex[];
   /** The oldest first. */

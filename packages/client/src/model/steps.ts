@@ -1,6 +1,6 @@
 /** How far a run has come over its starts, by the steps that its providers find in its log. */
 import type { AttemptTime, Reached, RunStatus } from "@dekuper/protocol";
-import { type HiredLease, type KnownRun, type LeaseProgress, leasesAt } from "./run.ts";
+import { type KnownRun, type LeaseProgress, leasesAt, type OrderedLease } from "./run.ts";
 
 /** A start within this share of the steps that were made before counts as one from the beginning. */
 const BEGINNING = 1 / 10;
@@ -51,7 +51,7 @@ export function setbackOf(
   if (steps === undefined) return undefined;
   const former = leasesAt(run, site).slice(0, -1);
   const before = [...former.flatMap(({ progress }) => progress?.attempts ?? []), ...attempts.slice(0, -1)];
-  const given = (run.leases[site] as Partial<HiredLease> | undefined)?.reached;
+  const given = (run.leases[site] as Partial<OrderedLease> | undefined)?.reached;
   const reached = Math.max(
     // Until the next start, the save that a restart has set aside is the newest start's own.
     (earlier?.attempt !== attempt && earlier?.step) || 0,

@@ -6,7 +6,7 @@ import {
   newerRecord,
   type RecordFormat,
 } from "./record-format.ts";
-import type { HiredLease, Run, RunStore } from "./run.ts";
+import type { OrderedLease, Run, RunStore } from "./run.ts";
 
 /** The fields of a run record that are checked. All others pass as they are. */
 export interface StoredRun
@@ -26,7 +26,7 @@ export interface StoredRun
     | "rerun"
     | "specDigest"
   > {
-  readonly leases: readonly (Omit<HiredLease, "ratePerHour"> & { readonly ratePerHour: string })[];
+  readonly leases: readonly (Omit<OrderedLease, "ratePerHour"> & { readonly ratePerHour: string })[];
   readonly budget?: string | undefined;
   /** The spec's `needs`. Release 0.1.0 would take a record with this field inside `spec` for no run. */
   readonly specNeeds?: TaskSpec["needs"];

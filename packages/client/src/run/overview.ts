@@ -165,7 +165,7 @@ export function overviewOf(known: Known, now: number): RunOverview {
       record?.round === undefined && run?.spec.keep === undefined ? chain.taskId : `${chain.taskId}-${round}`,
     name: record?.name ?? runName(key, joined.order),
     phase,
-    isActive: isPaid || isStopping || isAhead || HIRING.includes(phase),
+    isActive: isPaid || isStopping || isAhead || ORDERING_PHASES.includes(phase),
     startedAt,
     cost: (total > before ? total - before : 0n) + (controller?.cost ?? 0n),
     atMost: sum(tasks.map(mostCostOf)),
@@ -202,7 +202,7 @@ function controllerOf({ record, controller: order }: Known, now: number) {
   return { controller, paid };
 }
 
-const HIRING: readonly Phase[] = ["waiting", "hiring", "moving", "replacing"];
+const ORDERING_PHASES: readonly Phase[] = ["waiting", "hiring", "moving", "replacing"];
 
 function unordered({
   id,

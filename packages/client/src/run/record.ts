@@ -3,10 +3,10 @@ import { DekuperError } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { EndKind } from "../model/ends.ts";
 import {
-  type HiredLease,
   type KnownRun,
   type LeaseAt,
   leaseKey,
+  type OrderedLease,
   type Run,
   type RunRef,
 } from "../model/run.ts";
@@ -88,7 +88,7 @@ export interface Terms {
 /** An order that was saved, and whose fate the record does not know yet. */
 export interface PendingOrder {
   readonly kind: "first" | "rerun" | "replace" | "move";
-  readonly lease: Pick<HiredLease, "taskId" | "index" | "node" | "orderBefore">;
+  readonly lease: Pick<OrderedLease, "taskId" | "index" | "node" | "orderBefore">;
   /** The run to go back to, if the order is never mined. */
   readonly before?: Run | undefined;
 }
@@ -169,7 +169,7 @@ export interface Controller {
   /** Number of runs that it supervises. */
   readonly runs: number;
   /** Saved before its order is sent. */
-  readonly lease?: (LeaseAt & Partial<Pick<HiredLease, "orderBefore">>) | undefined;
+  readonly lease?: (LeaseAt & Partial<Pick<OrderedLease, "orderBefore">>) | undefined;
   /** The end of the run's wait for its first provider. */
   readonly waitsUntil?: number | undefined;
   /** True in the controller's own record. */

@@ -15,7 +15,7 @@ import { keyOf, planRequest, planRetry, planRun, type Step } from "./plan.ts";
 import { isOpen, type RunRecord, type RunRequest, requireAt, runOf, stopOf } from "./record.ts";
 import { isKeyRefused, type Questions, type StepContext, type Submitted, say } from "./steps/context.ts";
 import { close, conclude, deliver, notify } from "./steps/finish.ts";
-import { hire, settle } from "./steps/launch.ts";
+import { launch, settle } from "./steps/launch.ts";
 import { move, moveEnded, replace, vacate } from "./steps/relocate.ts";
 import { answered, extend, stop, UNANSWERED } from "./steps/requests.ts";
 import { errorOf, type StoredError, storedError } from "./stored-error.ts";
@@ -277,7 +277,7 @@ export class Supervisor {
       case "hire": {
         const submitted = this.#submitted;
         this.#submitted = undefined;
-        return hire(doing, submitted, this.#options.submitted === undefined);
+        return launch(doing, submitted, this.#options.submitted === undefined);
       }
       case "settle":
         return settle({ ...doing, record: requireAt("ordering", record) });

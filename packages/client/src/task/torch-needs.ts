@@ -1,6 +1,6 @@
 /** Nodes supply `dekuper.torch` to their pods. That of release 0.2.0 neither syncs with today's nor reads its checkpoints. */
 import type { Feature, TaskSpec } from "@dekuper/protocol";
-import type { HiredLease, LeaseAt } from "../model/run.ts";
+import type { LeaseAt, OrderedLease } from "../model/run.ts";
 import { importsDekuperTorch } from "./command/sources.ts";
 
 const TODAYS: Feature = "torch-shards";
@@ -16,7 +16,7 @@ export function torchNeeds(sources: readonly string[], isSpread: boolean): Featu
 /** Returns a spec that only nodes accept which can read what `dekuper.torch` has saved under these leases. */
 export function withTorchOf(
   spec: TaskSpec,
-  leases: readonly (LeaseAt & Pick<HiredLease, "features">)[],
+  leases: readonly (LeaseAt & Pick<OrderedLease, "features">)[],
 ): TaskSpec {
   const { needs = [] } = spec;
   const isLacking = needs.includes("torch") && !needs.includes(TODAYS);

@@ -3,7 +3,7 @@ import { msg, subject } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { FoundOffer } from "../../model/offer.ts";
-import type { HiredLease, RunStore } from "../../model/run.ts";
+import type { OrderedLease, RunStore } from "../../model/run.ts";
 import { isStorageOpen, type Sized, withRoomFor } from "../../model/sizing.ts";
 import { readableRuns } from "../../model/stored-run.ts";
 import {
@@ -78,7 +78,10 @@ export function volumesAt(
 }
 
 /** Tells whether a kept machine would lack a newer save. Nodes of release 0.2.0 fill a pod's volumes only once. */
-export function lacksSaves({ taskId, features, volumes }: HiredLease, project: Project | undefined): boolean {
+export function lacksSaves(
+  { taskId, features, volumes }: OrderedLease,
+  project: Project | undefined,
+): boolean {
   const isNewer = ({ newest }: Project["named"][number], at: number) =>
     newest?.merge !== undefined ||
     (newest !== undefined && newest.taskId !== taskId && newest.savedAt !== volumes?.named[at]?.savedAt);
@@ -88,7 +91,7 @@ export function lacksSaves({ taskId, features, volumes }: HiredLease, project: P
 /** Returns the sealed bytes that a volume begins with. */
 export const bytesOf = (newest: Volume | undefined): number => (newest?.merge ?? newest)?.bytes ?? 0;
 
-export const silentVolume = (name: string, { node, provider }: Pick<HiredLease, "node" | "provider">) =>
+export const silentVolume = (name: string, { node, provider }: Pick<OrderedLease, "node" | "provider">) =>
   new DekuperError(
     "INPUT_MISSING",
     msg`${subject("volumes")}${name} was last at ${provider}, which does not answer.`,

@@ -1,6 +1,6 @@
 /** What a user must hear of a run's volumes, before it starts and after it has ended. */
 import type { TaskSpec } from "@dekuper/protocol";
-import type { HiredLease } from "../../model/run.ts";
+import type { OrderedLease } from "../../model/run.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { conflictWords } from "./conflicts.ts";
 import { listVolumes, type VolumeSearch } from "./list.ts";
@@ -29,7 +29,7 @@ export function volumeWarnings(
 /** Describes the conflicts of an ended run's volumes, if another run went on beside it. It asks only the nodes of those runs. */
 export async function conflictsAfter(
   search: VolumeSearch,
-  { taskId, volumes }: Pick<HiredLease, "taskId" | "volumes">,
+  { taskId, volumes }: Pick<OrderedLease, "taskId" | "volumes">,
   { mounts }: Pick<TaskSpec, "mounts">,
 ): Promise<string[]> {
   if (!volumes?.named.length) return [];

@@ -16,7 +16,7 @@ import type { Restore } from "../../data/restore.ts";
 import { openTrees, type SavedTrees } from "../../data/saved-tree.ts";
 import { endWords } from "../../model/end-messages.ts";
 import { taskKeyOf } from "../../model/keys.ts";
-import { type HiredLease, type Run, withProgress } from "../../model/run.ts";
+import { type OrderedLease, type Run, withProgress } from "../../model/run.ts";
 import { giveKey, handOver } from "../order/hand-over.ts";
 import { tooDear } from "../order/limits.ts";
 import { orderLeases } from "../order/order.ts";
@@ -187,7 +187,10 @@ async function tellPartners(
   await Promise.allSettled(run.leases.map((_, other) => other !== site && giveKey(telling, other)));
 }
 
-async function requireStart({ links, run: { spec }, signal }: MoveOptions, lease: HiredLease): Promise<void> {
+async function requireStart(
+  { links, run: { spec }, signal }: MoveOptions,
+  lease: OrderedLease,
+): Promise<void> {
   const load = {
     inputBytes: spec.inputBytes + (lease.restoredBytes ?? 0),
     isPrivate: spec.login !== undefined,

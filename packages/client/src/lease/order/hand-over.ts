@@ -4,7 +4,7 @@ import { within } from "../../base/clock.ts";
 import { backoff, retry } from "../../base/polling.ts";
 import { grantBucket } from "../../data/bucket-checkpoints.ts";
 import { taskKeyOf } from "../../model/keys.ts";
-import { type HiredLease, type LeaseAt, membersFor, type Run } from "../../model/run.ts";
+import { type LeaseAt, membersFor, type OrderedLease, type Run } from "../../model/run.ts";
 import { type OtherKeys, volumeKeysOf } from "../../model/volume-keys.ts";
 import { ANSWER_MS, askStatus, isUnreadable } from "../../transport/status.ts";
 import type { StartOptions } from "./start-options.ts";
@@ -60,7 +60,7 @@ async function hasKey({ links }: HandOverOptions, lease: LeaseAt): Promise<boole
 export async function handOverOf(
   { key, otherKeys, noteFor }: Pick<HandOverOptions, "key" | "otherKeys" | "noteFor">,
   run: Run,
-  lease: HiredLease,
+  lease: OrderedLease,
 ) {
   const { taskId, index, node, sealedSpec, volumes, inputs = run.inputs?.root } = lease;
   const { salt } = run.spec;

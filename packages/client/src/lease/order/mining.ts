@@ -1,13 +1,13 @@
 import { poll } from "../../base/polling.ts";
 import type { Market } from "../../chain/market.ts";
-import type { HiredLease } from "../../model/run.ts";
+import type { OrderedLease } from "../../model/run.ts";
 
 /** Maximum difference between this machine's clock and the chain's, in seconds. */
 const CLOCK_SECONDS = 60;
 
 /** Tells whether an order that is not on the chain may still get there. `now` is this machine's Unix time. */
 export function canBeMined(
-  { orderBefore = Number.POSITIVE_INFINITY }: Partial<Pick<HiredLease, "orderBefore">>,
+  { orderBefore = Number.POSITIVE_INFINITY }: Partial<Pick<OrderedLease, "orderBefore">>,
   now: number,
 ): boolean {
   return now - CLOCK_SECONDS <= orderBefore;
@@ -16,7 +16,7 @@ export function canBeMined(
 /** Tells whether an order was mined. Waits until an order that was just sent is either mined or expired. */
 export async function wasOrdered(
   market: Pick<Market, "task" | "head">,
-  lease: Pick<HiredLease, "taskId" | "orderBefore"> | undefined,
+  lease: Pick<OrderedLease, "taskId" | "orderBefore"> | undefined,
   signal?: AbortSignal,
 ): Promise<boolean> {
   if (lease === undefined) return false;

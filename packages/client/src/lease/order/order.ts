@@ -15,7 +15,7 @@ import type { Market } from "../../chain/market.ts";
 import { withSharedReads } from "../../chain/shared-reads.ts";
 import { type LeaseData, leaseDataOf } from "../../data/restore.ts";
 import { bytesOf } from "../../data/volumes/project.ts";
-import type { HiredLease, Run, RunStore } from "../../model/run.ts";
+import type { OrderedLease, Run, RunStore } from "../../model/run.ts";
 import { shapesOf } from "../../model/spread.ts";
 import { isSameSpec, isSameWork, type Work } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
@@ -61,7 +61,7 @@ export async function startRun(options: StartOptions): Promise<Run> {
 /** Orders the leases of a task with one transaction. `runWith` makes the record that is saved before. */
 export async function orderLeases(
   options: Omit<AgreeOptions, "order"> & Pick<StartOptions, "store" | "fund" | "onUnordered">,
-  runWith: (task: PreparedTask, leases: readonly [HiredLease, ...HiredLease[]]) => Promise<Run>,
+  runWith: (task: PreparedTask, leases: readonly [OrderedLease, ...OrderedLease[]]) => Promise<Run>,
 ): Promise<Run> {
   const { market, key, task, offers, store, onProgress, signal } = options;
   const { deployment } = market.network;
@@ -77,7 +77,7 @@ export async function orderLeases(
           leaseOf(task, each, { taskId, index }, await leaseDataOf(task, index)),
         ),
       );
-      const run = await runWith(task, leases as [HiredLease, ...HiredLease[]]);
+      const run = await runWith(task, leases as [OrderedLease, ...OrderedLease[]]);
       const quotes = agreed.map(({ quote }) => quote);
       market.expectOrder?.(task.order, quotes); // beside the store's own look at the chain
       await store.save(run);
@@ -103,7 +103,7 @@ export async function orderLeases(
 /** Returns a task's inputs as a node gets them. */
 function inputsFor(
   { inputs, project }: PreparedTask,
-  { node, volumes }: Pick<HiredLease, "node" | "volumes">,
+  { node, volumes }: Pick<OrderedLease, "node" | "volumes">,
 ) {
   return volumes?.isCached ? project?.inputsAt(node)?.tree : inputs;
 }
@@ -111,7 +111,7 @@ function inputsFor(
 /** Describes the inputs that a lease has got, for the run's record. */
 export async function recordedInputs(
   task: PreparedTask,
-  lease: Pick<HiredLease, "node" | "volumes">,
+  lease: Pick<OrderedLease, "node" | "volumes">,
 ): Promise<Run["inputs"]> {
   const sent = inputsFor(task, lease);
   const tree = await sent?.sealed();
@@ -123,7 +123,7 @@ async function leaseOf(
   { offer, quote, volumes }: Agreed,
   lease: { readonly taskId: Hex; readonly index: number },
   { checkpoint, output, reached, fallback, parts }: LeaseData,
-): Promise<HiredLease> {
+): Promise<OrderedLease> {
   const { spec, sealedSpec, project } = task;
   const { node, provider, workers, features, fit, keptBytes = 0 } = offer;
   const inputs = project && (await inputsFor(task, { node, volumes })?.sealed())?.root;

@@ -14,7 +14,7 @@ import { within } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import { mostCostOf } from "../../chain/runs.ts";
 import { lacksSaves } from "../../data/volumes/project.ts";
-import type { HiredLease, Run } from "../../model/run.ts";
+import type { OrderedLease, Run } from "../../model/run.ts";
 import { asWritten, filledMiBOf, type GivenSize, isStorageOpen, withSize } from "../../model/sizing.ts";
 import { isPackageFile } from "../../task/project/packages/unused-files.ts";
 import { fitted, type PreparedTask } from "../../task/task.ts";
@@ -152,7 +152,7 @@ export interface RerunCost {
 /** Throws `WRONG_STATE` if the lease is over or cannot be extended, and `NOT_ALLOWED` for the budget. `inSeconds`: when the run starts. */
 export async function rerunCostOf(
   market: StartOptions["market"],
-  { taskId, index, ratePerHour }: HiredLease,
+  { taskId, index, ratePerHour }: OrderedLease,
   { spec, budget }: PreparedTask,
   inSeconds = 0,
 ): Promise<RerunCost> {
@@ -181,7 +181,7 @@ export async function rerunCostOf(
 }
 
 /** Makes the lease last for the task's time limit. Returns where the run begins in the lease's time. */
-async function requireTime(options: RerunOptions, lease: HiredLease): Promise<Run["rerun"]> {
+async function requireTime(options: RerunOptions, lease: OrderedLease): Promise<Run["rerun"]> {
   const { seconds, at, extendedSeconds } = await rerunCostOf(options.market, lease, options.task);
   if (seconds > 0) await extendRun({ ...options, seconds, confirm: async () => true, isKept: true });
   return { taskId: lease.taskId, at, extendedSeconds: extendedSeconds + seconds };

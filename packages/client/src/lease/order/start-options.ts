@@ -4,7 +4,7 @@ import type { Market } from "../../chain/market.ts";
 import type { Restoring } from "../../data/restore.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { FoundOffer } from "../../model/offer.ts";
-import type { HiredLease, Run, RunStore } from "../../model/run.ts";
+import type { OrderedLease, Run, RunStore } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { Links } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
@@ -25,7 +25,7 @@ export type StartProgress =
   /** All providers are ready. `ratePerHour`: of all together. `shortfall`: set if the balance ends before the run does. */
   | {
       readonly step: "ordering";
-      readonly leases: readonly HiredLease[];
+      readonly leases: readonly OrderedLease[];
       readonly ratePerHour: bigint;
       readonly shortfall?: Shortfall | undefined;
     }

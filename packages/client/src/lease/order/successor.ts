@@ -8,7 +8,7 @@ import { locateVolumes } from "../../data/volumes/project.ts";
 import { sizeWith } from "../../model/default-resources.ts";
 import type { DeclinedOffer } from "../../model/offer.ts";
 import { withChoice } from "../../model/provider-choice.ts";
-import type { HiredLease, Run } from "../../model/run.ts";
+import type { OrderedLease, Run } from "../../model/run.ts";
 import { leaseAt } from "../../model/run.ts";
 import { reachedBy } from "../../model/steps.ts";
 import { taskOfRun } from "../../task/same-work.ts";
@@ -44,7 +44,7 @@ export interface Succession {
   readonly isBlameless: boolean;
 }
 
-export function leaseOf({ run, site = 0 }: Pick<SuccessorOptions, "run" | "site">): HiredLease {
+export function leaseOf({ run, site = 0 }: Pick<SuccessorOptions, "run" | "site">): OrderedLease {
   return leaseAt(run, site);
 }
 
@@ -129,7 +129,7 @@ export async function successionOf(
 }
 
 /** Returns the record of a run in which another lease has taken a site. */
-export function withSuccessor(run: Run, site: number, lease: HiredLease, isMoved = false): Run {
+export function withSuccessor(run: Run, site: number, lease: OrderedLease, isMoved = false): Run {
   const { taskId, index, node, provider, progress, reached: before } = leaseOf({ run, site });
   const reached = (lease.checkpoint ?? lease.output) && reachedBy(progress, before);
   const old = { taskId, index, node, provider, site, isMoved, ...(progress && { progress }) };

@@ -1,6 +1,6 @@
 /** The rules by which a follower judges one provider. All times are Unix times in milliseconds, unless they say otherwise. */
 import { type DekuperError, type RunStatus, workersOfSite } from "@dekuper/protocol";
-import type { HiredLease, Run } from "../../model/run.ts";
+import type { OrderedLease, Run } from "../../model/run.ts";
 import { hasBegun, standstillOf } from "./standstill.ts";
 
 /** Time without an answer after which to tell the user. */
@@ -149,7 +149,7 @@ export function pollMsOf({ calmSince }: LeaseHealth, now: number): number {
 export function stallOf(
   { status, ranAt, pausedAt }: LeaseHealth,
   { spec, leases }: Partial<Pick<Run, "spec">> & { readonly leases: readonly unknown[] },
-  { restoredBytes = 0, lastLogAt }: Pick<HiredLease, "restoredBytes"> & { readonly lastLogAt: number },
+  { restoredBytes = 0, lastLogAt }: Pick<OrderedLease, "restoredBytes"> & { readonly lastLogAt: number },
   now: number,
 ): ReturnType<typeof standstillOf> {
   const seconds = now / 1000;

@@ -10,7 +10,7 @@ import { Alarm } from "../../base/clock.ts";
 import { restoresFiles } from "../../data/restore.ts";
 import { drainWords, endWords, isHandedOn, wordsOf } from "../../model/end-messages.ts";
 import { ENDS, type EndKind, endKindOf } from "../../model/ends.ts";
-import type { HiredLease, LeaseAt } from "../../model/run.ts";
+import type { LeaseAt, OrderedLease } from "../../model/run.ts";
 import { setbackOf } from "../../model/steps.ts";
 import { askStatus, isAnswer } from "../../transport/status.ts";
 import { canBeMined } from "../order/mining.ts";
@@ -54,7 +54,7 @@ export interface Sites {
 
 /** Follows one lease until it is over: gathers the facts for the rules in `lease-health.ts`, and does what they say. */
 export class LeaseWatch {
-  readonly lease: LeaseAt & Partial<HiredLease>;
+  readonly lease: LeaseAt & Partial<OrderedLease>;
   health: rules.LeaseHealth;
   /** Set when the lease is over and no longer costs anything. */
   end: LeaseEnd | undefined;

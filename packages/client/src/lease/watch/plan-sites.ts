@@ -1,7 +1,7 @@
 import type { DekuperError, RunStatus } from "@dekuper/protocol";
 import { isHandedOn } from "../../model/end-messages.ts";
 import { ENDS, type EndKind } from "../../model/ends.ts";
-import type { HiredLease, KnownRun } from "../../model/run.ts";
+import type { KnownRun, OrderedLease } from "../../model/run.ts";
 
 /** How a lease ended. */
 export interface LeaseEnd {
@@ -89,7 +89,7 @@ const LEAD_SECONDS = 1_800;
 
 /** Tells whether to move a lease now, because its provider will end it before its time limit. `now` is Unix time. */
 export function isMoveDue(
-  { duration }: Pick<HiredLease, "duration">,
+  { duration }: Pick<OrderedLease, "duration">,
   status: RunStatus | undefined,
   now: number,
 ): boolean {

@@ -3,7 +3,7 @@
 import { formatBytes, type RunStatus } from "@dekuper/protocol";
 import { overdueWarning } from "@dekuper/protocol/internal";
 import { restoresFiles } from "../../data/restore.ts";
-import type { HiredLease, KnownRun } from "../../model/run.ts";
+import type { KnownRun, OrderedLease } from "../../model/run.ts";
 import { setbackOf } from "../../model/steps.ts";
 
 /** A name may mean a newer run by the time that the user types it. */
@@ -11,7 +11,7 @@ const typed = ({ taskId }: KnownRun): string => taskId.slice(0, 10);
 
 /** Warns if a site's script has begun again although it had saved. */
 export function beganAgainWords(run: KnownRun, site: number, status: RunStatus): string | undefined {
-  const { checkpoint, output }: Partial<HiredLease> = run.leases[site] ?? {};
+  const { checkpoint, output }: Partial<OrderedLease> = run.leases[site] ?? {};
   const setback = (status.earlier ?? checkpoint ?? output) && setbackOf(run, site, status);
   if (setback === undefined) return undefined;
   const mend =
@@ -62,7 +62,7 @@ type Seen = Pick<RunStatus, "phase" | "attempt" | "checkpoint" | "output">;
 
 /** Says what the workers of a new attempt go on from. `before` is the last status of the earlier attempt. */
 export function restartWords(
-  lease: Partial<Pick<HiredLease, "checkpoint" | "output" | "features">>,
+  lease: Partial<Pick<OrderedLease, "checkpoint" | "output" | "features">>,
   before: Seen,
   now: Seen,
 ): string {

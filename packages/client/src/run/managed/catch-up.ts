@@ -6,7 +6,7 @@ import { type LeaseSummary, ordersOf, type RunSummary } from "../../chain/runs.t
 import { fetchSpec } from "../../data/fetch-spec.ts";
 import { withSuccessor } from "../../lease/order/successor.ts";
 import { runName } from "../../model/keys.ts";
-import { type HiredLease, leaseAt, leaseKey, type Run } from "../../model/run.ts";
+import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.ts";
 import { spreadOver } from "../../model/spread.ts";
 import { addressOf, type Signer } from "../../transport/signer.ts";
 import { ANSWER_MS, askStatus } from "../../transport/status.ts";
@@ -141,7 +141,7 @@ function withOrder(
   // Its node's spec has the size that was ordered.
   const sent =
     run?.spec ?? spec ?? spreadOver(task.spec, leases.length, task.spec.workers / (task.spec.providers ?? 1));
-  const hired = leases.map(({ taskId, index, node, provider, ratePerHour, sealedSpec }): HiredLease => {
+  const hired = leases.map(({ taskId, index, node, provider, ratePerHour, sealedSpec }): OrderedLease => {
     const workers = run?.leases[site]?.workers ?? sent.workers / leases.length;
     const duration = order.order.duration - (leaseSeconds(sent) - sent.duration);
     const terms = { workers, duration, ratePerHour, orderBefore: order.orderedAt };

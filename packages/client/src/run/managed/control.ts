@@ -12,7 +12,7 @@ export const isManagedName = (name: string): boolean => /^managed\.[0-9a-f]{8}$/
 export const newManagedName = (): string => `managed.${crypto.randomUUID().slice(0, 8)}`;
 
 /** Whoever hires a controller holds this lock until it has its key. */
-export const hiringLockOf = (allowance: string): string => `controller ${allowance}`;
+export const launchLockOf = (allowance: string): string => `controller ${allowance}`;
 
 /** Tells whether a controller elsewhere supervises a run, so that this record is only a copy. */
 export const isControlled = ({ controller, isClosed }: RunRecord): boolean =>

@@ -13,7 +13,7 @@ import { harmless } from "../overview.ts";
 import { newRecord } from "../phase.ts";
 import { isOpen, labelOf, type RunRecord, type RunRequest, stopOf, vacanciesOf } from "../record.ts";
 import { adoptOrders, ordersBetween } from "./catch-up.ts";
-import { hiringLockOf, isControlled, isManagedName, QUIET_SECONDS } from "./control.ts";
+import { isControlled, isManagedName, launchLockOf, QUIET_SECONDS } from "./control.ts";
 import { isControllerLost } from "./lost.ts";
 import { ManagedAllowances, mayHaveRest, type Owner } from "./money.ts";
 import { askController, copiedReport, type Report, withReport } from "./report.ts";
@@ -132,7 +132,7 @@ export class Controllers {
     const { lease } = post;
     const parent = owner.access(post.parent);
     const { market, links } = parent;
-    if (await owner.host.locks.holderOf(hiringLockOf(post.allowance))) return;
+    if (await owner.host.locks.holderOf(launchLockOf(post.allowance))) return;
     if (lease === undefined) return this.#abandon(post);
     const records = await this.#recordsOf(post);
     const wishes = Object.fromEntries(records.map(({ id, wishes }) => [id, wishes]));

@@ -14,7 +14,7 @@ import type { Start } from "../starting-point.ts";
 import { storedError } from "../stored-error.ts";
 import { busyWith, type RunOptions } from "../submission.ts";
 import { controllerFile, filesOf } from "./brief.ts";
-import { hiringLockOf, newManagedName } from "./control.ts";
+import { launchLockOf, newManagedName } from "./control.ts";
 import type { ControllerProposal } from "./proposal.ts";
 
 /** The runs of one submission on their way to a controller. */
@@ -36,7 +36,7 @@ export async function delegate(
   const { allowances, controllers, host } = account;
   if (allowances === undefined) throw new DekuperError("INTERNAL", "This host cannot act for allowances.");
   const name = (resumes && controllers.allowances.at(resumes.consumer)?.name) ?? newManagedName();
-  const release = await host.locks.take(hiringLockOf(name), { signal: options.signal });
+  const release = await host.locks.take(launchLockOf(name), { signal: options.signal });
   const open = async () => {
     await busyWith(options, "making the run's allowance");
     const { address } = await allowances.give(name, 0n);
@@ -63,7 +63,7 @@ export async function delegate(
       try {
         await busyWith(options, "funding the run's allowance");
         await allowances.give(name, proposal.allowance);
-        await hire(account, { name, proposal, ids, task, resumes }, options);
+        await launch(account, { name, proposal, ids, task, resumes }, options);
       } catch (thrown) {
         const error = storedError(thrown);
         const end = { kind: "not-ordered", words: error.message, error, at: account.now() } as const;
@@ -87,7 +87,7 @@ interface Hiring {
 }
 
 /** If it throws, the controller has never had its key. */
-async function hire(account: Account, hiring: Hiring, { onEvent, signal }: RunOptions): Promise<void> {
+async function launch(account: Account, hiring: Hiring, { onEvent, signal }: RunOptions): Promise<void> {
   const { name, proposal, ids, task: own, resumes } = hiring;
   const { waitSeconds, roomBytes, offer, node, ratePerHour } = proposal;
   const access = account.access();

@@ -10,7 +10,7 @@ import type { Host } from "../host.ts";
 import { type RunRecord, stopOf } from "../record.ts";
 import type { Choose } from "../record-heads.ts";
 import type { Records } from "./catch-up.ts";
-import { hiringLockOf, isManagedName } from "./control.ts";
+import { isManagedName, launchLockOf } from "./control.ts";
 
 /** An unfinished run can go on only with its allowance's key, so that stays open for as long as copies do. In seconds. */
 const OPEN_SECONDS = 30 * 86_400;
@@ -75,7 +75,7 @@ export class ManagedAllowances {
   async collect(address: Address): Promise<void> {
     const allowance = this.#found.get(address);
     const { locks } = this.#owner.host;
-    if (allowance === undefined || (await locks.holderOf(hiringLockOf(allowance.name)))) return;
+    if (allowance === undefined || (await locks.holderOf(launchLockOf(allowance.name)))) return;
     const release = await locks.take(`money of ${address}`);
     try {
       await this.#collect(allowance);

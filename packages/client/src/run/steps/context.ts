@@ -3,7 +3,7 @@ import type { Restoring } from "../../data/restore.ts";
 import type { StartOptions } from "../../lease/order/start-options.ts";
 import type { RunWatch } from "../../lease/watch/run-watch.ts";
 import type { FoundOffer } from "../../model/offer.ts";
-import { type HiredLease, leaseKey, type Run, type RunStore } from "../../model/run.ts";
+import { leaseKey, type OrderedLease, type Run, type RunStore } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { Access, Account } from "../account.ts";
 import type { SupervisorEvent } from "../events.ts";
@@ -70,7 +70,7 @@ export function ordering(
       // A move is called off. Its order stays pending, so that its lease is stopped whenever it is mined.
       if (lease === undefined) return record.pending === undefined ? record : { ...record, run };
       if (stopOf(record)) throw new DekuperError("WRONG_STATE", "The run was stopped.");
-      const { taskId, index, node, orderBefore } = lease satisfies HiredLease;
+      const { taskId, index, node, orderBefore } = lease satisfies OrderedLease;
       return {
         ...record,
         run,

@@ -24,7 +24,7 @@ import { restoreTask } from "../stored-task.ts";
 import { ordering, type StepContext, type Submitted, withoutOrder } from "./context.ts";
 
 /** Sends a run's first order, or starts it on a kept machine. `isHeir`: another process has shown the price. */
-export async function hire(
+export async function launch(
   doing: StepContext,
   submitted: Submitted | undefined,
   isHeir: boolean,

@@ -7,7 +7,7 @@ import { recordedInputs } from "../../lease/order/order.ts";
 import { replaceRun } from "../../lease/order/replace.ts";
 import { listedPaths } from "../../lease/resume/resume-task.ts";
 import type { EndKind } from "../../model/ends.ts";
-import { type HiredLease, leaseAt, leaseKey, type Run } from "../../model/run.ts";
+import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { inheritCopies } from "../managed/held.ts";
 import { budgetOf, type MoveRequest, type RunRecord, requireAt, withRequest } from "../record.ts";
@@ -26,7 +26,7 @@ const LEAST_SEARCH_SECONDS = 600;
 export async function vacate(
   { account, access, update }: Pick<StepContext, "account" | "access" | "update">,
   run: Run,
-  leases: readonly HiredLease[],
+  leases: readonly OrderedLease[],
   { kind, isNews }: { readonly kind: EndKind; readonly isNews: boolean },
 ): Promise<void> {
   const now = account.now();
@@ -118,7 +118,7 @@ export async function replace(doing: StepContext, site: number, isFirstTry: bool
     );
 }
 
-function filesWords({ provider, checkpoint, output }: HiredLease): string {
+function filesWords({ provider, checkpoint, output }: OrderedLease): string {
   if (output !== undefined) return `${provider} restores the saved files of the working folder and /output.`;
   const from = checkpoint === undefined ? "from the beginning" : "with the checkpoint alone";
   return (
