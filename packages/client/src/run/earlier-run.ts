@@ -11,7 +11,7 @@ import { requireAt, stopOf } from "./record.ts";
 import { type Choose, hasFormerSecrets } from "./record-heads.ts";
 import { hasSavedWork, isOfProject, MOST_RUNS } from "./saved-work.ts";
 import { withoutOrder } from "./steps/context.ts";
-import { vacate } from "./steps/relocate.ts";
+import { unassignSites } from "./steps/relocate.ts";
 import { adoptTask } from "./stored-task.ts";
 import type { RunOptions, Submission } from "./submission.ts";
 
@@ -106,7 +106,7 @@ export async function revive(
   const own = run.leases;
   const lost = own.filter((_, site) => leases[site]?.state !== "completed");
   const doing = { account, access: account.access(consumer), update: account.update.bind(account, id) };
-  await vacate(doing, run, lost.length > 0 ? lost : own, { kind: "lost", isNews: true });
+  await unassignSites(doing, run, lost.length > 0 ? lost : own, { kind: "lost", isNews: true });
 }
 
 /** Deletes the secrets and inputs of runs that ended while nobody supervised them, and of those that earlier releases have closed. */

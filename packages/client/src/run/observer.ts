@@ -10,7 +10,7 @@ import { isControlled } from "./managed/control.ts";
 import { sealNote } from "./note.ts";
 import { type Phase, type RunRecord, runOf, stopOf } from "./record.ts";
 import { copiesOf } from "./saved-work.ts";
-import { vacate } from "./steps/relocate.ts";
+import { unassignSites } from "./steps/relocate.ts";
 import { dropResumed } from "./superseded.ts";
 
 /** How soon a supervisor sees what another process has written into the record, in milliseconds. */
@@ -63,7 +63,7 @@ export class Observer {
       )
         return;
       const update = (change: (record: RunRecord) => RunRecord) => account.update(this.#id, change);
-      await vacate({ account, access: account.access(now.consumer), update }, now.run, own, {
+      await unassignSites({ account, access: account.access(now.consumer), update }, now.run, own, {
         kind,
         isNews: true,
       });

@@ -8,7 +8,7 @@ import { MIN_SECONDS } from "@dekuper/protocol";
 import type { RunState, RunSummary } from "../chain/runs.ts";
 import { canBeMined } from "../lease/order/mining.ts";
 import type { RunRef } from "../model/run.ts";
-import { isOpen, type Phase, type RunRecord, runOf, stopOf, vacanciesOf } from "./record.ts";
+import { isOpen, type Phase, type RunRecord, runOf, stopOf, unassignedSitesOf } from "./record.ts";
 
 export function newRecord(
   fields: Pick<RunRecord, "id" | "consumer" | "name" | "createdAt"> & Partial<RunRecord>,
@@ -86,7 +86,7 @@ function checkedWithChain(record: RunRecord, observed: Observed): Phase {
   if (tasks.length === 0) return isSupervised || isOrdering || (terms?.waits && !isStopped) ? phase : "ended";
   if (isPaid) return phase === "hiring" && !isSupervised ? "running" : phase;
   const isSearching =
-    pending !== undefined || vacanciesOf(record).some((one) => one !== undefined && one.until > now);
+    pending !== undefined || unassignedSitesOf(record).some((one) => one !== undefined && one.until > now);
   if (isSearching && !isStopped && end === undefined && pending?.kind !== "first") return phase;
   if (!isSupervised) return "ended";
   return isStopped || state === "completed" ? "delivering" : phase;
@@ -104,7 +104,7 @@ function fromFields(record: RunRecord): Phase {
     ];
   if (runOf(record) === undefined)
     return isPreparing || !(record.terms?.waits || retries.hire) ? "hiring" : "waiting";
-  const vacancy = vacanciesOf(record).find(Boolean);
+  const vacancy = unassignedSitesOf(record).find(Boolean);
   if (vacancy !== undefined) return vacancy.kind === "moved" ? "moving" : "replacing";
   return isPreparing || wishes.some((wish) => wish.kind === "move" && isOpen(wish)) ? "moving" : "running";
 }

@@ -15,7 +15,7 @@ import {
   runOf,
   type StopRequest,
   stopOf,
-  vacanciesOf,
+  unassignedSitesOf,
 } from "./record.ts";
 import type { StoredError } from "./stored-error.ts";
 
@@ -104,7 +104,7 @@ export function planRequest(record: RunRecord, wish: RunRequest, now: number): S
     return refuse("The run has ended.");
   if (lease === undefined) return refuse("The run has no provider yet.");
   // The successor of a vacant site gets the extension, and ends the wish to move.
-  const vacancies = vacanciesOf(record);
+  const vacancies = unassignedSitesOf(record);
   if (wish.kind === "extend" ? vacancies.some(Boolean) : vacancies[wish.site]) return WAIT;
   // An extension that may be on its way comes first. It would take the time of a later one for its own.
   const sent = record.wishes.find((other) => other.kind === "extend" && isOpen(other) && other.ends);
@@ -122,8 +122,8 @@ function planDoubts(record: RunRecord, now: number): Step | undefined {
 }
 
 function planWatched(record: RunRecord, seen: readonly SiteFacts[], now: number): Step {
-  const vacancies = vacanciesOf(record);
-  const sites = seen.map((site, at) => (vacancies[at] ? asVacant(site) : site));
+  const vacancies = unassignedSitesOf(record);
+  const sites = seen.map((site, at) => (vacancies[at] ? asUnassigned(site) : site));
   // A supervisor has decided to give these up, and may have died before it did.
   const doomed = sites.flatMap(({ end, status, isStopping }, at) =>
     vacancies[at] && end === undefined && !isStopping && status?.phase !== "over" && sites[at]?.wasAsked
@@ -149,7 +149,7 @@ function planWatched(record: RunRecord, seen: readonly SiteFacts[], now: number)
 }
 
 /** Only the record knows why a lease was stopped, if its node was not told or does not answer. */
-function asVacant(site: SiteFacts): SiteFacts {
+function asUnassigned(site: SiteFacts): SiteFacts {
   const { end, status } = site;
   const isUnexplained = end?.kind === "silent" || (status?.ended === undefined && UNTOLD.includes(end?.kind));
   return isUnexplained ? { ...site, end: { kind: "lost", needsProvider: true } } : site;

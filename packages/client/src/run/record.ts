@@ -94,7 +94,7 @@ export interface PendingOrder {
 }
 
 /** A site whose lease was given up, or has ended early. */
-export interface Vacancy {
+export interface UnassignedSite {
   readonly kind: EndKind;
   /** Unix time at which the search for another provider ends. */
   readonly until: number;
@@ -222,7 +222,7 @@ export interface RunRecord {
   /** True while a provider gets ready for it. */
   readonly isPreparing?: boolean | undefined;
   /** By `leaseKey`. */
-  readonly vacancies: Readonly<Record<string, Vacancy>>;
+  readonly vacancies: Readonly<Record<string, UnassignedSite>>;
   readonly wishes: readonly RunRequest[];
   /** By `keyOf` the step. */
   readonly retries: Readonly<Record<string, Retry>>;
@@ -313,7 +313,7 @@ export const stopOf = ({ wishes }: RunRecord): StopRequest | undefined =>
   wishes.find((wish) => wish.kind === "stop");
 
 /** Returns the vacancy of each site. */
-export const vacanciesOf = (record: RunRecord): (Vacancy | undefined)[] =>
+export const unassignedSitesOf = (record: RunRecord): (UnassignedSite | undefined)[] =>
   runOf(record)?.leases.map((lease) => record.vacancies[leaseKey(lease)]) ?? [];
 
 /** Returns the run's budget, as raised by the extensions that the user has agreed to. */

@@ -31,7 +31,7 @@ import {
   requireAt,
   requireOrdered,
   runOf,
-  vacanciesOf,
+  unassignedSitesOf,
 } from "./record.ts";
 import { heirsOf } from "./record-heads.ts";
 import { copiesOf, hasSavedWork } from "./saved-work.ts";
@@ -410,7 +410,7 @@ export class RunHandle {
     const { retries, controller } = record;
     const {
       code = "TIMED_OUT",
-      message = controller && !vacanciesOf(record).some(Boolean)
+      message = controller && !unassignedSitesOf(record).some(Boolean)
         ? "The run's controller has not answered."
         : "The run is waiting for another provider.",
     } = (retries[`wish ${wish.id}`] ?? retries.settle)?.error ?? {};

@@ -16,7 +16,7 @@ import { isOpen, type RunRecord, type RunRequest, requireAt, runOf, stopOf } fro
 import { isKeyRefused, type Questions, type StepContext, type Submitted, say } from "./steps/context.ts";
 import { close, conclude, deliver, notify } from "./steps/finish.ts";
 import { launch, settle } from "./steps/launch.ts";
-import { move, moveEnded, replace, vacate } from "./steps/relocate.ts";
+import { move, moveEnded, replace, unassignSites } from "./steps/relocate.ts";
 import { answered, extend, stop, UNANSWERED } from "./steps/requests.ts";
 import { errorOf, type StoredError, storedError } from "./stored-error.ts";
 import { withFormerTask } from "./stored-task.ts";
@@ -286,7 +286,7 @@ export class Supervisor {
       case "vacate": {
         const { end, wasLive = false } = watch?.sites[step.site] ?? {};
         const { run } = requireAt("launched", record);
-        return vacate(doing, run, [leaseAt(run, step.site)], {
+        return unassignSites(doing, run, [leaseAt(run, step.site)], {
           kind: end?.kind ?? "lost",
           isNews: wasLive,
         });
@@ -333,7 +333,7 @@ export class Supervisor {
     const { run, pending } = record;
     if (run !== undefined && pending?.kind !== "move" && isKeyRefused(thrown, record)) {
       const leases = run.leases.filter(({ taskId }) => taskId === pending?.lease.taskId);
-      await vacate(doing, run, leases, { kind: "lost", isNews: true }).catch(() => undefined);
+      await unassignSites(doing, run, leases, { kind: "lost", isNews: true }).catch(() => undefined);
     }
     const isRepeated = record.retries[key]?.againAt !== undefined;
     const isSearch = step.kind === "replace" || step.kind === "move";

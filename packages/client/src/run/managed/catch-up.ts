@@ -10,7 +10,7 @@ import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.
 import { spreadOver } from "../../model/spread.ts";
 import { addressOf, type Signer } from "../../transport/signer.ts";
 import { ANSWER_MS, askStatus } from "../../transport/status.ts";
-import { labelOf, ordersIn, type RunRecord, runOf, type Vacancy } from "../record.ts";
+import { labelOf, ordersIn, type RunRecord, runOf, type UnassignedSite } from "../record.ts";
 import { QUIET_SECONDS } from "./control.ts";
 
 /** What adoption needs of an account. */
@@ -121,7 +121,7 @@ function withOrder(
     lease.state !== "completed" &&
     (lease.isWaiting ? oldEnd > order.orderedAt : (lease.endedAt ?? Infinity) < oldEnd);
   const unstarted = isCalledOff ? [] : leases.filter(({ isWaiting }) => isWaiting);
-  const vacancy: Vacancy = { kind: "lost", until: now + order.order.duration };
+  const vacancy: UnassignedSite = { kind: "lost", until: now + order.order.duration };
   const next = {
     ...record,
     end: isCalledOff ? record.end : undefined,

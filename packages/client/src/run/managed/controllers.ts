@@ -11,7 +11,7 @@ import { addressOf } from "../../transport/signer.ts";
 import { ANSWER_MS, askStatus } from "../../transport/status.ts";
 import { harmless } from "../overview.ts";
 import { newRecord } from "../phase.ts";
-import { isOpen, labelOf, type RunRecord, type RunRequest, stopOf, vacanciesOf } from "../record.ts";
+import { isOpen, labelOf, type RunRecord, type RunRequest, stopOf, unassignedSitesOf } from "../record.ts";
 import { adoptOrders, ordersBetween } from "./catch-up.ts";
 import { isControlled, isManagedName, launchLockOf, QUIET_SECONDS } from "./control.ts";
 import { isControllerLost } from "./lost.ts";
@@ -103,7 +103,7 @@ export class Controllers {
       const isAwaited =
         wish.kind === "stop"
           ? isBusy || clock.now() < startedAt + STOP_MS
-          : isBusy && !vacanciesOf(record).some(Boolean);
+          : isBusy && !unassignedSitesOf(record).some(Boolean);
       if (!isAwaited && clock.now() >= until) return record;
     }
   }

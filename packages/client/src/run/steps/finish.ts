@@ -18,7 +18,7 @@ import {
   requireOrdered,
   runOf,
   stopOf,
-  vacanciesOf,
+  unassignedSitesOf,
 } from "../record.ts";
 import { dropAtEnd } from "../superseded.ts";
 import { type StepContext, say } from "./context.ts";
@@ -80,7 +80,8 @@ function endOf(record: RunRecord, over: Over | undefined, at: number): RunEnd {
     const ended = wish.why;
     return { kind: kindOfReason(ended) ?? "stopped", words: stopWords(ended), outcome, ended, at };
   }
-  const [site = -1, vacancy] = [...vacanciesOf(record).entries()].find(([, one]) => one !== undefined) ?? [];
+  const [site = -1, vacancy] =
+    [...unassignedSitesOf(record).entries()].find(([, one]) => one !== undefined) ?? [];
   const lease = run.leases[site];
   const { error } = (lease && record.retries[`replace ${leaseKey(lease)}`]) ?? {};
   const kind = (isCut && vacancy?.kind) || endKindOf(status);
@@ -126,7 +127,7 @@ export async function deliver(doing: StepContext, folder?: string): Promise<Deli
     const goesOn =
       now.end === undefined &&
       !stopOf(now) &&
-      (now.pending || vacanciesOf(now).some(Boolean) || ruleOf(endKindOf(status)).next === "move");
+      (now.pending || unassignedSitesOf(now).some(Boolean) || ruleOf(endKindOf(status)).next === "move");
     if (goesOn) return { ...now, folder: delivery.folder };
     const end = now.end?.outcome
       ? now.end

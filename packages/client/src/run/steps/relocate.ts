@@ -23,7 +23,7 @@ const LEAST_SEARCH_SECONDS = 600;
  * Records that leases need successors. The search counts from now if the loss is news, and otherwise from the lease's end, so
  * that a run which was lost long ago hires nobody.
  */
-export async function vacate(
+export async function unassignSites(
   { account, access, update }: Pick<StepContext, "account" | "access" | "update">,
   run: Run,
   leases: readonly OrderedLease[],
