@@ -102,7 +102,7 @@ export interface Evidence {
   /** When its last heartbeat arrived. Undefined if it does not count as present. */
   readonly heartbeatAt: number | undefined;
   readonly isAnyoneHeard: boolean;
-  /** True if its witnesses cannot reach it either: see `Witnesses`. */
+  /** True if its witnesses cannot reach it either: see `PeerProbes`. */
   readonly isMissed: boolean;
 }
 

@@ -19,7 +19,7 @@ import { BucketWatch } from "./bucket-watch.ts";
 import type { Copies } from "./copies.ts";
 import * as rules from "./lease-health.ts";
 import { Logs } from "./logs.ts";
-import { Witnesses } from "./peer-probes.ts";
+import { PeerProbes } from "./peer-probes.ts";
 import type { LeaseEnd } from "./plan-sites.ts";
 import { beganAgainWords, providerDiskWords, restartWords } from "./warnings.ts";
 import type { Notice, RunEvent, Watching } from "./watch-options.ts";
@@ -64,7 +64,7 @@ export class LeaseWatch {
   readonly #site: number;
   readonly #logs: Logs;
   readonly #bucket: BucketWatch;
-  readonly #witnesses: Witnesses;
+  readonly #witnesses: PeerProbes;
   readonly #toldProblems = new Set<string>();
   #isNew: Promise<boolean> | undefined;
   #stopping: Promise<unknown> | undefined;
@@ -83,7 +83,7 @@ export class LeaseWatch {
     this.#bucket = new BucketWatch({ ...options, run: sites.run }, (words) =>
       this.#notify("not-copied", words),
     );
-    this.#witnesses = new Witnesses(links, lease.node);
+    this.#witnesses = new PeerProbes(links, lease.node);
   }
 
   get isStopping(): boolean {

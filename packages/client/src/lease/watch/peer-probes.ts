@@ -10,7 +10,7 @@ const AGAIN_MS = 2_000;
 const SLEPT_MS = 30_000;
 
 /** Finds out from other nodes whether a silent one is gone, or only out of this client's reach. */
-export class Witnesses {
+export class PeerProbes {
   private readonly links: Pick<Links, "ask">;
   private readonly node: Address;
   private goneSince: number | undefined;

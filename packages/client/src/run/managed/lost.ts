@@ -3,7 +3,7 @@ import type { Address } from "viem";
 import { type Clock, secondsOf } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { LeaseSummary, RunSummary } from "../../chain/runs.ts";
-import { Witnesses } from "../../lease/watch/peer-probes.ts";
+import { PeerProbes } from "../../lease/watch/peer-probes.ts";
 import type { Signer } from "../../transport/signer.ts";
 import { askStatus, isAnswer } from "../../transport/status.ts";
 
@@ -23,7 +23,7 @@ export async function isControllerLost(
   neighbours: readonly Address[] = [],
 ): Promise<boolean> {
   const lease = leases[0] as LeaseSummary;
-  const witnesses = new Witnesses(links, lease.node);
+  const witnesses = new PeerProbes(links, lease.node);
   let asked = neighbours;
   const look = async (): Promise<"lost" | "there" | undefined> => {
     try {
