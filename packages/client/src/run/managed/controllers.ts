@@ -26,7 +26,7 @@ const DEAF_MS = 20_000;
 const STOP_MS = 60_000;
 
 /** One controller, or the wish for one: `lease` is missing until its order is signed. */
-interface Post {
+interface ControllerAddress {
   readonly allowance: string;
   readonly consumer: Address;
   /** The key that has ordered the controller. */
@@ -109,7 +109,7 @@ export class Controllers {
   }
 
   /** Callers share one question. A controller that takes long not to answer is asked less often, unless a wish waits. */
-  #look(post: Post, isUrgent = false): Promise<void> {
+  #look(post: ControllerAddress, isUrgent = false): Promise<void> {
     const { clock } = this.#owner.host;
     const key = post.lease?.taskId ?? post.allowance;
     const last = this.#looks.get(key);
@@ -127,7 +127,7 @@ export class Controllers {
     return done;
   }
 
-  async #copy(post: Post): Promise<void> {
+  async #copy(post: ControllerAddress): Promise<void> {
     const owner = this.#owner;
     const { lease } = post;
     const parent = owner.access(post.parent);
@@ -171,7 +171,7 @@ export class Controllers {
     await this.#inherit(post, order, goneAt);
   }
 
-  async #recordsOf({ consumer, lease }: Post): Promise<RunRecord[]> {
+  async #recordsOf({ consumer, lease }: ControllerAddress): Promise<RunRecord[]> {
     const own = await this.#owner.recent((heads) => heads.filter((head) => head.consumer === consumer));
     return own.filter(
       ({ consumer: other, controller }) =>
@@ -181,7 +181,7 @@ export class Controllers {
 
   /** `copied` is what a new pod would begin with. A stop counts only once that has it, or the pod could hire again. */
   async #take(
-    post: Post,
+    post: ControllerAddress,
     told: Report,
     copied: Report | undefined,
     witnesses?: readonly Address[],
@@ -212,7 +212,11 @@ export class Controllers {
   }
 
   /** Returns a run's record. A machine that has none gets one without the task. */
-  async #recordFor(post: Post, run: Pick<RunRecord, "id" | "name" | "createdAt" | "trial">, runs: number) {
+  async #recordFor(
+    post: ControllerAddress,
+    run: Pick<RunRecord, "id" | "name" | "createdAt" | "trial">,
+    runs: number,
+  ) {
     const owner = this.#owner;
     const { id, createdAt } = run;
     const [name, trial] = [
@@ -236,7 +240,7 @@ export class Controllers {
   }
 
   /** The controller's lease is over or stopped, so it sends no more orders. One may still be on its way. */
-  async #inherit(post: Post, controller: RunSummary, goneAt: number): Promise<void> {
+  async #inherit(post: ControllerAddress, controller: RunSummary, goneAt: number): Promise<void> {
     const owner = this.#owner;
     const { key, market } = owner.access(post.consumer);
     const orders = ordersBetween(await market.runs(addressOf({ key })), controller.orderedAt, goneAt);
@@ -264,7 +268,7 @@ export class Controllers {
   }
 
   /** The process that has submitted the runs has died before it ordered their controller. */
-  async #abandon(post: Post): Promise<void> {
+  async #abandon(post: ControllerAddress): Promise<void> {
     const owner = this.#owner;
     const end = { kind: "cancelled", words: ENDS.cancelled.words ?? "", at: owner.now() } as const;
     for (const { id } of (await this.#recordsOf(post)).filter(isControlled)) {
@@ -278,7 +282,7 @@ export class Controllers {
     await this.allowances.collect(post.consumer);
   }
 
-  async #dropInputs(post: Post, { task }: RunRecord): Promise<void> {
+  async #dropInputs(post: ControllerAddress, { task }: RunRecord): Promise<void> {
     const isNeeded = (await this.#recordsOf(post)).some(({ isClosed }) => !isClosed);
     if (task?.inputs !== undefined && !isNeeded) await this.#owner.host.files.dropInputs(task.inputs);
   }
@@ -301,7 +305,7 @@ function withoutController(record: RunRecord, goneAt: number): RunRecord {
   return { ...taken, run: undefined, pending: undefined, foreign };
 }
 
-function postOf({ controller, consumer, parent }: RunRecord): Post {
+function postOf({ controller, consumer, parent }: RunRecord): ControllerAddress {
   return {
     allowance: controller?.allowance ?? "",
     consumer,
